@@ -26,7 +26,7 @@ const OTHER_FILE_NAMES: [(&str, &[&str]); 2] = [
 ];
 
 /// The paths that may name any data type.
-const ALLOWED: [&str; 14] = [
+const ALLOWED: [&str; 15] = [
     TYPES,
     // These hand a write or a read to the type that needs more than the common path.
     "regions/actors/src/client/batch.rs",
@@ -45,6 +45,7 @@ const ALLOWED: [&str; 14] = [
     // Its oracle is a second model of each type, and denies wildcard arms.
     "regions/simulation/",
     // Each of these protocols serves one data type, and refuses all others.
+    "regions/redis-executor/",
     "services/couch/",
     "services/redis/",
     "services/yjs/",

@@ -7,7 +7,12 @@ use crate::code::{code, is_word, line_of, without_tests};
 use crate::{Finding, Tree};
 
 /// The sources that may hold nothing unchecked.
-const PROTOCOLS: [&str; 2] = ["services/couch/src/", "services/yjs/src/"];
+const PROTOCOLS: [&str; 4] = [
+    "regions/redis-executor/src/",
+    "services/couch/src/",
+    "services/redis/src/",
+    "services/yjs/src/",
+];
 
 /// The paths of the interfaces through which they reach a region.
 const INTERFACES: [&str; 2] = ["regions/actors/src/client", "services/api/src/mount"];
@@ -24,7 +29,7 @@ pub fn protocols_read_checked_views(tree: &Tree) -> Vec<Finding> {
             for (number, line) in (1..).zip(without_tests(&code(text)).lines()) {
                 findings.extend(fault(line).map(|what| Finding::at(path, number, what)));
             }
-        } else if is_in(&INTERFACES) && !path.ends_with("/commands.rs") {
+        } else if is_in(&INTERFACES) {
             let code = without_tests(&code(text));
             for (at, _) in code.match_indices("pub ") {
                 let found = fault(handed_out(&code[at..]));

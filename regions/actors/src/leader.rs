@@ -58,7 +58,7 @@ pub(crate) use self::messages::{
 };
 pub(crate) use self::open_run::OpenRun;
 pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
-pub use self::procedures::{Items, Procedure};
+pub use self::procedures::{LeaderTable, Procedure, ViewMark};
 pub(crate) use self::pruning::Prune;
 pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
 pub(crate) use self::requests::Recall;

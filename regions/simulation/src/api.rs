@@ -24,6 +24,7 @@ use crate::events::{Events, ObservedEvent};
 use crate::mutant::Mutant;
 use crate::network::RegionIndex;
 use crate::oracle::Submission;
+use crate::redis_server::SimulatedRedis;
 use crate::request::{ClientOperation, ClusterCommand, Request, SimulatedReply};
 
 /// Returns an item's visible value, or all its siblings, as JSON text.
@@ -52,7 +53,8 @@ pub(crate) fn span(client: usize, number: u64) -> SpanContext {
 
 #[derive(Debug)]
 pub(crate) struct SimulatedApi {
-    region: Region,
+    pub(crate) region: Region,
+    pub(crate) redis: Arc<SimulatedRedis>,
     index: RegionIndex,
     events: Events,
     mutant: Option<Mutant>,
@@ -95,7 +97,8 @@ impl SimulatedApi {
         events: Events,
         mutant: Option<Mutant>,
     ) -> Arc<Self> {
-        let api = Arc::new(Self { region, index, events, mutant });
+        let redis = SimulatedRedis::start(&region, index, events.clone(), mutant);
+        let api = Arc::new(Self { region, redis, index, events, mutant });
         let handler: Arc<dyn ForwardHandler> = Arc::<Self>::clone(&api);
         api.region.set_forward_handler(&handler);
         api
@@ -135,7 +138,7 @@ impl SimulatedApi {
     }
 
     async fn serve(
-        &self,
+        self: &Arc<Self>,
         request: Request,
         context: &mut ClientContext,
     ) -> Result<SimulatedReply, RequestError> {
@@ -153,7 +156,7 @@ impl SimulatedApi {
             ) if self.region.is_catching_up() => Ok(SimulatedReply::CatchingUp),
             ClientOperation::ClusterCommand(order) => Ok(self.run_command(order).await),
             ClientOperation::Task(task) => {
-                task.0(self.region.clone()).await;
+                task.0(Arc::clone(self)).await;
                 Ok(SimulatedReply::Ran)
             }
             ClientOperation::Read { table, key } => {

@@ -17,7 +17,7 @@ mod leases;
 mod lost_home;
 mod profiles;
 mod pruning;
-pub(crate) mod redis;
+mod redis;
 pub(crate) mod stock;
 
 use core::time::Duration;
@@ -40,9 +40,9 @@ use self::carts::Carts;
 use self::consumer::Consumer;
 use self::devices::Devices;
 use self::editors::Editors;
-use self::redis::RedisClients;
 use self::stock::Shop;
 use crate::Random;
+use crate::api::SimulatedApi;
 use crate::clients::short_key;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
@@ -65,9 +65,11 @@ impl Application<'_> {
         if let Some(w) = plan.devices_w {
             let devices = Devices::new(self, w);
             let editors = Editors::new(self, w);
-            let redis = RedisClients::new(self);
-            let all =
-                try_join3(devices.run_and_check(), editors.run_and_check(), redis.run_and_check());
+            let all = try_join3(
+                devices.run_and_check(),
+                editors.run_and_check(),
+                self.run_redis_clients(),
+            );
             return all.await.map(drop);
         }
         if let Some(w) = plan.stock_w {
@@ -188,15 +190,27 @@ impl Application<'_> {
         region: RegionIndex,
         call: impl AsyncFn(&Region) -> Result<T, RequestError> + Send + Sync + 'static,
     ) -> Answer<T> {
+        self.in_process(region, async move |api| {
+            call(&api.region).await.map_err(|error| error.failure())
+        })
+        .await
+    }
+
+    /// Runs `call` on the API of `region`. Returns `None` if the region is down or did not answer.
+    async fn in_process<T: Send + 'static>(
+        self,
+        region: RegionIndex,
+        call: impl AsyncFn(&SimulatedApi) -> T + Send + Sync + 'static,
+    ) -> Option<T> {
         let (sender, answer) = mpsc::channel();
         let call = Arc::new(call);
-        let task = RegionTask(Arc::new(move |region| {
+        let task = RegionTask(Arc::new(move |api| {
             let sender = sender.clone();
             let call = Arc::clone(&call);
             Box::pin(async move {
-                let result = call(&region).await;
+                let result = call(&api).await;
                 // The caller may have given up.
-                sender.send(result.map_err(|error| error.failure())).ok();
+                sender.send(result).ok();
             })
         }));
         self.send(region, ClientOperation::Task(task)).await;

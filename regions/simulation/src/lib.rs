@@ -39,6 +39,7 @@ mod plan;
 mod queue;
 mod random;
 mod recovery;
+mod redis_server;
 mod region;
 mod request;
 #[cfg(test)]

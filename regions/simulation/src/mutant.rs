@@ -1,6 +1,6 @@
 //! Mutants are known bugs, planted one at a time to prove that the invariants find them.
 //!
-//! They live outside the region: in its disk or database, the wire and the simulated API. Bugs inside the region are in
+//! They live outside the region: in its disk or database, the wire and the simulated servers. Bugs inside the region are in
 //! `tombolo_actors::planted`, which only tests build. No check knows about any bug.
 
 use core::fmt;
@@ -19,6 +19,8 @@ pub enum Mutant {
     SessionIgnored,
     /// The database's fence does not check the holder.
     HolderUnchecked,
+    /// Combined Redis writes lose their last reply, so its connection runs that command again.
+    CombinedReplyDropped,
 }
 
 impl Mutant {
@@ -29,6 +31,7 @@ impl Mutant {
         Self::UnknownPassedOver,
         Self::SessionIgnored,
         Self::HolderUnchecked,
+        Self::CombinedReplyDropped,
     ];
 
     /// Returns the name of the scenario that shows it.
@@ -39,6 +42,7 @@ impl Mutant {
             Self::UnknownPassedOver => "a damaged last batch",
             Self::SessionIgnored => "a conflict",
             Self::HolderUnchecked => "a frozen holder",
+            Self::CombinedReplyDropped => "Redis clients whose home is cut off",
         }
     }
 
@@ -50,6 +54,7 @@ impl Mutant {
             Self::UnknownPassedOver => "unknown frame passed over",
             Self::SessionIgnored => "session ignored",
             Self::HolderUnchecked => "holder not checked",
+            Self::CombinedReplyDropped => "combined reply dropped",
         }
     }
 }

@@ -12,6 +12,4 @@ pub(crate) struct OpenedRegion {
     pub(crate) api: Arc<SimulatedApi>,
     /// Keeps the observer alive. The region reports every group to it.
     pub(crate) _observer: Arc<dyn Debug + Send + Sync>,
-    /// Keeps the handler of forwarded Redis commands alive.
-    pub(crate) _scripts: Arc<dyn Debug + Send + Sync>,
 }

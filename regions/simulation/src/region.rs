@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use tokio::task::LocalSet;
 use tombolo_actors::host::{Task, enter};
-use tombolo_actors::{ForwardHandler, LinkState, LinkStatus, Observer, StartError};
+use tombolo_actors::{LinkState, LinkStatus, Observer, StartError};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Protocols;
 use tombolo_replication::Membership;
@@ -17,7 +17,6 @@ use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, View, with_causes};
 
 use crate::api::SimulatedApi;
-use crate::application::redis::ScriptHandler;
 use crate::disk::{DiskFault, Lie, SimulatedDisk};
 use crate::engine::SimulatedEngine;
 use crate::env::WorldEnv;
@@ -186,14 +185,7 @@ impl SimulatedRegion {
             let observer: Arc<dyn Observer> = Arc::<CommitObserver>::clone(&commit_observer);
             region.set_observer(&observer);
             let api = SimulatedApi::new((region.clone(), process.region), events.clone(), mutant);
-            let scripts: Arc<dyn ForwardHandler> = Arc::new(ScriptHandler(region.clone()));
-            region.set_command_handler(&scripts);
-            let opened = OpenedRegion {
-                region: region.clone(),
-                api,
-                _observer: commit_observer,
-                _scripts: scripts,
-            };
+            let opened = OpenedRegion { region: region.clone(), api, _observer: commit_observer };
             events.push(ObservedEvent::Started(process, Ok(opened)));
             region.failed().await;
             events.push(ObservedEvent::Failed(process));

@@ -4,13 +4,14 @@ use core::fmt;
 use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
-use tombolo_actors::Region;
 use tombolo_causality::{Dot, RegionId, Session, VersionVector};
 use tombolo_datatypes::SettleAction;
 use tombolo_replication::idempotency::IdempotentRequest;
 use tombolo_replication::leader::TableCommand;
 use tombolo_replication::request::{ErrorCode, ItemWrite, Returns};
 use tombolo_replication::{Consistency, FunctionName, Key, MemberCommand, Takeover};
+
+use crate::api::SimulatedApi;
 
 /// A command that is sequenced for the whole cluster.
 #[derive(Clone, Debug)]
@@ -59,7 +60,7 @@ pub(crate) enum ClientOperation {
 /// Work in a region's process, which ends with that process.
 #[derive(Clone)]
 pub(crate) struct RegionTask(
-    pub(crate) Arc<dyn Fn(Region) -> LocalBoxFuture<'static, ()> + Send + Sync>,
+    pub(crate) Arc<dyn Fn(Arc<SimulatedApi>) -> LocalBoxFuture<'static, ()> + Send + Sync>,
 );
 
 impl fmt::Debug for RegionTask {

@@ -2,16 +2,14 @@
 //!
 //! It looks at the keys after each commit, so a push from any region or protocol, a repair and a rollback all count.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
-use tombolo_actors::host::reads::read_view;
+use tombolo_actors::{CheckedView, GrantedKey, RequestError, SubmitError, host};
 use tombolo_api::mount::Resource;
 use tombolo_datatypes::redis::{Draft, Kind};
-use tombolo_replication::{ItemKey, Key};
-use tombolo_storage::{StorageError, View};
 
 use crate::{Server, lock};
 
@@ -21,41 +19,45 @@ const BLOCKED_KEYS_MAX: usize = 100_000;
 /// With more keys than this, the task rests four times as long as it has worked.
 const UNPACED_KEYS: usize = 64;
 
-/// A table's name and a key.
-type Place = (&'static str, Key);
-
-#[derive(Debug, Default)]
-pub(crate) struct Blocked {
-    queues: Mutex<Queues>,
+/// The queues of blocked clients. Only tests use another type of key.
+#[derive(Debug)]
+pub(crate) struct Blocked<K = Arc<GrantedKey>> {
+    queues: Mutex<Queues<K>>,
     changed: Notify,
 }
 
-#[derive(Debug, Default)]
-struct Queues {
-    by_key: HashMap<Place, Vec<(Kind, Arc<Notify>)>>,
+#[derive(Debug)]
+struct Queues<K> {
+    by_key: BTreeMap<K, Vec<(Kind, Arc<Notify>)>>,
     entries: usize,
 }
 
 /// A client's places in the queues, until it is dropped.
-pub(crate) struct Waiter<'a> {
-    blocked: &'a Blocked,
-    places: Vec<Place>,
+pub(crate) struct Waiter<'a, K: Ord> {
+    blocked: &'a Blocked<K>,
+    keys: BTreeSet<K>,
     pub(crate) ready: Arc<Notify>,
 }
 
-impl Blocked {
+impl<K: Ord + Clone> Blocked<K> {
+    pub(crate) fn new() -> Self {
+        let queues = Queues { by_key: BTreeMap::new(), entries: 0 };
+        Self { queues: Mutex::new(queues), changed: Notify::new() }
+    }
+
     /// Returns `None` at the limit.
-    pub(crate) fn enter(&self, places: Vec<Place>, kind: Kind) -> Option<Waiter<'_>> {
-        let places: Vec<_> = places.into_iter().collect::<HashSet<_>>().into_iter().collect();
+    pub(crate) fn enter(&self, keys: BTreeSet<K>, kind: Kind) -> Option<Waiter<'_, K>> {
         let mut queues = lock(&self.queues);
+        if queues.entries + keys.len() > BLOCKED_KEYS_MAX {
+            return None;
+        }
+        queues.entries += keys.len();
         let ready = Arc::new(Notify::new());
-        queues.entries =
-            Some(queues.entries + places.len()).filter(|it| *it <= BLOCKED_KEYS_MAX)?;
-        for place in &places {
-            queues.by_key.entry(place.clone()).or_default().push((kind, Arc::clone(&ready)));
+        for key in &keys {
+            queues.by_key.entry(key.clone()).or_default().push((kind, Arc::clone(&ready)));
         }
         self.changed.notify_one();
-        Some(Waiter { blocked: self, places, ready })
+        Some(Waiter { blocked: self, keys, ready })
     }
 
     pub(crate) fn resource(&self) -> Resource {
@@ -66,37 +68,20 @@ impl Blocked {
         )
         .at(lock(&self.queues).entries, BLOCKED_KEYS_MAX)
     }
-
-    fn wake(&self, view: &View, places: &[Place], now_ms: u64) -> Result<(), StorageError> {
-        for place @ (name, key) in places {
-            let Some(table) = view.catalog().by_name(name) else { continue };
-            let draft =
-                Draft::new(view.get(&ItemKey { table: table.id, key: key.clone() })?, now_ms);
-            let queues = lock(&self.queues);
-            let fitting = queues
-                .by_key
-                .get(place)
-                .into_iter()
-                .flatten()
-                .filter(|it| Some(it.0) == draft.kind());
-            fitting.take(draft.len()).for_each(|(_, ready)| ready.notify_one());
-        }
-        Ok(())
-    }
 }
 
-impl Drop for Waiter<'_> {
+impl<K: Ord> Drop for Waiter<'_, K> {
     fn drop(&mut self) {
         let mut queues = lock(&self.blocked.queues);
-        queues.entries -= self.places.len();
-        for place in &self.places {
-            let Some(queue) = queues.by_key.get_mut(place) else { continue };
+        queues.entries -= self.keys.len();
+        for key in &self.keys {
+            let Some(queue) = queues.by_key.get_mut(key) else { continue };
             queue.retain(|(_, ready)| !Arc::ptr_eq(ready, &self.ready));
             if queue.is_empty() {
-                queues.by_key.remove(place);
+                queues.by_key.remove(key);
             }
         }
-        // It may leave an element for the next.
+        // This client may have been woken for an element that it leaves to the next one.
         self.blocked.changed.notify_one();
     }
 }
@@ -105,16 +90,19 @@ impl Server {
     /// Runs until the region stops.
     pub(crate) async fn wake_blocked(self: Arc<Self>) {
         loop {
-            let places: Vec<_> = lock(&self.blocked.queues).by_key.keys().cloned().collect();
+            let keys: Vec<_> = lock(&self.blocked.queues).by_key.keys().cloned().collect();
             let view = self.region.view();
-            let server = Arc::clone(&self);
-            let count = places.len();
+            let count = keys.len();
             let began = Instant::now();
             let position = Arc::clone(view.vector());
-            let woken = read_view(view, move |view| {
-                server.blocked.wake(view, &places, server.region.expiry_ms())
-            });
-            if let Err(error) = woken.await {
+            let woken = if view.is_remote() {
+                let server = Arc::clone(&self);
+                let woken = host::blocking(move || server.wake(&view, &keys)).await;
+                woken.unwrap_or_else(|_cancelled| Err(SubmitError::Stopping.into()))
+            } else {
+                self.wake(&view, &keys)
+            };
+            if let Err(error) = woken {
                 tracing::warn!(%error, "cannot read the keys of blocked Redis clients");
             }
             if count > UNPACED_KEYS {
@@ -128,6 +116,21 @@ impl Server {
             }
         }
     }
+
+    fn wake(&self, view: &CheckedView, keys: &[Arc<GrantedKey>]) -> Result<(), RequestError> {
+        let now_ms = self.region.expiry_ms();
+        for key in keys {
+            let Some(table) = view.catalog().by_name(key.table()) else { continue };
+            let draft = Draft::new(view.get_granted(table, key)?, now_ms);
+            let queues = lock(&self.blocked.queues);
+            let Some(queue) = queues.by_key.get(key) else { continue };
+            let fitting = queue.iter().filter(|(kind, _)| Some(*kind) == draft.kind());
+            for (_, ready) in fitting.take(draft.len()) {
+                ready.notify_one();
+            }
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]
@@ -136,14 +139,13 @@ mod tests {
 
     #[test]
     fn blocked_keys_are_limited_until_a_client_leaves() {
-        let blocked = Blocked::default();
-        let place = ("redis-0", Key::new("a").unwrap());
-        let twice = (0..2 * BLOCKED_KEYS_MAX)
-            .map(|nth| (place.0, Key::new(&(nth / 2).to_string()).unwrap()));
+        let blocked = Blocked::new();
+        let another = BTreeSet::from([usize::MAX]);
+        let twice = (0..2 * BLOCKED_KEYS_MAX).map(|nth| nth / 2);
         let first = blocked.enter(twice.collect(), Kind::List).unwrap();
-        assert!(blocked.enter(vec![place.clone()], Kind::List).is_none());
+        assert!(blocked.enter(another.clone(), Kind::List).is_none());
         drop(first);
-        assert!(blocked.enter(vec![place], Kind::List).is_some());
+        assert!(blocked.enter(another, Kind::List).is_some());
         assert!(lock(&blocked.queues).by_key.is_empty());
     }
 }

@@ -12,25 +12,14 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_api::mount::Resource;
 use tombolo_causality::VersionVector;
-use tombolo_datatypes::redis::key_prefix;
 use tombolo_keyspace::matches;
-use tombolo_replication::access::{Grant, Scope};
+use tombolo_redis_executor::channel::{ChannelMessage, Subscribers};
 use tombolo_resp::{Bytes, Reply};
 
 use self::outbox::Message;
 pub(crate) use self::outbox::Outbox;
 use self::waiting::{Published, Waiting};
-use crate::error::failed;
 use crate::{Server, lock};
-
-/// The table that a token needs for channels, which belong to no database.
-pub(crate) const TABLE: &str = "redis-channels";
-
-/// The longest channel or pattern.
-const CHANNEL_BYTES_MAX: usize = 512;
-
-/// The longest message.
-const REDIS_MESSAGE_BYTES_MAX: usize = 512 << 10;
 
 /// The size of all distinct patterns. Every message is compared with them.
 const CHANNEL_PATTERNS_BYTES_MAX: usize = 16 << 10;
@@ -54,25 +43,6 @@ pub(crate) struct Channels {
     /// It is locked before the subscriptions, and until a message is delivered and sent. That keeps the order.
     waiting: Mutex<Waiting>,
     began_waiting: Notify,
-}
-
-pub(crate) fn check_lengths(channel: &[u8], message: &[u8]) -> Result<(), Reply> {
-    if channel.len() > CHANNEL_BYTES_MAX {
-        return Err(Reply::error(format!("ERR the channel exceeds {CHANNEL_BYTES_MAX} bytes")));
-    }
-    if message.len() > REDIS_MESSAGE_BYTES_MAX {
-        return Err(Reply::error(format!(
-            "ERR the message exceeds {REDIS_MESSAGE_BYTES_MAX} bytes"
-        )));
-    }
-    Ok(())
-}
-
-/// Checks a name as a key. A pattern must be granted whatever it matches.
-pub(crate) fn check_grant(grant: &Grant, scope: Scope, by: By, name: &[u8]) -> Result<(), Reply> {
-    let literal =
-        name.split(|byte| by == By::Pattern && b"*?[\\".contains(byte)).next().unwrap_or(name);
-    grant.check(scope, TABLE, key_prefix(literal)).map_err(|denial| failed(&denial.into()))
 }
 
 impl Channels {
@@ -108,10 +78,6 @@ impl Channels {
         lock(&self.subscriptions)[by as usize].keys().cloned().collect()
     }
 
-    pub(crate) fn pattern_bytes(&self) -> usize {
-        bytes_of(&lock(&self.subscriptions)[By::Pattern as usize])
-    }
-
     pub(crate) fn resources(&self) -> [Resource; 3] {
         let [messages, bytes] = lock(&self.waiting).resources();
         let patterns = Resource::bytes(
@@ -125,9 +91,14 @@ impl Channels {
     pub(crate) fn subscribers(&self, channel: &[u8]) -> usize {
         lock(&self.subscriptions)[By::Name as usize].get(channel).map_or(0, Vec::len)
     }
+}
 
-    /// Counts the subscriptions that a message would reach.
-    pub(crate) fn receivers(&self, channel: &[u8]) -> usize {
+impl Subscribers for Channels {
+    fn pattern_bytes(&self) -> usize {
+        bytes_of(&lock(&self.subscriptions)[By::Pattern as usize])
+    }
+
+    fn receivers(&self, channel: &[u8]) -> usize {
         receivers(&lock(&self.subscriptions), channel).map(|(_, outboxes)| outboxes.len()).sum()
     }
 }
@@ -155,9 +126,9 @@ impl Server {
         &self,
         connection: usize,
         after: &VersionVector,
-        publications: Vec<[Bytes; 2]>,
+        messages: Vec<ChannelMessage>,
     ) {
-        for [channel, content] in publications {
+        for ChannelMessage { channel, content } in messages {
             let published = Published {
                 region: self.region.name(),
                 connection: connection as u64,

@@ -4,7 +4,6 @@ mod commands;
 mod dispatch;
 mod flush;
 mod handshake;
-mod history;
 mod information;
 mod multi;
 #[cfg(test)]
@@ -13,7 +12,6 @@ mod pipeline;
 mod scripts;
 mod subscriptions;
 mod waits;
-mod watch;
 
 use core::future::{pending, poll_fn};
 use core::pin::{Pin, pin};
@@ -23,19 +21,16 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::time::{Instant, sleep_until, timeout};
-use tombolo_actors::ClientContext;
 use tombolo_api::mount::{Admission, Refusal, Socket};
-use tombolo_causality::Session;
-use tombolo_replication::read_router::Hop;
-use tombolo_resp::{Bytes, Protocol, Reply, RequestError, RequestLimits};
+use tombolo_redis_executor::RedisClient;
+use tombolo_resp::{Bytes, Reply, RequestError, RequestLimits};
 
-use self::history::History;
 use self::multi::Multi;
-use self::pipeline::Pipeline;
+use self::pipeline::PendingCommands;
 use self::subscriptions::Subscriptions;
-use self::watch::Watched;
 use crate::Server;
 use crate::budget::Held;
+use crate::frontend::ConnectionFrontend;
 use crate::stream::Stream;
 
 /// The memory of one command or transaction, unless two of the longest values take more.
@@ -63,16 +58,11 @@ struct Connection<'a> {
     name: Option<Bytes>,
     /// The time by which a client without a token must have sent one.
     login_deadline: Instant,
-    protocol: Protocol,
-    database: usize,
-    /// It has a session only while a batch runs: that of the batch's database.
-    context: ClientContext,
-    history: History,
+    client: RedisClient<ConnectionFrontend<'a>>,
     /// The memory of the request that is being dispatched.
     request_bytes: usize,
-    pipeline: Pipeline,
+    pending: PendingCommands,
     multi: Option<Multi>,
-    watched: Watched,
     subscriptions: Subscriptions,
 }
 
@@ -83,22 +73,21 @@ pub(crate) async fn serve(server: Arc<Server>, socket: Socket, admission: Admiss
     static IDS: AtomicUsize = AtomicUsize::new(1);
     let _open = Held::new(&server.metrics.connections, 1);
     let ended = pin!(admission.ended());
+    let id = IDS.fetch_add(1, Ordering::Relaxed);
+    let combiner = server.combiner_of_this_worker();
+    let frontend = ConnectionFrontend { server: Arc::clone(&server), admission: &admission, id };
     let mut connection = Connection {
         admission: &admission,
         ended,
         stream: Stream::new(socket),
         memory: server.budget.hold(0),
-        id: IDS.fetch_add(1, Ordering::Relaxed),
+        id,
         name: None,
         login_deadline: Instant::now() + server.region.settings().http.keep_alive,
-        protocol: Protocol::Resp2,
-        database: 0,
-        context: ClientContext::new(Hop::First, Session::new()),
-        history: History::default(),
+        client: RedisClient::new(Arc::clone(&server.executor), combiner, frontend),
         request_bytes: 0,
-        pipeline: Pipeline::default(),
+        pending: PendingCommands::default(),
         multi: None,
-        watched: Watched::default(),
         subscriptions: Subscriptions::new(&server),
         server,
     };
@@ -123,7 +112,7 @@ impl Connection<'_> {
                 }
                 Err(error) => self.refuse(Reply::error(format!("ERR {error}"))),
             }
-            if self.pipeline.is_full() || self.stream.is_congested() {
+            if self.pending.is_full() || self.stream.is_congested() {
                 break;
             }
         }
@@ -149,7 +138,7 @@ impl Connection<'_> {
     }
 
     fn needs_token(&self) -> bool {
-        self.context.principal.is_none() && self.server.region.settings().security.tokens
+        self.client.context.principal.is_none() && self.server.region.settings().security.tokens
     }
 
     fn limits(&self) -> RequestLimits {
@@ -168,7 +157,7 @@ impl Connection<'_> {
                 self.admission.record_denial(code);
             }
         }
-        self.stream.push(reply, self.protocol);
+        self.stream.push(reply, self.client.protocol);
     }
 
     /// Moves bytes and messages. Returns true if `event` has come, or false after any other progress.
@@ -194,9 +183,10 @@ impl Connection<'_> {
 
     fn check_memory(&mut self) -> Result<(), Closed> {
         let queued = self.request_bytes
-            + self.pipeline.bytes
+            + self.pending.bytes
             + self.multi.as_ref().map_or(0, |multi| multi.bytes);
-        let bytes = self.stream.bytes() + queued + self.watched.bytes + self.subscriptions.bytes;
+        let bytes =
+            self.stream.bytes() + queued + self.client.watched.bytes() + self.subscriptions.bytes;
         self.memory.resize(bytes.saturating_sub(OWN_BYTES));
         if bytes <= OWN_BYTES
             || bytes <= REDIS_CONNECTION_BYTES_MAX

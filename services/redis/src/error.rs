@@ -1,22 +1,7 @@
-//! The first word of an error tells a client whether its command was applied, and whether to retry.
+//! These errors arise in a connection. Their first words mean what those of [`tombolo_redis_executor::error_reply`] do.
 
-use tombolo_actors::RequestError;
 use tombolo_api::mount::Refusal;
-use tombolo_replication::request::{ErrorCode, RequestOutcome};
 use tombolo_resp::Reply;
-
-pub(crate) fn failed(error: &RequestError) -> Reply {
-    let failure = error.failure();
-    let prefix = match failure.code {
-        _ if failure.outcome != RequestOutcome::NotApplied => "UNCONFIRMED",
-        ErrorCode::StorageFull => "OOM",
-        ErrorCode::Unauthenticated => "NOAUTH",
-        ErrorCode::Forbidden => "NOPERM",
-        _ if failure.is_retryable => "TRYAGAIN",
-        _ => "ERR",
-    };
-    Reply::error(format!("{prefix} {failure}"))
-}
 
 /// Words a refusal that came before the command.
 pub(crate) fn refused(refusal: &Refusal) -> Reply {

@@ -1,50 +1,41 @@
 //! This crate serves Redis clients.
 //!
 //! ```text
-//! socket ─▶ connection ─▶ batch ─▶ execute ─┬─ reads ──▶ a view
-//!               │                           ├─ writes ─▶ the leader, or the home region
-//!               └─ channels ◀─▶ regions     └─ long work ─▶ a blocking thread, then the leader
+//! socket ─▶ connection ─┬─ commands on data ─▶ tombolo-redis-executor ─▶ a view, the leader or the home
+//!                       ├─ blocking pops ◀─ blocked
+//!                       └─ subscriptions ◀─ channels ◀─▶ other regions
 //! ```
 //!
-//! Each connection is a task on an HTTP worker. The commands that have arrived together form one batch, which shares a
-//! sync. No reply rests on a write that is not durable.
+//! Each connection is a task on an HTTP worker. The commands that have arrived together form one pipeline, which shares
+//! a sync.
 
-mod attempt;
-mod batch;
 mod blocked;
 mod budget;
-mod caches;
 mod channels;
-mod combining;
 mod connection;
 mod error;
-mod execute;
-mod forwarding;
+mod frontend;
 mod metrics;
-mod procedure;
-mod reads;
+mod script_cache;
 mod stream;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, ThreadId};
 
 use futures_util::future::LocalBoxFuture;
-use tokio::sync::RwLock;
 use tokio::task::{JoinHandle, spawn_local};
-use tombolo_actors::host::permits::ReadPermits;
 use tombolo_actors::metrics::{IntCounter, Page};
-use tombolo_actors::{ForwardHandler, Region};
+use tombolo_actors::{ForwardHandler, RestrictedRegion};
 use tombolo_api::mount::{Admission, Resource, Socket, SocketService};
+use tombolo_redis_executor::{Combiner, Executor};
 
-use self::batch::{DATABASES, table_of};
 use self::blocked::Blocked;
 use self::budget::Budget;
-use self::caches::{Cursors, Scripts};
 use self::channels::Channels;
+use self::frontend::{BackgroundCounter, run_lua};
 use self::metrics::RedisMetrics;
-
-/// The long scripts that run at once.
-const BACKGROUND_SCRIPTS: usize = 1;
+use self::script_cache::Scripts;
 
 /// The Redis server of one region.
 #[derive(Debug)]
@@ -56,36 +47,34 @@ pub struct Redis {
 /// The state that all connections share.
 #[derive(Debug)]
 struct Server {
-    region: Region,
+    region: RestrictedRegion,
     budget: Budget,
     metrics: RedisMetrics,
-    channels: Channels,
+    channels: Arc<Channels>,
     blocked: Blocked,
     scripts: Scripts,
-    cursors: Cursors,
-    /// Runaway scripts have permits of their own, so that they delay no scan.
-    script_permits: ReadPermits,
-    command_permits: ReadPermits,
-    /// Long scripts share their table's lock until they have written. One that was overtaken takes it alone.
-    script_locks: HashMap<&'static str, RwLock<()>>,
+    executor: Arc<Executor>,
+    /// Each worker combines its own connections, so that no reply wakes another thread.
+    combiners: Mutex<HashMap<ThreadId, Combiner>>,
 }
 
 impl Redis {
     /// Starts the server's tasks in the current actix system. It answers forwarded commands until it is dropped.
-    pub fn start(region: &Region) -> Arc<dyn SocketService> {
+    pub fn start(region: &RestrictedRegion) -> Arc<dyn SocketService> {
         let shares = region.settings().memory_shares();
         let metrics = RedisMetrics::default();
+        let channels = Arc::new(Channels::default());
+        let observer = Box::new(BackgroundCounter(metrics.background_runs.clone()));
+        let executor = Executor::new(region.clone(), run_lua, channels.clone(), observer);
         let server = Arc::new(Server {
             region: region.clone(),
             budget: Budget::new(metrics.memory_bytes.clone(), shares.redis_bytes),
             metrics,
-            channels: Channels::default(),
-            blocked: Blocked::default(),
+            channels,
+            blocked: Blocked::new(),
             scripts: Scripts::default(),
-            cursors: Cursors::default(),
-            script_permits: ReadPermits::new(BACKGROUND_SCRIPTS),
-            command_permits: ReadPermits::for_pages(shares),
-            script_locks: (0..DATABASES).map(|it| (table_of(it), RwLock::default())).collect(),
+            executor,
+            combiners: Mutex::default(),
         });
         region.set_command_handler(&(Arc::clone(&server) as Arc<dyn ForwardHandler>));
         let tasks = [
@@ -94,6 +83,12 @@ impl Redis {
             spawn_local(Arc::clone(&server).wake_blocked()),
         ];
         Arc::new(Self { server, tasks })
+    }
+}
+
+impl Server {
+    fn combiner_of_this_worker(&self) -> Combiner {
+        lock(&self.combiners).entry(thread::current().id()).or_default().clone()
     }
 }
 
@@ -124,9 +119,4 @@ impl Drop for Redis {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Returns a number that clients cannot predict.
-fn random() -> u64 {
-    std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), ())
 }

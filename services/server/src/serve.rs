@@ -198,7 +198,7 @@ fn mounts(region: &Region, pages: Option<Pages>) -> Protocols {
     if let Some(pages) = pages {
         mounts.push(Box::new(pages));
     }
-    (mounts, Some(Redis::start(region)))
+    (mounts, Some(Redis::start(&restricted)))
 }
 
 /// Returns the Redis listener's part of the ready line.

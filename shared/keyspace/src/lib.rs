@@ -11,6 +11,7 @@ mod fault;
 mod glob;
 mod open_key;
 mod random;
+mod script;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -20,5 +21,6 @@ pub use budget::Limits;
 pub use command::{Access, Blocking, Command, check_arity};
 pub use fault::Abort;
 pub use glob::matches;
+pub use script::{Eval, Script};
 pub use store::{Store, item_key};
-pub use transaction::{Eval, Transaction};
+pub use transaction::Transaction;

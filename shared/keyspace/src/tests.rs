@@ -6,7 +6,7 @@ use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Reply};
 
 use self::memory::Memory;
-use crate::{Abort, Blocking, Command, Limits, Transaction, matches};
+use crate::{Abort, Blocking, Command, Limits, Script, Transaction, matches};
 
 const LIMITS: Limits = Limits { value_bytes_max: 10_000, steps: 50_000, bytes: 200_000 };
 
@@ -17,7 +17,7 @@ fn request(line: &str) -> (&'static Command, Vec<Bytes>) {
 
 /// A script is a number, and calls its arguments that often.
 fn begin(store: &mut Memory, now_ms: u64) -> Transaction<'_> {
-    let eval: crate::Eval = &|source, _, arguments, call, _| {
+    let eval: crate::Eval = &|Script { source, arguments, call, .. }| {
         let calls = 0..tombolo_resp::parse_integer(source).unwrap();
         Ok(Reply::count(calls.map_while(|_| call(arguments.to_vec())).count()))
     };

@@ -14,17 +14,7 @@ use crate::arguments::Request;
 use crate::fault::{Fault, Outcome, ensure};
 use crate::open_key::OpenKey;
 use crate::random::Random;
-use crate::{Abort, Command, Limits, Store, check_arity, item_key};
-
-/// Runs a script, given its source, `KEYS`, `ARGV`, `redis.call`, and a function that turns the name of a lacking
-/// library into an error message. If either function returns `None`, the script must stop, and its result is ignored.
-pub type Eval<'a> = &'a dyn Fn(
-    &Bytes,
-    &[Bytes],
-    &[Bytes],
-    &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
-    &dyn Fn(&str) -> Option<String>,
-) -> Result<Reply, Abort>;
+use crate::{Abort, Command, Eval, Limits, Store, check_arity, item_key};
 
 /// A pipeline, a `MULTI` or a script on one database.
 pub struct Transaction<'a> {

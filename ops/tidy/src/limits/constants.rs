@@ -6,7 +6,7 @@ use crate::Tree;
 use crate::code::{code, is_word, line_of, without_tests};
 
 /// The product's folders. Limits of tools, tests and the simulation are not listed.
-const PRODUCT: [&str; 9] = [
+const PRODUCT: [&str; 10] = [
     "shared/",
     "regions/settings/",
     "regions/tls/",
@@ -15,6 +15,7 @@ const PRODUCT: [&str; 9] = [
     "regions/storage/",
     "regions/postgres/",
     "regions/actors/",
+    "regions/redis-executor/",
     "services/",
 ];
 

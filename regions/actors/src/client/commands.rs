@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use tokio::time::Instant;
+use tombolo_causality::VersionVector;
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::Guarantees;
@@ -13,7 +14,7 @@ use tombolo_storage::View;
 
 use super::call::{Call, Served};
 use super::home::survives_failover;
-use super::{Client, ClientContext};
+use super::{CheckedView, Client, ClientContext};
 use crate::error::{RequestError, SubmitError};
 use crate::leader::{Finished, Procedure, ProcedureScope};
 
@@ -48,20 +49,19 @@ impl core::fmt::Debug for Commands<'_> {
 }
 
 impl ClientContext {
-    /// Returns true if `view` has all that the session has written and read.
-    pub fn is_shown_by(&self, view: &View) -> bool {
-        view.vector().descends(self.session.written())
-            && view.vector().descends(self.session.read())
+    /// Returns true if the changes `visible` have all that the session has written and read.
+    pub fn is_shown_by(&self, visible: &VersionVector) -> bool {
+        visible.descends(self.session.written()) && visible.descends(self.session.read())
     }
 }
 
 impl Client<'_> {
-    /// Returns a view at the table's read level. The caller checks each key against the grant, adds what it
-    /// reads to the session, and judges deadlines by [`ClientContext::expiry_ms`].
+    /// Returns a view at the table's read level. The caller adds what it reads to the session, and judges
+    /// deadlines by [`Self::expiry_ms`].
     pub async fn view_for(
         &mut self,
         commands: Commands<'_>,
-    ) -> Result<Executed<Arc<View>>, RequestError> {
+    ) -> Result<Executed<CheckedView>, RequestError> {
         self.grant()?.check_scope(Scope::Read)?;
         self.grant()?.check_table(commands.table)?;
         let typed = || commands.to_request(false);
@@ -70,8 +70,7 @@ impl Client<'_> {
             Some(view) => Served::Here(view),
             None => call.read(Some(commands.table), None, None).await?,
         };
-        self.check_caught_up()?;
-        self.executed(served)
+        self.served_view(served)
     }
 
     /// Works like [`Self::view_for`], for commands whose cursors only this region knows. It waits longer for the
@@ -79,21 +78,21 @@ impl Client<'_> {
     pub async fn view_here(
         &mut self,
         commands: Commands<'_>,
-    ) -> Result<Executed<Arc<View>>, RequestError> {
+    ) -> Result<Executed<CheckedView>, RequestError> {
         let table = self.region.view().catalog().by_name(commands.table).cloned();
         if table.is_none_or(|table| table.shape.consistency == Consistency::Strong) {
             return self.view_for(commands).await;
         }
         let patient = Guarantees { wait: Guarantees::default().timeout, ..Guarantees::default() };
         let view = self.view(Some(commands.table), None, patient).await?;
-        Ok(Executed::Here(view.into_unchecked(self.region)))
+        Ok(Executed::Here(view))
     }
 
     /// Works like [`Self::view_for`]. But if the table has a home, the view is one on which that could decide a write.
     pub async fn view_at_home(
         &mut self,
         commands: Commands<'_>,
-    ) -> Result<Executed<Arc<View>>, RequestError> {
+    ) -> Result<Executed<CheckedView>, RequestError> {
         let table = self.region.view().catalog().by_name(commands.table).cloned();
         let Some(table) = table.filter(|table| table.shape.strategy.home().is_some()) else {
             return self.view_for(commands).await;
@@ -102,17 +101,27 @@ impl Client<'_> {
         self.grant()?.check_table(commands.table)?;
         let typed = || commands.to_request(false);
         let served = self.call(Guarantees::default(), Some(&typed))?.view_at_home(&table).await?;
-        self.check_caught_up()?;
-        self.executed(served)
+        self.served_view(served)
     }
 
-    /// Runs a procedure from `create`, and returns it once its writes have the table's guarantees. It takes another
+    /// Returns the time up to which deadlines have passed for the last of these views, in ms since 1970.
+    pub fn expiry_ms(&self) -> u64 {
+        self.context.expiry_ms(self.region)
+    }
+
+    /// Returns the latest view and its time, for commands whose reads the leader checks afterwards.
+    pub fn timed_view(&self) -> Result<(CheckedView, u64), RequestError> {
+        let (view, expiry_ms) = self.region.timed_view()?;
+        Ok((self.checked(view)?, expiry_ms))
+    }
+
+    /// Runs a procedure from `create`, and returns its output once its writes have the table's guarantees. It takes another
     /// only if the last has written nothing.
-    pub async fn run(
+    pub async fn run<P: Procedure>(
         &mut self,
         commands: Commands<'_>,
-        create: &dyn Fn() -> Box<dyn Procedure>,
-    ) -> Result<Executed<Box<dyn Procedure>>, RequestError> {
+        create: &dyn Fn() -> P,
+    ) -> Result<Executed<P::Output>, RequestError> {
         self.grant()?.check_scope(Scope::Write)?;
         let id = self.table(commands.table)?.id;
         let typed = || commands.to_request(true);
@@ -134,10 +143,21 @@ impl Client<'_> {
         self.executed(served)
     }
 
+    fn served_view(
+        &mut self,
+        served: Served<Arc<View>>,
+    ) -> Result<Executed<CheckedView>, RequestError> {
+        self.check_caught_up()?;
+        match self.executed(served)? {
+            Executed::Here(view) => Ok(Executed::Here(self.checked(view)?)),
+            Executed::Elsewhere(answer) => Ok(Executed::Elsewhere(answer)),
+        }
+    }
+
     fn executed<T>(&mut self, served: Served<T>) -> Result<Executed<T>, RequestError> {
         match served {
-            Served::Here(it) => Ok(Executed::Here(it)),
-            Served::Elsewhere(reply) => self.receive(reply, |it| match it {
+            Served::Here(output) => Ok(Executed::Here(output)),
+            Served::Elsewhere(reply) => self.receive(reply, |response| match response {
                 ItemResponse::Replies(replies) => Some(Executed::Elsewhere(replies)),
                 _ => None,
             }),
@@ -150,7 +170,7 @@ impl Call<'_> {
     fn plain_view(&self, table: &str) -> Option<Arc<View>> {
         let view = self.region.view();
         let level = view.catalog().by_name(table)?.shape.consistency;
-        (level == Consistency::Eventual && self.client.is_shown_by(&view)).then_some(view)
+        (level == Consistency::Eventual && self.client.is_shown_by(view.vector())).then_some(view)
     }
 
     async fn view_at_home(
@@ -174,12 +194,12 @@ impl Call<'_> {
     }
 
     /// Runs a procedure in a region that has what the session has read elsewhere.
-    async fn run_after_session(
+    async fn run_after_session<P: Procedure>(
         &mut self,
         table: Arc<TableDefinition>,
-        create: &dyn Fn() -> Box<dyn Procedure>,
-    ) -> Result<Served<Box<dyn Procedure>>, RequestError> {
-        if !self.client.is_shown_by(&self.region.view()) {
+        create: &dyn Fn() -> P,
+    ) -> Result<Served<P::Output>, RequestError> {
+        if !self.client.is_shown_by(self.region.view().vector()) {
             let demand = self.demand_of_write(Some(&table), None);
             if let Some(reply) = self.satisfy(demand).await? {
                 return Ok(Served::Elsewhere(reply));
@@ -189,11 +209,11 @@ impl Call<'_> {
         Ok(Served::Here(procedure))
     }
 
-    async fn run_here(
+    async fn run_here<P: Procedure>(
         &mut self,
         table: Arc<TableDefinition>,
-        procedure: Box<dyn Procedure>,
-    ) -> Result<Finished, RequestError> {
+        procedure: P,
+    ) -> Result<Finished<P::Output>, RequestError> {
         let commit_point = table.shape.strategy.home().map(|_| self.region.commit_point(&table));
         let scope =
             ProcedureScope { table, principal: self.client.principal.clone(), commit_point };
@@ -204,11 +224,11 @@ impl Call<'_> {
         Ok(finished)
     }
 
-    async fn run_at_home(
+    async fn run_at_home<P: Procedure>(
         &mut self,
         table: &TableDefinition,
-        create: &dyn Fn() -> Box<dyn Procedure>,
-    ) -> Result<Served<Box<dyn Procedure>>, RequestError> {
+        create: &dyn Fn() -> P,
+    ) -> Result<Served<P::Output>, RequestError> {
         let deadline = Instant::now() + self.guarantees.timeout;
         let moved = || SubmitError::NotHome(Box::default());
         let tables =

@@ -8,15 +8,19 @@
 //! - [`LocalDocuments`] reaches the checkpoints of CouchDB's clients, and no other item.
 
 use core::time::Duration;
+use std::sync::Arc;
 
-use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tokio::time::Instant;
+use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_replication::access::Scope;
 use tombolo_replication::feed::FeedBatch;
-use tombolo_replication::{ItemKey, Key, TableId};
+use tombolo_replication::{ItemKey, Key, Membership, Reign, TableId};
 use tombolo_settings::Settings;
+use tombolo_storage::Prefetched;
 
 use super::{CheckedView, Client, ClientContext, FeedAccess, LocalDocuments};
 use crate::error::RequestError;
+use crate::peers::forwarding::ForwardHandler;
 use crate::peers::pubsub::PubSub;
 use crate::region::{ConsumerPermit, Region};
 use crate::status::health::Impairment;
@@ -73,6 +77,20 @@ impl RestrictedRegion {
         LocalDocuments { region: &self.0, table }
     }
 
+    /// Reads rows ahead for the leader, which alone can look at them.
+    pub fn prefetch(&self, table: &TableId, keys: &[Key]) -> Prefetched {
+        self.0.prefetch_items(&mut keys.iter().map(|key| (table, key)))
+    }
+
+    /// Tests each new view and acknowledgement until `is_done`, the deadline, or the region's stop.
+    pub async fn await_progress(
+        &self,
+        deadline: Instant,
+        mut is_done: impl FnMut(&CheckedView) -> bool,
+    ) {
+        self.0.await_progress(deadline, |_| is_done(&self.view())).await;
+    }
+
     /// Runs `work` on a blocking thread, as one of the feed's readers.
     pub async fn with_feed<T: Send + 'static>(
         &self,
@@ -120,6 +138,43 @@ impl RestrictedRegion {
 
     pub fn impairment(&self) -> Option<Impairment> {
         self.0.impairment()
+    }
+
+    pub fn now_ms(&self) -> u64 {
+        self.0.now_ms()
+    }
+
+    pub fn started_at_ms(&self) -> u64 {
+        self.0.started_at_ms()
+    }
+
+    pub fn is_catching_up(&self) -> bool {
+        self.0.is_catching_up()
+    }
+
+    pub fn is_storage_full(&self) -> bool {
+        self.0.is_storage_full()
+    }
+
+    pub fn members(&self) -> Arc<Membership> {
+        self.0.members()
+    }
+
+    pub fn holders(&self, dot: &Dot) -> Vec<RegionId> {
+        self.0.holders(dot)
+    }
+
+    pub fn unconfirmed_holders(
+        &self,
+        view: &CheckedView,
+        reign: &Reign,
+        dot: Dot,
+    ) -> Vec<RegionId> {
+        self.0.unconfirmed_holders(&view.clone().into_unchecked(&self.0), reign, dot)
+    }
+
+    pub fn set_command_handler(&self, handler: &Arc<dyn ForwardHandler>) {
+        self.0.set_command_handler(handler);
     }
 
     pub fn expiry_ms(&self) -> u64 {

@@ -19,6 +19,7 @@ use super::call::Served;
 use super::{Client, ClientContext, find_table};
 use crate::error::RequestError;
 use crate::host::reads::in_background;
+use crate::leader::ViewMark;
 use crate::region::Region;
 
 static NO_TABLES: Grant =
@@ -131,6 +132,16 @@ impl CheckedView {
     /// Returns true if the state is in a database, so that a read may wait for the network.
     pub fn is_remote(&self) -> bool {
         self.view.is_remote()
+    }
+
+    /// Returns true if the state exceeds its cache, so that the rows of a write are worth reading ahead.
+    pub fn needs_prefetch(&self) -> bool {
+        self.view.needs_prefetch()
+    }
+
+    /// Returns a mark, by which the leader finds the writes after this view.
+    pub fn mark(&self) -> ViewMark {
+        ViewMark(Arc::clone(&self.view))
     }
 
     /// Iterates over the granted tables in name order.

@@ -1,9 +1,9 @@
-//! A procedure reads and writes the items of one table in one step of the leader, so nothing comes between.
+//! A command such as `INCR` reads an item and then writes it, and no other write may come between.
 //!
-//! It sees staged writes, so its result is returned only once they are durable. It must bound its own time.
+//! So it runs as a *procedure*: code that reads and writes one table in one step of the leader. A procedure sees staged
+//! writes, so its output is returned only once they are durable. It must bound its own time.
 
-use core::any::Any;
-use core::fmt::Debug;
+use core::fmt;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -22,37 +22,27 @@ use crate::error::{RequestError, SubmitError};
 use crate::host::clock::{instant, wall_ms};
 use crate::status::metrics::WriteTimes;
 
-/// Code that runs in the leader, and keeps its own result.
-pub trait Procedure: Any + Debug + Send {
+/// Code that runs in the leader.
+pub trait Procedure: Send + 'static {
+    /// What it returns to its client.
+    type Output: Send + 'static;
+
     /// Returns the keys whose rows are worth reading ahead.
     fn keys(&self) -> &[Key];
 
-    /// Returns the rows that it has [read ahead](crate::Region::prefetch_items) itself. The leader asks just before it runs.
-    fn take_prefetched(&mut self) -> Prefetched {
-        Prefetched::default()
-    }
+    /// Learns that its turn has come, and adds the rows that it has read ahead itself. The leader may still refuse it.
+    fn prepare(&mut self, prefetched: &mut Prefetched);
 
-    /// Runs once.
-    fn run(&mut self, items: &mut dyn Items);
+    /// Reads and writes its table.
+    fn run(self, table: &mut LeaderTable<'_>) -> Self::Output;
 }
 
-/// The table of a procedure, as far as the client's grant covers it.
-pub trait Items {
-    /// Returns the time up to which deadlines have passed, in ms since 1970.
-    fn now_ms(&self) -> u64;
+/// A view that serves only for [`LeaderTable::may_have_changed`].
+#[derive(Clone, Debug)]
+pub struct ViewMark(pub(crate) Arc<View>);
 
-    /// Returns the latest state of an item.
-    fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, RequestError>;
-
-    /// False if no item under `prefix` has been written since `view`.
-    fn may_have_changed(&self, prefix: &str, view: &View) -> Result<bool, RequestError>;
-
-    /// Writes distinct items as one change, or not at all. It does not delete expired items first.
-    fn write(&mut self, writes: Vec<(Key, Operation)>) -> Result<(), RequestError>;
-}
-
-/// A procedure that has run, and its last change.
-pub(crate) type Finished = (Box<dyn Procedure>, Option<WriteAnswer>);
+/// The output of a procedure, and its last change.
+pub(crate) type Finished<T> = (T, Option<WriteAnswer>);
 
 /// The terms on which a procedure runs.
 #[derive(Debug)]
@@ -62,18 +52,19 @@ pub(crate) struct ProcedureScope {
     pub(crate) commit_point: Option<CommitPoint>,
 }
 
-#[derive(Debug, Message)]
+#[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct RunProcedure {
-    pub(crate) procedure: Box<dyn Procedure>,
+pub(crate) struct RunProcedure<P: Procedure> {
+    pub(crate) procedure: P,
     pub(crate) scope: ProcedureScope,
     pub(crate) clock_ms: u64,
     pub(crate) prefetched: Prefetched,
     pub(crate) enqueued: Instant,
-    pub(crate) reply: oneshot::Sender<Result<Finished, SubmitError>>,
+    pub(crate) reply: oneshot::Sender<Result<Finished<P::Output>, SubmitError>>,
 }
 
-struct Step<'a> {
+/// The latest state of a procedure's table, as far as the client's grant covers it.
+pub struct LeaderTable<'a> {
     leader: &'a mut LeaderActor,
     ctx: &'a mut Context<LeaderActor>,
     scope: ProcedureScope,
@@ -82,10 +73,10 @@ struct Step<'a> {
     last: Option<WriteAnswer>,
 }
 
-impl Handler<RunProcedure> for LeaderActor {
+impl<P: Procedure> Handler<RunProcedure<P>> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, run: RunProcedure, ctx: &mut Self::Context) {
+    fn handle(&mut self, run: RunProcedure<P>, ctx: &mut Self::Context) {
         if self.is_fetch_queue_full() {
             send_reply(run.reply, Err(SubmitError::Overloaded));
         } else if let Some(run) = self.unless_fetching(run, ctx) {
@@ -94,7 +85,7 @@ impl Handler<RunProcedure> for LeaderActor {
     }
 }
 
-impl ReadsItems for RunProcedure {
+impl<P: Procedure> ReadsItems for RunProcedure<P> {
     fn items(&self) -> fetching::Items<'_> {
         Box::new(self.procedure.keys().iter().map(|key| (&self.scope.table.id, key)))
     }
@@ -105,7 +96,7 @@ impl ReadsItems for RunProcedure {
 }
 
 impl LeaderActor {
-    fn run_procedure(&mut self, run: RunProcedure, ctx: &mut Context<Self>) {
+    fn run_procedure<P: Procedure>(&mut self, run: RunProcedure<P>, ctx: &mut Context<Self>) {
         if run.scope.commit_point.is_none() {
             return self.decide_procedure(run, ctx);
         }
@@ -114,16 +105,16 @@ impl LeaderActor {
         });
     }
 
-    fn decide_procedure(&mut self, run: RunProcedure, ctx: &mut Context<Self>) {
+    fn decide_procedure<P: Procedure>(&mut self, run: RunProcedure<P>, ctx: &mut Context<Self>) {
         let RunProcedure { mut procedure, scope, clock_ms, mut prefetched, enqueued, reply } = run;
-        prefetched.extend(procedure.take_prefetched());
+        procedure.prepare(&mut prefetched);
         let dequeued = instant();
-        let mut step = Step { leader: self, ctx, scope, clock_ms, prefetched, last: None };
-        if let Err(error) = step.admit(procedure.keys()) {
+        let mut table = LeaderTable { leader: self, ctx, scope, clock_ms, prefetched, last: None };
+        if let Err(error) = table.admit(procedure.keys()) {
             return self.decline(error, reply);
         }
-        procedure.run(&mut step);
-        let last = step.last;
+        let output = procedure.run(&mut table);
+        let last = table.last;
         let staged = instant();
         let metrics = Arc::clone(&self.metrics);
         if self.is_failed {
@@ -133,13 +124,13 @@ impl LeaderActor {
             if result.is_ok() && last.is_some() {
                 metrics.observe(&WriteTimes { enqueued, dequeued, staged, durable: instant() });
             }
-            send_reply(reply, result.map(|()| (procedure, last)));
+            send_reply(reply, result.map(|()| (output, last)));
         });
         self.count_batch_time(staged - dequeued, ctx);
     }
 }
 
-impl Step<'_> {
+impl LeaderTable<'_> {
     /// Checks that this region decides for the table, and has room for writes to `keys`.
     fn admit(&mut self, keys: &[Key]) -> Result<(), SubmitError> {
         let ProcedureScope { table, commit_point, .. } = &self.scope;
@@ -168,14 +159,14 @@ impl Step<'_> {
         let Some(principal) = &self.scope.principal else { return Ok(()) };
         Ok(principal.grant.check(scope, self.scope.table.name.as_str(), key.as_str())?)
     }
-}
 
-impl Items for Step<'_> {
-    fn now_ms(&self) -> u64 {
+    /// Returns the time up to which deadlines have passed, in ms since 1970.
+    pub fn now_ms(&self) -> u64 {
         self.leader.machine.catalog().expiry_ms(self.clock_ms)
     }
 
-    fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, RequestError> {
+    /// Returns the latest state of an item.
+    pub fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, RequestError> {
         self.authorize(Scope::Read, key)?;
         let item = ItemKey { table: self.scope.table.id, key: key.clone() };
         Ok(self
@@ -185,12 +176,14 @@ impl Items for Step<'_> {
             .inspect_err(|error| self.leader.fail(error))?)
     }
 
-    fn may_have_changed(&self, prefix: &str, view: &View) -> Result<bool, RequestError> {
+    /// False if no item under `prefix` has been written since `view`.
+    pub fn may_have_changed(&self, prefix: &str, view: &ViewMark) -> Result<bool, RequestError> {
         let range = KeyRange::all().with_prefix(prefix);
-        Ok(self.leader.overlay.may_have_changed(&self.scope.table.id, &range, view)?)
+        Ok(self.leader.overlay.may_have_changed(&self.scope.table.id, &range, &view.0)?)
     }
 
-    fn write(&mut self, writes: Vec<(Key, Operation)>) -> Result<(), RequestError> {
+    /// Writes distinct items as one change, or not at all. It does not delete expired items first.
+    pub fn write(&mut self, writes: Vec<(Key, Operation)>) -> Result<(), RequestError> {
         if writes.is_empty() {
             return Ok(());
         }
@@ -205,5 +198,11 @@ impl Items for Step<'_> {
         self.last =
             Some(WriteAnswer { dot, items: AnsweredItems::Decided(PerItem::new()), times: None });
         Ok(())
+    }
+}
+
+impl fmt::Debug for LeaderTable<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LeaderTable").field("scope", &self.scope).finish_non_exhaustive()
     }
 }

@@ -51,11 +51,11 @@ impl Region {
     }
 
     /// Runs `procedure` in the leader. Returns once all that it has read and written is durable here.
-    pub(crate) async fn run_procedure(
+    pub(crate) async fn run_procedure<P: Procedure>(
         &self,
-        procedure: Box<dyn Procedure>,
+        procedure: P,
         scope: ProcedureScope,
-    ) -> Result<Finished, SubmitError> {
+    ) -> Result<Finished<P::Output>, SubmitError> {
         if self.0.views.load().is_state_behind() {
             Box::pin(self.wait_for_state_file(Instant::now() + Guarantees::default().timeout))
                 .await;

@@ -1,4 +1,4 @@
-//! These scenarios run the application, whose bank has a home.
+//! These scenarios run the application, whose bank has a home, or Redis clients.
 
 use super::Scenario;
 use super::Step::{CutOffHome, Expect, Mend, Ready, Wait};
@@ -26,5 +26,20 @@ pub(super) const ALL: &[Scenario] = &[
         regions: 3,
         tune: |plan| workload(plan, 12_000),
         steps: &[Ready, Expect(&[], &[P::LeaseRenewed])],
+    },
+    Scenario {
+        name: "Redis clients whose home is cut off",
+        regions: 3,
+        tune: |plan| {
+            workload(plan, 12_000);
+            plan.devices_w = Some(1);
+        },
+        steps: &[
+            Ready, Wait(2_000), CutOffHome, Wait(3_000), Mend,
+            Expect(&[], &[
+                P::RedisCombined, P::RedisRanLong, P::RedisOvertaken, P::WatchCommitted, P::LaggingWatchAborted,
+                P::RedisRepliesCompared,
+            ]),
+        ],
     },
 ];

@@ -24,6 +24,9 @@ fn regions_keep_every_acknowledged_revision_and_edit() {
         PathKind::RedisKeyCompared,
         PathKind::PoppedAtHome,
         PathKind::LockedThroughPeer,
+        PathKind::RedisCombined,
+        PathKind::RedisRanLong,
+        PathKind::RedisRepliesCompared,
     ] {
         assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
     }

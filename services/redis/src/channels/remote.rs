@@ -5,13 +5,14 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use tombolo_actors::host;
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_protocol::{DecodeError, EncodeError, Publication, RedisMessage};
 use tombolo_replication::Gate;
 use tombolo_resp::Bytes;
 
 use super::waiting::Published;
-use crate::{Server, lock, random};
+use crate::{Server, lock};
 
 /// The start of a publication's channel, if its fragments form a [`RedisMessage`]. The Redis channel follows.
 const PREFIX: &[u8] = b"redis5/";
@@ -55,7 +56,7 @@ fn decode(region: RegionId, channel: &[u8], bytes: &[u8]) -> Result<Published, D
 }
 
 fn fragments(channel: &[u8], mut message: &[u8]) -> Vec<Publication> {
-    let id = random().to_be_bytes();
+    let id = host::fast_random().to_be_bytes();
     let count = u8::try_from(message.len() / FRAGMENT_BYTES + 1).unwrap_or(0);
     let fragment = |nth| {
         let bytes = message.split_off(..FRAGMENT_BYTES).unwrap_or(message);

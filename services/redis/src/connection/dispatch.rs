@@ -1,18 +1,17 @@
 //! A request joins the open transaction or the pipeline. Any other waits for the pipeline, and then runs alone.
 
 use tombolo_keyspace::{Access, Command, check_arity};
+use tombolo_redis_executor::{DATABASES, Invocation, Unit, error_reply};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply};
 
 use super::commands::{self, Action};
 use super::{Closed, Connection};
-
-use crate::batch::{Call, DATABASES, Unit};
-use crate::error::{excerpt, failed, refused};
+use crate::error::{excerpt, refused};
 
 /// A request that the connection may make.
 pub(super) enum Request {
-    Data(Call),
+    Data(Invocation),
     Other(Action, Vec<Bytes>),
 }
 
@@ -28,7 +27,7 @@ impl Connection<'_> {
             Err(error) => self.refuse(error),
             Ok(None) => {}
             Ok(Some(Request::Data(call))) if is_pipelined(&call) => {
-                self.pipeline.add(Unit::One(call));
+                self.pending.add(Unit::One(call));
             }
             Ok(Some(request)) => Box::pin(self.run_alone(request)).await?,
         }
@@ -40,7 +39,7 @@ impl Connection<'_> {
         self.request_bytes = Parser::bytes_of(&request);
         let (name, request) = if let Some(command) = Command::find(&request[0]) {
             check_arity(command.name, command.arity, &request)?;
-            (command.name, Request::Data(Call { command, request }))
+            (command.name, Request::Data(Invocation { command, request }))
         } else if let Some(&(name, arity, action)) = commands::find(&request[0]) {
             check_arity(name, arity, &request)?;
             (name, Request::Other(action, request))
@@ -63,10 +62,7 @@ impl Connection<'_> {
         }
         let request = self.with_script(request);
         if matches!(&request, Request::Data(call) if call.command.access == Access::Write) {
-            self.context
-                .grant()
-                .check_scope(Scope::Write)
-                .map_err(|denial| failed(&denial.into()))?;
+            self.client.context.grant().check_scope(Scope::Write).map_err(error_reply)?;
         }
         // In a transaction it runs after the writes, which is too late to refuse it.
         if let ("pubsub", Request::Other(_, words)) = (name, &request) {
@@ -81,7 +77,7 @@ impl Connection<'_> {
 
     /// True if the client could not tell a reply from a message.
     fn only_listens(&self) -> bool {
-        self.protocol == Protocol::Resp2 && self.subscriptions.count() > 0
+        self.client.protocol == Protocol::Resp2 && self.subscriptions.count() > 0
     }
 
     async fn run_alone(&mut self, request: Request) -> Result<(), Closed> {
@@ -93,10 +89,10 @@ impl Connection<'_> {
                     Some(blocking) => self.block(call, blocking).await?,
                     None if self.only_listens() => pong(&call),
                     None if call.command.access == Access::None => {
-                        self.execute_one(self.database, Unit::One(call)).await
+                        self.client.execute_one(self.client.database, Unit::One(call)).await
                     }
                     None => self
-                        .delete_all(&[self.database], &call.request[1..])
+                        .delete_all(&[self.client.database], &call.request[1..])
                         .await
                         .unwrap_or_else(|it| it),
                 };
@@ -132,14 +128,14 @@ impl Connection<'_> {
     }
 }
 
-fn pong(call: &Call) -> Reply {
+fn pong(call: &Invocation) -> Reply {
     Reply::Array(vec![
         Reply::bulk("pong"),
         Reply::Bulk(call.request.get(1).cloned().unwrap_or_default()),
     ])
 }
 
-fn is_pipelined(Call { command, request }: &Call) -> bool {
+fn is_pipelined(Invocation { command, request }: &Invocation) -> bool {
     command.access != Access::None
         && command.name != "flushdb"
         && command.blocking(request).is_none()

@@ -2,13 +2,13 @@
 //!
 //! They check every grant and home first. After the first deletion, any error is `UNCONFIRMED`.
 
+use tombolo_redis_executor::{Invocation, Pipeline, Unit, error_reply, table_of};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use super::Connection;
 use super::commands::Answer;
-use crate::batch::{Batch, Call, Unit, table_of};
-use crate::error::{failed, halfway, syntax};
+use crate::error::{halfway, syntax};
 
 /// The cursor that begins and ends a scan.
 const NO_CURSOR: &[u8] = b"0";
@@ -16,10 +16,12 @@ const NO_CURSOR: &[u8] = b"0";
 impl Connection<'_> {
     pub(super) async fn delete_all(&mut self, databases: &[usize], arguments: &[Bytes]) -> Answer {
         check_mode(arguments)?;
-        self.context.grant().check_scope(Scope::Write).map_err(|denial| failed(&denial.into()))?;
+        self.client.context.grant().check_scope(Scope::Write).map_err(error_reply)?;
         let mut databases = databases.to_vec();
         databases.retain(|database| {
-            self.table(table_of(*database)).is_some_and(|table| table.shape.data_type.is_redis())
+            self.client
+                .table(table_of(*database))
+                .is_some_and(|table| table.shape.data_type.is_redis())
         });
         // The first database is checked by its first page.
         for &database in databases.iter().skip(1) {
@@ -43,9 +45,9 @@ impl Connection<'_> {
                 _ => Err(invalid_page()),
             });
             let deletions = deletions.collect::<Result<_, _>>()?;
-            let mut batch = Batch::new(database, self.protocol, deletions);
-            while !batch.units().is_empty() {
-                let replies = Box::pin(self.execute(&mut batch)).await;
+            let mut pipeline = Pipeline::new(database, self.client.protocol, deletions);
+            while !pipeline.is_empty() {
+                let replies = Box::pin(self.client.execute_unwatched(&mut pipeline)).await;
                 *has_deleted |= replies.iter().any(|reply| matches!(reply, Reply::Integer(1..)));
                 if let Some(error) = replies.iter().find(|reply| matches!(reply, Reply::Error(_))) {
                     return Err(error.clone());
@@ -66,7 +68,7 @@ impl Connection<'_> {
         count: &[u8],
     ) -> Result<(Bytes, Vec<Reply>), Reply> {
         let scan = unit(&[b"scan", cursor, b"count", count])?;
-        match self.execute_at_home(database, scan).await {
+        match self.client.execute_at_home(database, scan).await {
             error @ Reply::Error(_) => Err(error),
             Reply::Array(parts) => match <[Reply; 2]>::try_from(parts) {
                 Ok([Reply::Bulk(next), Reply::Array(keys)]) => Ok((next, keys)),
@@ -79,7 +81,7 @@ impl Connection<'_> {
 
 fn unit(words: &[&[u8]]) -> Result<Unit, Reply> {
     let request = words.iter().map(|word| Bytes::from(*word)).collect();
-    Call::parse(request).map(Unit::One).ok_or_else(syntax)
+    Invocation::parse(request).map(Unit::One).ok_or_else(syntax)
 }
 
 fn invalid_page() -> Reply {

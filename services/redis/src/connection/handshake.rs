@@ -1,13 +1,13 @@
 //! These commands set a connection's token, protocol, database and name.
 
 use tokio::time::Instant;
+use tombolo_redis_executor::DATABASES;
 use tombolo_resp::{Bytes, Protocol, Reply, parse_integer};
 
 use super::Connection;
 use super::commands::{Answer, subcommand, unknown_subcommand};
 use super::information::VERSION;
 use super::subscriptions::Subscriptions;
-use crate::batch::DATABASES;
 use crate::error::{integer, refused, syntax};
 
 /// The longest name of a connection.
@@ -24,7 +24,7 @@ impl Connection<'_> {
         let ([token] | [_, token]) = arguments else { return Err(syntax()) };
         if self.server.region.settings().security.tokens {
             let principal = self.admission.authenticate(&String::from_utf8_lossy(token)).await;
-            self.context.principal = Some(principal.map_err(|refusal| refused(&refusal))?);
+            self.client.context.principal = Some(principal.map_err(|refusal| refused(&refusal))?);
             self.drop_forbidden_subscriptions();
         }
         Ok(Reply::OK)
@@ -32,7 +32,7 @@ impl Connection<'_> {
 
     pub(super) async fn hello(&mut self, mut arguments: &[Bytes]) -> Answer {
         let protocol = match arguments.split_off_first().map(|it| parse_integer(it)) {
-            None => self.protocol,
+            None => self.client.protocol,
             Some(Some(2)) => Protocol::Resp2,
             Some(Some(3)) => Protocol::Resp3,
             Some(Some(_)) => return Err(Reply::error("NOPROTO unsupported protocol version")),
@@ -62,7 +62,7 @@ impl Connection<'_> {
             return Err(Reply::error("NOAUTH send AUTH first, or HELLO 3 AUTH default TOKEN"));
         }
         name.map(|name| self.set_name(name)).transpose()?;
-        self.protocol = protocol;
+        self.client.protocol = protocol;
         let facts = [
             ("server", Reply::bulk("redis")),
             ("version", Reply::bulk(VERSION)),
@@ -78,16 +78,17 @@ impl Connection<'_> {
     }
 
     pub(super) fn select(&mut self, arguments: &[Bytes]) -> Answer {
-        self.database = parse_database(&arguments[0])?;
+        self.client.database = parse_database(&arguments[0])?;
         Ok(Reply::OK)
     }
 
     pub(super) fn reset(&mut self) -> Answer {
-        if self.context.principal.take().is_some() {
+        if self.client.context.principal.take().is_some() {
             self.admission.log_out();
             self.login_deadline = Instant::now() + self.server.region.settings().http.keep_alive;
         }
-        (self.multi, self.name, self.database, self.protocol) = (None, None, 0, Protocol::Resp2);
+        (self.multi, self.name, self.client.database, self.client.protocol) =
+            (None, None, 0, Protocol::Resp2);
         self.subscriptions = Subscriptions::new(&self.server);
         self.unwatch().and(Ok(Reply::Status("RESET".into())))
     }
@@ -104,7 +105,7 @@ impl Connection<'_> {
                 self.id,
                 self.admission.remote().map(|it| it.to_string()).unwrap_or_default(),
                 String::from_utf8_lossy(self.name.as_deref().unwrap_or_default()),
-                self.database,
+                self.client.database,
                 self.protocol_number(),
             ))),
             _ => unknown_subcommand("client", &name),
@@ -124,6 +125,6 @@ impl Connection<'_> {
     }
 
     fn protocol_number(&self) -> i64 {
-        if self.protocol == Protocol::Resp2 { 2 } else { 3 }
+        if self.client.protocol == Protocol::Resp2 { 2 } else { 3 }
     }
 }

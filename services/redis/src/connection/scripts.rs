@@ -2,6 +2,7 @@
 
 use tombolo_actors::host::permits::run_blocking;
 use tombolo_keyspace::Command;
+use tombolo_redis_executor::{Invocation, ScriptLimits, error_reply};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
@@ -9,9 +10,7 @@ use super::Connection;
 use super::commands::{Action, Answer, subcommand, unknown_subcommand};
 use super::dispatch::Request;
 use super::flush::check_mode;
-use crate::attempt::Allowance;
-use crate::batch::Call;
-use crate::error::failed;
+use crate::frontend::lua_limits;
 
 pub(super) fn unknown() -> Answer {
     Err(Reply::error("NOSCRIPT No matching script. Please use EVAL."))
@@ -21,7 +20,7 @@ impl Connection<'_> {
     /// Remembers the script of an `EVAL`, and turns an `EVALSHA` of a known one into that.
     pub(super) fn with_script(&self, request: Request) -> Request {
         let (name, source, words) = match &request {
-            Request::Data(Call { command, request }) if command.name.starts_with("eval") => {
+            Request::Data(Invocation { command, request }) if command.name.starts_with("eval") => {
                 self.server.scripts.add(&request[1]);
                 (command.name, request[1].clone(), request)
             }
@@ -33,7 +32,7 @@ impl Connection<'_> {
             _ => return request,
         };
         let name = if declares_no_writes(&source) { "eval_ro" } else { name }.as_bytes();
-        let call = Command::find(name).map(|command| Call {
+        let call = Command::find(name).map(|command| Invocation {
             command,
             request: [&[name.into(), source], &words[2..]].concat(),
         });
@@ -45,11 +44,11 @@ impl Connection<'_> {
         let server = &self.server;
         match (name.as_str(), arguments) {
             ("load", [source]) => {
-                let permit = server.command_permits.acquire().await;
+                let permit = server.executor.command_permits().acquire().await;
                 let copy = source.clone();
-                let check = move || tombolo_lua::check(&copy, Allowance::LONG.scripts);
+                let check = move || tombolo_lua::check(&copy, lua_limits(ScriptLimits::LONG));
                 let checked = async { run_blocking(permit?, check).await }.await;
-                checked.map_err(|error| failed(&error.into()))?.map_err(Reply::error)?;
+                checked.map_err(error_reply)?.map_err(Reply::error)?;
                 Ok(Reply::bulk(server.scripts.add(source)))
             }
             ("exists", [_, ..]) => Ok(Reply::Array(
@@ -60,10 +59,7 @@ impl Connection<'_> {
             )),
             ("flush", mode) => {
                 check_mode(mode)?;
-                self.context
-                    .grant()
-                    .check_unconfined(Scope::Write)
-                    .map_err(|denial| failed(&denial.into()))?;
+                self.client.context.grant().check_unconfined(Scope::Write).map_err(error_reply)?;
                 server.scripts.clear();
                 Ok(Reply::OK)
             }

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tombolo_keyspace::matches;
+use tombolo_redis_executor::channel::{check_grant, check_lengths};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use super::commands::{Answer, subcommand, unknown_subcommand};
 use super::{Closed, Connection};
 use crate::Server;
-use crate::channels::{By, Outbox, check_grant, check_lengths};
+use crate::channels::{By, Outbox};
 
 /// The memory of a subscription beside its name.
 const SUBSCRIPTION_BYTES: usize = 160;
@@ -186,6 +187,9 @@ impl Connection<'_> {
 
     fn check_channel(&self, by: By, name: &[u8]) -> Result<(), Reply> {
         check_lengths(name, &[])?;
-        check_grant(self.context.grant(), Scope::Read, by, name)
+        // A pattern must be granted whatever it matches, so only its literal start counts.
+        let is_wildcard = |byte: &u8| by == By::Pattern && b"*?[\\".contains(byte);
+        let literal = name.split(is_wildcard).next().unwrap_or(name);
+        check_grant(self.client.context.grant(), Scope::Read, literal)
     }
 }

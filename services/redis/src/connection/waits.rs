@@ -2,14 +2,15 @@
 
 use core::pin::{Pin, pin};
 use core::time::Duration;
+use std::sync::Arc;
 
 use tokio::time::{Instant, timeout_at};
 use tombolo_keyspace::{Blocking, item_key};
+use tombolo_redis_executor::{Invocation, Unit, error_reply, table_of};
 use tombolo_resp::{Bytes, Reply};
 
 use super::commands::Answer;
 use super::{Closed, Connection};
-use crate::batch::{Call, Unit, table_of};
 use crate::budget::Held;
 use crate::error::integer;
 
@@ -17,20 +18,30 @@ use crate::error::integer;
 const FOR_EVER: Duration = Duration::from_hours(24 * 365 * 30);
 
 impl Connection<'_> {
-    pub(super) async fn block(&mut self, call: Call, blocking: Blocking) -> Result<Reply, Closed> {
+    pub(super) async fn block(
+        &mut self,
+        call: Invocation,
+        blocking: Blocking,
+    ) -> Result<Reply, Closed> {
         let server = self.server.clone();
-        let table = table_of(self.database);
+        let table = table_of(self.client.database);
         let deadline = deadline(blocking.timeout_ms);
         let mut waiter = None;
         let mut counted = Held::new(&server.metrics.blocked, 0);
         loop {
-            let reply = self.execute_one(self.database, Unit::One(call.clone())).await;
+            let reply =
+                self.client.execute_one(self.client.database, Unit::One(call.clone())).await;
             if !matches!(reply, Reply::Null | Reply::NullArray) {
                 return Ok(reply);
             }
-            let places =
-                || blocking.keys.iter().filter_map(|key| Some((table, item_key(key)?))).collect();
-            waiter = waiter.or_else(|| server.blocked.enter(places(), blocking.kind));
+            if waiter.is_none() {
+                let client = server.region.client(&mut self.client.context);
+                let keys = blocking.keys.iter().filter_map(|key| item_key(key));
+                match keys.map(|key| client.grant_key(table, key).map(Arc::new)).collect() {
+                    Ok(keys) => waiter = server.blocked.enter(keys, blocking.kind),
+                    Err(denial) => return Ok(error_reply(denial)),
+                }
+            }
             let Some(waiter) = &waiter else {
                 self.admission.record_shortage("overloaded", 1);
                 return Ok(Reply::error("TRYAGAIN too many clients are blocked"));
@@ -55,13 +66,13 @@ impl Connection<'_> {
             };
         let region = self.server.region.clone();
         let deadline = deadline(Some(timeout_ms).filter(|it| *it > 0));
-        let mut history = self.history.clone();
+        let mut history = self.client.history.clone();
         let held = region.await_progress(deadline, |view| {
             history.replicas(&region, view) >= wanted || history.is_final()
         });
         let _counted = Held::new(&self.server.metrics.blocked, 1);
         self.wait_until(deadline, pin!(held)).await?;
-        Ok(Ok(Reply::count(self.history.replicas(&region, &region.view()))))
+        Ok(Ok(Reply::count(self.client.history.replicas(&region, &region.view()))))
     }
 
     /// Returns true if `event` comes before the deadline.

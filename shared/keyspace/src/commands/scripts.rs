@@ -12,7 +12,7 @@ use crate::arguments::{Request, integer, is, magnitude};
 use crate::budget::STEP_BYTES;
 use crate::command::Section;
 use crate::fault::{Fault, Outcome, ensure};
-use crate::{Abort, Access, Command, Transaction, check_arity};
+use crate::{Abort, Access, Command, Script, Transaction, check_arity};
 
 const SECTION: Section = Section("Scripts");
 const NOT_IN_SCRIPTS: [&str; 8] =
@@ -44,7 +44,7 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// The state of a running script.
 #[derive(Default)]
-struct Script {
+struct ScriptState {
     /// True once it has called a command that writes or publishes.
     has_written: Cell<bool>,
     /// The message about the first thing that it has lacked, even if it caught that error.
@@ -59,16 +59,16 @@ fn eval(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
     let (keys, arguments) = request[3..]
         .split_at_checked(magnitude(count))
         .ok_or("ERR Number of keys can't be greater than number of args")?;
-    let script = Script::default();
+    let script = ScriptState::default();
     let published = tx.store.published();
     tx.set_savepoint();
-    let reply = (tx.eval)(
-        &request[1],
+    let reply = (tx.eval)(Script {
+        source: &request[1],
         keys,
         arguments,
-        &mut |request| script.call(tx, &request, access),
-        &|name| script.lack(name),
-    );
+        call: &mut |request| script.call(tx, &request, access),
+        lack: &|name| script.lack(name),
+    });
     let line = match (script.fault.take(), reply, script.lacked.get()) {
         (Some(Fault::Abort(abort)), ..) | (None, Err(abort), _) => return Err(abort.into()),
         (Some(Fault::Error(line)), ..) => line,
@@ -85,7 +85,7 @@ fn eval(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
     Err(Fault::Error(line))
 }
 
-impl Script {
+impl ScriptState {
     /// Answers `redis.call`, or stops the script.
     fn call(&self, tx: &mut Transaction, request: &Request, access: Access) -> Option<Reply> {
         let reply = match callable(request, access) {

@@ -7,26 +7,38 @@
 use core::iter::zip;
 use std::collections::BTreeMap;
 
+use tombolo_keyspace::Command;
 use tombolo_resp::{Bytes, Parser, Reply};
 
-use super::Connection;
-use super::commands::Answer;
-use crate::batch::{Batch, DATABASES, Unit, table_of};
+use super::{Frontend, RedisClient};
+use crate::pipeline::{DATABASES, Pipeline, table_of};
+use crate::unit::{Invocation, Unit};
 
-#[derive(Default)]
-pub(super) struct Watched {
+/// The keys that a connection watches.
+#[derive(Debug, Default)]
+pub struct Watched {
     /// The version of each key, by database.
     versions: [BTreeMap<Bytes, Bytes>; DATABASES],
     /// True if a key could not be watched. A client that pipelines has not seen that.
-    pub(super) is_incomplete: bool,
+    is_incomplete: bool,
     /// True if a command has seen another version of a key.
-    pub(super) has_changed: bool,
-    pub(super) bytes: usize,
+    has_changed: bool,
+    bytes: usize,
 }
 
 impl Watched {
+    /// Returns the memory of the keys and their versions.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// True if a `WATCH` has failed, so that the transaction must not run.
+    pub fn is_incomplete(&self) -> bool {
+        self.is_incomplete
+    }
+
     /// Returns the keys of `database`, each followed by its version.
-    pub(super) fn of(&self, database: usize) -> Vec<Bytes> {
+    fn of(&self, database: usize) -> Vec<Bytes> {
         self.versions[database].iter().flat_map(pair).collect()
     }
 
@@ -35,7 +47,7 @@ impl Watched {
         if sees_any_key(unit) {
             return self.of(database);
         }
-        let keys = unit.calls().iter().flat_map(|call| call.command.keys_of(&call.request));
+        let keys = unit.invocations().iter().flat_map(Invocation::keys);
         keys.filter_map(|key| self.versions[database].get_key_value(key)).flat_map(pair).collect()
     }
 
@@ -50,7 +62,7 @@ impl Watched {
             if watched.is_empty() || goes_alone && !guarded.is_empty() {
                 break;
             }
-            guarded.push(Unit::Multi { watched, calls: unit.calls().to_vec() });
+            guarded.push(Unit::Multi { watched, invocations: unit.invocations().to_vec() });
             if goes_alone {
                 break;
             }
@@ -64,14 +76,12 @@ fn pair((key, version): (&Bytes, &Bytes)) -> [Bytes; 2] {
 }
 
 fn sees_any_key(unit: &Unit) -> bool {
-    unit.has_script() || unit.calls().iter().any(|call| call.command.scans())
+    unit.has_script() || unit.commands().any(Command::scans)
 }
 
-impl Connection<'_> {
-    pub(super) async fn watch(&mut self, keys: &[Bytes]) -> Answer {
-        if self.multi.is_some() {
-            return Err(Reply::error("ERR WATCH inside MULTI is not allowed"));
-        }
+impl<F: Frontend> RedisClient<F> {
+    /// Watches keys of the selected database.
+    pub async fn watch(&mut self, keys: &[Bytes]) -> Result<Reply, Reply> {
         let versions = match self.execute_one(self.database, Unit::Watch(keys.to_vec())).await {
             Reply::Array(versions) => versions,
             error => {
@@ -93,9 +103,34 @@ impl Connection<'_> {
         Ok(Reply::OK)
     }
 
-    pub(super) fn unwatch(&mut self) -> Answer {
-        self.watched = Watched::default();
-        Ok(Reply::OK)
+    /// Runs a transaction, and ends the watching. The error is nil if a watched key has changed.
+    pub async fn exec(
+        &mut self,
+        database: usize,
+        invocations: Vec<Invocation>,
+    ) -> Result<Vec<Reply>, Reply> {
+        let watched = core::mem::take(&mut self.watched);
+        if watched.has_changed {
+            return Err(Reply::NullArray);
+        }
+        // The keys of other databases are checked just before.
+        for other in (0..DATABASES).filter(|other| *other != database) {
+            let watched = watched.of(other);
+            if !watched.is_empty() {
+                self.transact(other, Unit::Multi { watched, invocations: Vec::new() }).await?;
+            }
+        }
+        self.transact(database, Unit::Multi { watched: watched.of(database), invocations }).await
+    }
+
+    /// Returns the replies to a transaction's commands. A home compares the versions, even if the commands only read.
+    async fn transact(&mut self, database: usize, unit: Unit) -> Result<Vec<Reply>, Reply> {
+        let reply = if unit.names_versions() {
+            self.execute_at_home(database, unit).await
+        } else {
+            self.execute_one(database, unit).await
+        };
+        if let Reply::Array(replies) = reply { Ok(replies) } else { Err(reply) }
     }
 
     /// True if commands on the selected database must compare the versions of watched keys.
@@ -109,18 +144,20 @@ impl Connection<'_> {
 
     /// Takes units from a pipeline of single commands, and returns a reply for each. It may take none if a watched
     /// key has changed.
-    pub(super) async fn execute_and_compare(&mut self, batch: &mut Batch) -> Vec<Reply> {
+    pub(super) async fn execute_and_compare(&mut self, pipeline: &mut Pipeline) -> Vec<Reply> {
         let database = self.database;
-        let guarded = self.watched.guard(database, batch.units());
+        let guarded = self.watched.guard(database, pipeline.units());
         let mut replies = Vec::new();
         if guarded.is_empty() {
-            let units = batch.units().iter();
+            let units = pipeline.units().iter();
             let unwatched =
                 units.take_while(|unit| self.watched.seen_by(database, unit).is_empty());
-            let mut part = batch.first(unwatched.count());
-            replies = self.execute(&mut part).await;
+            let mut part = pipeline.first(unwatched.count());
+            replies = self.execute_unwatched(&mut part).await;
         } else {
-            for reply in self.execute(&mut Batch::new(database, self.protocol, guarded)).await {
+            for reply in
+                self.execute_unwatched(&mut Pipeline::new(database, self.protocol, guarded)).await
+            {
                 match reply {
                     Reply::Array(single) => replies.extend(single),
                     Reply::Null | Reply::NullArray => {
@@ -131,7 +168,7 @@ impl Connection<'_> {
                 }
             }
         }
-        batch.advance(replies.len());
+        pipeline.advance(replies.len());
         replies
     }
 }

@@ -5,28 +5,28 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_actors::Region;
+use tombolo_actors::{CheckedView, RestrictedRegion};
 use tombolo_causality::{Dot, Session, VersionVector};
 use tombolo_replication::request::RequestOutcome;
 use tombolo_replication::{Reign, TableDefinition, TableId};
-use tombolo_storage::View;
 
+/// The reads and writes of one connection.
 #[derive(Clone, Debug, Default)]
-pub(super) struct History {
-    databases: BTreeMap<TableId, Database>,
+pub struct ConnectionHistory {
+    databases: BTreeMap<TableId, DatabaseHistory>,
     /// True if a write is void, stranded or unanswered, and the connection has made none since.
     has_lost_write: bool,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Database {
-    /// It counts earlier writes as reads, so a write in it is that of the running batch.
+struct DatabaseHistory {
+    /// It counts earlier writes as reads, so a write in it is that of the running pipeline.
     session: Session,
-    last_write: Option<Write>,
+    last_write: Option<LastWrite>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Write {
+struct LastWrite {
     dot: Dot,
     /// The write was made in this epoch or a later one.
     epoch: u32,
@@ -34,7 +34,7 @@ struct Write {
     is_confirmed: bool,
 }
 
-impl Write {
+impl LastWrite {
     /// Returns the last sequence of the write's home that a failover has kept, if the write is void, or stranded
     /// and not among the `visible` changes.
     fn lost_after(self, reign: &Reign, visible: &VersionVector) -> Option<u64> {
@@ -54,9 +54,13 @@ impl Write {
     }
 }
 
-impl History {
-    /// Lends the session of `table` to a batch. [`Self::record`] takes it back.
-    pub(super) fn take_session(&mut self, table: &TableDefinition, region: &Region) -> Session {
+impl ConnectionHistory {
+    /// Lends the session of `table` to a pipeline. [`Self::record`] takes it back.
+    pub(super) fn take_session(
+        &mut self,
+        table: &TableDefinition,
+        region: &RestrictedRegion,
+    ) -> Session {
         if let Some(database) = self.databases.get_mut(&table.id) {
             return core::mem::take(&mut database.session);
         }
@@ -65,11 +69,11 @@ impl History {
         Session::new()
     }
 
-    /// Records a batch that began when `table` was current. `failure` is the outcome of its error, if it had one.
+    /// Records a pipeline that began when `table` was current. `failure` is the outcome of its error, if it had one.
     pub(super) fn record(
         &mut self,
         table: &TableDefinition,
-        region: &Region,
+        region: &RestrictedRegion,
         mut session: Session,
         failure: Option<RequestOutcome>,
     ) {
@@ -77,7 +81,7 @@ impl History {
         if let Some((replica, seq)) = written {
             self.drop_lost(&region.view());
             self.has_lost_write = false;
-            self.databases.entry(table.id).or_default().last_write = Some(Write {
+            self.databases.entry(table.id).or_default().last_write = Some(LastWrite {
                 dot: Dot::new(replica, seq),
                 epoch: table.reign.holder.map_or(0, |holder| holder.epoch),
                 is_confirmed: failure.is_none(),
@@ -90,25 +94,25 @@ impl History {
     }
 
     /// Returns the writes that a message must follow.
-    pub(super) fn writes(&mut self, view: &View) -> VersionVector {
+    pub(super) fn writes(&mut self, view: &CheckedView) -> VersionVector {
         self.drop_lost(view);
         let writes = self.databases.values().filter_map(|database| database.last_write);
         writes.map(|write| (write.dot.replica, write.dot.seq)).collect()
     }
 
     /// True if no wait can change the result of [`Self::replicas`].
-    pub(super) fn is_final(&self) -> bool {
+    pub fn is_final(&self) -> bool {
         self.has_lost_write || self.databases.values().all(|database| database.last_write.is_none())
     }
 
     /// Counts the regions that hold all writes, beside the one that made them.
-    pub(super) fn replicas(&mut self, region: &Region, view: &View) -> usize {
+    pub fn replicas(&mut self, region: &RestrictedRegion, view: &CheckedView) -> usize {
         self.drop_lost(view);
         if self.has_lost_write {
             return 0;
         }
         let holders = self.databases.iter().filter_map(|(id, database)| {
-            let Write { dot, is_confirmed, .. } = database.last_write?;
+            let LastWrite { dot, is_confirmed, .. } = database.last_write?;
             if is_confirmed {
                 return Some(region.holders(&dot).len());
             }
@@ -118,7 +122,7 @@ impl History {
     }
 
     /// Forgets dropped tables, and the writes that a failover has lost.
-    fn drop_lost(&mut self, view: &View) {
+    fn drop_lost(&mut self, view: &CheckedView) {
         self.databases.retain(|id, database| {
             let Some(table) = view.catalog().by_id(id) else { return false };
             if let Some(write) = &mut database.last_write
@@ -155,12 +159,12 @@ mod tests {
     fn a_cut_loses_the_unconfirmed_writes_of_its_own_reign() {
         let reign = failed_over(Some(Cut::Open));
         let visible = [(dot(1).replica, 20)].into_iter().collect();
-        let void = Write { dot: dot(11), epoch: 2, is_confirmed: false };
+        let void = LastWrite { dot: dot(11), epoch: 2, is_confirmed: false };
         assert_eq!(void.lost_after(&reign, &visible), Some(10));
-        assert_eq!(Write { epoch: 1, ..void }.lost_after(&reign, &visible), Some(10));
-        assert_eq!(Write { dot: dot(10), ..void }.lost_after(&reign, &visible), None);
+        assert_eq!(LastWrite { epoch: 1, ..void }.lost_after(&reign, &visible), Some(10));
+        assert_eq!(LastWrite { dot: dot(10), ..void }.lost_after(&reign, &visible), None);
         // The region has become the home again.
-        assert_eq!(Write { epoch: 4, ..void }.lost_after(&reign, &visible), None);
+        assert_eq!(LastWrite { epoch: 4, ..void }.lost_after(&reign, &visible), None);
         let much_later = Reign { epoch: 40, forgotten: 2, ..Reign::default() };
         assert_eq!(void.lost_after(&much_later, &visible), Some(0));
     }
@@ -168,7 +172,7 @@ mod tests {
     #[test]
     fn a_stranded_write_is_lost_unless_it_has_arrived() {
         let reign = failed_over(None);
-        let stranded = Write { dot: dot(11), epoch: 2, is_confirmed: true };
+        let stranded = LastWrite { dot: dot(11), epoch: 2, is_confirmed: true };
         assert_eq!(stranded.lost_after(&reign, &VersionVector::new()), Some(10));
         let arrived = [(dot(1).replica, 11)].into_iter().collect();
         assert_eq!(stranded.lost_after(&reign, &arrived), None);

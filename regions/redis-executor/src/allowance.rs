@@ -1,0 +1,66 @@
+//! Other clients wait while the leader or a worker runs a command. So the thread of an attempt decides how much it may do.
+
+use core::time::Duration;
+
+/// The elements that one command, transaction or script visits.
+const REDIS_STEPS_MAX: usize = 20_000_000;
+
+/// The size of its replies and writes, and the memory of a script.
+const REDIS_RESULT_BYTES_MAX: usize = 32 << 20;
+
+/// The memory of the collections that it opens, before the last one.
+const REDIS_OPENED_BYTES_MAX: usize = 512 << 20;
+
+/// The instructions of a script.
+const LUA_STEPS_MAX: u64 = 50_000_000;
+
+/// The time of a script.
+const LUA_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// The work that an attempt may do.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Allowance {
+    pub(crate) steps: usize,
+    pub(crate) bytes: usize,
+    /// The work of the store: bytes of opened keys, and comparisons with subscribers' patterns.
+    pub(crate) store_work: usize,
+    pub(crate) scripts: ScriptLimits,
+}
+
+/// The work that a script may do.
+#[derive(Clone, Copy, Debug)]
+pub struct ScriptLimits {
+    /// The instructions of the interpreter.
+    pub steps: u64,
+    /// The growth of the interpreter's memory.
+    pub memory_bytes: usize,
+    /// The elapsed time, commands included.
+    pub time: Duration,
+}
+
+impl Allowance {
+    /// The allowance in the leader and on a worker.
+    pub(crate) const SHORT: Self =
+        Self { steps: 20_000, bytes: 4 << 20, store_work: 64 << 20, scripts: ScriptLimits::SHORT };
+
+    /// The allowance in the leader for a unit that was overtaken. It covers the largest collection.
+    pub(crate) const CONTENDED: Self =
+        Self { steps: 1_000_000, scripts: ScriptLimits::SHORT, ..Self::LONG };
+
+    /// The allowance on a blocking thread.
+    pub(crate) const LONG: Self = Self {
+        steps: REDIS_STEPS_MAX,
+        bytes: REDIS_RESULT_BYTES_MAX,
+        store_work: REDIS_OPENED_BYTES_MAX,
+        scripts: ScriptLimits::LONG,
+    };
+}
+
+impl ScriptLimits {
+    const SHORT: Self =
+        Self { steps: 100_000, memory_bytes: 1 << 20, time: Duration::from_millis(3) };
+
+    /// The limits on a blocking thread.
+    pub const LONG: Self =
+        Self { steps: LUA_STEPS_MAX, memory_bytes: REDIS_RESULT_BYTES_MAX, time: LUA_TIME_MAX };
+}

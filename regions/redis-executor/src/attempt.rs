@@ -1,0 +1,129 @@
+//! Nobody knows beforehand how long a command takes: `SMEMBERS` may find one member or a million.
+//!
+//! So an attempt runs units within an [`Allowance`], and only drafts their effects. If they exceed it, nothing has
+//! happened, and they can run again elsewhere.
+
+use core::cell::OnceCell;
+
+use tokio::time::Instant;
+use tombolo_actors::host;
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::Operation;
+use tombolo_keyspace::{Abort, Limits, Script, Transaction};
+use tombolo_replication::Key;
+use tombolo_resp::Reply;
+
+use crate::allowance::{Allowance, ScriptLimits};
+use crate::channel::ChannelMessage;
+use crate::executor::Job;
+use crate::store::{AttemptStore, RowSource};
+use crate::unit::Unit;
+
+/// Once replies have this size, the remaining units wait until they are sent.
+const REPLIES_BYTES: usize = 1 << 20;
+
+/// The outcome of an attempt.
+#[derive(Debug)]
+pub(crate) enum Attempt {
+    /// The first units, at least one, have their replies. A reply may be an error.
+    Done(Effects),
+    /// The first unit exceeds the allowance. Nothing is written.
+    TooLong,
+    /// The keys have changed since a blocking thread read them. Nothing is written.
+    Overtaken,
+}
+
+/// The effects of the first units of a pipeline.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Effects {
+    pub(crate) replies: Vec<Reply>,
+    /// The changes to the keys that were read. The connection's later reads must not fall behind them.
+    pub(crate) seen: VersionVector,
+    pub(crate) writes: Vec<(Key, Operation)>,
+    pub(crate) messages: Vec<ChannelMessage>,
+}
+
+impl Effects {
+    pub(crate) fn reply(reply: Reply) -> Self {
+        Self { replies: vec![reply], ..Self::default() }
+    }
+}
+
+impl From<Result<Effects, Abort>> for Attempt {
+    fn from(result: Result<Effects, Abort>) -> Self {
+        match result {
+            Ok(effects) => Self::Done(effects),
+            Err(Abort::Failed(error)) => Self::Done(Effects::reply(error)),
+            Err(Abort::Exhausted) => Self::TooLong,
+        }
+    }
+}
+
+impl Job {
+    /// Executes at least one of `units`, all in one transaction. Deadlines up to `now_ms` have passed.
+    pub(crate) fn attempt<'a>(
+        &'a self,
+        source: RowSource<'a, '_>,
+        now_ms: u64,
+        units: &[&Unit],
+        allowance: Allowance,
+    ) -> Result<Effects, Abort> {
+        let Allowance { steps, bytes, store_work, scripts } = allowance;
+        // All scripts of the attempt share their time.
+        let scripts_began = OnceCell::new();
+        let eval = |script: Script<'_>| {
+            let spent = scripts_began.get_or_init(Instant::now).elapsed();
+            let time = scripts.time.checked_sub(spent).ok_or(Abort::Exhausted)?;
+            (self.executor.run_script)(script, ScriptLimits { time, ..scripts })
+        };
+        let value_bytes_max = self.executor.region.settings().http.value_bytes_max;
+        let limits = Limits { value_bytes_max, steps, bytes };
+        let mut store = AttemptStore::new(self, source, store_work);
+        let mut transaction =
+            Transaction::new(&mut store, &eval, limits, now_ms, host::fast_random());
+
+        let mut replies = Vec::with_capacity(units.len());
+        let mut reply_bytes = 0;
+        for unit in units {
+            let reply = unit.execute(&mut transaction)?;
+            reply_bytes += reply.bytes();
+            replies.push(reply);
+            let is_late =
+                scripts_began.get().is_some_and(|began| began.elapsed() > scripts.time / 2);
+            if reply_bytes >= REPLIES_BYTES || is_late {
+                break;
+            }
+        }
+        let writes = transaction.finish();
+        Ok(Effects { replies, writes, seen: store.seen, messages: store.messages })
+    }
+}
+
+/// Attempts all units at once, which makes one change. If that fails, each gets its own attempt, until one is too long.
+pub(crate) fn together_or_singly(
+    units: &[&Unit],
+    mut attempt: impl FnMut(&[&Unit]) -> Result<Effects, Abort>,
+) -> Attempt {
+    if units.len() == 1 {
+        return attempt(units).into();
+    }
+    let began = Instant::now();
+    if let Ok(effects) = attempt(units) {
+        return Attempt::Done(effects);
+    }
+    // The remaining units will be attempted together again. The single attempts get at least as much time as that wastes.
+    let time = 2 * began.elapsed() + Allowance::SHORT.scripts.time;
+    let mut all = Effects::default();
+    let mut reply_bytes = 0;
+    for unit in units {
+        let Attempt::Done(effects) = attempt(&[unit]).into() else { break };
+        reply_bytes += effects.replies.iter().map(Reply::bytes).sum::<usize>();
+        all.replies.extend(effects.replies);
+        all.seen.join(&effects.seen);
+        all.messages.extend(effects.messages);
+        if reply_bytes >= REPLIES_BYTES || began.elapsed() > time {
+            break;
+        }
+    }
+    if all.replies.is_empty() { Attempt::TooLong } else { Attempt::Done(all) }
+}

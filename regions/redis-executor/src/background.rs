@@ -1,0 +1,149 @@
+//! A long unit must be atomic, but nobody should wait for it. An example is a script that clears a million fields.
+//!
+//! So it runs optimistically, on a view and on a blocking thread. The leader then takes its writes, unless the keys that
+//! it has read have changed. In that case the unit is *overtaken*, and runs again.
+
+use std::collections::BTreeMap;
+
+use tokio::sync::{OwnedSemaphorePermit, RwLock};
+use tokio::time::Instant;
+use tombolo_actors::host::permits::{ReadPermits, run_blocking};
+use tombolo_actors::{CheckedView, ClientContext, RequestError, RestrictedRegion};
+use tombolo_keyspace::Abort;
+use tombolo_resp::Reply;
+
+use crate::allowance::Allowance;
+use crate::attempt::{Attempt, Effects};
+use crate::executor::Job;
+use crate::pipeline::{DATABASES, table_of};
+use crate::procedure::RedisProcedure;
+use crate::read_set::ReadSet;
+use crate::store::RowSource;
+
+/// The times that a long unit runs before it gives way to other writers.
+const BACKGROUND_ATTEMPTS: usize = 4;
+
+/// The long scripts that run at once.
+const BACKGROUND_SCRIPTS: usize = 1;
+
+const EXCEEDED: &str =
+    "ERR the command or script exceeded its limit of steps, time or memory; nothing was written";
+const KEEPS_CHANGING: &str =
+    "TRYAGAIN other clients keep changing the keys of this long command or script";
+
+/// The permits and locks by which long units take turns.
+#[derive(Debug)]
+pub(crate) struct BackgroundTurns {
+    pub(crate) command_permits: ReadPermits,
+    /// Scripts have permits of their own, so that a runaway script delays no scan.
+    script_permits: ReadPermits,
+    /// Long scripts share their table's lock until they have written. One that was overtaken takes it alone.
+    script_locks: BTreeMap<&'static str, RwLock<()>>,
+}
+
+/// The effects of a long unit, and the reads on which they rest.
+#[derive(Clone, Debug)]
+pub(crate) struct Drafted {
+    pub(crate) reads: ReadSet,
+    pub(crate) effects: Effects,
+}
+
+impl BackgroundTurns {
+    pub(crate) fn new(region: &RestrictedRegion) -> Self {
+        let tables = (0..DATABASES).map(table_of);
+        Self {
+            command_permits: ReadPermits::for_pages(region.settings().memory_shares()),
+            script_permits: ReadPermits::new(BACKGROUND_SCRIPTS),
+            script_locks: tables.map(|table| (table, RwLock::default())).collect(),
+        }
+    }
+}
+
+impl Job {
+    /// Executes the first unit, which only reads.
+    pub(crate) async fn read_long(
+        &self,
+        view: CheckedView,
+        now_ms: u64,
+    ) -> Result<Effects, RequestError> {
+        let permit = self.take_turn().await?;
+        Ok(self.draft(permit, view, now_ms).await?.effects)
+    }
+
+    /// Executes the pipeline's only unit, which was too long for the leader.
+    pub(crate) async fn write_long(
+        &self,
+        context: &mut ClientContext,
+    ) -> Result<Effects, RequestError> {
+        let has_script = self.pipeline.first_unit().has_script();
+        let script_lock = &self.executor.turns.script_locks[self.pipeline.table];
+        for round in 0..BACKGROUND_ATTEMPTS {
+            let was_overtaken = round > 0;
+            // The leader tries again first. A short script may only have lost the processor.
+            if was_overtaken || has_script {
+                let allowance = if was_overtaken { Allowance::CONTENDED } else { Allowance::SHORT };
+                let procedure = || RedisProcedure::execute(self, allowance);
+                if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
+                    return Ok(effects);
+                }
+            }
+
+            let mut exclusive_guard = None;
+            let mut shared_guard = None;
+            if has_script && was_overtaken {
+                exclusive_guard = Some(script_lock.write().await);
+            } else if has_script {
+                shared_guard = Some(script_lock.read().await);
+            }
+            let permit = self.take_turn().await?;
+            let (view, now_ms) = self.executor.region.client(context).timed_view()?;
+            let mut drafted = self.draft(permit, view, now_ms).await?;
+            // A unit without writes takes effect at the view's time, so nothing can overtake it. It still goes to
+            // the leader, because a home must confirm what was read.
+            if drafted.effects.writes.is_empty() {
+                drafted.reads = ReadSet::new(now_ms);
+                drop(exclusive_guard);
+                drop(shared_guard);
+            }
+
+            let procedure = || RedisProcedure::commit(&drafted);
+            if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
+                return Ok(effects);
+            }
+            self.executor.observer.overtaken();
+        }
+        Ok(Effects::reply(Reply::error(KEEPS_CHANGING)))
+    }
+
+    async fn take_turn(&self) -> Result<OwnedSemaphorePermit, RequestError> {
+        let turns = &self.executor.turns;
+        let has_script = self.pipeline.first_unit().has_script();
+        let permits = if has_script { &turns.script_permits } else { &turns.command_permits };
+        let permit = permits.acquire().await?;
+        self.executor.observer.began_in_background();
+        Ok(permit)
+    }
+
+    /// Attempts the first unit on a blocking thread.
+    async fn draft(
+        &self,
+        permit: OwnedSemaphorePermit,
+        view: CheckedView,
+        now_ms: u64,
+    ) -> Result<Drafted, RequestError> {
+        let job = self.clone();
+        let drafted = run_blocking(permit, move || {
+            let mut reads = ReadSet::new(now_ms);
+            let source =
+                RowSource::Background { view: &view, reads: &mut reads, began: Instant::now() };
+            let unit = job.pipeline.first_unit();
+            let effects = match job.attempt(source, now_ms, &[unit], Allowance::LONG) {
+                Ok(effects) => effects,
+                Err(Abort::Failed(error)) => Effects::reply(error),
+                Err(Abort::Exhausted) => Effects::reply(Reply::error(EXCEEDED)),
+            };
+            Drafted { reads, effects }
+        });
+        Ok(drafted.await?)
+    }
+}

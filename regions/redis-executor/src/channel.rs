@@ -1,0 +1,56 @@
+//! A transaction or a script can call `PUBLISH`, and may still be given up afterwards.
+//!
+//! So an attempt only checks and collects messages. The [frontend](crate::Frontend) delivers them after the writes.
+
+use core::fmt::Debug;
+
+use tombolo_datatypes::redis::key_prefix;
+use tombolo_replication::access::{Grant, Scope};
+use tombolo_resp::{Bytes, Reply};
+
+use crate::error::error_reply;
+
+/// The table that a token needs for channels, which belong to no database.
+const TABLE: &str = "redis-channels";
+
+/// The longest channel or pattern.
+const CHANNEL_BYTES_MAX: usize = 512;
+
+/// The longest message.
+const REDIS_MESSAGE_BYTES_MAX: usize = 512 << 10;
+
+/// The arguments of a `PUBLISH`.
+#[derive(Clone, Debug)]
+pub struct ChannelMessage {
+    /// The channel's name.
+    pub channel: Bytes,
+    /// The bytes that subscribers get.
+    pub content: Bytes,
+}
+
+/// What `PUBLISH` must know of a region's subscribers.
+pub trait Subscribers: Debug + Send + Sync {
+    /// Counts the subscriptions that a message on `channel` would reach.
+    fn receivers(&self, channel: &[u8]) -> usize;
+
+    /// Returns the size of the patterns with which every message is compared.
+    fn pattern_bytes(&self) -> usize;
+}
+
+/// Checks the lengths of a channel and a message.
+pub fn check_lengths(channel: &[u8], message: &[u8]) -> Result<(), Reply> {
+    if channel.len() > CHANNEL_BYTES_MAX {
+        return Err(Reply::error(format!("ERR the channel exceeds {CHANNEL_BYTES_MAX} bytes")));
+    }
+    if message.len() > REDIS_MESSAGE_BYTES_MAX {
+        return Err(Reply::error(format!(
+            "ERR the message exceeds {REDIS_MESSAGE_BYTES_MAX} bytes"
+        )));
+    }
+    Ok(())
+}
+
+/// Checks a channel's name as if it were a key. No view can do that, because channels are not stored.
+pub fn check_grant(grant: &Grant, scope: Scope, channel: &[u8]) -> Result<(), Reply> {
+    grant.check(scope, TABLE, key_prefix(channel)).map_err(error_reply)
+}

@@ -1,0 +1,162 @@
+//! A connection's commands depend on its earlier ones: a `GET` must see the last `SET`, and `EXEC` needs the watched keys.
+//!
+//! A Redis client holds that state, without a socket. The server and the simulation both execute commands through it.
+
+mod history;
+mod watch;
+
+use std::sync::Arc;
+
+use tombolo_actors::ClientContext;
+use tombolo_causality::{Session, VersionVector};
+use tombolo_datatypes::DataType;
+use tombolo_replication::TableDefinition;
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::request::ErrorCode;
+use tombolo_resp::{Protocol, Reply};
+
+pub use self::history::ConnectionHistory;
+pub use self::watch::Watched;
+use crate::channel::ChannelMessage;
+use crate::combining::Combiner;
+use crate::error::error_reply;
+use crate::executor::Executor;
+use crate::pipeline::Pipeline;
+use crate::unit::Unit;
+
+/// What a client needs from the server that has accepted it. An ordinary read or write needs none of it.
+pub trait Frontend {
+    /// Defines a database's table, for its first write.
+    fn define_table(&self, name: &str) -> impl Future<Output = Result<(), Reply>>;
+
+    /// Publishes messages that must follow the changes `after`.
+    fn publish(
+        &self,
+        after: &VersionVector,
+        messages: Vec<ChannelMessage>,
+    ) -> impl Future<Output = ()>;
+
+    /// Records that a number of units have failed.
+    fn record_failure(&self, code: ErrorCode, units: usize);
+}
+
+/// The state of one connection, as far as commands on data need it.
+#[derive(Debug)]
+pub struct RedisClient<F> {
+    executor: Arc<Executor>,
+    combiner: Combiner,
+    frontend: F,
+    /// The protocol of its replies.
+    pub protocol: Protocol,
+    /// The selected database.
+    pub database: usize,
+    /// Its principal. The context has a session only while a pipeline runs: that of the pipeline's database.
+    pub context: ClientContext,
+    /// Its earlier reads and writes.
+    pub history: ConnectionHistory,
+    /// Its watched keys.
+    pub watched: Watched,
+}
+
+impl<F: Frontend> RedisClient<F> {
+    /// Creates the state of a new connection.
+    pub fn new(executor: Arc<Executor>, combiner: Combiner, frontend: F) -> Self {
+        Self {
+            executor,
+            combiner,
+            frontend,
+            protocol: Protocol::Resp2,
+            database: 0,
+            context: ClientContext::new(Hop::First, Session::new()),
+            history: ConnectionHistory::default(),
+            watched: Watched::default(),
+        }
+    }
+
+    /// Takes the first units from a pipeline on the selected database, and returns a reply for each. The caller repeats
+    /// this until the pipeline is empty.
+    pub async fn execute(&mut self, pipeline: &mut Pipeline) -> Vec<Reply> {
+        if self.compares_versions() {
+            Box::pin(self.execute_and_compare(pipeline)).await
+        } else {
+            self.execute_unwatched(pipeline).await
+        }
+    }
+
+    /// Executes one unit, without a look at the watched keys.
+    pub async fn execute_one(&mut self, database: usize, unit: Unit) -> Reply {
+        let mut pipeline = Pipeline::new(database, self.protocol, vec![unit]);
+        Box::pin(self.execute_unwatched(&mut pipeline)).await.swap_remove(0)
+    }
+
+    /// Lets the database's home execute `unit`, if there is one.
+    pub async fn execute_at_home(&mut self, database: usize, unit: Unit) -> Reply {
+        let mut pipeline = Pipeline::new(database, self.protocol, vec![unit]);
+        pipeline.needs_home = true;
+        Box::pin(self.execute_unwatched(&mut pipeline)).await.swap_remove(0)
+    }
+
+    /// Works like [`Self::execute`] on any database, without a look at the watched keys. It takes at least one unit.
+    pub async fn execute_unwatched(&mut self, pipeline: &mut Pipeline) -> Vec<Reply> {
+        // A full disk refuses a pipeline with any write. Single units let its reads succeed.
+        let is_full = self.executor.region.is_storage_full();
+        let units = if is_full { 1 } else { pipeline.units().len() };
+        let replies = match self.try_execute(pipeline.first(units)).await {
+            Ok(replies) => replies,
+            Err(error) => vec![error; units],
+        };
+        pipeline.advance(replies.len());
+        replies
+    }
+
+    async fn try_execute(&mut self, pipeline: Pipeline) -> Result<Vec<Reply>, Reply> {
+        let table = if pipeline.uses_keys() { self.prepare_table(&pipeline).await? } else { None };
+        let region = &self.executor.region;
+        let units = pipeline.units().len();
+        if let Some(table) = &table {
+            self.context.session = self.history.take_session(table, region);
+        }
+        let executed =
+            self.executor.execute(&mut self.context, Some(&self.combiner), pipeline).await;
+        let session = core::mem::take(&mut self.context.session);
+        if let Some(table) = &table {
+            let failure = executed.as_ref().err().map(|error| error.failure().outcome);
+            self.history.record(table, region, session, failure);
+        }
+        let effects = executed.map_err(|error| {
+            self.frontend.record_failure(error.failure().code, units);
+            error_reply(error)
+        })?;
+        if !effects.messages.is_empty() {
+            let after = self.history.writes(&region.view());
+            self.frontend.publish(&after, effects.messages).await;
+        }
+        Ok(effects.replies)
+    }
+
+    /// Checks the pipeline's table, or defines it for a write.
+    async fn prepare_table(
+        &self,
+        pipeline: &Pipeline,
+    ) -> Result<Option<Arc<TableDefinition>>, Reply> {
+        let name = pipeline.table;
+        // The error below must not tell the type of a table outside the grant.
+        self.context.grant().check_table(name).map_err(error_reply)?;
+        match self.table(name) {
+            Some(table) if table.shape.data_type != DataType::Redis => {
+                let data_type = table.shape.data_type;
+                Err(Reply::error(format!("ERR table {name:?} has the type {data_type}, not redis")))
+            }
+            None if pipeline.writes() => {
+                Box::pin(self.frontend.define_table(name)).await?;
+                Ok(self.table(name))
+            }
+            table => Ok(table),
+        }
+    }
+
+    /// Returns the definition of a table.
+    pub fn table(&self, name: &str) -> Option<Arc<TableDefinition>> {
+        self.executor.region.view().catalog().by_name(name).cloned()
+    }
+}

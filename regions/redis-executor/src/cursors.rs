@@ -1,0 +1,59 @@
+//! A scan continues after a key, but clients expect a number as its cursor. So a region remembers the key of each
+//! cursor, and forgets the least recently used.
+
+use core::num::NonZeroUsize;
+use std::sync::Mutex;
+
+use lru::LruCache;
+use tombolo_actors::host;
+use tombolo_replication::Key;
+
+use crate::lock;
+
+/// The most cursors that `SCAN` continues.
+const REDIS_CURSORS_MAX: usize = 16_384;
+
+/// The last key of each page.
+#[derive(Debug)]
+pub(crate) struct Cursors(Mutex<LruCache<u64, Key>>);
+
+impl Cursors {
+    /// Returns a random cursor, which no other region or process takes for its own.
+    pub(crate) fn save(&self, after: Key) -> u64 {
+        // JavaScript reads the cursor as a double, and 0 would end the scan.
+        let cursor = (host::fast_random() >> (u64::BITS - f64::MANTISSA_DIGITS)) | 1;
+        lock(&self.0).put(cursor, after);
+        cursor
+    }
+
+    pub(crate) fn load(&self, cursor: u64) -> Option<Key> {
+        // A used cursor serves only a retry, so it is forgotten before those of slower scans.
+        let mut cursors = lock(&self.0);
+        cursors.demote(&cursor);
+        cursors.peek(&cursor).cloned()
+    }
+}
+
+impl Default for Cursors {
+    fn default() -> Self {
+        Self(Mutex::new(LruCache::sparse(const { NonZeroUsize::new(REDIS_CURSORS_MAX).unwrap() })))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cursor_outlasts_other_scans_but_not_too_many_open_ones() {
+        let cursors = Cursors::default();
+        let key = Key::new("a").unwrap();
+        let slow = cursors.save(key.clone());
+        assert!(
+            (0..2 * REDIS_CURSORS_MAX).all(|_| cursors.load(cursors.save(key.clone())).is_some())
+        );
+        assert_eq!(cursors.load(slow), Some(key.clone()));
+        let open: Vec<_> = (0..=REDIS_CURSORS_MAX).map(|_| cursors.save(key.clone())).collect();
+        assert_eq!([cursors.load(open[0]), cursors.load(open[1])], [None, Some(key)]);
+    }
+}

@@ -1,0 +1,162 @@
+//! The executor chooses where a pipeline runs: on a view if it only reads, and otherwise in the leader.
+//!
+//! A `SET` first tries to share a change with other connections. If it cannot, it goes to the leader alone. A unit that
+//! is too long for either place goes to the [background](crate::background).
+
+use std::sync::Arc;
+
+use tombolo_actors::host::permits::ReadPermits;
+use tombolo_actors::{
+    CheckedView, ClientContext, Commands, Executed, RequestError, RestrictedRegion,
+};
+use tombolo_keyspace::{Abort, Script};
+use tombolo_replication::access::Principal;
+use tombolo_resp::Reply;
+
+use crate::allowance::{Allowance, ScriptLimits};
+use crate::attempt::{Attempt, Effects, together_or_singly};
+use crate::background::BackgroundTurns;
+use crate::channel::Subscribers;
+use crate::combining::{Combined, Combiner};
+use crate::cursors::Cursors;
+use crate::observer::ExecutionObserver;
+use crate::pipeline::Pipeline;
+use crate::procedure::RedisProcedure;
+use crate::store::RowSource;
+
+/// Runs a script. It fails with [`Abort::Exhausted`] if the script exceeds the limits.
+pub type ScriptEngine = fn(Script<'_>, ScriptLimits) -> Result<Reply, Abort>;
+
+/// The state that all Redis clients of a region share.
+#[derive(Debug)]
+pub struct Executor {
+    pub(crate) region: RestrictedRegion,
+    pub(crate) run_script: ScriptEngine,
+    pub(crate) subscribers: Arc<dyn Subscribers>,
+    pub(crate) observer: Box<dyn ExecutionObserver>,
+    pub(crate) cursors: Cursors,
+    pub(crate) turns: BackgroundTurns,
+}
+
+/// A pipeline, with all that another thread needs to execute it.
+#[derive(Clone, Debug)]
+pub(crate) struct Job {
+    pub(crate) executor: Arc<Executor>,
+    pub(crate) principal: Option<Arc<Principal>>,
+    pub(crate) pipeline: Pipeline,
+}
+
+impl Executor {
+    /// Creates the executor of `region`.
+    pub fn new(
+        region: RestrictedRegion,
+        run_script: ScriptEngine,
+        subscribers: Arc<dyn Subscribers>,
+        observer: Box<dyn ExecutionObserver>,
+    ) -> Arc<Self> {
+        let turns = BackgroundTurns::new(&region);
+        let cursors = Cursors::default();
+        Arc::new(Self { region, run_script, subscribers, observer, cursors, turns })
+    }
+
+    /// Returns the permits that a command needs to run on a blocking thread.
+    pub fn command_permits(&self) -> &ReadPermits {
+        &self.turns.command_permits
+    }
+
+    /// Executes the first units of `pipeline`, at least one. An error concerns all its units. The caller publishes
+    /// the messages.
+    pub(crate) async fn execute(
+        self: &Arc<Self>,
+        context: &mut ClientContext,
+        combiner: Option<&Combiner>,
+        pipeline: Pipeline,
+    ) -> Result<Effects, RequestError> {
+        let job =
+            Job { executor: Arc::clone(self), principal: context.principal.clone(), pipeline };
+        let mut effects = if !job.pipeline.uses_keys() {
+            job.read_view(self.region.view(), self.region.expiry_ms()).await?
+        } else if job.pipeline.writes() {
+            job.write(context, combiner).await?
+        } else {
+            job.read(context).await?
+        };
+        // A repaired key can name changes that the log has not brought. The session need not wait for those.
+        effects.seen.meet(self.region.view().vector());
+        context.session.record_read(&effects.seen);
+        Ok(effects)
+    }
+}
+
+impl Job {
+    async fn write(
+        &self,
+        context: &mut ClientContext,
+        combiner: Option<&Combiner>,
+    ) -> Result<Effects, RequestError> {
+        if let Some(combiner) = combiner
+            && let Combined::Done(effects) = combiner.write(self, context).await?
+        {
+            return Ok(effects);
+        }
+        Box::pin(self.write_alone(context)).await
+    }
+
+    async fn write_alone(&self, context: &mut ClientContext) -> Result<Effects, RequestError> {
+        let procedure = || RedisProcedure::execute(self, Allowance::SHORT);
+        if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
+            return Ok(effects);
+        }
+        let first = Self { pipeline: self.pipeline.first(1), ..self.clone() };
+        Box::pin(first.write_long(context)).await
+    }
+
+    /// Sends a procedure to the leader, and waits until its writes have the table's guarantees. If another region
+    /// must decide, that region gets the pipeline instead.
+    pub(crate) async fn submit(
+        &self,
+        context: &mut ClientContext,
+        procedure: &dyn Fn() -> RedisProcedure,
+    ) -> Result<Attempt, RequestError> {
+        let commands = Commands { table: self.pipeline.table, encode: &|| self.encode() };
+        match self.executor.region.client(context).run(commands, procedure).await? {
+            Executed::Here(attempt) => Ok(attempt),
+            Executed::Elsewhere(answer) => Ok(Attempt::Done(self.read_answer(&answer))),
+        }
+    }
+
+    async fn read(&self, context: &mut ClientContext) -> Result<Effects, RequestError> {
+        let commands = Commands { table: self.pipeline.table, encode: &|| self.encode() };
+        let mut client = self.executor.region.client(context);
+        let executed = if self.pipeline.needs_home {
+            Box::pin(client.view_at_home(commands)).await?
+        } else if self.pipeline.has_cursor() {
+            Box::pin(client.view_here(commands)).await?
+        } else {
+            client.view_for(commands).await?
+        };
+        let view = match executed {
+            Executed::Here(view) => view,
+            Executed::Elsewhere(answer) => return Ok(self.read_answer(&answer)),
+        };
+        let now_ms = client.expiry_ms();
+        if view.is_remote()
+            && let Some(table) = view.catalog().by_name(self.pipeline.table)
+        {
+            view.fetch(table, &self.pipeline.keys()).await?;
+        }
+        self.read_view(view, now_ms).await
+    }
+
+    async fn read_view(&self, view: CheckedView, now_ms: u64) -> Result<Effects, RequestError> {
+        let attempt = self.pipeline.with_units(|units| {
+            together_or_singly(units, |units| {
+                self.attempt(RowSource::Worker(&view), now_ms, units, Allowance::SHORT)
+            })
+        });
+        if let Attempt::Done(effects) = attempt {
+            return Ok(effects);
+        }
+        Box::pin(self.read_long(view, now_ms)).await
+    }
+}

@@ -1,0 +1,218 @@
+//! A region cannot always execute a pipeline: the database may have its home elsewhere, or the region lags the session.
+//!
+//! The pipeline then travels to another region as RESP. The answer holds the replies, and the messages that the client's
+//! region publishes.
+
+use std::sync::Arc;
+
+use tombolo_actors::{Client, ClientContext, ForwardReply, ForwardRequest, RequestError};
+use tombolo_causality::VersionVector;
+use tombolo_protocol::{ItemRequest, ItemResponse, RedisMessage};
+use tombolo_replication::Gate;
+use tombolo_resp::{Bytes, Parser, Protocol, Reply, RequestLimits, encode_request};
+
+use crate::attempt::Effects;
+use crate::channel::ChannelMessage;
+use crate::executor::{Executor, Job};
+use crate::pipeline::{DATABASES, Pipeline, table_of};
+use crate::unit::{Invocation, Unit};
+
+/// The first byte of a pipeline that only the home may answer, since protocol 5.
+const FOR_HOME: u8 = b'H';
+/// The first byte of any other pipeline, since protocol 5.
+const FOR_ANY: u8 = b'A';
+
+/// The region that publishes the messages of a forwarded pipeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Publisher {
+    /// The client's region, which knows the connection's other writes and messages.
+    Sender,
+    /// The region that executes it, before protocol 5.
+    Receiver,
+}
+
+impl Job {
+    /// Returns the pipeline in the newest form that all regions read.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        encode_pipeline(&self.pipeline, self.executor.region.view().catalog().gate())
+    }
+
+    /// Reads the answer of another region.
+    pub(crate) fn read_answer(&self, answer: &[u8]) -> Effects {
+        let units = self.pipeline.units().len();
+        match decode_answer(answer) {
+            Some(effects) if (1..=units).contains(&effects.replies.len()) => effects,
+            _ => {
+                let error = Reply::error("UNCONFIRMED the home region sent an invalid reply");
+                Effects { replies: vec![error; units], ..Effects::default() }
+            }
+        }
+    }
+}
+
+impl Executor {
+    /// Executes a pipeline that another region has forwarded. If that region does not publish the messages itself,
+    /// `publish` gets them, with the changes that they must follow.
+    pub async fn answer(
+        self: &Arc<Self>,
+        request: &ForwardRequest,
+        publish: impl AsyncFnOnce(&VersionVector, Vec<ChannelMessage>),
+    ) -> ForwardReply {
+        let execute = async move |context: &mut ClientContext, request| {
+            let decoded = match request {
+                ItemRequest::Commands { table, body, .. } => decode_pipeline(&table, &body),
+                _ => None,
+            };
+            let Some((pipeline, publisher)) = decoded else {
+                return Err(RequestError::Unsupported("the home region cannot read the command"));
+            };
+            let protocol = pipeline.protocol;
+            let mut effects = self.execute(context, None, pipeline).await?;
+            if publisher == Publisher::Receiver {
+                publish(context.session.written(), core::mem::take(&mut effects.messages)).await;
+            }
+            Ok(ItemResponse::Replies(encode_answer(effects, protocol)))
+        };
+        Client::answer_by(&request.body, execute).await.reply
+    }
+}
+
+fn encode_pipeline(pipeline: &Pipeline, gate: Gate) -> Vec<u8> {
+    let mut body = Vec::new();
+    if gate.allows(RedisMessage::PROTOCOL_MIN) {
+        body.push(if pipeline.needs_home { FOR_HOME } else { FOR_ANY });
+    }
+    body.push(if pipeline.protocol == Protocol::Resp2 { b'2' } else { b'3' });
+    let named = |name: &str, arguments: &[Bytes]| [&[name.as_bytes().into()], arguments].concat();
+    for unit in pipeline.units() {
+        match unit {
+            Unit::One(invocation) => encode_request(&invocation.request, &mut body),
+            Unit::Watch(keys) => encode_request(&named("WATCH", keys), &mut body),
+            Unit::Multi { watched, invocations } => {
+                encode_request(&named("MULTI", watched), &mut body);
+                for invocation in invocations {
+                    encode_request(&invocation.request, &mut body);
+                }
+                encode_request(&named("EXEC", &[]), &mut body);
+            }
+        }
+    }
+    body
+}
+
+fn decode_pipeline(table: &str, body: &[u8]) -> Option<(Pipeline, Publisher)> {
+    let database = (0..DATABASES).find(|database| table_of(*database) == table)?;
+    let (publisher, mut rest) = match body {
+        [FOR_HOME | FOR_ANY, rest @ ..] => (Publisher::Sender, rest),
+        _ => (Publisher::Receiver, body),
+    };
+    let protocol = if *rest.split_off_first()? == b'2' { Protocol::Resp2 } else { Protocol::Resp3 };
+    let mut units = vec![decode_unit(&mut rest)?];
+    while !rest.is_empty() {
+        units.push(decode_unit(&mut rest)?);
+    }
+    let mut pipeline = Pipeline::new(database, protocol, units);
+    pipeline.needs_home = body.first() == Some(&FOR_HOME);
+    Some((pipeline, publisher))
+}
+
+fn decode_unit(body: &mut &[u8]) -> Option<Unit> {
+    let request = decode_request(body)?;
+    let (name, arguments) = request.split_first()?;
+    match &**name {
+        b"WATCH" => Some(Unit::Watch(arguments.to_vec())),
+        b"MULTI" => {
+            let mut invocations = Vec::new();
+            loop {
+                let queued = decode_request(body)?;
+                if **queued.first()? == *b"EXEC" {
+                    return Some(Unit::Multi { watched: arguments.to_vec(), invocations });
+                }
+                invocations.push(Invocation::parse(queued)?);
+            }
+        }
+        _ => Invocation::parse(request).map(Unit::One),
+    }
+}
+
+fn decode_request(body: &mut &[u8]) -> Option<Vec<Bytes>> {
+    // The frame has bounded the body.
+    let limits = RequestLimits { argument_bytes_max: usize::MAX, request_bytes_max: usize::MAX };
+    Parser::default().parse(body, limits).ok()?
+}
+
+fn encode_answer(effects: Effects, protocol: Protocol) -> Vec<u8> {
+    let mut answer = Vec::new();
+    Reply::Array(effects.replies).encode(protocol, &mut answer);
+    if !effects.messages.is_empty() {
+        let parts =
+            effects.messages.into_iter().flat_map(|message| [message.channel, message.content]);
+        Reply::Array(parts.map(Reply::Bulk).collect()).encode(protocol, &mut answer);
+    }
+    answer
+}
+
+fn decode_answer(mut answer: &[u8]) -> Option<Effects> {
+    let Ok(Reply::Array(replies)) = Reply::decode(&mut answer) else { return None };
+    let mut messages = Vec::new();
+    if !answer.is_empty() {
+        let Ok(Reply::Array(parts)) = Reply::decode(&mut answer) else { return None };
+        for pair in parts.chunks(2) {
+            let [Reply::Bulk(channel), Reply::Bulk(content)] = pair else { return None };
+            messages.push(ChannelMessage { channel: channel.clone(), content: content.clone() });
+        }
+    }
+    Some(Effects { replies, messages, ..Effects::default() })
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_replication::Catalog;
+
+    use super::*;
+
+    fn gate(protocol: u8) -> Gate {
+        let mut catalog = Catalog::default();
+        catalog.upgrade(protocol);
+        catalog.gate()
+    }
+
+    #[test]
+    fn a_forwarded_pipeline_keeps_its_bytes() {
+        let body =
+            "3*3|$5|MULTI|$1|k|$1|v|*2|$4|incr|$1|k|*1|$4|EXEC|*2|$3|GET|$0||*2|$5|WATCH|$1|k|"
+                .replace('|', "\r\n");
+        let (pipeline, publisher) = decode_pipeline("redis-15", body.as_bytes()).unwrap();
+        assert!(matches!(pipeline.units(), [Unit::Multi { .. }, Unit::One(_), Unit::Watch(_)]));
+        assert_eq!(publisher, Publisher::Receiver);
+        assert_eq!(encode_pipeline(&pipeline, gate(4)), body.as_bytes());
+        for (first, needs_home) in [('A', false), ('H', true)] {
+            let newer = format!("{first}{body}");
+            let (pipeline, publisher) = decode_pipeline("redis-15", newer.as_bytes()).unwrap();
+            assert_eq!(pipeline.needs_home, needs_home);
+            assert_eq!(publisher, Publisher::Sender);
+            assert_eq!(encode_pipeline(&pipeline, gate(5)), newer.as_bytes());
+            assert_eq!(encode_pipeline(&pipeline, gate(4)), body.as_bytes());
+        }
+        for (table, body) in [
+            ("redis-16", &*body),
+            ("redis-0", &body[..50]),
+            ("redis-0", "2"),
+            ("redis-0", "H"),
+            ("redis-0", "2GET\n"),
+        ] {
+            assert!(decode_pipeline(table, body.as_bytes()).is_none(), "{table} {body}");
+        }
+    }
+
+    #[test]
+    fn an_answer_keeps_its_bytes_with_and_without_messages() {
+        for (text, messages) in [("*1|:1|", 0), ("*1|:1|*4|$1|c|$2|hi|$1|d|$0||", 2)] {
+            let answer = text.replace('|', "\r\n").into_bytes();
+            let effects = decode_answer(&answer).unwrap();
+            assert_eq!(effects.messages.len(), messages);
+            assert_eq!(encode_answer(effects, Protocol::Resp2), answer);
+        }
+        assert!(decode_answer(b"*1\r\n:1\r\n*1\r\n$1\r\nc\r\n").is_none());
+    }
+}

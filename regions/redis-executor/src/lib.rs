@@ -1,0 +1,46 @@
+//! This crate executes the commands of Redis clients in a region.
+//!
+//! `INCR` reads a key and writes it, and nothing may come between. So commands that write run in the leader. All other
+//! writers wait meanwhile, so the leader gives up on long work, which begins again on a blocking thread.
+//!
+//! ```text
+//! client ─▶ executor ─┬─ reads ─────────────────────────────────────▶ attempt on a view
+//!                     └─ writes ─▶ combining ─▶ procedure ─▶ leader ─▶ attempt on its table ─▶ journal
+//!
+//! an attempt is too long ─▶ background: attempt on a view ─▶ procedure ─▶ leader checks the read set ─▶ journal
+//! ```
+//!
+//! No reply rests on a write that is not durable. The crate has no sockets and no Lua. It takes time, threads and
+//! random numbers from the region's [host](tombolo_actors::host), so the simulation runs it as the server does.
+
+mod allowance;
+mod attempt;
+mod background;
+pub mod channel;
+mod client;
+mod combining;
+mod cursors;
+mod error;
+mod executor;
+mod forwarding;
+mod observer;
+mod pipeline;
+mod procedure;
+mod read_set;
+mod store;
+mod unit;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+pub use self::allowance::ScriptLimits;
+pub use self::client::{ConnectionHistory, Frontend, RedisClient, Watched};
+pub use self::combining::Combiner;
+pub use self::error::error_reply;
+pub use self::executor::{Executor, ScriptEngine};
+pub use self::observer::ExecutionObserver;
+pub use self::pipeline::{DATABASES, Pipeline, table_of};
+pub use self::unit::{Invocation, Unit};
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,109 @@
+//! A pipeline may be executed in several parts, but a transaction must not be. A *unit* is what is never split:
+//! one command, or all commands between `MULTI` and `EXEC`. It has one reply.
+
+use tombolo_keyspace::{Abort, Access, Command, Transaction, check_arity};
+use tombolo_resp::{Bytes, Reply};
+
+/// A command on data, with the right number of arguments.
+#[derive(Clone, Debug)]
+pub struct Invocation {
+    /// The command.
+    pub command: &'static Command,
+    /// Its name and its arguments.
+    pub request: Vec<Bytes>,
+}
+
+/// Commands that are executed atomically.
+#[derive(Clone, Debug)]
+pub enum Unit {
+    /// One command.
+    One(Invocation),
+    /// A transaction.
+    Multi {
+        /// Keys, each followed by a version. The transaction runs only if the keys still have those versions.
+        watched: Vec<Bytes>,
+        /// Its commands.
+        invocations: Vec<Invocation>,
+    },
+    /// A request for the versions of these keys.
+    Watch(Vec<Bytes>),
+}
+
+impl Invocation {
+    /// Returns `None` if the command is unknown, or the number of arguments is wrong.
+    pub fn parse(request: Vec<Bytes>) -> Option<Self> {
+        let command = Command::find(request.first()?)?;
+        check_arity(command.name, command.arity, &request).ok()?;
+        Some(Self { command, request })
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.command.keys_of(&self.request)
+    }
+}
+
+impl Unit {
+    /// Returns its commands with their arguments.
+    pub fn invocations(&self) -> &[Invocation] {
+        match self {
+            Self::One(invocation) => core::slice::from_ref(invocation),
+            Self::Multi { invocations, .. } => invocations,
+            Self::Watch(_) => &[],
+        }
+    }
+
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &'static Command> {
+        self.invocations().iter().map(|invocation| invocation.command)
+    }
+
+    /// True if it has an effect, and so must never be sent to a home twice.
+    pub(crate) fn writes(&self) -> bool {
+        self.commands().any(|command| command.access == Access::Write) || self.publishes()
+    }
+
+    pub(crate) fn publishes(&self) -> bool {
+        self.commands().any(|command| command.name == "publish")
+    }
+
+    pub(crate) fn has_script(&self) -> bool {
+        self.commands().any(|command| command.name.starts_with("eval"))
+    }
+
+    pub(crate) fn uses_keys(&self) -> bool {
+        self.names_versions() || self.commands().any(|command| command.access != Access::None)
+    }
+
+    pub(crate) fn names_versions(&self) -> bool {
+        match self {
+            Self::One(_) => false,
+            Self::Multi { watched, .. } => !watched.is_empty(),
+            Self::Watch(_) => true,
+        }
+    }
+
+    pub(crate) fn execute(&self, transaction: &mut Transaction<'_>) -> Result<Reply, Abort> {
+        let mut replies = Vec::new();
+        match self {
+            Self::One(Invocation { command, request }) => {
+                return transaction.execute(command, request);
+            }
+            Self::Watch(keys) => {
+                for key in keys {
+                    replies.push(Reply::Bulk(transaction.version(key)?));
+                }
+            }
+            Self::Multi { watched, invocations } => {
+                let (pairs, _) = watched.as_chunks();
+                for [key, version] in pairs {
+                    if !transaction.has_version(key, version)? {
+                        return Ok(Reply::NullArray);
+                    }
+                }
+                for Invocation { command, request } in invocations {
+                    replies.push(transaction.execute(command, request)?);
+                }
+            }
+        }
+        Ok(Reply::Array(replies))
+    }
+}

@@ -1,0 +1,73 @@
+//! The executor also runs in the simulation, so it knows no Lua, channels or admission. This module supplies them.
+
+use std::sync::Arc;
+
+use tombolo_actors::metrics::IntCounter;
+use tombolo_actors::{ForwardAnswer, ForwardHandler, ForwardRequest};
+use tombolo_api::mount::Admission;
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_datatypes::DataType;
+use tombolo_keyspace::{Abort, Script};
+use tombolo_redis_executor::channel::ChannelMessage;
+use tombolo_redis_executor::{ExecutionObserver, Frontend, ScriptLimits};
+use tombolo_replication::request::ErrorCode;
+use tombolo_resp::Reply;
+
+use crate::Server;
+use crate::error::refused;
+
+/// Stands for the clients of other regions. Connections count from 1.
+const FOREIGN_CONNECTION: usize = 0;
+
+pub(crate) struct ConnectionFrontend<'a> {
+    pub(crate) server: Arc<Server>,
+    pub(crate) admission: &'a Admission,
+    pub(crate) id: usize,
+}
+
+#[derive(Debug)]
+pub(crate) struct BackgroundCounter(pub(crate) IntCounter);
+
+impl Frontend for ConnectionFrontend<'_> {
+    async fn define_table(&self, name: &str) -> Result<(), Reply> {
+        let defined = self.admission.define_table(name, DataType::Redis).await;
+        defined.map(drop).map_err(|refusal| refused(&refusal))
+    }
+
+    async fn publish(&self, after: &VersionVector, messages: Vec<ChannelMessage>) {
+        self.server.publish(self.id, after, messages).await;
+    }
+
+    fn record_failure(&self, code: ErrorCode, units: usize) {
+        self.admission.record_shortage(code.name(), units);
+    }
+}
+
+impl ExecutionObserver for BackgroundCounter {
+    fn began_in_background(&self) {
+        self.0.inc();
+    }
+}
+
+impl ForwardHandler for Server {
+    fn answer(self: Arc<Self>, _: RegionId, request: ForwardRequest) -> ForwardAnswer {
+        Box::pin(async move {
+            let publish = async |after: &VersionVector, messages| {
+                self.publish(FOREIGN_CONNECTION, after, messages).await;
+            };
+            self.executor.answer(&request, publish).await
+        })
+    }
+}
+
+pub(crate) fn run_lua(script: Script<'_>, limits: ScriptLimits) -> Result<Reply, Abort> {
+    let Script { source, keys, arguments, call, lack } = script;
+    // Every limit has the same reply. If the transaction has stopped the script, it knows the cause.
+    tombolo_lua::run(source, keys, arguments, lua_limits(limits), call, lack)
+        .map_err(|_stop| Abort::Exhausted)
+}
+
+pub(crate) fn lua_limits(limits: ScriptLimits) -> tombolo_lua::Limits {
+    let ScriptLimits { steps, memory_bytes, time } = limits;
+    tombolo_lua::Limits { steps, memory_bytes, time }
+}
