@@ -1,6 +1,8 @@
-//! One task watches the keys that blocked clients wait for. It wakes as many as a key has elements, the earliest first.
+//! `BLPOP jobs 0` must return once the list has an element. That may come from any region or protocol, from a repair
+//! or from a rollback, so no command can be relied on to wake the client.
 //!
-//! It looks at the keys after each commit, so a push from any region or protocol, a repair and a rollback all count.
+//! One task therefore looks at the awaited keys after each commit. It wakes as many clients as a key has elements, the
+//! earliest first, and they pop again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -21,32 +23,39 @@ const UNPACED_KEYS: usize = 64;
 
 /// The queues of blocked clients. Only tests use another type of key.
 #[derive(Debug)]
-pub(crate) struct Blocked<K = Arc<GrantedKey>> {
+pub(crate) struct BlockedClients<K = Arc<GrantedKey>> {
     queues: Mutex<Queues<K>>,
     changed: Notify,
 }
 
 #[derive(Debug)]
 struct Queues<K> {
-    by_key: BTreeMap<K, Vec<(Kind, Arc<Notify>)>>,
+    by_key: BTreeMap<K, Vec<BlockedPop>>,
     entries: usize,
 }
 
+#[derive(Debug)]
+struct BlockedPop {
+    /// The kind of key that it can pop.
+    kind: Kind,
+    ready: Arc<Notify>,
+}
+
 /// A client's places in the queues, until it is dropped.
-pub(crate) struct Waiter<'a, K: Ord> {
-    blocked: &'a Blocked<K>,
+pub(crate) struct QueuePlaces<'a, K: Ord> {
+    blocked: &'a BlockedClients<K>,
     keys: BTreeSet<K>,
     pub(crate) ready: Arc<Notify>,
 }
 
-impl<K: Ord + Clone> Blocked<K> {
+impl<K: Ord + Clone> BlockedClients<K> {
     pub(crate) fn new() -> Self {
         let queues = Queues { by_key: BTreeMap::new(), entries: 0 };
         Self { queues: Mutex::new(queues), changed: Notify::new() }
     }
 
     /// Returns `None` at the limit.
-    pub(crate) fn enter(&self, keys: BTreeSet<K>, kind: Kind) -> Option<Waiter<'_, K>> {
+    pub(crate) fn enter(&self, keys: BTreeSet<K>, kind: Kind) -> Option<QueuePlaces<'_, K>> {
         let mut queues = lock(&self.queues);
         if queues.entries + keys.len() > BLOCKED_KEYS_MAX {
             return None;
@@ -54,10 +63,14 @@ impl<K: Ord + Clone> Blocked<K> {
         queues.entries += keys.len();
         let ready = Arc::new(Notify::new());
         for key in &keys {
-            queues.by_key.entry(key.clone()).or_default().push((kind, Arc::clone(&ready)));
+            queues
+                .by_key
+                .entry(key.clone())
+                .or_default()
+                .push(BlockedPop { kind, ready: Arc::clone(&ready) });
         }
         self.changed.notify_one();
-        Some(Waiter { blocked: self, keys, ready })
+        Some(QueuePlaces { blocked: self, keys, ready })
     }
 
     pub(crate) fn resource(&self) -> Resource {
@@ -70,13 +83,13 @@ impl<K: Ord + Clone> Blocked<K> {
     }
 }
 
-impl<K: Ord> Drop for Waiter<'_, K> {
+impl<K: Ord> Drop for QueuePlaces<'_, K> {
     fn drop(&mut self) {
         let mut queues = lock(&self.blocked.queues);
         queues.entries -= self.keys.len();
         for key in &self.keys {
             let Some(queue) = queues.by_key.get_mut(key) else { continue };
-            queue.retain(|(_, ready)| !Arc::ptr_eq(ready, &self.ready));
+            queue.retain(|pop| !Arc::ptr_eq(&pop.ready, &self.ready));
             if queue.is_empty() {
                 queues.by_key.remove(key);
             }
@@ -124,9 +137,9 @@ impl Server {
             let draft = Draft::new(view.get_granted(table, key)?, now_ms);
             let queues = lock(&self.blocked.queues);
             let Some(queue) = queues.by_key.get(key) else { continue };
-            let fitting = queue.iter().filter(|(kind, _)| Some(*kind) == draft.kind());
-            for (_, ready) in fitting.take(draft.len()) {
-                ready.notify_one();
+            let fitting = queue.iter().filter(|pop| Some(pop.kind) == draft.kind());
+            for pop in fitting.take(draft.len()) {
+                pop.ready.notify_one();
             }
         }
         Ok(())
@@ -139,7 +152,7 @@ mod tests {
 
     #[test]
     fn blocked_keys_are_limited_until_a_client_leaves() {
-        let blocked = Blocked::new();
+        let blocked = BlockedClients::new();
         let another = BTreeSet::from([usize::MAX]);
         let twice = (0..2 * BLOCKED_KEYS_MAX).map(|nth| nth / 2);
         let first = blocked.enter(twice.collect(), Kind::List).unwrap();

@@ -1,4 +1,5 @@
-//! All clients' requests, replies and messages share one budget of memory.
+//! A thousand clients that each stay within their own limit could still exhaust the memory. So all their requests,
+//! replies and messages also share one budget.
 
 use prometheus::IntGauge;
 use tombolo_api::mount::{Fills, Resource};
@@ -7,25 +8,25 @@ use tombolo_api::mount::{Fills, Resource};
 const REDIS_CLIENTS_BYTES_MAX: usize = 1 << 30;
 
 #[derive(Debug)]
-pub(crate) struct Budget {
+pub(crate) struct ClientsBudget {
     used: IntGauge,
     bytes_max: usize,
 }
 
 /// A part of a gauge, until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Held {
+pub(crate) struct GaugeShare {
     gauge: IntGauge,
     amount: i64,
 }
 
-impl Budget {
+impl ClientsBudget {
     pub(crate) fn new(used: IntGauge, bytes_max: usize) -> Self {
         Self { used, bytes_max: bytes_max.min(REDIS_CLIENTS_BYTES_MAX) }
     }
 
-    pub(crate) fn hold(&self, bytes: usize) -> Held {
-        Held::new(&self.used, bytes)
+    pub(crate) fn hold(&self, bytes: usize) -> GaugeShare {
+        GaugeShare::new(&self.used, bytes)
     }
 
     pub(crate) fn resource(&self) -> Resource {
@@ -44,23 +45,23 @@ impl Budget {
     }
 }
 
-impl Held {
+impl GaugeShare {
     pub(crate) fn new(gauge: &IntGauge, amount: usize) -> Self {
-        let mut held = Self { gauge: gauge.clone(), amount: 0 };
-        held.resize(amount);
-        held
+        let mut share = Self { gauge: gauge.clone(), amount: 0 };
+        share.resize(amount);
+        share
     }
 
     pub(crate) fn resize(&mut self, amount: usize) {
-        let before =
-            core::mem::replace(&mut self.amount, i64::try_from(amount).unwrap_or_default());
-        if before != self.amount {
-            self.gauge.add(self.amount - before);
+        let amount = i64::try_from(amount).unwrap_or_default();
+        if amount != self.amount {
+            self.gauge.add(amount - self.amount);
+            self.amount = amount;
         }
     }
 }
 
-impl Drop for Held {
+impl Drop for GaugeShare {
     fn drop(&mut self) {
         self.resize(0);
     }

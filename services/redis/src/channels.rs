@@ -1,5 +1,7 @@
-//! A message goes to the outbox of each subscriber, and to the other regions. A publisher never waits,
-//! but its message may, until the region shows the publisher's writes.
+//! `PUBLISH news hello` must reach the subscribers of every region, and a slow one must not delay the publisher.
+//!
+//! So a message goes to the outbox of each subscriber, and to the other regions. It may wait there until the region
+//! shows the publisher's writes.
 
 mod outbox;
 mod remote;
@@ -16,9 +18,9 @@ use tombolo_keyspace::matches;
 use tombolo_redis_executor::channel::{ChannelMessage, Subscribers};
 use tombolo_resp::{Bytes, Reply};
 
-use self::outbox::Message;
 pub(crate) use self::outbox::Outbox;
-use self::waiting::{Published, Waiting};
+use self::outbox::OutboxMessage;
+use self::waiting::{PublishedMessage, WaitingMessages};
 use crate::{Server, lock};
 
 /// The size of all distinct patterns. Every message is compared with them.
@@ -29,31 +31,55 @@ const UNPACED_MESSAGES: usize = 64;
 
 /// The way in which a subscription names channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum By {
+pub(crate) enum SubscribeBy {
     Name,
     Pattern,
 }
 
-type Subscriptions = [BTreeMap<Bytes, Vec<Arc<Outbox>>>; 2];
+/// One collection for the subscriptions by name, and one for those by pattern.
+#[derive(Debug, Default)]
+pub(crate) struct NamesAndPatterns<T> {
+    pub(crate) names: T,
+    pub(crate) patterns: T,
+}
+
+impl<T> NamesAndPatterns<T> {
+    pub(crate) fn get(&self, by: SubscribeBy) -> &T {
+        match by {
+            SubscribeBy::Name => &self.names,
+            SubscribeBy::Pattern => &self.patterns,
+        }
+    }
+
+    pub(crate) fn get_mut(&mut self, by: SubscribeBy) -> &mut T {
+        match by {
+            SubscribeBy::Name => &mut self.names,
+            SubscribeBy::Pattern => &mut self.patterns,
+        }
+    }
+}
+
+type Outboxes = NamesAndPatterns<BTreeMap<Bytes, Vec<Arc<Outbox>>>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Channels {
     /// The subscribers of each channel, and of each pattern.
-    subscriptions: Mutex<Subscriptions>,
+    subscriptions: Mutex<Outboxes>,
     /// It is locked before the subscriptions, and until a message is delivered and sent. That keeps the order.
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<WaitingMessages>,
     began_waiting: Notify,
 }
 
 impl Channels {
     pub(crate) fn subscribe(
         &self,
-        by: By,
+        by: SubscribeBy,
         name: &Bytes,
         outbox: &Arc<Outbox>,
     ) -> Result<(), Reply> {
-        let names = &mut lock(&self.subscriptions)[by as usize];
-        if by == By::Pattern
+        let mut subscriptions = lock(&self.subscriptions);
+        let names = subscriptions.get_mut(by);
+        if by == SubscribeBy::Pattern
             && bytes_of(names) + name.len() > CHANNEL_PATTERNS_BYTES_MAX
             && !names.contains_key(name)
         {
@@ -65,17 +91,18 @@ impl Channels {
         Ok(())
     }
 
-    pub(crate) fn unsubscribe(&self, by: By, name: &[u8], outbox: &Arc<Outbox>) {
-        let names = &mut lock(&self.subscriptions)[by as usize];
+    pub(crate) fn unsubscribe(&self, by: SubscribeBy, name: &[u8], outbox: &Arc<Outbox>) {
+        let mut subscriptions = lock(&self.subscriptions);
+        let names = subscriptions.get_mut(by);
         let Some(outboxes) = names.get_mut(name) else { return };
-        outboxes.retain(|it| !Arc::ptr_eq(it, outbox));
+        outboxes.retain(|other| !Arc::ptr_eq(other, outbox));
         if outboxes.is_empty() {
             names.remove(name);
         }
     }
 
-    pub(crate) fn names(&self, by: By) -> Vec<Bytes> {
-        lock(&self.subscriptions)[by as usize].keys().cloned().collect()
+    pub(crate) fn names(&self, by: SubscribeBy) -> Vec<Bytes> {
+        lock(&self.subscriptions).get(by).keys().cloned().collect()
     }
 
     pub(crate) fn resources(&self) -> [Resource; 3] {
@@ -89,13 +116,13 @@ impl Channels {
     }
 
     pub(crate) fn subscribers(&self, channel: &[u8]) -> usize {
-        lock(&self.subscriptions)[By::Name as usize].get(channel).map_or(0, Vec::len)
+        lock(&self.subscriptions).names.get(channel).map_or(0, Vec::len)
     }
 }
 
 impl Subscribers for Channels {
     fn pattern_bytes(&self) -> usize {
-        bytes_of(&lock(&self.subscriptions)[By::Pattern as usize])
+        bytes_of(&lock(&self.subscriptions).patterns)
     }
 
     fn receivers(&self, channel: &[u8]) -> usize {
@@ -109,15 +136,13 @@ fn bytes_of(names: &BTreeMap<Bytes, Vec<Arc<Outbox>>>) -> usize {
 
 /// Returns the subscribers of `channel`, and those of each pattern that matches it.
 fn receivers<'a>(
-    [names, patterns]: &'a Subscriptions,
+    Outboxes { names, patterns }: &'a Outboxes,
     channel: &[u8],
 ) -> impl Iterator<Item = (Option<&'a Bytes>, &'a Vec<Arc<Outbox>>)> {
     let matching = patterns.iter().filter(|(pattern, _)| matches(pattern, channel));
-    names
-        .get(channel)
-        .map(|it| (None, it))
-        .into_iter()
-        .chain(matching.map(|(pattern, it)| (Some(pattern), it)))
+    let by_pattern = matching.map(|(pattern, outboxes)| (Some(pattern), outboxes));
+    let by_name = names.get(channel).map(|outboxes| (None, outboxes));
+    by_name.into_iter().chain(by_pattern)
 }
 
 impl Server {
@@ -129,7 +154,7 @@ impl Server {
         messages: Vec<ChannelMessage>,
     ) {
         for ChannelMessage { channel, content } in messages {
-            let published = Published {
+            let published = PublishedMessage {
                 region: self.region.name(),
                 connection: connection as u64,
                 after: after.clone(),
@@ -147,7 +172,7 @@ impl Server {
     }
 
     /// Delivers a message, lets it wait, or drops it.
-    fn accept(&self, waiting: &mut Waiting, published: Published) {
+    fn accept(&self, waiting: &mut WaitingMessages, published: PublishedMessage) {
         if waiting.is_due(&published, self.region.view().vector()) {
             return self.deliver(&published);
         }
@@ -184,19 +209,24 @@ impl Server {
             if count > UNPACED_MESSAGES {
                 sleep(4 * began.elapsed()).await;
             }
-            if let Ok(Err(_)) = timeout_at(deadline, self.region.await_changes(&visible)).await {
+            if let Ok(Err(_stopped)) =
+                timeout_at(deadline, self.region.await_changes(&visible)).await
+            {
                 return;
             }
         }
     }
 
-    fn deliver(&self, Published { channel, content, .. }: &Published) {
+    fn deliver(&self, PublishedMessage { channel, content, .. }: &PublishedMessage) {
         let subscriptions = lock(&self.channels.subscriptions);
         for (pattern, outboxes) in receivers(&subscriptions, channel) {
-            let mut parts =
-                vec![Reply::bulk(if pattern.is_some() { "pmessage" } else { "message" })];
-            parts.extend(pattern.into_iter().chain([channel, content]).cloned().map(Reply::Bulk));
-            let message = Message::new(Reply::Push(parts), outboxes.len(), &self.budget);
+            let mut parts = match pattern {
+                Some(pattern) => vec![Reply::bulk("pmessage"), Reply::Bulk(pattern.clone())],
+                None => vec![Reply::bulk("message")],
+            };
+            parts.push(Reply::Bulk(channel.clone()));
+            parts.push(Reply::Bulk(content.clone()));
+            let message = OutboxMessage::new(Reply::Push(parts), outboxes.len(), &self.budget);
             for outbox in outboxes {
                 outbox.push(&message, &self.budget);
             }

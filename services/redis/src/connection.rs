@@ -29,9 +29,9 @@ use self::multi::Multi;
 use self::pipeline::PendingCommands;
 use self::subscriptions::Subscriptions;
 use crate::Server;
-use crate::budget::Held;
+use crate::budget::GaugeShare;
 use crate::frontend::ConnectionFrontend;
-use crate::stream::Stream;
+use crate::stream::BufferedSocket;
 
 /// The memory of one command or transaction, unless two of the longest values take more.
 const REDIS_REQUEST_BYTES_MAX: usize = 16 << 20;
@@ -51,9 +51,10 @@ const TURN_REQUESTS: usize = 1_024;
 struct Connection<'a> {
     server: Arc<Server>,
     admission: &'a Admission,
+    /// It is ready once the token has ended or the server stops.
     ended: Pin<&'a mut dyn Future<Output = Refusal>>,
-    stream: Stream,
-    memory: Held,
+    stream: BufferedSocket,
+    memory: GaugeShare,
     id: usize,
     name: Option<Bytes>,
     /// The time by which a client without a token must have sent one.
@@ -69,9 +70,17 @@ struct Connection<'a> {
 /// The connection must close.
 struct Closed;
 
+/// The reason why a wait has ended.
+enum Wakeup {
+    /// The awaited event has come.
+    Event,
+    /// Bytes or messages have moved.
+    Traffic,
+}
+
 pub(crate) async fn serve(server: Arc<Server>, socket: Socket, admission: Admission) {
     static IDS: AtomicUsize = AtomicUsize::new(1);
-    let _open = Held::new(&server.metrics.connections, 1);
+    let _open = GaugeShare::new(&server.metrics.connections, 1);
     let ended = pin!(admission.ended());
     let id = IDS.fetch_add(1, Ordering::Relaxed);
     let combiner = server.combiner_of_this_worker();
@@ -79,7 +88,7 @@ pub(crate) async fn serve(server: Arc<Server>, socket: Socket, admission: Admiss
     let mut connection = Connection {
         admission: &admission,
         ended,
-        stream: Stream::new(socket),
+        stream: BufferedSocket::new(socket),
         memory: server.budget.hold(0),
         id,
         name: None,
@@ -99,13 +108,14 @@ pub(crate) async fn serve(server: Arc<Server>, socket: Socket, admission: Admiss
 }
 
 impl Connection<'_> {
+    /// Executes the requests that have arrived, and waits for more.
     async fn turn(&mut self) -> Result<(), Closed> {
         for _ in 0..TURN_REQUESTS {
             match self.stream.request(self.limits()) {
                 Ok(Some(request)) => self.dispatch(request).await?,
                 Ok(None) => break,
                 Err(error @ RequestError::Framing(_)) => {
-                    self.flush().await?;
+                    self.execute_pending().await?;
                     self.server.metrics.closed_invalid.inc();
                     self.send(&Reply::error(format!("ERR {error}")));
                     return Err(Closed);
@@ -116,7 +126,7 @@ impl Connection<'_> {
                 break;
             }
         }
-        self.flush().await?;
+        self.execute_pending().await?;
         if self.stream.has_input {
             self.pause().await
         } else if self.stream.has_ended {
@@ -160,23 +170,31 @@ impl Connection<'_> {
         self.stream.push(reply, self.client.protocol);
     }
 
-    /// Moves bytes and messages. Returns true if `event` has come, or false after any other progress.
-    async fn wait(&mut self, mut event: Pin<&mut dyn Future<Output = ()>>) -> Result<bool, Closed> {
+    /// Moves bytes and messages, until there is progress or `event` comes.
+    async fn wait(
+        &mut self,
+        mut event: Pin<&mut dyn Future<Output = ()>>,
+    ) -> Result<Wakeup, Closed> {
         self.send_messages()?;
         self.check_memory()?;
-        let mut login = self.needs_token().then(|| Box::pin(sleep_until(self.login_deadline)));
+        let mut login_timer =
+            self.needs_token().then(|| Box::pin(sleep_until(self.login_deadline)));
         let mut message = pin!(self.subscriptions.outbox.changed.notified());
         poll_fn(|cx| {
-            let is_late = login.as_mut().is_some_and(|it| it.as_mut().poll(cx).is_ready());
+            let is_late =
+                login_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready());
             if is_late || self.ended.as_mut().poll(cx).is_ready() {
-                Poll::Ready(Err(Closed))
-            } else if let Poll::Ready(moved) = self.stream.poll(cx) {
-                Poll::Ready(moved.map(|()| false).or(Err(Closed)))
-            } else if self.subscriptions.count() > 0 && message.as_mut().poll(cx).is_ready() {
-                Poll::Ready(Ok(false))
-            } else {
-                event.as_mut().poll(cx).map(|()| Ok(true))
+                return Poll::Ready(Err(Closed));
             }
+            match self.stream.poll(cx) {
+                Poll::Ready(Ok(())) => return Poll::Ready(Ok(Wakeup::Traffic)),
+                Poll::Ready(Err(_broken)) => return Poll::Ready(Err(Closed)),
+                Poll::Pending => {}
+            }
+            if self.subscriptions.count() > 0 && message.as_mut().poll(cx).is_ready() {
+                return Poll::Ready(Ok(Wakeup::Traffic));
+            }
+            event.as_mut().poll(cx).map(|()| Ok(Wakeup::Event))
         })
         .await
     }
@@ -188,11 +206,11 @@ impl Connection<'_> {
         let bytes =
             self.stream.bytes() + queued + self.client.watched.bytes() + self.subscriptions.bytes;
         self.memory.resize(bytes.saturating_sub(OWN_BYTES));
-        if bytes <= OWN_BYTES
-            || bytes <= REDIS_CONNECTION_BYTES_MAX
-                && !self.needs_token()
-                && !self.server.budget.is_exceeded()
-        {
+        if bytes <= OWN_BYTES {
+            return Ok(());
+        }
+        let may_use_budget = !self.needs_token() && !self.server.budget.is_exceeded();
+        if may_use_budget && bytes <= REDIS_CONNECTION_BYTES_MAX {
             return Ok(());
         }
         self.server.metrics.closed_memory.inc();

@@ -3,7 +3,10 @@
 use tombolo_api::mount::Refusal;
 use tombolo_resp::Reply;
 
-/// Words a refusal that came before the command.
+/// The length up to which an error repeats a client's word.
+const EXCERPT_BYTES: usize = 128;
+
+/// Returns the reply for a refusal that came before the command.
 pub(crate) fn refused(refusal: &Refusal) -> Reply {
     let prefix = match refusal.status.as_u16() {
         401 => "WRONGPASS",
@@ -15,7 +18,7 @@ pub(crate) fn refused(refusal: &Refusal) -> Reply {
     Reply::error(format!("{prefix} {refusal}"))
 }
 
-/// Words the `error` that stopped a command after its first write.
+/// Returns the reply for an `error` that stopped a command after its first write.
 pub(crate) fn halfway(error: &Reply) -> Reply {
     let line: &str = if let Reply::Error(line) = error { line } else { "" };
     let cause = line.split_once(' ').map_or(line, |(_, cause)| cause);
@@ -33,5 +36,5 @@ pub(crate) fn integer(text: &[u8]) -> Result<i64, Reply> {
 
 /// Returns the start of a client's word.
 pub(crate) fn excerpt(word: &[u8]) -> String {
-    String::from_utf8_lossy(&word[..word.len().min(128)]).into_owned()
+    String::from_utf8_lossy(&word[..word.len().min(EXCERPT_BYTES)]).into_owned()
 }

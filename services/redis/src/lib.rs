@@ -30,12 +30,12 @@ use tombolo_actors::{ForwardHandler, RestrictedRegion};
 use tombolo_api::mount::{Admission, Resource, Socket, SocketService};
 use tombolo_redis_executor::{Combiner, Executor};
 
-use self::blocked::Blocked;
-use self::budget::Budget;
+use self::blocked::BlockedClients;
+use self::budget::ClientsBudget;
 use self::channels::Channels;
 use self::frontend::{BackgroundCounter, run_lua};
 use self::metrics::RedisMetrics;
-use self::script_cache::Scripts;
+use self::script_cache::ScriptCache;
 
 /// The Redis server of one region.
 #[derive(Debug)]
@@ -48,11 +48,11 @@ pub struct Redis {
 #[derive(Debug)]
 struct Server {
     region: RestrictedRegion,
-    budget: Budget,
+    budget: ClientsBudget,
     metrics: RedisMetrics,
     channels: Arc<Channels>,
-    blocked: Blocked,
-    scripts: Scripts,
+    blocked: BlockedClients,
+    scripts: ScriptCache,
     executor: Arc<Executor>,
     /// Each worker combines its own connections, so that no reply wakes another thread.
     combiners: Mutex<HashMap<ThreadId, Combiner>>,
@@ -68,11 +68,11 @@ impl Redis {
         let executor = Executor::new(region.clone(), run_lua, channels.clone(), observer);
         let server = Arc::new(Server {
             region: region.clone(),
-            budget: Budget::new(metrics.memory_bytes.clone(), shares.redis_bytes),
+            budget: ClientsBudget::new(metrics.memory_bytes.clone(), shares.redis_bytes),
             metrics,
             channels,
-            blocked: Blocked::new(),
-            scripts: Scripts::default(),
+            blocked: BlockedClients::new(),
+            scripts: ScriptCache::default(),
             executor,
             combiners: Mutex::default(),
         });

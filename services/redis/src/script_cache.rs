@@ -14,20 +14,25 @@ const REDIS_SCRIPTS_BYTES_MAX: usize = 8 << 20;
 /// The memory of a script beside its source.
 const SCRIPT_BYTES: usize = 128;
 
-/// The sources by their digests, and their memory.
-#[derive(Debug)]
-pub(crate) struct Scripts(Mutex<(LruCache<Vec<u8>, Bytes>, usize)>);
+#[derive(Debug, Default)]
+pub(crate) struct ScriptCache(Mutex<CachedSources>);
 
-impl Scripts {
-    /// Returns the digest.
+#[derive(Debug)]
+struct CachedSources {
+    by_digest: LruCache<Vec<u8>, Bytes>,
+    bytes: usize,
+}
+
+impl ScriptCache {
+    /// Remembers a script, and returns its digest.
     pub(crate) fn add(&self, source: &Bytes) -> String {
         let digest = tombolo_lua::sha1_hex(source);
-        let (scripts, bytes) = &mut *lock(&self.0);
-        if scripts.put(digest.clone().into(), source.clone()).is_none() {
+        let CachedSources { by_digest, bytes } = &mut *lock(&self.0);
+        if by_digest.put(digest.clone().into(), source.clone()).is_none() {
             *bytes += SCRIPT_BYTES + source.len();
         }
         while *bytes > REDIS_SCRIPTS_BYTES_MAX
-            && let Some((_, oldest)) = scripts.pop_lru()
+            && let Some((_, oldest)) = by_digest.pop_lru()
         {
             *bytes -= SCRIPT_BYTES + oldest.len();
         }
@@ -35,17 +40,17 @@ impl Scripts {
     }
 
     pub(crate) fn get(&self, digest: &[u8]) -> Option<Bytes> {
-        lock(&self.0).0.get(&digest.to_ascii_lowercase()).cloned()
+        lock(&self.0).by_digest.get(&digest.to_ascii_lowercase()).cloned()
     }
 
     pub(crate) fn clear(&self) {
-        *lock(&self.0) = (LruCache::unbounded(), 0);
+        *lock(&self.0) = CachedSources::default();
     }
 }
 
-impl Default for Scripts {
+impl Default for CachedSources {
     fn default() -> Self {
-        Self(Mutex::new((LruCache::unbounded(), 0)))
+        Self { by_digest: LruCache::unbounded(), bytes: 0 }
     }
 }
 
@@ -55,11 +60,11 @@ mod tests {
 
     #[test]
     fn the_oldest_script_is_forgotten() {
-        let scripts = Scripts::default();
+        let scripts = ScriptCache::default();
         let digests =
-            [0, 1, 2].map(|it| scripts.add(&vec![it; REDIS_SCRIPTS_BYTES_MAX / 3].into()));
+            [0, 1, 2].map(|byte| scripts.add(&vec![byte; REDIS_SCRIPTS_BYTES_MAX / 3].into()));
         assert_eq!(
-            digests.map(|it| scripts.get(it.to_uppercase().as_bytes()).is_some()),
+            digests.map(|digest| scripts.get(digest.to_uppercase().as_bytes()).is_some()),
             [false, true, true]
         );
     }

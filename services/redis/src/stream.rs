@@ -1,6 +1,5 @@
-//! A stream buffers a socket in both directions.
-//!
-//! It reads while replies wait, because many clients send a whole pipeline before they read.
+//! Many clients send a whole pipeline before they read a reply. A server that stops reading until it has sent its replies
+//! would deadlock with them. So this socket buffers both directions, and reads while replies wait.
 
 use core::pin::{Pin, pin};
 use core::task::{Context, Poll, ready};
@@ -16,7 +15,7 @@ const BUFFER_BYTES: usize = 16 << 10;
 /// No further command runs while more than this is unsent.
 const UNSENT_BYTES: usize = 64 << 10;
 
-pub(crate) struct Stream {
+pub(crate) struct BufferedSocket {
     socket: Socket,
     parser: Parser,
     input: Buffer,
@@ -41,14 +40,16 @@ impl Buffer {
 
     fn consume(&mut self, count: usize) {
         self.start += count;
+        // The rest moves only once half is consumed, so each byte is copied about once.
         if count > 0 && self.start >= self.rest().len() {
-            self.bytes.drain(..core::mem::take(&mut self.start));
+            self.bytes.drain(..self.start);
+            self.start = 0;
             self.bytes.shrink_to(BUFFER_BYTES + 2 * self.bytes.len());
         }
     }
 }
 
-impl Stream {
+impl BufferedSocket {
     pub(crate) fn new(socket: Socket) -> Self {
         Self {
             socket,
@@ -91,11 +92,13 @@ impl Stream {
         let is_sent = self.poll_send(cx)?.is_ready();
         if was_congested && (is_sent || !self.is_congested()) {
             return Poll::Ready(Ok(()));
-        } else if self.has_ended {
+        }
+        if self.has_ended {
             return Poll::Pending;
         }
         self.input.bytes.reserve(BUFFER_BYTES);
-        self.has_ended = ready!(pin!(self.socket.read_buf(&mut self.input.bytes)).poll(cx))? == 0;
+        let received = ready!(pin!(self.socket.read_buf(&mut self.input.bytes)).poll(cx))?;
+        self.has_ended = received == 0;
         self.has_input = true;
         Poll::Ready(Ok(()))
     }

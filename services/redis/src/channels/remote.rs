@@ -11,7 +11,7 @@ use tombolo_protocol::{DecodeError, EncodeError, Publication, RedisMessage};
 use tombolo_replication::Gate;
 use tombolo_resp::Bytes;
 
-use super::waiting::Published;
+use super::waiting::PublishedMessage;
 use crate::{Server, lock};
 
 /// The start of a publication's channel, if its fragments form a [`RedisMessage`]. The Redis channel follows.
@@ -22,6 +22,9 @@ const BARE_PREFIX: &[u8] = b"redis/";
 
 /// The start of both.
 const COMMON_PREFIX: &[u8] = b"redis";
+
+/// The id, the fragment's number and the number of fragments.
+const HEADER_BYTES: usize = 10;
 
 const FRAGMENT_BYTES: usize = 60 << 10;
 
@@ -34,8 +37,8 @@ struct Assembly {
 }
 
 /// Returns the fragments of a message, in the newest form that all regions read.
-fn encode(published: &Published, gate: Gate) -> Result<Vec<Publication>, EncodeError> {
-    let Published { connection, after, channel, content, .. } = published;
+fn encode(published: &PublishedMessage, gate: Gate) -> Result<Vec<Publication>, EncodeError> {
+    let PublishedMessage { connection, after, channel, content, .. } = published;
     if !gate.allows(RedisMessage::PROTOCOL_MIN) {
         return Ok(fragments(&[BARE_PREFIX, channel].concat(), content));
     }
@@ -44,7 +47,7 @@ fn encode(published: &Published, gate: Gate) -> Result<Vec<Publication>, EncodeE
 }
 
 /// Reads the assembled `bytes` of a publication's `channel`.
-fn decode(region: RegionId, channel: &[u8], bytes: &[u8]) -> Result<Published, DecodeError> {
+fn decode(region: RegionId, channel: &[u8], bytes: &[u8]) -> Result<PublishedMessage, DecodeError> {
     let (channel, message) = if let Some(channel) = channel.strip_prefix(BARE_PREFIX) {
         (channel, RedisMessage { connection: 0, after: VersionVector::new(), content: bytes })
     } else {
@@ -52,7 +55,13 @@ fn decode(region: RegionId, channel: &[u8], bytes: &[u8]) -> Result<Published, D
         (channel.strip_prefix(PREFIX).ok_or(unknown)?, RedisMessage::decode(bytes)?)
     };
     let RedisMessage { connection, after, content } = message;
-    Ok(Published { region, connection, after, channel: channel.into(), content: content.into() })
+    Ok(PublishedMessage {
+        region,
+        connection,
+        after,
+        channel: channel.into(),
+        content: content.into(),
+    })
 }
 
 fn fragments(channel: &[u8], mut message: &[u8]) -> Vec<Publication> {
@@ -68,21 +77,24 @@ fn fragments(channel: &[u8], mut message: &[u8]) -> Vec<Publication> {
 impl Assembly {
     /// Returns the message that `payload` completes.
     fn add(&mut self, payload: &[u8]) -> Option<Bytes> {
-        let (&[id @ .., nth, count], bytes) = payload.split_first_chunk::<10>()?;
+        let (&[id @ .., nth, count], bytes) = payload.split_first_chunk::<HEADER_BYTES>()?;
         if nth == 0 {
             *self = Self { id, ..Self::default() };
         }
-        if (id, nth) != (self.id, self.next) || nth >= count {
+        if id != self.id || nth != self.next || nth >= count {
             return None;
         }
         self.bytes.extend_from_slice(bytes);
         self.next += 1;
-        (self.next == count).then(|| core::mem::take(self).bytes.into())
+        if self.next < count {
+            return None;
+        }
+        Some(core::mem::take(self).bytes.into())
     }
 }
 
 impl Server {
-    pub(super) fn send_to_regions(&self, published: &Published) {
+    pub(super) fn send_to_regions(&self, published: &PublishedMessage) {
         match encode(published, self.region.view().catalog().gate()) {
             Ok(fragments) => {
                 for fragment in &fragments {
@@ -119,7 +131,7 @@ mod tests {
         let region = RegionId::new("a").unwrap();
         let after: VersionVector =
             [(ReplicaId::new(region, Incarnation(1)), 5)].into_iter().collect();
-        let sent = Published {
+        let sent = PublishedMessage {
             region,
             connection: 7,
             after: after.clone(),
@@ -145,13 +157,16 @@ mod tests {
     fn a_message_arrives_whole_or_not_at_all() {
         let messages =
             [vec![], vec![1; 2 * FRAGMENT_BYTES], vec![2; 2 * FRAGMENT_BYTES + 1], vec![3]];
-        let all: Vec<_> = messages.iter().flat_map(|it| fragments(b"redis/c", it)).collect();
-        assert_eq!((&all[7].channel[..], &all[7].payload[8..]), (&b"redis/c"[..], &[0, 1, 3][..]));
+        let all: Vec<_> =
+            messages.iter().flat_map(|message| fragments(b"redis/c", message)).collect();
+        let last = &all[7];
+        assert_eq!(last.channel, b"redis/c");
+        assert_eq!(last.payload[8..], [0, 1, 3]);
         for (lost, arrived) in [(0..0, &[0, 1, 2, 3][..]), (2..3, &[0, 2, 3]), (2..5, &[0, 3])] {
             let mut sent = all.clone();
             let mut assembly = Assembly::default();
             sent.drain(lost);
-            let received = sent.iter().filter_map(|it| assembly.add(&it.payload));
+            let received = sent.iter().filter_map(|fragment| assembly.add(&fragment.payload));
             assert!(received.eq(arrived.iter().map(|at| messages[*at].clone().into())));
         }
     }

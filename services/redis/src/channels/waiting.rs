@@ -24,7 +24,7 @@ const MESSAGE_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// A message, and its publisher.
 #[derive(Debug)]
-pub(super) struct Published {
+pub(super) struct PublishedMessage {
     pub(super) region: RegionId,
     pub(super) connection: u64,
     /// The publisher's earlier writes.
@@ -34,21 +34,21 @@ pub(super) struct Published {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Waiting {
+pub(super) struct WaitingMessages {
     /// The messages in the order of their arrival, each with its deadline.
-    messages: Vec<(Published, Instant)>,
+    messages: Vec<(PublishedMessage, Instant)>,
     bytes: usize,
     connections: HashSet<(RegionId, u64)>,
     channels: HashSet<(RegionId, Bytes)>,
 }
 
-impl Published {
+impl PublishedMessage {
     fn bytes(&self) -> usize {
         self.channel.len() + self.content.len()
     }
 }
 
-impl Waiting {
+impl WaitingMessages {
     pub(super) fn len(&self) -> usize {
         self.messages.len()
     }
@@ -73,14 +73,14 @@ impl Waiting {
     }
 
     /// True if a region that shows `visible` may deliver `message` before all that wait.
-    pub(super) fn is_due(&self, message: &Published, visible: &VersionVector) -> bool {
+    pub(super) fn is_due(&self, message: &PublishedMessage, visible: &VersionVector) -> bool {
         visible.descends(&message.after)
             && !self.connections.contains(&(message.region, message.connection))
             && !self.channels.contains(&(message.region, message.channel.clone()))
     }
 
     /// Returns false if there is no room for `message`.
-    pub(super) fn add(&mut self, message: Published, now: Instant) -> bool {
+    pub(super) fn add(&mut self, message: PublishedMessage, now: Instant) -> bool {
         let has_room = self.len() < WAITING_MESSAGES_MAX
             && self.bytes + message.bytes() <= WAITING_MESSAGES_BYTES_MAX;
         if has_room {
@@ -94,7 +94,7 @@ impl Waiting {
         &mut self,
         visible: &VersionVector,
         now: Instant,
-        deliver: &mut dyn FnMut(Published),
+        deliver: &mut dyn FnMut(PublishedMessage),
     ) -> u64 {
         let mut dropped = 0;
         for (message, deadline) in core::mem::take(self).messages {
@@ -109,7 +109,7 @@ impl Waiting {
         dropped
     }
 
-    fn keep(&mut self, message: Published, deadline: Instant) {
+    fn keep(&mut self, message: PublishedMessage, deadline: Instant) {
         self.bytes += message.bytes();
         self.connections.insert((message.region, message.connection));
         self.channels.insert((message.region, message.channel.clone()));
@@ -131,8 +131,8 @@ mod tests {
         [(ReplicaId::new(region(), Incarnation(1)), seq)].into_iter().collect()
     }
 
-    fn message(connection: u64, channel: &str, after_seq: u64) -> Published {
-        Published {
+    fn message(connection: u64, channel: &str, after_seq: u64) -> PublishedMessage {
+        PublishedMessage {
             region: region(),
             connection,
             after: up_to(after_seq),
@@ -142,7 +142,7 @@ mod tests {
     }
 
     /// Returns the connection and the channel of each delivered message, and the number of dropped ones.
-    fn release(waiting: &mut Waiting, visible_seq: u64, now: Instant) -> (String, u64) {
+    fn release(waiting: &mut WaitingMessages, visible_seq: u64, now: Instant) -> (String, u64) {
         let mut delivered = Vec::new();
         let dropped = waiting.release(&up_to(visible_seq), now, &mut |due| {
             delivered.push(format!("{}{}", due.connection, String::from_utf8_lossy(&due.channel)));
@@ -152,13 +152,14 @@ mod tests {
 
     #[test]
     fn a_message_holds_up_only_its_connection_and_its_channel() {
-        let mut waiting = Waiting::default();
+        let mut waiting = WaitingMessages::default();
         let now = Instant::now();
         for (connection, channel, after_seq) in [(1, "x", 5), (1, "y", 1), (2, "x", 1), (3, "z", 2)]
         {
             assert!(waiting.add(message(connection, channel, after_seq), now));
         }
-        let elsewhere = Published { region: RegionId::new("b").unwrap(), ..message(1, "x", 1) };
+        let elsewhere =
+            PublishedMessage { region: RegionId::new("b").unwrap(), ..message(1, "x", 1) };
         assert!(waiting.is_due(&elsewhere, &up_to(1)));
         assert_eq!(release(&mut waiting, 1, now), (String::new(), 0));
         assert_eq!(release(&mut waiting, 4, now), ("3z".to_owned(), 0));
@@ -168,7 +169,7 @@ mod tests {
 
     #[test]
     fn a_message_whose_write_is_too_late_is_dropped_and_the_next_goes_on() {
-        let mut waiting = Waiting::default();
+        let mut waiting = WaitingMessages::default();
         let now = Instant::now();
         assert!(waiting.add(message(1, "x", 5), now));
         assert!(waiting.add(message(2, "x", 1), now));
@@ -179,7 +180,7 @@ mod tests {
 
     #[test]
     fn waiting_messages_are_limited_in_number_and_size() {
-        let mut waiting = Waiting::default();
+        let mut waiting = WaitingMessages::default();
         let now = Instant::now();
         for _ in 0..WAITING_MESSAGES_MAX {
             assert!(waiting.add(message(1, "x", 5), now));
@@ -187,7 +188,7 @@ mod tests {
         assert!(!waiting.add(message(1, "x", 5), now));
         release(&mut waiting, 5, now);
         let content = vec![0; WAITING_MESSAGES_BYTES_MAX - 1].into();
-        assert!(waiting.add(Published { content, ..message(1, "x", 6) }, now));
+        assert!(waiting.add(PublishedMessage { content, ..message(1, "x", 6) }, now));
         assert!(!waiting.add(message(1, "x", 6), now));
     }
 }

@@ -1,33 +1,37 @@
-//! A request joins the open transaction or the pipeline. Any other waits for the pipeline, and then runs alone.
+//! Most requests can share a pipeline. But `SELECT` changes what the next ones mean, and `BLPOP` may wait.
+//!
+//! So a request is admitted, and then joins the open transaction or the pipeline if it can. Any other request waits for
+//! the pipeline, and then runs alone.
 
 use tombolo_keyspace::{Access, Command, check_arity};
 use tombolo_redis_executor::{DATABASES, Invocation, Unit, error_reply};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply};
 
-use super::commands::{self, Action};
+use super::commands::{self, CommandAction, ConnectionCommand};
 use super::{Closed, Connection};
 use crate::error::{excerpt, refused};
 
 /// A request that the connection may make.
-pub(super) enum Request {
+pub(super) enum AdmittedRequest {
     Data(Invocation),
-    Other(Action, Vec<Bytes>),
+    Other(CommandAction, Vec<Bytes>),
 }
 
 impl Connection<'_> {
     pub(super) async fn dispatch(&mut self, request: Vec<Bytes>) -> Result<(), Closed> {
         self.server.metrics.commands.inc();
+        let name = &request[0];
         // A web page can make a browser send commands in the body of an HTTP request.
-        if request[0].eq_ignore_ascii_case(b"post") || request[0].eq_ignore_ascii_case(b"host:") {
+        if name.eq_ignore_ascii_case(b"post") || name.eq_ignore_ascii_case(b"host:") {
             self.server.metrics.closed_invalid.inc();
             return Err(Closed);
         }
         match self.admit(request).and_then(|request| self.queue(request)) {
             Err(error) => self.refuse(error),
             Ok(None) => {}
-            Ok(Some(Request::Data(call))) if is_pipelined(&call) => {
-                self.pending.add(Unit::One(call));
+            Ok(Some(AdmittedRequest::Data(invocation))) if is_pipelined(&invocation) => {
+                self.pending.add(Unit::One(invocation));
             }
             Ok(Some(request)) => Box::pin(self.run_alone(request)).await?,
         }
@@ -35,20 +39,9 @@ impl Connection<'_> {
         Ok(())
     }
 
-    fn admit(&mut self, request: Vec<Bytes>) -> Result<Request, Reply> {
+    fn admit(&mut self, request: Vec<Bytes>) -> Result<AdmittedRequest, Reply> {
         self.request_bytes = Parser::bytes_of(&request);
-        let (name, request) = if let Some(command) = Command::find(&request[0]) {
-            check_arity(command.name, command.arity, &request)?;
-            (command.name, Request::Data(Invocation { command, request }))
-        } else if let Some(&(name, arity, action)) = commands::find(&request[0]) {
-            check_arity(name, arity, &request)?;
-            (name, Request::Other(action, request))
-        } else {
-            let name = excerpt(&request[0]);
-            return Err(Reply::error(format!(
-                "ERR unknown command '{name}', or one that Tombolo does not support"
-            )));
-        };
+        let (name, request) = look_up(request)?;
         if self.needs_token() && !matches!(name, "auth" | "hello" | "quit" | "reset") {
             return Err(Reply::error("NOAUTH Authentication required."));
         }
@@ -61,14 +54,15 @@ impl Connection<'_> {
             )));
         }
         let request = self.with_script(request);
-        if matches!(&request, Request::Data(call) if call.command.access == Access::Write) {
+        if matches!(&request, AdmittedRequest::Data(invocation) if invocation.command.access == Access::Write)
+        {
             self.client.context.grant().check_scope(Scope::Write).map_err(error_reply)?;
         }
-        // In a transaction it runs after the writes, which is too late to refuse it.
-        if let ("pubsub", Request::Other(_, words)) = (name, &request) {
+        // In a transaction `PUBSUB` runs after the writes, which is too late to refuse it.
+        if let ("pubsub", AdmittedRequest::Other(_, words)) = (name, &request) {
             self.check_pubsub(&words[1..])?;
         }
-        // The rest of a pipeline would run wrongly without these.
+        // No rate limit refuses these commands, because the rest of a pipeline would run wrongly without them.
         if !matches!(name, "multi" | "exec" | "discard" | "watch" | "unwatch" | "select") {
             self.admission.admit().map_err(|refusal| refused(&refusal))?;
         }
@@ -80,58 +74,80 @@ impl Connection<'_> {
         self.client.protocol == Protocol::Resp2 && self.subscriptions.count() > 0
     }
 
-    async fn run_alone(&mut self, request: Request) -> Result<(), Closed> {
-        self.flush().await?;
+    /// Runs a blocking pop, a command without keys, or `FLUSHDB`.
+    async fn run_data_command(&mut self, invocation: Invocation) -> Result<Reply, Closed> {
+        let database = self.client.database;
+        if let Some(blocking) = invocation.command.blocking(&invocation.request) {
+            return self.block(invocation, blocking).await;
+        }
+        if self.only_listens() {
+            // No other command on data is admitted then.
+            return Ok(pong(&invocation));
+        }
+        if invocation.command.access == Access::None {
+            return Ok(self.client.execute_one(database, Unit::One(invocation)).await);
+        }
+        let flushed = self.delete_all(&[database], &invocation.request[1..]).await;
+        Ok(flushed.unwrap_or_else(|error| error))
+    }
+
+    async fn run_alone(&mut self, request: AdmittedRequest) -> Result<(), Closed> {
+        self.execute_pending().await?;
         let (action, request) = match request {
-            Request::Other(action, request) => (action, request),
-            Request::Data(call) => {
-                let reply = match call.command.blocking(&call.request) {
-                    Some(blocking) => self.block(call, blocking).await?,
-                    None if self.only_listens() => pong(&call),
-                    None if call.command.access == Access::None => {
-                        self.client.execute_one(self.client.database, Unit::One(call)).await
-                    }
-                    None => self
-                        .delete_all(&[self.client.database], &call.request[1..])
-                        .await
-                        .unwrap_or_else(|it| it),
-                };
+            AdmittedRequest::Other(action, request) => (action, request),
+            AdmittedRequest::Data(invocation) => {
+                let reply = self.run_data_command(invocation).await?;
                 self.send(&reply);
                 return Ok(());
             }
         };
         let arguments = &request[1..];
         let answer = match action {
-            Action::Plain(handler) => handler(self, arguments),
-            Action::Auth => self.auth(arguments).await,
-            Action::Hello => self.hello(arguments).await,
-            Action::Quit => {
+            CommandAction::Plain(handler) => handler(self, arguments),
+            CommandAction::Auth => self.auth(arguments).await,
+            CommandAction::Hello => self.hello(arguments).await,
+            CommandAction::Quit => {
                 self.send(&Reply::OK);
                 return Err(Closed);
             }
-            Action::Reset => self.reset(),
-            Action::Multi => Err(Reply::error("ERR MULTI calls can not be nested")),
-            Action::Exec => self.exec().await,
-            Action::Discard => self.discard(),
-            Action::Watch => self.watch(arguments).await,
-            Action::Wait => self.wait_for_regions(arguments).await?,
-            Action::FlushAll => {
+            CommandAction::Reset => self.reset(),
+            CommandAction::Multi => Err(Reply::error("ERR MULTI calls can not be nested")),
+            CommandAction::Exec => self.exec().await,
+            CommandAction::Discard => self.discard(),
+            CommandAction::Watch => self.watch(arguments).await,
+            CommandAction::Wait => self.wait_for_regions(arguments).await?,
+            CommandAction::FlushAll => {
                 self.delete_all(&(0..DATABASES).collect::<Vec<_>>(), arguments).await
             }
-            Action::Script => self.script(arguments).await,
-            Action::EvalSha(_) => super::scripts::unknown(),
-            Action::Subscribe(by) => return self.subscribe(by, arguments).await,
-            Action::Unsubscribe(by) => return self.unsubscribe(by, arguments).await,
+            CommandAction::Script => self.script(arguments).await,
+            CommandAction::EvalSha(_) => super::scripts::unknown(),
+            CommandAction::Subscribe(by) => return self.subscribe(by, arguments).await,
+            CommandAction::Unsubscribe(by) => return self.unsubscribe(by, arguments).await,
         };
         self.send(&answer.unwrap_or_else(|error| error));
         Ok(())
     }
 }
 
-fn pong(call: &Invocation) -> Reply {
+/// Finds the request's command, and checks the number of arguments. Also returns the name in lower case.
+fn look_up(request: Vec<Bytes>) -> Result<(&'static str, AdmittedRequest), Reply> {
+    let name = &request[0];
+    if let Some(command) = Command::find(name) {
+        check_arity(command.name, command.arity, &request)?;
+        return Ok((command.name, AdmittedRequest::Data(Invocation { command, request })));
+    }
+    if let Some(&ConnectionCommand { name, arity, action }) = commands::find(name) {
+        check_arity(name, arity, &request)?;
+        return Ok((name, AdmittedRequest::Other(action, request)));
+    }
+    let name = excerpt(name);
+    Err(Reply::error(format!("ERR unknown command '{name}', or one that Tombolo does not support")))
+}
+
+fn pong(invocation: &Invocation) -> Reply {
     Reply::Array(vec![
         Reply::bulk("pong"),
-        Reply::Bulk(call.request.get(1).cloned().unwrap_or_default()),
+        Reply::Bulk(invocation.request.get(1).cloned().unwrap_or_default()),
     ])
 }
 

@@ -7,14 +7,21 @@ use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use super::Connection;
-use super::commands::Answer;
+use super::commands::CommandResult;
 use crate::error::{halfway, syntax};
 
 /// The cursor that begins and ends a scan.
 const NO_CURSOR: &[u8] = b"0";
 
+/// The keys that are listed and deleted at once.
+const PAGE_KEYS: &[u8] = b"1000";
+
 impl Connection<'_> {
-    pub(super) async fn delete_all(&mut self, databases: &[usize], arguments: &[Bytes]) -> Answer {
+    pub(super) async fn delete_all(
+        &mut self,
+        databases: &[usize],
+        arguments: &[Bytes],
+    ) -> CommandResult {
         check_mode(arguments)?;
         self.client.context.grant().check_scope(Scope::Write).map_err(error_reply)?;
         let mut databases = databases.to_vec();
@@ -39,7 +46,7 @@ impl Connection<'_> {
     async fn delete_keys(&mut self, database: usize, has_deleted: &mut bool) -> Result<(), Reply> {
         let mut cursor = Bytes::from(NO_CURSOR);
         loop {
-            let (next, keys) = self.scan(database, &cursor, b"1000").await?;
+            let (next, keys) = self.scan(database, &cursor, PAGE_KEYS).await?;
             let deletions = keys.iter().map(|key| match key {
                 Reply::Bulk(key) => unit(&[b"del", key]),
                 _ => Err(invalid_page()),

@@ -5,7 +5,7 @@ use tombolo_redis_executor::DATABASES;
 use tombolo_resp::{Bytes, Protocol, Reply, parse_integer};
 
 use super::Connection;
-use super::commands::{Answer, subcommand, unknown_subcommand};
+use super::commands::{CommandResult, subcommand, unknown_subcommand};
 use super::information::VERSION;
 use super::subscriptions::Subscriptions;
 use crate::error::{integer, refused, syntax};
@@ -14,13 +14,24 @@ use crate::error::{integer, refused, syntax};
 const NAME_BYTES: usize = 1_024;
 
 pub(super) fn parse_database(text: &[u8]) -> Result<usize, Reply> {
-    let database = usize::try_from(integer(text)?).ok().filter(|it| *it < DATABASES);
-    database.ok_or_else(|| Reply::error("ERR DB index is out of range"))
+    match usize::try_from(integer(text)?) {
+        Ok(database) if database < DATABASES => Ok(database),
+        _ => Err(Reply::error("ERR DB index is out of range")),
+    }
+}
+
+fn parse_protocol(version: &[u8]) -> Result<Protocol, Reply> {
+    match parse_integer(version) {
+        Some(2) => Ok(Protocol::Resp2),
+        Some(3) => Ok(Protocol::Resp3),
+        Some(_) => Err(Reply::error("NOPROTO unsupported protocol version")),
+        None => Err(Reply::error("ERR Protocol version is not an integer or out of range")),
+    }
 }
 
 impl Connection<'_> {
     /// Takes a token as the password of any user. As in REST, a region without tokens does not read it.
-    pub(super) async fn auth(&mut self, arguments: &[Bytes]) -> Answer {
+    pub(super) async fn auth(&mut self, arguments: &[Bytes]) -> CommandResult {
         let ([token] | [_, token]) = arguments else { return Err(syntax()) };
         if self.server.region.settings().security.tokens {
             let principal = self.admission.authenticate(&String::from_utf8_lossy(token)).await;
@@ -30,15 +41,10 @@ impl Connection<'_> {
         Ok(Reply::OK)
     }
 
-    pub(super) async fn hello(&mut self, mut arguments: &[Bytes]) -> Answer {
-        let protocol = match arguments.split_off_first().map(|it| parse_integer(it)) {
+    pub(super) async fn hello(&mut self, mut arguments: &[Bytes]) -> CommandResult {
+        let protocol = match arguments.split_off_first() {
+            Some(version) => parse_protocol(version)?,
             None => self.client.protocol,
-            Some(Some(2)) => Protocol::Resp2,
-            Some(Some(3)) => Protocol::Resp3,
-            Some(Some(_)) => return Err(Reply::error("NOPROTO unsupported protocol version")),
-            Some(None) => {
-                return Err(Reply::error("ERR Protocol version is not an integer or out of range"));
-            }
         };
         let mut credentials = None;
         let mut name = None;
@@ -46,9 +52,13 @@ impl Connection<'_> {
             let (option, rest) = subcommand(arguments);
             match option.as_str() {
                 "auth" if rest.len() >= 2 => {
-                    (credentials, arguments) = (Some(&rest[..2]), &rest[2..]);
+                    credentials = Some(&rest[..2]);
+                    arguments = &rest[2..];
                 }
-                "setname" if !rest.is_empty() => (name, arguments) = (rest.first(), &rest[1..]),
+                "setname" if !rest.is_empty() => {
+                    name = rest.first();
+                    arguments = &rest[1..];
+                }
                 _ => {
                     return Err(Reply::error(format!(
                         "ERR Syntax error in HELLO option '{option}'"
@@ -61,7 +71,9 @@ impl Connection<'_> {
         } else if self.needs_token() {
             return Err(Reply::error("NOAUTH send AUTH first, or HELLO 3 AUTH default TOKEN"));
         }
-        name.map(|name| self.set_name(name)).transpose()?;
+        if let Some(name) = name {
+            self.set_name(name)?;
+        }
         self.client.protocol = protocol;
         let facts = [
             ("server", Reply::bulk("redis")),
@@ -77,23 +89,26 @@ impl Connection<'_> {
         ))
     }
 
-    pub(super) fn select(&mut self, arguments: &[Bytes]) -> Answer {
+    pub(super) fn select(&mut self, arguments: &[Bytes]) -> CommandResult {
         self.client.database = parse_database(&arguments[0])?;
         Ok(Reply::OK)
     }
 
-    pub(super) fn reset(&mut self) -> Answer {
+    pub(super) fn reset(&mut self) -> CommandResult {
         if self.client.context.principal.take().is_some() {
             self.admission.log_out();
             self.login_deadline = Instant::now() + self.server.region.settings().http.keep_alive;
         }
-        (self.multi, self.name, self.client.database, self.client.protocol) =
-            (None, None, 0, Protocol::Resp2);
+        self.multi = None;
+        self.name = None;
+        self.client.database = 0;
+        self.client.protocol = Protocol::Resp2;
         self.subscriptions = Subscriptions::new(&self.server);
-        self.unwatch().and(Ok(Reply::Status("RESET".into())))
+        self.unwatch()?;
+        Ok(Reply::Status("RESET".into()))
     }
 
-    pub(super) fn client(&mut self, arguments: &[Bytes]) -> Answer {
+    pub(super) fn client(&mut self, arguments: &[Bytes]) -> CommandResult {
         let (name, arguments) = subcommand(arguments);
         match (name.as_str(), arguments) {
             ("id", []) => Ok(Reply::count(self.id)),
@@ -103,7 +118,7 @@ impl Connection<'_> {
             ("info", []) => Ok(Reply::Verbatim(format!(
                 "id={} addr={} name={} db={} resp={}\n",
                 self.id,
-                self.admission.remote().map(|it| it.to_string()).unwrap_or_default(),
+                self.admission.remote().map(|address| address.to_string()).unwrap_or_default(),
                 String::from_utf8_lossy(self.name.as_deref().unwrap_or_default()),
                 self.client.database,
                 self.protocol_number(),
@@ -112,15 +127,16 @@ impl Connection<'_> {
         }
     }
 
-    fn set_name(&mut self, name: &Bytes) -> Answer {
+    fn set_name(&mut self, name: &Bytes) -> CommandResult {
         if name.len() > NAME_BYTES {
             return Err(Reply::error(format!("ERR the name exceeds {NAME_BYTES} bytes")));
-        } else if !name.iter().all(u8::is_ascii_graphic) {
+        }
+        if !name.iter().all(u8::is_ascii_graphic) {
             return Err(Reply::error(
                 "ERR Client names cannot contain spaces, newlines or special characters.",
             ));
         }
-        self.name = (!name.is_empty()).then(|| name.clone());
+        self.name = if name.is_empty() { None } else { Some(name.clone()) };
         Ok(Reply::OK)
     }
 

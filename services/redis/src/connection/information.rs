@@ -4,7 +4,7 @@ use tombolo_keyspace::{Access, Command, matches};
 use tombolo_resp::{Bytes, Reply};
 
 use super::Connection;
-use super::commands::{Answer, COMMANDS, subcommand, unknown_subcommand};
+use super::commands::{COMMANDS, CommandResult, subcommand, unknown_subcommand};
 
 /// The version of Redis whose replies these are.
 pub(super) const VERSION: &str = "7.0.15";
@@ -19,8 +19,19 @@ const SETTINGS: [[&str; 2]; 6] = [
     ["maxmemory-policy", "noeviction"],
 ];
 
+/// The length of a command's description in Redis 7.
+const COMMAND_INFO_FIELDS: usize = 10;
+
+/// The facts that `COMMAND INFO` gives, as in [`Command`].
+struct CommandInfo {
+    name: &'static str,
+    arity: i8,
+    access: Access,
+    keys: [i8; 3],
+}
+
 impl Connection<'_> {
-    pub(super) fn info(&self, asked: &[Bytes]) -> Answer {
+    pub(super) fn info(&self, asked: &[Bytes]) -> CommandResult {
         let region = &self.server.region;
         let release = env!("CARGO_PKG_VERSION");
         let metrics = &self.server.metrics;
@@ -46,7 +57,8 @@ impl Connection<'_> {
             ("Cluster", "cluster_enabled:0".to_owned()),
         ];
         let is_asked = |name: &str| {
-            asked.is_empty() || asked.iter().any(|it| it.eq_ignore_ascii_case(name.as_bytes()))
+            asked.is_empty()
+                || asked.iter().any(|section| section.eq_ignore_ascii_case(name.as_bytes()))
         };
         let shown = sections
             .iter()
@@ -58,44 +70,58 @@ impl Connection<'_> {
     }
 }
 
-pub(super) fn config(arguments: &[Bytes]) -> Answer {
+pub(super) fn config(arguments: &[Bytes]) -> CommandResult {
     let (name, patterns) = subcommand(arguments);
     if name != "get" || patterns.is_empty() {
         return unknown_subcommand("config", &name);
     }
     let is_asked = |[name, _]: &&[&str; 2]| {
-        patterns.iter().any(|it| matches(&it.to_ascii_lowercase(), name.as_bytes()))
+        patterns.iter().any(|pattern| matches(&pattern.to_ascii_lowercase(), name.as_bytes()))
     };
     Ok(Reply::Map(SETTINGS.iter().filter(is_asked).flatten().map(Reply::bulk).collect()))
 }
 
-pub(super) fn command(arguments: &[Bytes]) -> Answer {
-    let on_data = Command::all().map(|it| (it.name, it.arity, it.access, it.keys));
-    let all: Vec<_> =
-        on_data.chain(COMMANDS.iter().map(|it| (it.0, it.1, Access::None, [0; 3]))).collect();
-    let find = |name: &Bytes| all.iter().find(|it| name.eq_ignore_ascii_case(it.0.as_bytes()));
+pub(super) fn command(arguments: &[Bytes]) -> CommandResult {
+    let on_data = Command::all().map(|&Command { name, arity, access, keys, .. }| CommandInfo {
+        name,
+        arity,
+        access,
+        keys,
+    });
+    let others = COMMANDS.iter().map(|command| CommandInfo {
+        name: command.name,
+        arity: command.arity,
+        access: Access::None,
+        keys: [0; 3],
+    });
+    let all: Vec<_> = on_data.chain(others).collect();
+    let find = |name: &Bytes| {
+        all.iter().find(|command| name.eq_ignore_ascii_case(command.name.as_bytes()))
+    };
     let (name, arguments) = subcommand(arguments);
     match (name.as_str(), arguments) {
         ("" | "info", []) => Ok(Reply::Array(all.iter().map(describe).collect())),
         ("info", names) if names.len() <= all.len() => Ok(Reply::Array(
-            names.iter().map(|it| find(it).map_or(Reply::Null, describe)).collect(),
+            names.iter().map(|name| find(name).map_or(Reply::Null, describe)).collect(),
         )),
         ("count", []) => Ok(Reply::count(all.len())),
-        ("list", []) => Ok(Reply::Array(all.iter().map(|it| Reply::bulk(it.0)).collect())),
+        ("list", []) => {
+            Ok(Reply::Array(all.iter().map(|command| Reply::bulk(command.name)).collect()))
+        }
         // Without `COMMAND DOCS`, redis-cli shows its own help.
         _ => unknown_subcommand("command", &name),
     }
 }
 
-fn describe(&(name, arity, access, keys): &(&str, i8, Access, [i8; 3])) -> Reply {
+fn describe(&CommandInfo { name, arity, access, keys }: &CommandInfo) -> Reply {
     let flags = match access {
         Access::None => Vec::new(),
         Access::Read => vec![Reply::Status("readonly".into())],
         Access::Write => vec![Reply::Status("write".into())],
     };
     let mut parts = vec![Reply::bulk(name), Reply::Integer(arity.into()), Reply::Set(flags)];
-    parts.extend(keys.map(|it| Reply::Integer(it.into())));
-    // Categories, tips, key specifications and subcommands.
-    parts.resize(10, Reply::Set(Vec::new()));
+    parts.extend(keys.map(|number| Reply::Integer(number.into())));
+    // Categories, tips, key specifications and subcommands stay empty.
+    parts.resize(COMMAND_INFO_FIELDS, Reply::Set(Vec::new()));
     Reply::Array(parts)
 }

@@ -5,15 +5,14 @@ use tombolo_redis_executor::{Invocation, Unit, Watched};
 use tombolo_resp::{Bytes, Parser, Reply};
 
 use super::Connection;
-use super::commands::{Action, Answer, Handler};
-use super::dispatch::Request;
+use super::commands::{CommandAction, CommandResult, PlainHandler};
+use super::dispatch::AdmittedRequest;
 use super::handshake::parse_database;
 
 #[derive(Default)]
 pub(super) struct Multi {
     invocations: Vec<Invocation>,
-    /// The other commands, each with its place among all.
-    others: Vec<(usize, Handler, Vec<Bytes>)>,
+    others: Vec<QueuedCommand>,
     /// The database after the queued commands.
     selected: usize,
     /// The database of the invocations.
@@ -22,35 +21,44 @@ pub(super) struct Multi {
     pub(super) bytes: usize,
 }
 
+/// A queued command that is not on data.
+struct QueuedCommand {
+    /// Its place among all commands of the transaction.
+    place: usize,
+    handler: PlainHandler,
+    words: Vec<Bytes>,
+}
+
 impl Multi {
-    fn add(&mut self, request: Request, bytes_max: usize) -> Result<(), Reply> {
-        let (Request::Data(Invocation { request: words, .. }) | Request::Other(_, words)) =
-            &request;
-        let bytes = Some(self.bytes + size_of::<Request>() + Parser::bytes_of(words))
-            .filter(|it| *it <= bytes_max);
-        self.bytes = bytes.ok_or_else(|| {
-            Reply::error(format!("ERR the transaction exceeds {bytes_max} bytes"))
-        })?;
+    fn add(&mut self, request: AdmittedRequest, bytes_max: usize) -> Result<(), Reply> {
+        let (AdmittedRequest::Data(Invocation { request: words, .. })
+        | AdmittedRequest::Other(_, words)) = &request;
+        let bytes = self.bytes + size_of::<AdmittedRequest>() + Parser::bytes_of(words);
+        if bytes > bytes_max {
+            return Err(Reply::error(format!("ERR the transaction exceeds {bytes_max} bytes")));
+        }
+        self.bytes = bytes;
         let place = self.invocations.len() + self.others.len();
         match request {
-            Request::Data(call) => {
-                if call.command.access != Access::None
+            AdmittedRequest::Data(invocation) => {
+                if invocation.command.access != Access::None
                     && *self.database.get_or_insert(self.selected) != self.selected
                 {
                     return Err(Reply::error("ERR a transaction cannot use two databases"));
                 }
-                self.invocations.push(call);
+                self.invocations.push(invocation);
             }
-            Request::Other(Action::Plain(handler), words) => {
+            AdmittedRequest::Other(CommandAction::Plain(handler), words) => {
                 if words[0].eq_ignore_ascii_case(b"select") {
                     self.selected = parse_database(&words[1]).unwrap_or(self.selected);
                 }
-                self.others.push((place, handler, words));
+                self.others.push(QueuedCommand { place, handler, words });
             }
-            Request::Other(Action::EvalSha(_), words) => {
-                self.others.push((place, |_, _| super::scripts::unknown(), words));
+            AdmittedRequest::Other(CommandAction::EvalSha(_), words) => {
+                let handler: PlainHandler = |_, _| super::scripts::unknown();
+                self.others.push(QueuedCommand { place, handler, words });
             }
-            Request::Other(..) => {
+            AdmittedRequest::Other(..) => {
                 return Err(Reply::error("ERR Command not allowed inside a transaction"));
             }
         }
@@ -67,42 +75,32 @@ impl Connection<'_> {
         self.pending.add_reply(error);
     }
 
-    /// Takes `request` if it belongs to a transaction and need not wait for the pipeline.
-    pub(super) fn queue(&mut self, request: Request) -> Result<Option<Request>, Reply> {
+    /// Takes `request` if it belongs to a transaction and need not wait for the pipeline. Otherwise returns it.
+    pub(super) fn queue(
+        &mut self,
+        request: AdmittedRequest,
+    ) -> Result<Option<AdmittedRequest>, Reply> {
         let bytes_max = self.limits().request_bytes_max;
-        match (&mut self.multi, request) {
-            (None, Request::Other(Action::Multi, _)) => {
-                self.multi = Some(Multi { selected: self.client.database, ..Multi::default() });
-                self.pending.add_reply(Reply::OK);
-            }
-            (Some(multi), Request::Other(Action::Exec, _))
-                if !multi.has_failed
-                    && multi.others.is_empty()
-                    && self.client.watched.bytes() == 0
-                    && !self.client.watched.is_incomplete() =>
-            {
-                self.pending.add(Unit::Multi {
-                    watched: Vec::new(),
-                    invocations: core::mem::take(&mut multi.invocations),
-                });
-                self.multi = None;
-            }
-            (None, request)
-            | (
-                _,
-                request @ Request::Other(
-                    Action::Multi
-                    | Action::Exec
-                    | Action::Discard
-                    | Action::Watch
-                    | Action::Quit
-                    | Action::Reset,
-                    _,
-                ),
-            ) => {
+        let Some(multi) = &mut self.multi else {
+            if !matches!(request, AdmittedRequest::Other(CommandAction::Multi, _)) {
                 return Ok(Some(request));
             }
-            (Some(multi), request) => {
+            self.multi = Some(Multi { selected: self.client.database, ..Multi::default() });
+            self.pending.add_reply(Reply::OK);
+            return Ok(None);
+        };
+        let has_watched = self.client.watched.bytes() > 0 || self.client.watched.is_incomplete();
+        let fits_pipeline = !multi.has_failed && multi.others.is_empty() && !has_watched;
+        match request {
+            AdmittedRequest::Other(CommandAction::Exec, _) if fits_pipeline => {
+                let invocations = core::mem::take(&mut multi.invocations);
+                self.pending.add(Unit::Multi { watched: Vec::new(), invocations });
+                self.multi = None;
+            }
+            AdmittedRequest::Other(action, _) if is_never_queued(action) => {
+                return Ok(Some(request));
+            }
+            _ => {
                 multi.add(request, bytes_max)?;
                 self.pending.add_reply(Reply::Status("QUEUED".into()));
             }
@@ -110,7 +108,7 @@ impl Connection<'_> {
         Ok(None)
     }
 
-    pub(super) async fn exec(&mut self) -> Answer {
+    pub(super) async fn exec(&mut self) -> CommandResult {
         let multi = self.multi.take().ok_or_else(|| Reply::error("ERR EXEC without MULTI"))?;
         if multi.has_failed || self.client.watched.is_incomplete() {
             self.unwatch()?;
@@ -119,11 +117,11 @@ impl Connection<'_> {
             ));
         }
         let database = multi.database.unwrap_or(self.client.database);
-        let mut of_calls = self.client.exec(database, multi.invocations).await?.into_iter();
+        let mut data_replies = self.client.exec(database, multi.invocations).await?.into_iter();
         let mut replies = Vec::new();
         let mut room = self.limits().request_bytes_max;
-        for (place, handler, words) in multi.others {
-            replies.extend(of_calls.by_ref().take(place - replies.len()));
+        for QueuedCommand { place, handler, words } in multi.others {
+            replies.extend(data_replies.by_ref().take(place - replies.len()));
             let answer = if room > 0 {
                 handler(self, &words[1..])
             } else {
@@ -133,24 +131,36 @@ impl Connection<'_> {
             room = room.saturating_sub(reply.bytes());
             replies.push(reply);
         }
-        replies.extend(of_calls);
+        replies.extend(data_replies);
         Ok(Reply::Array(replies))
     }
 
-    pub(super) async fn watch(&mut self, keys: &[Bytes]) -> Answer {
+    pub(super) async fn watch(&mut self, keys: &[Bytes]) -> CommandResult {
         if self.multi.is_some() {
             return Err(Reply::error("ERR WATCH inside MULTI is not allowed"));
         }
         self.client.watch(keys).await
     }
 
-    pub(super) fn unwatch(&mut self) -> Answer {
+    pub(super) fn unwatch(&mut self) -> CommandResult {
         self.client.watched = Watched::default();
         Ok(Reply::OK)
     }
 
-    pub(super) fn discard(&mut self) -> Answer {
+    pub(super) fn discard(&mut self) -> CommandResult {
         self.multi.take().ok_or_else(|| Reply::error("ERR DISCARD without MULTI"))?;
         self.unwatch()
     }
+}
+
+fn is_never_queued(action: CommandAction) -> bool {
+    matches!(
+        action,
+        CommandAction::Multi
+            | CommandAction::Exec
+            | CommandAction::Discard
+            | CommandAction::Watch
+            | CommandAction::Quit
+            | CommandAction::Reset
+    )
 }

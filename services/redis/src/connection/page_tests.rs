@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tombolo_generated::{assert_current, table};
 use tombolo_keyspace::Command;
 
-use super::commands::COMMANDS;
+use super::commands::{COMMANDS, ConnectionCommand};
 
 /// The commands of the connection, with their groups and differences.
 const OTHERS: [(&str, &str, &str); 15] = [
@@ -52,7 +52,7 @@ const OTHERS: [(&str, &str, &str); 15] = [
 
 #[test]
 fn the_redis_commands_page_is_generated() {
-    let others = COMMANDS.iter().map(|(name, ..)| {
+    let others = COMMANDS.iter().map(|ConnectionCommand { name, .. }| {
         let lists_it = |names: &str| names.split(' ').any(|listed| listed == *name);
         let (group, _, difference) =
             OTHERS.iter().find(|(_, names, _)| lists_it(names)).expect(name);

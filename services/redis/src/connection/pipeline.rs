@@ -23,8 +23,9 @@ pub(super) struct PendingCommands {
 
 impl PendingCommands {
     pub(super) fn add(&mut self, unit: Unit) {
-        self.bytes +=
-            unit.invocations().iter().map(|call| Parser::bytes_of(&call.request)).sum::<usize>();
+        for invocation in unit.invocations() {
+            self.bytes += Parser::bytes_of(&invocation.request);
+        }
         self.units.push(unit);
         self.replies.push_back(None);
     }
@@ -40,14 +41,11 @@ impl PendingCommands {
 
 impl Connection<'_> {
     /// Executes the pipeline, and waits until the client has room for more replies.
-    pub(super) async fn flush(&mut self) -> Result<(), Closed> {
+    pub(super) async fn execute_pending(&mut self) -> Result<(), Closed> {
         self.send_known_replies();
         if !self.pending.units.is_empty() {
-            let mut pipeline = Pipeline::new(
-                self.client.database,
-                self.client.protocol,
-                core::mem::take(&mut self.pending.units),
-            );
+            let units = core::mem::take(&mut self.pending.units);
+            let mut pipeline = Pipeline::new(self.client.database, self.client.protocol, units);
             while !pipeline.is_empty() {
                 self.wait_for_room().await?;
                 for reply in self.client.execute(&mut pipeline).await {
@@ -65,7 +63,7 @@ impl Connection<'_> {
     }
 
     fn send_known_replies(&mut self) {
-        while let Some(reply) = self.pending.replies.pop_front_if(|it| it.is_some()).flatten() {
+        while let Some(reply) = self.pending.replies.pop_front_if(|slot| slot.is_some()).flatten() {
             self.send(&reply);
         }
     }

@@ -1,4 +1,6 @@
-//! A digest becomes its script's source at once, so a home region needs no copy of it.
+//! `EVALSHA` names a script that only this region may know, but the database's home may have to run it.
+//!
+//! So the connection turns it into an `EVAL` with the source, before it is queued or forwarded.
 
 use tombolo_actors::host::permits::run_blocking;
 use tombolo_keyspace::Command;
@@ -7,54 +9,57 @@ use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use super::Connection;
-use super::commands::{Action, Answer, subcommand, unknown_subcommand};
-use super::dispatch::Request;
+use super::commands::{CommandAction, CommandResult, subcommand, unknown_subcommand};
+use super::dispatch::AdmittedRequest;
 use super::flush::check_mode;
 use crate::frontend::lua_limits;
 
-pub(super) fn unknown() -> Answer {
+pub(super) fn unknown() -> CommandResult {
     Err(Reply::error("NOSCRIPT No matching script. Please use EVAL."))
 }
 
 impl Connection<'_> {
     /// Remembers the script of an `EVAL`, and turns an `EVALSHA` of a known one into that.
-    pub(super) fn with_script(&self, request: Request) -> Request {
+    pub(super) fn with_script(&self, request: AdmittedRequest) -> AdmittedRequest {
         let (name, source, words) = match &request {
-            Request::Data(Invocation { command, request }) if command.name.starts_with("eval") => {
-                self.server.scripts.add(&request[1]);
-                (command.name, request[1].clone(), request)
+            AdmittedRequest::Data(Invocation { command, request })
+                if command.name.starts_with("eval") =>
+            {
+                let source = &request[1];
+                self.server.scripts.add(source);
+                (command.name, source.clone(), request)
             }
-            Request::Other(Action::EvalSha(name), words)
+            AdmittedRequest::Other(CommandAction::EvalSha(name), words)
                 if let Some(source) = self.server.scripts.get(&words[1]) =>
             {
                 (*name, source, words)
             }
             _ => return request,
         };
-        let name = if declares_no_writes(&source) { "eval_ro" } else { name }.as_bytes();
-        let call = Command::find(name).map(|command| Invocation {
-            command,
-            request: [&[name.into(), source], &words[2..]].concat(),
-        });
-        call.map_or(request, Request::Data)
+        let name = if declares_no_writes(&source) { "eval_ro" } else { name };
+        let Some(command) = Command::find(name.as_bytes()) else { return request };
+        let after_script = &words[2..];
+        let request = [&[name.as_bytes().into(), source], after_script].concat();
+        AdmittedRequest::Data(Invocation { command, request })
     }
 
-    pub(super) async fn script(&mut self, arguments: &[Bytes]) -> Answer {
+    pub(super) async fn script(&mut self, arguments: &[Bytes]) -> CommandResult {
         let (name, arguments) = subcommand(arguments);
         let server = &self.server;
         match (name.as_str(), arguments) {
             ("load", [source]) => {
-                let permit = server.executor.command_permits().acquire().await;
+                let permit =
+                    server.executor.command_permits().acquire().await.map_err(error_reply)?;
                 let copy = source.clone();
                 let check = move || tombolo_lua::check(&copy, lua_limits(ScriptLimits::LONG));
-                let checked = async { run_blocking(permit?, check).await }.await;
-                checked.map_err(error_reply)?.map_err(Reply::error)?;
+                let checked = run_blocking(permit, check).await.map_err(error_reply)?;
+                checked.map_err(Reply::error)?;
                 Ok(Reply::bulk(server.scripts.add(source)))
             }
             ("exists", [_, ..]) => Ok(Reply::Array(
                 arguments
                     .iter()
-                    .map(|it| Reply::Integer(server.scripts.get(it).is_some().into()))
+                    .map(|digest| Reply::Integer(server.scripts.get(digest).is_some().into()))
                     .collect(),
             )),
             ("flush", mode) => {
@@ -68,8 +73,9 @@ impl Connection<'_> {
     }
 }
 
+/// True if the script begins like `#!lua flags=no-writes`.
 fn declares_no_writes(source: &[u8]) -> bool {
-    let shebang =
-        source.strip_prefix(b"#!").and_then(|rest| rest.split(|byte| *byte == b'\n').next());
-    shebang.is_some_and(|line| String::from_utf8_lossy(line).contains("no-writes"))
+    let Some(rest) = source.strip_prefix(b"#!") else { return false };
+    let first_line = rest.split(|byte| *byte == b'\n').next().unwrap_or_default();
+    String::from_utf8_lossy(first_line).contains("no-writes")
 }

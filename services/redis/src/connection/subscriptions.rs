@@ -8,10 +8,10 @@ use tombolo_redis_executor::channel::{check_grant, check_lengths};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
-use super::commands::{Answer, subcommand, unknown_subcommand};
+use super::commands::{CommandResult, subcommand, unknown_subcommand};
 use super::{Closed, Connection};
 use crate::Server;
-use crate::channels::{By, Outbox};
+use crate::channels::{NamesAndPatterns, Outbox, SubscribeBy};
 
 /// The memory of a subscription beside its name.
 const SUBSCRIPTION_BYTES: usize = 160;
@@ -22,7 +22,7 @@ const LISTING_COMPARISONS: usize = 32 << 20;
 /// The channels and the patterns of one connection, until it is dropped.
 pub(super) struct Subscriptions {
     server: Arc<Server>,
-    names: [BTreeSet<Bytes>; 2],
+    subscribed: NamesAndPatterns<BTreeSet<Bytes>>,
     pub(super) outbox: Arc<Outbox>,
     pub(super) bytes: usize,
 }
@@ -31,48 +31,53 @@ impl Subscriptions {
     pub(super) fn new(server: &Arc<Server>) -> Self {
         Self {
             server: Arc::clone(server),
-            names: Default::default(),
+            subscribed: NamesAndPatterns::default(),
             outbox: Arc::default(),
             bytes: 0,
         }
     }
 
     pub(super) fn count(&self) -> usize {
-        self.names[0].len() + self.names[1].len()
+        self.subscribed.names.len() + self.subscribed.patterns.len()
     }
 
-    fn all(&self, by: By) -> Vec<Bytes> {
-        self.names[by as usize].iter().cloned().collect()
+    fn all(&self, by: SubscribeBy) -> Vec<Bytes> {
+        self.subscribed.get(by).iter().cloned().collect()
     }
 
-    fn add(&mut self, by: By, name: &Bytes) -> Result<(), Reply> {
-        if !self.names[by as usize].contains(name) {
+    fn add(&mut self, by: SubscribeBy, name: &Bytes) -> Result<(), Reply> {
+        if !self.subscribed.get(by).contains(name) {
             self.server.channels.subscribe(by, name, &self.outbox)?;
-            self.names[by as usize].insert(name.clone());
+            self.subscribed.get_mut(by).insert(name.clone());
             self.bytes += SUBSCRIPTION_BYTES + name.len();
             self.server.metrics.subscriptions.inc();
         }
         Ok(())
     }
 
-    fn remove(&mut self, by: By, name: &[u8]) {
-        if self.names[by as usize].remove(name) {
+    fn remove(&mut self, by: SubscribeBy, name: &[u8]) {
+        if self.subscribed.get_mut(by).remove(name) {
             self.server.channels.unsubscribe(by, name, &self.outbox);
             self.bytes -= SUBSCRIPTION_BYTES + name.len();
             self.server.metrics.subscriptions.dec();
         }
     }
 
-    fn confirmation(&self, by: By, verb: &str, name: Option<&Bytes>) -> Reply {
-        let verb = [if by == By::Pattern { "p" } else { "" }, verb].concat();
+    fn confirmation(&self, by: SubscribeBy, verb: &str, name: Option<&Bytes>) -> Reply {
+        let verb = match by {
+            SubscribeBy::Name => verb.to_owned(),
+            SubscribeBy::Pattern => format!("p{verb}"),
+        };
         Reply::Push(vec![Reply::bulk(verb), name.cloned().into(), Reply::count(self.count())])
     }
 }
 
 impl Drop for Subscriptions {
     fn drop(&mut self) {
-        for by in [By::Name, By::Pattern] {
-            self.all(by).iter().for_each(|name| self.remove(by, name));
+        for by in [SubscribeBy::Name, SubscribeBy::Pattern] {
+            for name in self.all(by) {
+                self.remove(by, &name);
+            }
         }
     }
 }
@@ -92,21 +97,29 @@ impl Connection<'_> {
         Ok(())
     }
 
-    pub(super) async fn subscribe(&mut self, by: By, names: &[Bytes]) -> Result<(), Closed> {
+    pub(super) async fn subscribe(
+        &mut self,
+        by: SubscribeBy,
+        names: &[Bytes],
+    ) -> Result<(), Closed> {
         for name in names {
             let added =
                 self.check_channel(by, name).and_then(|()| self.subscriptions.add(by, name));
-            self.send(
-                &added.err().unwrap_or_else(|| {
-                    self.subscriptions.confirmation(by, "subscribe", Some(name))
-                }),
-            );
+            let reply = match added {
+                Ok(()) => self.subscriptions.confirmation(by, "subscribe", Some(name)),
+                Err(error) => error,
+            };
+            self.send(&reply);
             self.wait_for_room().await?;
         }
         Ok(())
     }
 
-    pub(super) async fn unsubscribe(&mut self, by: By, names: &[Bytes]) -> Result<(), Closed> {
+    pub(super) async fn unsubscribe(
+        &mut self,
+        by: SubscribeBy,
+        names: &[Bytes],
+    ) -> Result<(), Closed> {
         let names = if names.is_empty() { self.subscriptions.all(by) } else { names.to_vec() };
         if names.is_empty() {
             self.send(&self.subscriptions.confirmation(by, "unsubscribe", None));
@@ -120,7 +133,7 @@ impl Connection<'_> {
 
     /// Ends the subscriptions that a new token does not grant.
     pub(super) fn drop_forbidden_subscriptions(&mut self) {
-        for by in [By::Name, By::Pattern] {
+        for by in [SubscribeBy::Name, SubscribeBy::Pattern] {
             for name in self.subscriptions.all(by) {
                 if self.check_channel(by, &name).is_err() {
                     self.end_subscription(by, &name);
@@ -129,7 +142,7 @@ impl Connection<'_> {
         }
     }
 
-    fn end_subscription(&mut self, by: By, name: &Bytes) {
+    fn end_subscription(&mut self, by: SubscribeBy, name: &Bytes) {
         self.subscriptions.remove(by, name);
         // After the confirmation, a client would take a message for a reply.
         for message in self.subscriptions.outbox.take() {
@@ -142,15 +155,15 @@ impl Connection<'_> {
     pub(super) fn check_pubsub(&self, arguments: &[Bytes]) -> Result<(), Reply> {
         let (name, names) = subcommand(arguments);
         let by = match name.as_str() {
-            "channels" => By::Pattern,
-            "numsub" => By::Name,
+            "channels" => SubscribeBy::Pattern,
+            "numsub" => SubscribeBy::Name,
             _ => return Ok(()),
         };
         names.iter().try_for_each(|name| self.check_channel(by, name))
     }
 
     /// Answers a `PUBSUB` command that has passed [`Self::check_pubsub`].
-    pub(super) fn pubsub(&self, arguments: &[Bytes]) -> Answer {
+    pub(super) fn pubsub(&self, arguments: &[Bytes]) -> CommandResult {
         let (name, arguments) = subcommand(arguments);
         let channels = &self.server.channels;
         let granted = |by| {
@@ -158,15 +171,14 @@ impl Connection<'_> {
         };
         match (name.as_str(), arguments) {
             ("channels", [] | [_]) => {
-                let tails = arguments
-                    .iter()
-                    .flat_map(|pattern| pattern.iter().skip_while(|it| **it != b'*'));
-                if tails.count() * granted(By::Name).map(|name| name.len()).sum::<usize>()
-                    > LISTING_COMPARISONS
-                {
+                // Each byte from a pattern's first star on may be compared with each byte of a name.
+                let pattern = arguments.iter().flat_map(|pattern| pattern.iter());
+                let tail_bytes = pattern.skip_while(|byte| **byte != b'*').count();
+                let name_bytes: usize = granted(SubscribeBy::Name).map(|name| name.len()).sum();
+                if tail_bytes * name_bytes > LISTING_COMPARISONS {
                     return Err(Reply::error("ERR the pattern is too long for this many channels"));
                 }
-                let names = granted(By::Name)
+                let names = granted(SubscribeBy::Name)
                     .filter(|name| arguments.iter().all(|pattern| matches(pattern, name)));
                 Ok(Reply::Array(names.map(Reply::Bulk).collect()))
             }
@@ -180,15 +192,15 @@ impl Connection<'_> {
                 }
                 Ok(Reply::Array(counts))
             }
-            ("numpat", []) => Ok(Reply::count(granted(By::Pattern).count())),
+            ("numpat", []) => Ok(Reply::count(granted(SubscribeBy::Pattern).count())),
             _ => unknown_subcommand("pubsub", &name),
         }
     }
 
-    fn check_channel(&self, by: By, name: &[u8]) -> Result<(), Reply> {
+    fn check_channel(&self, by: SubscribeBy, name: &[u8]) -> Result<(), Reply> {
         check_lengths(name, &[])?;
         // A pattern must be granted whatever it matches, so only its literal start counts.
-        let is_wildcard = |byte: &u8| by == By::Pattern && b"*?[\\".contains(byte);
+        let is_wildcard = |byte: &u8| by == SubscribeBy::Pattern && b"*?[\\".contains(byte);
         let literal = name.split(is_wildcard).next().unwrap_or(name);
         check_grant(self.client.context.grant(), Scope::Read, literal)
     }

@@ -9,28 +9,47 @@ use tombolo_keyspace::{Blocking, item_key};
 use tombolo_redis_executor::{Invocation, Unit, error_reply, table_of};
 use tombolo_resp::{Bytes, Reply};
 
-use super::commands::Answer;
-use super::{Closed, Connection};
-use crate::budget::Held;
-use crate::error::integer;
+use super::commands::CommandResult;
+use super::{Closed, Connection, Wakeup};
+use crate::budget::GaugeShare;
+use crate::error::{integer, syntax};
 
 /// The wait of a command without a timeout.
 const FOR_EVER: Duration = Duration::from_hours(24 * 365 * 30);
 
+struct WaitArguments {
+    replicas: usize,
+    timeout_ms: Option<u64>,
+}
+
+impl WaitArguments {
+    fn parse(arguments: &[Bytes]) -> Result<Self, Reply> {
+        let [replicas, timeout_ms] = arguments else { return Err(syntax()) };
+        let replicas = usize::try_from(integer(replicas)?).unwrap_or(0);
+        let timeout_ms = match integer(timeout_ms)? {
+            ..0 => return Err(Reply::error("ERR timeout is negative")),
+            0 => None,
+            positive => Some(positive.unsigned_abs()),
+        };
+        Ok(Self { replicas, timeout_ms })
+    }
+}
+
 impl Connection<'_> {
+    /// Repeats a pop whenever one of its keys has an element, until it succeeds or its time is up.
     pub(super) async fn block(
         &mut self,
-        call: Invocation,
+        invocation: Invocation,
         blocking: Blocking,
     ) -> Result<Reply, Closed> {
         let server = self.server.clone();
         let table = table_of(self.client.database);
         let deadline = deadline(blocking.timeout_ms);
         let mut waiter = None;
-        let mut counted = Held::new(&server.metrics.blocked, 0);
+        let mut counted = GaugeShare::new(&server.metrics.blocked, 0);
         loop {
             let reply =
-                self.client.execute_one(self.client.database, Unit::One(call.clone())).await;
+                self.client.execute_one(self.client.database, Unit::One(invocation.clone())).await;
             if !matches!(reply, Reply::Null | Reply::NullArray) {
                 return Ok(reply);
             }
@@ -55,23 +74,22 @@ impl Connection<'_> {
         }
     }
 
-    pub(super) async fn wait_for_regions(&mut self, arguments: &[Bytes]) -> Result<Answer, Closed> {
-        let (wanted, timeout_ms) =
-            match (integer(&arguments[0]), integer(&arguments[1]).map(u64::try_from)) {
-                (Ok(wanted), Ok(Ok(timeout_ms))) => {
-                    (usize::try_from(wanted).unwrap_or(0), timeout_ms)
-                }
-                (Err(error), _) | (_, Err(error)) => return Ok(Err(error)),
-                (_, Ok(Err(_))) => return Ok(Err(Reply::error("ERR timeout is negative"))),
-            };
+    pub(super) async fn wait_for_regions(
+        &mut self,
+        arguments: &[Bytes],
+    ) -> Result<CommandResult, Closed> {
+        let WaitArguments { replicas, timeout_ms } = match WaitArguments::parse(arguments) {
+            Ok(arguments) => arguments,
+            Err(error) => return Ok(Err(error)),
+        };
         let region = self.server.region.clone();
-        let deadline = deadline(Some(timeout_ms).filter(|it| *it > 0));
+        let deadline = deadline(timeout_ms);
         let mut history = self.client.history.clone();
-        let held = region.await_progress(deadline, |view| {
-            history.replicas(&region, view) >= wanted || history.is_final()
+        let replicated = region.await_progress(deadline, |view| {
+            history.replicas(&region, view) >= replicas || history.is_final()
         });
-        let _counted = Held::new(&self.server.metrics.blocked, 1);
-        self.wait_until(deadline, pin!(held)).await?;
+        let _counted = GaugeShare::new(&self.server.metrics.blocked, 1);
+        self.wait_until(deadline, pin!(replicated)).await?;
         Ok(Ok(Reply::count(self.client.history.replicas(&region, &region.view()))))
     }
 
@@ -83,9 +101,10 @@ impl Connection<'_> {
     ) -> Result<bool, Closed> {
         while !self.stream.has_ended {
             match timeout_at(deadline, self.wait(event.as_mut())).await {
-                Ok(Ok(false)) => {}
-                Ok(ended) => return ended,
-                Err(_) => return Ok(false),
+                Ok(Ok(Wakeup::Traffic)) => {}
+                Ok(Ok(Wakeup::Event)) => return Ok(true),
+                Ok(Err(Closed)) => break,
+                Err(_elapsed) => return Ok(false),
             }
         }
         Err(Closed)
