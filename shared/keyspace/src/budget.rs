@@ -1,4 +1,5 @@
-//! A transaction pays for time in steps and for memory in bytes.
+//! A short request can ask for endless work, as `SRANDMEMBER set -1000000000` does. This crate has no clock, so a
+//! transaction pays for time in steps, and for memory in bytes.
 
 use crate::Abort;
 use crate::fault::Outcome;
@@ -23,6 +24,7 @@ impl Limits {
         Ok(())
     }
 
+    /// Pays for one pass over `string`.
     pub(crate) fn visit(&mut self, string: &[u8]) -> Result<(), Abort> {
         self.spend_steps(1 + string.len() / STEP_BYTES)
     }

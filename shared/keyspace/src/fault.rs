@@ -1,4 +1,5 @@
-//! An error ends one command. An abort ends the transaction.
+//! Commands fail in two ways. An *error*, such as `WRONGTYPE`, is the reply of one command, and the others go on.
+//! An *abort*, such as an exceeded limit, ends the whole transaction.
 
 use std::borrow::Cow;
 

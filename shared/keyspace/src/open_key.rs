@@ -1,4 +1,5 @@
-//! An open key is a draft whose reads and writes are paid from the transaction's budget.
+//! A command that forgets to pay for its work could hold up the leader. So commands use a key through an [`OpenKey`],
+//! which pays for each read and write from the transaction's budget.
 
 use core::ops::{Deref, Range};
 
@@ -33,7 +34,9 @@ impl OpenKey<'_> {
     }
 
     pub(crate) fn set(&mut self, value: Bytes, deadline: Option<u64>) -> Outcome<()> {
-        if !self.delete_if_past(deadline) {
+        if self.is_past(deadline) {
+            self.draft.delete();
+        } else {
             self.budget.spend_bytes(value.len())?;
             self.draft.set(value, deadline);
         }
@@ -41,17 +44,15 @@ impl OpenKey<'_> {
     }
 
     pub(crate) fn expire(&mut self, deadline: Option<u64>) {
-        if !self.delete_if_past(deadline) && deadline.or(self.deadline()).is_some() {
+        if self.is_past(deadline) {
+            self.draft.delete();
+        } else if deadline.is_some() || self.deadline().is_some() {
             self.draft.set_deadline(deadline);
         }
     }
 
-    fn delete_if_past(&mut self, deadline: Option<u64>) -> bool {
-        let is_past = deadline.is_some_and(|at_ms| at_ms <= self.now_ms);
-        if is_past {
-            self.draft.delete();
-        }
-        is_past
+    fn is_past(&self, deadline: Option<u64>) -> bool {
+        deadline.is_some_and(|at_ms| at_ms <= self.now_ms)
     }
 
     /// Returns true if the element is new.
@@ -108,6 +109,9 @@ impl OpenKey<'_> {
     }
 
     pub(crate) fn remove_all(&mut self, elements: &[Element]) -> Outcome<()> {
-        elements.iter().try_for_each(|it| self.remove(&it.name).map(drop))
+        for element in elements {
+            self.remove(&element.name)?;
+        }
+        Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! The store is all that commands know of a region.
+//! The same commands run in the leader, on a view and in tests. So they know a region only as a [`Store`].
 
 use std::sync::Arc;
 
@@ -41,5 +41,9 @@ pub trait Store {
 
 /// Returns the key of the item that holds a Redis key, unless it is too long.
 pub fn item_key(key: &[u8]) -> Option<Key> {
-    Key::new(&key_text(Some(key).filter(|it| it.len() <= Key::BYTES_MAX)?)).ok()
+    // Escaping never shortens a key, so a long one is refused without that work.
+    if key.len() > Key::BYTES_MAX {
+        return None;
+    }
+    Key::new(&key_text(key)).ok()
 }

@@ -11,7 +11,7 @@ use crate::{Abort, Blocking, Command, Limits, Script, Transaction, matches};
 const LIMITS: Limits = Limits { value_bytes_max: 10_000, steps: 50_000, bytes: 200_000 };
 
 fn request(line: &str) -> (&'static Command, Vec<Bytes>) {
-    let words: Vec<Bytes> = line.split(' ').map(|it| it.as_bytes().into()).collect();
+    let words: Vec<Bytes> = line.split(' ').map(|word| word.as_bytes().into()).collect();
     (Command::find(&words[0]).unwrap(), words)
 }
 
@@ -56,7 +56,8 @@ fn scan(tx: &mut Transaction, command: &str) -> (usize, Vec<String>) {
     let mut found = Vec::new();
     while pages == 0 || cursor != "0" {
         let mut page = texts(&run(tx, &format!("{command} {cursor}")).unwrap());
-        (cursor, pages) = (page.remove(0), pages + 1);
+        cursor = page.remove(0);
+        pages += 1;
         found.append(&mut page);
     }
     found.sort();
@@ -131,7 +132,7 @@ fn scans_and_pops_return_each_member_once() {
     let store = &mut Memory::default();
     commit(store, &format!("SADD set {}", numbers(500).join(" ")));
     assert_eq!(scan(&mut begin(store, 0), "SSCAN set"), (4, numbers(500)));
-    let pops = ["SPOP set", "SPOP set 400", "SPOP set 400"].map(|it| texts(&commit(store, it)));
+    let pops = ["SPOP set", "SPOP set 400", "SPOP set 400"].map(|line| texts(&commit(store, line)));
     assert_eq!(pops.each_ref().map(Vec::len), [1, 400, 99]);
     let mut popped = pops.concat();
     popped.sort();
@@ -184,11 +185,11 @@ fn commands_tell_their_keys_waits_and_scans() {
         Some(Blocking { keys, kind: Kind::SortedSet, timeout_ms: Some(1) })
     );
     for command in Command::all() {
-        assert_eq!(
-            (command.keys_of(&words[..1]).count(), command.blocking(&words[..1])),
-            (0, None)
-        );
+        let only_name = &words[..1];
+        assert_eq!(command.keys_of(only_name).count(), 0);
+        assert_eq!(command.blocking(only_name), None);
     }
-    let scans: Vec<_> = Command::all().filter(|it| it.scans()).map(|it| it.name).collect();
+    let scans: Vec<_> =
+        Command::all().filter(|command| command.scans()).map(|command| command.name).collect();
     assert_eq!(scans, ["dbsize", "flushdb", "keys", "randomkey", "scan"]);
 }

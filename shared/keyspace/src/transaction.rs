@@ -1,12 +1,15 @@
-//! A transaction runs commands at one instant, on drafts of their keys. It reads each key once.
+//! In `SET a 1` and `INCR a`, the second command must see the first, though nothing is stored before both have run.
+//!
+//! So a transaction runs commands at one instant, on drafts of their keys. It reads each key once.
 
 use core::fmt;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::sync::Arc;
 
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_datatypes::Operation;
 use tombolo_datatypes::redis::{Draft, Element, Kind};
+use tombolo_datatypes::{ItemState, Operation};
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
@@ -78,11 +81,10 @@ impl<'a> Transaction<'a> {
     /// Returns bytes that differ once the stored key is written or expires. They ignore this transaction's writes.
     pub fn version(&mut self, key: &[u8]) -> Result<Bytes, Abort> {
         self.budget.visit(key)?;
-        let Some(state) = item_key(key).map_or(Ok(None), |key| self.store.get(&key))? else {
-            return Ok(Bytes::default());
-        };
+        let Some(state) = self.stored(key)? else { return Ok(Bytes::default()) };
         let mut version = format!("{:?}", state.context()).into_bytes();
-        version.push(Draft::new(Some(state), self.now_ms).kind().is_some().into());
+        let exists = Draft::new(Some(state), self.now_ms).kind().is_some();
+        version.push(u8::from(exists));
         Ok(version.into())
     }
 
@@ -93,12 +95,18 @@ impl<'a> Transaction<'a> {
         if *current == *watched {
             return Ok(true);
         }
-        let Some((exists, context)) = watched.split_last() else { return Ok(false) };
-        let context = parse_context(context).filter(|_| current.last() == Some(exists));
-        let Some((context, key)) = context.zip(item_key(key)) else { return Ok(false) };
-        Ok(self.store.get(&key)?.is_some_and(|state| {
-            state.context().descends(&context) && state.has_only_writes_of(&context)
-        }))
+        let Some((existed, context)) = watched.split_last() else { return Ok(false) };
+        if current.last() != Some(existed) {
+            return Ok(false);
+        }
+        let Some(context) = parse_context(context) else { return Ok(false) };
+        let Some(state) = self.stored(key)? else { return Ok(false) };
+        Ok(state.context().descends(&context) && state.has_only_writes_of(&context))
+    }
+
+    fn stored(&mut self, key: &[u8]) -> Result<Option<Arc<ItemState>>, Abort> {
+        let Some(key) = item_key(key) else { return Ok(None) };
+        self.store.get(&key)
     }
 
     /// Returns the operation for each written key, in key order.
@@ -127,7 +135,9 @@ impl<'a> Transaction<'a> {
         }
         // A shorter key fits even if it is escaped.
         if longest > Key::BYTES_MAX / 2 {
-            command.keys_of(request).try_for_each(|key| checked_key(key).map(drop))?;
+            for key in command.keys_of(request) {
+                checked_key(key)?;
+            }
         }
         self.budget.check_value(longest)
     }

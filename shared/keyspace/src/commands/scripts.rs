@@ -32,14 +32,8 @@ const LACKING_COMMANDS: &str = "asking bitcount bitfield bitfield_ro bitop bitpo
 const IS_LACKING: &str = "is not supported in scripts; nothing was written by this script";
 
 pub(super) const COMMANDS: &[Command] = &[
-    SECTION
-        .write("eval", -3, |tx, it| eval(tx, it, Access::Write))
-        .key_count_at(2)
-        .differs(WRITES_NOTHING),
-    SECTION
-        .read("eval_ro", -3, |tx, it| eval(tx, it, Access::Read))
-        .key_count_at(2)
-        .differs(WRITES_NOTHING),
+    SECTION.write("eval", -3, eval).key_count_at(2).differs(WRITES_NOTHING),
+    SECTION.read("eval_ro", -3, eval_ro).key_count_at(2).differs(WRITES_NOTHING),
 ];
 
 /// The state of a running script.
@@ -53,7 +47,16 @@ struct ScriptState {
     fault: RefCell<Option<Fault>>,
 }
 
-fn eval(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
+fn eval(tx: &mut Transaction, request: &Request) -> Outcome {
+    run_script(tx, request, Access::Write)
+}
+
+fn eval_ro(tx: &mut Transaction, request: &Request) -> Outcome {
+    run_script(tx, request, Access::Read)
+}
+
+fn run_script(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
+    let source = &request[1];
     let count = integer(&request[2])?;
     ensure(count >= 0, "ERR Number of keys can't be negative")?;
     let (keys, arguments) = request[3..]
@@ -63,22 +66,24 @@ fn eval(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
     let published = tx.store.published();
     tx.set_savepoint();
     let reply = (tx.eval)(Script {
-        source: &request[1],
+        source,
         keys,
         arguments,
         call: &mut |request| script.call(tx, &request, access),
         lack: &|name| script.lack(name),
     });
-    let line = match (script.fault.take(), reply, script.lacked.get()) {
-        (Some(Fault::Abort(abort)), ..) | (None, Err(abort), _) => return Err(abort.into()),
-        (Some(Fault::Error(line)), ..) => line,
-        (None, Ok(Reply::Error(line)), Some(_)) if line.contains(IS_LACKING) => line,
-        // It has caught the error, but may have failed for the same cause.
-        (None, Ok(Reply::Error(line)), Some(lacked)) => format!("{line} ({lacked})").into(),
-        (None, Ok(reply), _) => {
-            tx.release_savepoint();
-            return Ok(reply);
-        }
+    let line = match script.fault.take() {
+        Some(Fault::Abort(abort)) => return Err(abort.into()),
+        Some(Fault::Error(line)) => line,
+        None => match (reply?, script.lacked.get()) {
+            (Reply::Error(line), Some(_)) if line.contains(IS_LACKING) => line,
+            // The script has caught the error, but may have failed for the same cause.
+            (Reply::Error(line), Some(lacked)) => format!("{line} ({lacked})").into(),
+            (reply, _) => {
+                tx.release_savepoint();
+                return Ok(reply);
+            }
+        },
     };
     tx.store.keep_published(published);
     tx.roll_back();
@@ -90,7 +95,9 @@ impl ScriptState {
     fn call(&self, tx: &mut Transaction, request: &Request, access: Access) -> Option<Reply> {
         let reply = match callable(request, access) {
             Ok(command) => {
-                self.has_written.set(self.has_written.get() || writes(command));
+                if writes(command) {
+                    self.has_written.set(true);
+                }
                 tx.run(command, request)
             }
             Err(line) => Ok(match lacking_command(request) {
