@@ -50,7 +50,7 @@ use crate::request::{ClientOperation, ClusterCommand, RegionTask, SimulatedReply
 use crate::strategies::StrategiesWorkload;
 
 /// The result of a call, or `None` if the region is down or did not answer.
-type Answer<T> = Option<Result<T, Failure>>;
+type CallResult<T> = Option<Result<T, Failure>>;
 
 /// The application's way to the regions.
 #[derive(Clone, Copy)]
@@ -152,7 +152,7 @@ impl Application<'_> {
         table: &'static str,
         key: u64,
         level: Consistency,
-    ) -> Answer<Item> {
+    ) -> CallResult<Item> {
         let key = short_key(&key.to_string());
         let guarantees = Guarantees { consistency: Some(level), ..Guarantees::default() };
         self.call(region, async move |client| {
@@ -166,7 +166,7 @@ impl Application<'_> {
         region: RegionIndex,
         write: ItemWrite,
         options: WriteOptions,
-    ) -> Answer<Written> {
+    ) -> CallResult<Written> {
         let writes = [write];
         self.call(region, async move |client| client.write(&writes, &options).await).await
     }
@@ -176,7 +176,7 @@ impl Application<'_> {
         self,
         region: RegionIndex,
         call: impl AsyncFn(&mut Client<'_>) -> Result<T, RequestError> + Send + Sync + 'static,
-    ) -> Answer<T> {
+    ) -> CallResult<T> {
         self.call_region(region, async move |region| {
             let mut context = ClientContext::new(Hop::First, Session::new());
             call(&mut Client::new(region, &mut context)).await
@@ -189,7 +189,7 @@ impl Application<'_> {
         self,
         region: RegionIndex,
         call: impl AsyncFn(&Region) -> Result<T, RequestError> + Send + Sync + 'static,
-    ) -> Answer<T> {
+    ) -> CallResult<T> {
         self.in_process(region, async move |api| {
             call(&api.region).await.map_err(|error| error.failure())
         })

@@ -18,7 +18,7 @@ use crate::Random;
 /// The cause of every injected failure.
 pub(crate) const INJECTED: &str = "injected fault";
 
-type Write = Box<dyn Fn(&MemoryDatabase) -> Result<(), DatabaseError> + Send>;
+type DatabaseWrite = Box<dyn Fn(&MemoryDatabase) -> Result<(), DatabaseError> + Send>;
 
 /// One region's database.
 #[derive(Debug)]
@@ -28,24 +28,24 @@ pub(crate) struct SimulatedDatabase {
     skips_holder: bool,
     /// True while its node must lose every race for the lease.
     pub(crate) refuses_transfers: AtomicBool,
-    faults: Arc<Mutex<Faults>>,
+    faults: Arc<Mutex<DatabaseFaults>>,
 }
 
-struct Faults {
+struct DatabaseFaults {
     random: Random,
     lossy_until: Option<Instant>,
     away_until: Option<Instant>,
     /// The number of times that all connections have ended.
     restarts: u64,
     /// The attempts that have failed for their callers, and may still arrive.
-    late: Vec<Write>,
+    late: Vec<DatabaseWrite>,
 }
 
 /// A pin, which ends with its connection.
 #[derive(Debug)]
 struct Pin {
     pinned: Box<dyn DatabaseReader>,
-    faults: Arc<Mutex<Faults>>,
+    faults: Arc<Mutex<DatabaseFaults>>,
     restarts: u64,
 }
 
@@ -53,11 +53,11 @@ fn injected<T>() -> Result<T, DatabaseError> {
     Err(DatabaseError::Unavailable(INJECTED.to_owned()))
 }
 
-fn lock(faults: &Mutex<Faults>) -> MutexGuard<'_, Faults> {
+fn lock(faults: &Mutex<DatabaseFaults>) -> MutexGuard<'_, DatabaseFaults> {
     faults.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Faults {
+impl DatabaseFaults {
     fn is_away(&self) -> bool {
         is_simulated() && self.away_until > Some(Instant::now())
     }
@@ -67,15 +67,15 @@ impl Faults {
     }
 }
 
-impl fmt::Debug for Faults {
+impl fmt::Debug for DatabaseFaults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Faults").finish_non_exhaustive()
+        f.debug_struct("DatabaseFaults").finish_non_exhaustive()
     }
 }
 
 impl SimulatedDatabase {
     pub(crate) fn new(seed: u64, skips_holder: bool) -> Self {
-        let faults = Faults {
+        let faults = DatabaseFaults {
             random: Random::new(seed),
             lossy_until: None,
             away_until: None,
@@ -120,7 +120,7 @@ impl SimulatedDatabase {
         if faults.is_away() || faults.loses_call() { injected() } else { read() }
     }
 
-    fn write(&self, write: Write) -> Result<(), DatabaseError> {
+    fn write(&self, write: DatabaseWrite) -> Result<(), DatabaseError> {
         let faults = &mut *lock(&self.faults);
         if faults.is_away() {
             return injected();

@@ -78,10 +78,10 @@ pub(crate) enum ObservedEvent {
 
 /// The queue of observed events. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Events(Arc<Shared>);
+pub(crate) struct Events(Arc<EventQueue>);
 
 #[derive(Debug, Default)]
-struct Shared {
+struct EventQueue {
     events: Mutex<VecDeque<ObservedEvent>>,
     arrived: Notify,
 }

@@ -27,7 +27,7 @@ use self::authors::{SubmittedWrite, requested_by, rewritten_claim};
 use self::cuts::Cuts;
 pub(crate) use self::forks::ForkPoints;
 use self::forks::Renamed;
-pub(crate) use self::item::Item;
+pub(crate) use self::item::ModelItem;
 use self::members::MembershipLog;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
@@ -66,7 +66,7 @@ pub(crate) struct Oracle {
     /// The collection horizons, by the change that agreed on each.
     horizons: BTreeMap<Dot, VersionVector>,
     tables: BTreeMap<TableId, (DataType, ResolverKind)>,
-    items: BTreeMap<ItemKey, Item>,
+    items: BTreeMap<ItemKey, ModelItem>,
     promised: Vec<RegionRecord>,
     names: Vec<RegionId>,
     memberships: MembershipLog,
@@ -289,7 +289,7 @@ impl Oracle {
         let Some((data_type, resolver)) = self.tables.get(&write.item.table) else { return };
         let author = self.context_of(change, write, *resolver);
         let item = self.items.entry(write.item.clone());
-        let item = item.or_insert_with(|| Item::new(*data_type, *resolver));
+        let item = item.or_insert_with(|| ModelItem::new(*data_type, *resolver));
         match self.cuts.voided_by(change) {
             None => item.apply(&author, &write.operation),
             Some(_) => self.cuts.note_void_write(&write.item),
@@ -368,7 +368,7 @@ impl Oracle {
         Ok(())
     }
 
-    pub(crate) fn items(&self) -> impl Iterator<Item = (&ItemKey, &Item, ResolverKind)> {
+    pub(crate) fn items(&self) -> impl Iterator<Item = (&ItemKey, &ModelItem, ResolverKind)> {
         self.items
             .iter()
             .filter_map(|(key, item)| Some((key, item, self.tables.get(&key.table)?.1)))

@@ -34,7 +34,7 @@ use crate::network::RegionIndex;
 use crate::plan::WorldPlan;
 use crate::request::{ClientOperation, Request, SimulatedReply};
 use crate::survey::Survey;
-use crate::timeline::{Call, KeyTimeline};
+use crate::timeline::{KeyTimeline, TimedCall};
 use crate::wire::Wire;
 
 /// The client id of all requests in this workload.
@@ -60,7 +60,7 @@ pub(crate) struct StrategiesWorkload {
     numbers: Cell<u64>,
     timelines: RefCell<BTreeMap<(WorkloadTable, u64), KeyTimeline>>,
     /// Bounded reads of counters, each as a read that began earlier by its bound.
-    bounded_reads: RefCell<Vec<((WorkloadTable, u64), Call)>>,
+    bounded_reads: RefCell<Vec<((WorkloadTable, u64), TimedCall)>>,
 }
 
 impl StrategiesWorkload {

@@ -34,7 +34,7 @@ impl KeyAction {
 
 /// One call of one client, with all its repetitions under an idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Call {
+pub struct TimedCall {
     /// Its meaning.
     pub action: KeyAction,
     /// The time at which it was sent.
@@ -43,7 +43,7 @@ pub struct Call {
     pub ended_us: Option<u64>,
 }
 
-impl Call {
+impl TimedCall {
     fn precedes(&self, other: &Self) -> bool {
         self.ended_us.is_some_and(|ended_us| ended_us < other.began_us)
     }
@@ -54,7 +54,7 @@ impl Call {
 pub enum Anomaly {
     /// The promise does not allow this call.
     #[error("no valid order of calls explains {0:?}")]
-    Unexplained(Call),
+    Unexplained(TimedCall),
     /// The search has reached its bound, so nothing is proved.
     #[error("too many calls overlap to search all their orders")]
     Undecided,
@@ -62,7 +62,7 @@ pub enum Anomaly {
 
 /// The calls on one key, which is absent at first.
 #[derive(Clone, Debug, Default)]
-pub struct KeyTimeline(pub Vec<Call>);
+pub struct KeyTimeline(pub Vec<TimedCall>);
 
 impl KeyTimeline {
     /// Checks that one order of all calls respects real time and explains every answer.
@@ -76,7 +76,7 @@ impl KeyTimeline {
         self.check_each(|read| {
             let KeyAction::Read(value) = read.action else { return true };
             let before = || writes().filter(|write| write.precedes(read));
-            let may_win = |write: &Call| {
+            let may_win = |write: &TimedCall| {
                 write.action.written() == Some(value)
                     && !read.precedes(write)
                     && !before().any(|later| write.precedes(later))
@@ -97,9 +97,9 @@ impl KeyTimeline {
     }
 
     /// Checks that `read`, which is not among the calls, counts all increments acknowledged before it.
-    pub fn check_not_behind(&self, read: &Call) -> Result<(), Anomaly> {
+    pub fn check_not_behind(&self, read: &TimedCall) -> Result<(), Anomaly> {
         let counts =
-            |call: &&Call| matches!(call.action, KeyAction::Increment | KeyAction::Swap(..));
+            |call: &&TimedCall| matches!(call.action, KeyAction::Increment | KeyAction::Swap(..));
         let min = self.0.iter().filter(counts).filter(|call| call.precedes(read)).count() as u64;
         match read.action {
             KeyAction::Read(value) if value.unwrap_or(0) < min => Err(Anomaly::Unexplained(*read)),
@@ -119,7 +119,7 @@ impl KeyTimeline {
         })
     }
 
-    fn check_each(&self, is_explained: impl Fn(&Call) -> bool) -> Result<(), Anomaly> {
+    fn check_each(&self, is_explained: impl Fn(&TimedCall) -> bool) -> Result<(), Anomaly> {
         let unexplained = self.0.iter().find(|call| !is_explained(call));
         unexplained.map_or(Ok(()), |call| Err(Anomaly::Unexplained(*call)))
     }

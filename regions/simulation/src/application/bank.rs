@@ -10,7 +10,7 @@ use tombolo_resolvers::ResolverKind;
 
 use super::deeds::DEEDS;
 use super::leases::LEASES;
-use super::{Answer, Application, json, values, write};
+use super::{Application, CallResult, json, values, write};
 use crate::Random;
 use crate::clients::short_key;
 use crate::coverage::PathKind;
@@ -166,7 +166,7 @@ impl Application<'_> {
         Ok(())
     }
 
-    async fn transact(self, region: RegionIndex, writes: Vec<ItemWrite>) -> Answer<()> {
+    async fn transact(self, region: RegionIndex, writes: Vec<ItemWrite>) -> CallResult<()> {
         let options = WriteOptions::default();
         self.call(region, async move |client| client.transact(&writes, &options).await.map(drop))
             .await
@@ -177,7 +177,7 @@ impl Application<'_> {
         region: RegionIndex,
         tables: [&str; 2],
         level: Consistency,
-    ) -> Answer<Vec<Item>> {
+    ) -> CallResult<Vec<Item>> {
         let of = |table: &str| {
             (0..KEYS).map(|key| (table.to_owned(), short_key(&key.to_string()))).collect::<Vec<_>>()
         };

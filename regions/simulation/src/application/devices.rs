@@ -43,7 +43,7 @@ struct Note {
 
 /// All revisions of one note that devices have sent.
 #[derive(Default)]
-struct Model {
+struct SentRevisions {
     /// Each revision's parent and content.
     sent: BTreeMap<RevisionId, (Option<RevisionId>, Note)>,
     acknowledged: BTreeSet<RevisionId>,
@@ -54,7 +54,7 @@ pub(super) struct Devices<'a> {
     application: Application<'a>,
     /// The number of regions that must hold a write.
     w: usize,
-    models: BTreeMap<u64, RefCell<Model>>,
+    models: BTreeMap<u64, RefCell<SentRevisions>>,
 }
 
 impl<'a> Devices<'a> {
@@ -163,7 +163,7 @@ impl<'a> Devices<'a> {
     }
 }
 
-impl Model {
+impl SentRevisions {
     /// Deletes a losing leaf, or edits the winner. Two devices often make the same edit.
     fn edit(
         &mut self,

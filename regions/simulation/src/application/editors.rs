@@ -36,7 +36,7 @@ const FIRST_CHARACTER: u32 = 0x1_0000;
 
 /// The characters of all texts, each with its key.
 #[derive(Default)]
-struct Model {
+struct SentCharacters {
     /// Their insertion was acknowledged.
     inserted: BTreeSet<(u64, char)>,
     /// Their deletion was sent.
@@ -51,7 +51,7 @@ pub(super) struct Editors<'a> {
     /// The number of regions that must hold a write.
     w: usize,
     next_character: Cell<u32>,
-    model: RefCell<Model>,
+    model: RefCell<SentCharacters>,
 }
 
 impl<'a> Editors<'a> {
@@ -177,7 +177,7 @@ impl<'a> Editors<'a> {
             if survey.has_partial_streams || survey.regions_with_losses >= self.w {
                 continue;
             }
-            let Model { inserted, doomed, deleted } = &*self.model.borrow();
+            let SentCharacters { inserted, doomed, deleted } = &*self.model.borrow();
             if let Some((_, lost)) =
                 inserted.difference(doomed).find(|it| it.0 == key && !shown.contains(it))
             {

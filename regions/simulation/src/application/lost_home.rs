@@ -31,7 +31,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 /// A session and a position of the feed, both with changes that only the home had.
 #[derive(Clone)]
-struct Held {
+struct StrandedPositions {
     session: Session,
     position: VersionVector,
 }
@@ -58,7 +58,7 @@ impl Application<'_> {
         Ok(())
     }
 
-    async fn check_goes_on(self, held: &Held) -> Result<(), Violation> {
+    async fn check_goes_on(self, held: &StrandedPositions) -> Result<(), Violation> {
         let deadline = Instant::now() + SERVES_WITHIN;
         for region in self.living_regions() {
             loop {
@@ -81,18 +81,18 @@ impl Application<'_> {
 }
 
 /// Writes a multi-leader table in a region that is cut off.
-async fn write_alone(region: &Region) -> Result<Held, RequestError> {
+async fn write_alone(region: &Region) -> Result<StrandedPositions, RequestError> {
     let mut context = ClientContext::new(Hop::First, Session::new());
     let mut client = Client::new(region, &mut context);
     client.write(&[write(VISITS, KEY, Operation::Increment(1))], &WriteOptions::default()).await?;
     let position = client.changes(&query(Since::Now), Guarantees::default()).await?.next;
     drop(client);
-    Ok(Held { session: context.session, position })
+    Ok(StrandedPositions { session: context.session, position })
 }
 
 /// Uses the session on a table without a home and on one with it, and then the position. Returns true if each
 /// answer has told of the loss.
-async fn go_on(region: &Region, held: &Held) -> Result<bool, RequestError> {
+async fn go_on(region: &Region, held: &StrandedPositions) -> Result<bool, RequestError> {
     let mut reader = ClientContext::new(Hop::First, held.session.clone());
     let key = short_key(&KEY.to_string());
     Client::new(region, &mut reader).get(VISITS, &key, None, Guarantees::default()).await?;

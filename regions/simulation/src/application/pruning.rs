@@ -21,7 +21,7 @@ const FORMS: &str = "forms";
 const CLIENTS: usize = 6;
 
 /// The state that the answers promise for a form.
-enum Expected {
+enum ExpectedForm {
     Fields(Vec<String>),
     Deleted,
     /// A deletion, or a write before it, got no answer.
@@ -48,7 +48,7 @@ impl Application<'_> {
         Ok(())
     }
 
-    async fn fill_forms(self, seed: u64) -> Vec<(u64, Expected)> {
+    async fn fill_forms(self, seed: u64) -> Vec<(u64, ExpectedForm)> {
         let mut random = Random::new(seed);
         let mut forms = Vec::new();
         while !self.0.is_healed() {
@@ -60,13 +60,13 @@ impl Application<'_> {
             let region = random.index(self.0.plan.regions);
             let expected = if random.one_in(2) {
                 fields.extend(self.sign(region, key, "late".to_owned()).await);
-                Expected::Fields(fields)
+                ExpectedForm::Fields(fields)
             } else if self.edit(region, key, Operation::Delete).await
                 && fields.len() == self.0.plan.regions
             {
-                Expected::Deleted
+                ExpectedForm::Deleted
             } else {
-                Expected::Unknown
+                ExpectedForm::Unknown
             };
             forms.push((key, expected));
         }
@@ -109,7 +109,7 @@ impl Application<'_> {
     async fn check_form(
         self,
         key: u64,
-        expected: &Expected,
+        expected: &ExpectedForm,
         region: RegionIndex,
     ) -> Result<(), Violation> {
         let form = loop {
@@ -120,13 +120,15 @@ impl Application<'_> {
         };
         let has = |field: &str| form.as_ref().is_some_and(|form| form.get(field).is_some());
         match expected {
-            Expected::Fields(fields) if !fields.iter().all(|field| has(field) && has("signer")) => {
+            ExpectedForm::Fields(fields)
+                if !fields.iter().all(|field| has(field) && has("signer")) =>
+            {
                 Err(Invariant::I1.violated(format!("form {key} is {form:?}, without {fields:?}")))
             }
-            Expected::Deleted if form.is_some() => {
+            ExpectedForm::Deleted if form.is_some() => {
                 Err(Invariant::I4.violated(format!("the deleted form {key} is {form:?}")))
             }
-            Expected::Fields(_) | Expected::Deleted | Expected::Unknown => Ok(()),
+            ExpectedForm::Fields(_) | ExpectedForm::Deleted | ExpectedForm::Unknown => Ok(()),
         }
     }
 }

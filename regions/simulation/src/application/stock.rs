@@ -22,8 +22,8 @@ use tombolo_replication::request::{ErrorCode, Failure, Guarantees, Item, ItemWri
 use tombolo_replication::{Quorum, Schema, Strategy};
 use tombolo_resolvers::ResolverKind;
 
-use self::book::{Action, Book, Entry, Reply};
-use super::{Answer, Application, json, values, write};
+use self::book::{Action, Book, StockCall, StockOutcome};
+use super::{Application, CallResult, json, values, write};
 use crate::Random;
 use crate::api::span;
 use crate::coverage::PathKind;
@@ -134,7 +134,7 @@ impl<'a> Shop<'a> {
             let timeout = Duration::from_millis(random.pick([300, 1_000, 3_000]));
             let guarantees = Guarantees { w: Some(self.w), timeout, ..Guarantees::default() };
             let replies = self.send(region, form, &actions, guarantees).await;
-            if replies[0] == Reply::Refused(ErrorCode::NoSuchItem) || random.one_in(50) {
+            if replies[0] == StockOutcome::Refused(ErrorCode::NoSuchItem) || random.one_in(50) {
                 self.create(region, actions[0].0, &mut random).await;
             }
             sleep(Duration::from_millis(1 + random.below(plan.think_ms))).await;
@@ -155,7 +155,7 @@ impl<'a> Shop<'a> {
         form: Form,
         actions: &[(u64, Action)],
         guarantees: Guarantees,
-    ) -> Vec<Reply> {
+    ) -> Vec<StockOutcome> {
         let workload = self.application.0;
         let number = workload.next_number();
         let stock = actions.iter().map(|(key, action)| write(STOCK, *key, action.operation()));
@@ -171,7 +171,7 @@ impl<'a> Shop<'a> {
             zip(0.., actions).map(|(at, it)| reply(answer.as_ref(), at, it.1)).collect();
         let ended = workload.next_number();
         for ((key, action), reply) in zip(actions.iter().copied(), replies.iter().copied()) {
-            let entry = Entry { number, ended, key, action, reply };
+            let entry = StockCall { number, ended, key, action, reply };
             workload.log(format!("region {region} answers {entry:?}"));
             if let Some(path) = path_of(&entry, form) {
                 workload.record_path(path);
@@ -187,7 +187,7 @@ impl<'a> Shop<'a> {
         form: Form,
         writes: Vec<ItemWrite>,
         options: WriteOptions,
-    ) -> Answer<Results> {
+    ) -> CallResult<Results> {
         let call = self.application.call(region, async move |client| {
             let results = match form {
                 Form::Single => {
@@ -205,19 +205,19 @@ impl<'a> Shop<'a> {
 }
 
 /// Returns the reply to `action`, the entry at place `at` of a call.
-fn reply(answer: Option<&Result<Results, Failure>>, at: usize, action: Action) -> Reply {
+fn reply(answer: Option<&Result<Results, Failure>>, at: usize, action: Action) -> StockOutcome {
     let result = match answer {
-        None => return Reply::Unknown,
+        None => return StockOutcome::Unknown,
         Some(Ok(results)) => results[at].as_ref(),
         Some(Err(failure)) => Err(failure),
     };
     match (result, action) {
-        (Err(failure), _) => Reply::failed(failure, at),
-        (Ok(_), Action::Create { floor, .. }) => Reply::Done(Some(floor)),
-        (Ok(_), Action::Delete) => Reply::Done(None),
+        (Err(failure), _) => StockOutcome::failed(failure, at),
+        (Ok(_), Action::Create { floor, .. }) => StockOutcome::Done(Some(floor)),
+        (Ok(_), Action::Delete) => StockOutcome::Done(None),
         (Ok(item), Action::Adjust(_)) => {
             let Some(value) = value_of(item) else { unreachable!("an adjustment has a value") };
-            Reply::Done(Some((value + FLOOR_STEP / 2).div_euclid(FLOOR_STEP) * FLOOR_STEP))
+            StockOutcome::Done(Some((value + FLOOR_STEP / 2).div_euclid(FLOOR_STEP) * FLOOR_STEP))
         }
     }
 }
@@ -226,15 +226,17 @@ fn value_of(item: &Item) -> Option<i64> {
     values(item).first()?.as_i64()
 }
 
-fn path_of(entry: &Entry, form: Form) -> Option<PathKind> {
+fn path_of(entry: &StockCall, form: Form) -> Option<PathKind> {
     match (entry.action, entry.reply) {
-        (Action::Adjust(..0), Reply::Done(_)) if form == Form::Checkout => {
+        (Action::Adjust(..0), StockOutcome::Done(_)) if form == Form::Checkout => {
             Some(PathKind::CheckedOut)
         }
-        (Action::Adjust(..0), Reply::Done(_)) => Some(PathKind::Sold),
-        (Action::Delete, Reply::Done(_)) => Some(PathKind::StockDeleted),
-        (_, Reply::Refused(ErrorCode::BelowFloor)) => Some(PathKind::BelowFloor),
-        (_, Reply::Refused(ErrorCode::AllowanceExhausted)) => Some(PathKind::AllowanceExhausted),
+        (Action::Adjust(..0), StockOutcome::Done(_)) => Some(PathKind::Sold),
+        (Action::Delete, StockOutcome::Done(_)) => Some(PathKind::StockDeleted),
+        (_, StockOutcome::Refused(ErrorCode::BelowFloor)) => Some(PathKind::BelowFloor),
+        (_, StockOutcome::Refused(ErrorCode::AllowanceExhausted)) => {
+            Some(PathKind::AllowanceExhausted)
+        }
         _ => None,
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 use crate::Random;
 
 #[derive(Clone, Debug)]
-enum Unsynced {
+enum UnsyncedWrite {
     Bytes { bytes: Vec<u8>, offset: usize },
     Len(usize),
 }
@@ -15,7 +15,7 @@ enum Unsynced {
 pub(super) struct FileContent {
     live: Vec<u8>,
     durable: Vec<u8>,
-    unsynced: Vec<Unsynced>,
+    unsynced: Vec<UnsyncedWrite>,
 }
 
 /// The sizes at which a write can tear.
@@ -42,7 +42,7 @@ impl FileContent {
     pub(super) fn write(&mut self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let offset = index(offset)?;
         put(&mut self.live, bytes, offset);
-        self.unsynced.push(Unsynced::Bytes { bytes: bytes.to_vec(), offset });
+        self.unsynced.push(UnsyncedWrite::Bytes { bytes: bytes.to_vec(), offset });
         Ok(())
     }
 
@@ -64,15 +64,15 @@ impl FileContent {
     pub(super) fn set_len(&mut self, len_bytes: u64) -> io::Result<()> {
         let len = index(len_bytes)?;
         self.live.resize(len, 0);
-        self.unsynced.push(Unsynced::Len(len));
+        self.unsynced.push(UnsyncedWrite::Len(len));
         Ok(())
     }
 
     pub(super) fn sync(&mut self) {
         for change in self.unsynced.drain(..) {
             match change {
-                Unsynced::Bytes { bytes, offset } => put(&mut self.durable, &bytes, offset),
-                Unsynced::Len(len) => self.durable.resize(len, 0),
+                UnsyncedWrite::Bytes { bytes, offset } => put(&mut self.durable, &bytes, offset),
+                UnsyncedWrite::Len(len) => self.durable.resize(len, 0),
             }
         }
     }
@@ -98,14 +98,14 @@ impl FileContent {
         self.live.clone_from(&self.durable);
     }
 
-    fn tear_change(&mut self, change: Unsynced, granule: usize, random: &mut Random) {
+    fn tear_change(&mut self, change: UnsyncedWrite, granule: usize, random: &mut Random) {
         match change {
-            Unsynced::Len(len) => {
+            UnsyncedWrite::Len(len) => {
                 if random.one_in(2) {
                     self.durable.resize(len, 0);
                 }
             }
-            Unsynced::Bytes { bytes, offset } => {
+            UnsyncedWrite::Bytes { bytes, offset } => {
                 let end = offset + bytes.len();
                 if end > self.durable.len() && random.one_in(2) {
                     self.durable.resize(end, 0);

@@ -8,7 +8,7 @@ use crate::Random;
 type Names = BTreeMap<String, u64>;
 
 #[derive(Clone, Debug)]
-enum Unsynced {
+enum UnsyncedName {
     Link { name: String, inode: u64 },
     Unlink { name: String },
     Rename { from: String, to: String },
@@ -19,7 +19,7 @@ enum Unsynced {
 pub(super) struct Directory {
     live: Names,
     durable: Names,
-    unsynced: Vec<Unsynced>,
+    unsynced: Vec<UnsyncedName>,
 }
 
 impl Directory {
@@ -40,19 +40,19 @@ impl Directory {
         if self.live.contains_key(name) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
-        self.change(Unsynced::Link { name: name.to_owned(), inode });
+        self.change(UnsyncedName::Link { name: name.to_owned(), inode });
         Ok(())
     }
 
     pub(super) fn unlink(&mut self, name: &str) -> io::Result<()> {
         self.find(name)?;
-        self.change(Unsynced::Unlink { name: name.to_owned() });
+        self.change(UnsyncedName::Unlink { name: name.to_owned() });
         Ok(())
     }
 
     pub(super) fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
         self.find(from)?;
-        self.change(Unsynced::Rename { from: from.to_owned(), to: to.to_owned() });
+        self.change(UnsyncedName::Rename { from: from.to_owned(), to: to.to_owned() });
         Ok(())
     }
 
@@ -75,22 +75,22 @@ impl Directory {
         self.live.clone_from(&self.durable);
     }
 
-    fn change(&mut self, change: Unsynced) {
+    fn change(&mut self, change: UnsyncedName) {
         apply(&mut self.live, change.clone());
         self.unsynced.push(change);
     }
 }
 
 /// Applies a change. A rename does nothing if its source was lost with an earlier change.
-fn apply(names: &mut Names, change: Unsynced) {
+fn apply(names: &mut Names, change: UnsyncedName) {
     match change {
-        Unsynced::Link { name, inode } => {
+        UnsyncedName::Link { name, inode } => {
             names.insert(name, inode);
         }
-        Unsynced::Unlink { name } => {
+        UnsyncedName::Unlink { name } => {
             names.remove(&name);
         }
-        Unsynced::Rename { from, to } => {
+        UnsyncedName::Rename { from, to } => {
             if let Some(inode) = names.remove(&from) {
                 names.insert(to, inode);
             }

@@ -31,7 +31,7 @@ pub enum Lie {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Faults {
+pub(super) struct DiskFaults {
     crash_in_calls: Option<u64>,
     fail_in_syncs: Option<u64>,
     pub(super) space_bytes_max: Option<u64>,
@@ -44,7 +44,7 @@ pub(super) struct Faults {
     pub(super) next_gate: Option<Gate>,
 }
 
-impl Faults {
+impl DiskFaults {
     pub(super) fn inject(&mut self, fault: DiskFault) {
         match fault {
             DiskFault::CrashAtCall(calls) => self.crash_in_calls = Some(calls),

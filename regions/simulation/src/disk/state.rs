@@ -6,7 +6,7 @@ use super::{
     calls::{CallCounts, DiskCall},
     content::FileContent,
     directory::Directory,
-    faults::{Faults, Lie},
+    faults::{DiskFaults, Lie},
 };
 use crate::Random;
 
@@ -21,7 +21,7 @@ pub(super) struct DiskState {
     folders: BTreeMap<String, Directory>,
     next_inode: u64,
     pub(super) calls: CallCounts,
-    pub(super) faults: Faults,
+    pub(super) faults: DiskFaults,
     pub(super) crashed: bool,
     /// The number of process restarts.
     pub(super) generation: u64,
@@ -42,7 +42,7 @@ impl DiskState {
             folders: BTreeMap::from([(String::new(), Directory::default())]),
             next_inode: 1,
             calls: CallCounts::default(),
-            faults: Faults::default(),
+            faults: DiskFaults::default(),
             crashed: false,
             generation: 0,
             power_cuts: 0,

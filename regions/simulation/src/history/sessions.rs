@@ -46,7 +46,7 @@ struct PendingOperation {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Moment<'a> {
+enum SessionEvent<'a> {
     Forgot(RegionId),
     Begins(&'a Operation),
     Ends(&'a Operation, &'a ItemHistory<'a>),
@@ -69,27 +69,27 @@ pub(super) fn violations(
     history: &ClientHistory,
     items: &[ItemHistory<'_>],
 ) -> Vec<HistoryViolation> {
-    let mut moments: Vec<(u64, Moment<'_>)> = Vec::new();
+    let mut moments: Vec<(u64, SessionEvent<'_>)> = Vec::new();
     for event in &history.events {
         if let HistoryEvent::Forgot { region, at } = event {
-            moments.push((*at, Moment::Forgot(*region)));
+            moments.push((*at, SessionEvent::Forgot(*region)));
         }
     }
     for item in items {
         for operation in
             item.operations.iter().copied().filter(|o| o.asked != RecordedRequest::ReadLost)
         {
-            moments.push((operation.began.order, Moment::Begins(operation)));
-            moments.push((operation.ended.order, Moment::Ends(operation, item)));
+            moments.push((operation.began.order, SessionEvent::Begins(operation)));
+            moments.push((operation.ended.order, SessionEvent::Ends(operation, item)));
         }
     }
     moments.sort_by_key(|(at, _)| *at);
     let mut checker = SessionChecker::default();
     for (_, moment) in moments {
         match moment {
-            Moment::Forgot(region) => checker.on_data_loss(region),
-            Moment::Begins(operation) => checker.on_begin(operation),
-            Moment::Ends(operation, item) => checker.on_end(operation, item),
+            SessionEvent::Forgot(region) => checker.on_data_loss(region),
+            SessionEvent::Begins(operation) => checker.on_begin(operation),
+            SessionEvent::Ends(operation, item) => checker.on_end(operation, item),
         }
     }
     checker.violations

@@ -14,7 +14,7 @@ use super::*;
 /// A handwritten, sequential history of item `k` in one table. Regions are letters, and each client has one
 /// session.
 #[derive(Debug)]
-struct Script(ClientHistory);
+struct HistoryBuilder(ClientHistory);
 
 fn region(name: &str) -> RegionId {
     RegionId::new(name).unwrap()
@@ -32,7 +32,7 @@ fn put(value: &str) -> RecordedRequest {
     RecordedRequest::Put(value.to_owned())
 }
 
-impl Script {
+impl HistoryBuilder {
     fn new(resolver: ResolverKind) -> Self {
         Self(ClientHistory { events: vec![HistoryEvent::Table { name: "t".to_owned(), resolver }] })
     }
@@ -144,7 +144,7 @@ fn a_history_is_read_as_it_was_written() {
         added: vec!["1".to_owned()],
         removed: vec!["\"x\"".to_owned()],
     };
-    let script = Script::new(ResolverKind::AddWins)
+    let script = HistoryBuilder::new(ResolverKind::AddWins)
         .write(1, asked, ("a", 1), &[("b", 7)])
         .but(|last| (last.condition, last.name) = (condition, Some("n".to_owned())))
         .read(2, "b", &["[1]"], &[("a", 1)])
@@ -166,7 +166,7 @@ fn a_history_is_read_as_it_was_written() {
 
 #[test]
 fn a_write_lost_with_its_disk_is_excused() {
-    let mut script = Script::new(ResolverKind::LastWriteWins)
+    let mut script = HistoryBuilder::new(ResolverKind::LastWriteWins)
         .write(1, put("1"), ("a", 1), &[])
         .converged()
         .read(2, "b", &[], &[]);

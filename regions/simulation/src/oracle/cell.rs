@@ -41,7 +41,7 @@ pub(crate) enum CellValue {
 
 /// The effect of one change on a cell.
 #[derive(Clone, Debug)]
-pub(crate) struct Write {
+pub(crate) struct ModelWrite {
     pub(crate) dot: Dot,
     pub(crate) time: Time,
     pub(crate) wrote: CellValue,
@@ -66,10 +66,10 @@ pub(crate) struct LastDecision {
 #[derive(Clone, Debug)]
 pub(crate) struct Cell {
     pub(crate) rule: Rule,
-    pub(crate) writes: Vec<Write>,
+    pub(crate) writes: Vec<ModelWrite>,
 }
 
-impl Write {
+impl ModelWrite {
     fn is_on(&self) -> bool {
         self.wrote != CellValue::Nothing
     }
@@ -92,19 +92,19 @@ impl Cell {
         Self { rule, writes: Vec::new() }
     }
 
-    fn all<'a>(&'a self, seen: &VersionVector) -> impl Iterator<Item = &'a Write> {
+    fn all<'a>(&'a self, seen: &VersionVector) -> impl Iterator<Item = &'a ModelWrite> {
         self.writes.iter().filter(|write| seen.contains(&write.dot))
     }
 
     /// Returns the unreplaced writes in `seen`.
-    pub(crate) fn unreplaced(&self, seen: &VersionVector) -> Vec<&Write> {
+    pub(crate) fn unreplaced(&self, seen: &VersionVector) -> Vec<&ModelWrite> {
         let replaced: BTreeSet<_> = self.all(seen).flat_map(|write| &write.replaces).collect();
         let writes = self.all(seen).filter(|write| !write.only_replaces);
         writes.filter(|write| !replaced.contains(&write.dot)).collect()
     }
 
     /// Returns the unreplaced writes that are still in effect.
-    pub(crate) fn live(&self, seen: &VersionVector) -> Vec<&Write> {
+    pub(crate) fn live(&self, seen: &VersionVector) -> Vec<&ModelWrite> {
         let settled = self.settled(seen);
         let mut live = self.unreplaced(seen);
         live.retain(|write| outcome(&settled, write) == Outcome::Open);
@@ -161,7 +161,7 @@ impl Cell {
         if !left.iter().any(|write| covers(&write.dot)) {
             return None;
         }
-        let decided = |write: &Write| {
+        let decided = |write: &ModelWrite| {
             let settled = settled.get(&write.dot).filter(|s| s.outcome != Outcome::Covered)?;
             self.all(seen).find(|decider| decider.dot == settled.by).map(|decider| decider.time)
         };
@@ -172,7 +172,7 @@ impl Cell {
     }
 
     /// Returns the winning write, or the latest of several.
-    pub(crate) fn winner(&self, seen: &VersionVector) -> Option<&Write> {
+    pub(crate) fn winner(&self, seen: &VersionVector) -> Option<&ModelWrite> {
         let ever = self.all(seen).filter(|write| !write.only_replaces);
         match self.rule {
             Rule::First => ever.min_by_key(|write| (Reverse(write.time.0.epoch()), write.time)),
@@ -180,7 +180,7 @@ impl Cell {
             Rule::Smallest => ever.max_by(|a, b| ranked(a, b, Ordering::reverse)),
             Rule::Last | Rule::All => self.live(seen).into_iter().max_by_key(|w| w.time),
             Rule::Side(prevails) => {
-                let winner = |write: &&Write| (write.is_on() == prevails, write.time);
+                let winner = |write: &&ModelWrite| (write.is_on() == prevails, write.time);
                 self.live(seen).into_iter().max_by_key(winner)
             }
         }
@@ -212,7 +212,7 @@ impl Cell {
 
     /// Returns the conflicts with their outcomes: unreplaced writes that lose now, or lost when they were
     /// settled.
-    pub(crate) fn records(&self, seen: &VersionVector) -> Vec<(&Write, Outcome)> {
+    pub(crate) fn records(&self, seen: &VersionVector) -> Vec<(&ModelWrite, Outcome)> {
         let Some(winner) = self.winner(seen) else { return Vec::new() };
         let settled = self.settled(seen);
         let all = self.unreplaced(seen).into_iter();
@@ -232,7 +232,7 @@ impl Cell {
     }
 
     /// Returns true if a live write wins together with the winner.
-    fn also_wins(&self, write: &Write, winner: &Write) -> bool {
+    fn also_wins(&self, write: &ModelWrite, winner: &ModelWrite) -> bool {
         match self.rule {
             // Two deletions do not conflict.
             Rule::Last => write.dot == winner.dot || !(write.is_on() || winner.is_on()),
@@ -249,12 +249,12 @@ impl Cell {
 }
 
 /// Returns the latest decision about `write`, or `Open` if there is none.
-fn outcome(settled: &BTreeMap<Dot, LastDecision>, write: &Write) -> Outcome {
+fn outcome(settled: &BTreeMap<Dot, LastDecision>, write: &ModelWrite) -> Outcome {
     settled.get(&write.dot).map_or(Outcome::Open, |settled| settled.outcome)
 }
 
 /// Compares writes under `max`, or under `min` if `order` reverses.
-fn ranked(one: &Write, other: &Write, order: fn(Ordering) -> Ordering) -> Ordering {
+fn ranked(one: &ModelWrite, other: &ModelWrite, order: fn(Ordering) -> Ordering) -> Ordering {
     let generations = one.generation().cmp(&other.generation());
     // A deletion ranks below every write on top of it.
     let values = match (one.value(), other.value()) {

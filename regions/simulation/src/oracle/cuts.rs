@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::{Body, Change, Holder, ItemKey, ReignEnd, TableDefinition, TableId};
 
-use super::{Item, Oracle};
+use super::{ModelItem, Oracle};
 
 #[derive(Debug, Default)]
 pub(super) struct Cuts {
@@ -64,7 +64,7 @@ impl Oracle {
     }
 
     /// Returns the model of `item` for a region that has applied void writes to it, and not their cuts.
-    pub(super) fn before_cuts(&self, item: &ItemKey, seen: &VersionVector) -> Option<Item> {
+    pub(super) fn before_cuts(&self, item: &ItemKey, seen: &VersionVector) -> Option<ModelItem> {
         self.cuts.items.get(item)?;
         let mut changes = self.changes_of(item);
         changes.retain(|(change, _)| {
@@ -73,7 +73,7 @@ impl Oracle {
         });
         changes.iter().find_map(|(change, _)| self.cuts.voided_by(change))?;
         let (data_type, resolver) = *self.tables.get(&item.table)?;
-        let mut model = Item::new(data_type, resolver);
+        let mut model = ModelItem::new(data_type, resolver);
         for (change, write) in &changes {
             model.apply(&self.context_of(change, write, resolver), &write.operation);
         }

@@ -10,7 +10,7 @@ use tombolo_datatypes::{
 };
 use tombolo_resolvers::ResolverKind;
 
-use super::cell::{Cell, CellValue, Rule, Time, Write};
+use super::cell::{Cell, CellValue, ModelWrite, Rule, Time};
 
 /// The dot, time and causal context of a write.
 #[derive(Clone, Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct WriteContext {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Item {
+pub(crate) struct ModelItem {
     data_type: DataType,
     rule: Rule,
     /// The cell of a register or flag.
@@ -42,7 +42,7 @@ pub(crate) struct Item {
     resets: Vec<(Dot, VersionVector)>,
 }
 
-impl Item {
+impl ModelItem {
     pub(crate) fn new(data_type: DataType, resolver: ResolverKind) -> Self {
         let rule = match resolver {
             ResolverKind::FirstWriteWins => Rule::First,
@@ -311,28 +311,28 @@ fn remove(cell: &mut Cell, author: &WriteContext) {
     cell.writes.push(written(cell, author, CellValue::Nothing));
 }
 
-fn written(cell: &Cell, author: &WriteContext, wrote: CellValue) -> Write {
+fn written(cell: &Cell, author: &WriteContext, wrote: CellValue) -> ModelWrite {
     let mut replaces = cell.replaced_by_next(&author.seen);
     if let Some(if_match) = &author.if_match {
-        let is_collected = |write: &Write| {
+        let is_collected = |write: &ModelWrite| {
             write.wrote == CellValue::Nothing && author.horizon.contains(&write.dot)
         };
         let mut live = cell.live(&author.seen);
         live.retain(|write| if_match.contains(&write.dot) || is_collected(write));
         replaces = live.into_iter().map(|write| write.dot).collect();
     }
-    let arrival_horizon = |write: &&Write| {
+    let arrival_horizon = |write: &&ModelWrite| {
         write.wrote == CellValue::Nothing && author.arrival_horizon.contains(&write.dot)
     };
     replaces.extend(cell.writes.iter().filter(arrival_horizon).map(|write| write.dot));
     let replaces = cell.with_covered(replaces, &author.seen);
-    let generation = cell.winner(&author.seen).and_then(Write::generation);
-    Write { wrote, generation, only_replaces: false, ..replacement(author, replaces) }
+    let generation = cell.winner(&author.seen).and_then(ModelWrite::generation);
+    ModelWrite { wrote, generation, only_replaces: false, ..replacement(author, replaces) }
 }
 
 /// Builds a write that only replaces others.
-fn replacement(author: &WriteContext, replaces: BTreeSet<Dot>) -> Write {
-    Write {
+fn replacement(author: &WriteContext, replaces: BTreeSet<Dot>) -> ModelWrite {
+    ModelWrite {
         dot: author.dot,
         time: author.time,
         wrote: CellValue::Nothing,
@@ -344,21 +344,21 @@ fn replacement(author: &WriteContext, replaces: BTreeSet<Dot>) -> Write {
 }
 
 /// Builds a write that only settles `lost`.
-fn settling(author: &WriteContext, lost: Dot, outcome: Outcome) -> Write {
-    Write { settles: [(lost, outcome)].into(), ..replacement(author, BTreeSet::new()) }
+fn settling(author: &WriteContext, lost: Dot, outcome: Outcome) -> ModelWrite {
+    ModelWrite { settles: [(lost, outcome)].into(), ..replacement(author, BTreeSet::new()) }
 }
 
 /// Builds a write that restores `lost`. It covers the writes in effect until it is undone.
-fn restoring(cell: &Cell, author: &WriteContext, lost: Dot, wrote: CellValue) -> Write {
+fn restoring(cell: &Cell, author: &WriteContext, lost: Dot, wrote: CellValue) -> ModelWrite {
     let replaced = cell.replaced_by_next(&author.seen);
     let live = cell.live(&author.seen).iter().map(|write| write.dot).collect();
     let covered = (&replaced & &live).into_iter().map(|dot| (dot, Outcome::Covered));
     let settles = covered.chain([(lost, Outcome::Restored)]).collect();
-    Write { settles, replaces: &replaced - &live, ..written(cell, author, wrote) }
+    ModelWrite { settles, replaces: &replaced - &live, ..written(cell, author, wrote) }
 }
 
 /// Builds a write that reopens `lost`. It removes any restore still in effect and uncovers the writes below.
-fn undoing(cell: &Cell, author: &WriteContext, lost: Dot) -> Write {
+fn undoing(cell: &Cell, author: &WriteContext, lost: Dot) -> ModelWrite {
     let mut undoing = settling(author, lost, Outcome::Open);
     let live = cell.live(&author.seen).into_iter().map(|write| write.dot);
     for by in live.filter(|by| cell.restored(*by, &author.seen) == Some(lost)) {

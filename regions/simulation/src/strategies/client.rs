@@ -18,7 +18,7 @@ use crate::coverage::PathKind;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
 use crate::request::{ClientOperation, SimulatedReply};
-use crate::timeline::{Call, KeyAction, Value};
+use crate::timeline::{KeyAction, TimedCall, Value};
 use crate::weakening::Weakening;
 
 /// The attempts of a write with an idempotency key.
@@ -28,7 +28,7 @@ const KEY_EVERY_US: u64 = 10_000_000;
 /// The key rotation interval for tables whose keys are written once.
 const CLAIM_EVERY_US: u64 = 3_000_000;
 
-type Item = (WorkloadTable, u64);
+type WorkloadKey = (WorkloadTable, u64);
 
 pub(super) struct TimelineClient<'a> {
     workload: &'a StrategiesWorkload,
@@ -81,7 +81,7 @@ impl<'a> TimelineClient<'a> {
         Ok(())
     }
 
-    async fn call(&mut self, item: Item) {
+    async fn call(&mut self, item: WorkloadKey) {
         let is_register = !item.0.is_counter() && !item.0.is_written_once();
         let value = Some(self.workload.next_number());
         match self.random.below(10) {
@@ -108,7 +108,7 @@ impl<'a> TimelineClient<'a> {
     }
 
     /// Makes the usual write of the table. Returns whether it was decided.
-    async fn put(&mut self, item: Item) -> bool {
+    async fn put(&mut self, item: WorkloadKey) -> bool {
         let value = Some(self.workload.next_number());
         match item.0 {
             table if table.is_written_once() => {
@@ -119,7 +119,7 @@ impl<'a> TimelineClient<'a> {
         }
     }
 
-    async fn read(&mut self, item: Item) -> Option<(Value, VersionVector)> {
+    async fn read(&mut self, item: WorkloadKey) -> Option<(Value, VersionVector)> {
         if item.0 == WorkloadTable::FailoverCounter && self.random.one_in(4) {
             self.read_bounded(item).await;
         }
@@ -142,7 +142,7 @@ impl<'a> TimelineClient<'a> {
     }
 
     /// A bounded read may show a write that becomes void, so it stays out of the timeline.
-    async fn read_bounded(&mut self, item: Item) {
+    async fn read_bounded(&mut self, item: WorkloadKey) {
         let StrategiesWorkload { wire, bounded_reads, .. } = self.workload;
         let bound_ms = Consistency::Bounded.level().staleness_ms_max().unwrap_or_default();
         let began_us = wire.now_us().saturating_sub(bound_ms * 1_000);
@@ -151,12 +151,17 @@ impl<'a> TimelineClient<'a> {
             let action = KeyAction::Read(shown.first().and_then(|text| text.parse().ok()));
             bounded_reads
                 .borrow_mut()
-                .push((item, Call { action, began_us, ended_us: Some(wire.now_us()) }));
+                .push((item, TimedCall { action, began_us, ended_us: Some(wire.now_us()) }));
         }
     }
 
     /// Returns whether the write was decided.
-    async fn write(&mut self, item: Item, action: KeyAction, condition: Option<Condition>) -> bool {
+    async fn write(
+        &mut self,
+        item: WorkloadKey,
+        action: KeyAction,
+        condition: Option<Condition>,
+    ) -> bool {
         self.write_all(&[(item, action)], condition).await
     }
 
@@ -166,12 +171,12 @@ impl<'a> TimelineClient<'a> {
     /// by itself.
     async fn write_all(
         &mut self,
-        calls: &[(Item, KeyAction)],
+        calls: &[(WorkloadKey, KeyAction)],
         condition: Option<Condition>,
     ) -> bool {
         let StrategiesWorkload { plan, wire, .. } = self.workload;
         let (item, action) = calls[0];
-        let write = |&(item, action): &(Item, KeyAction)| {
+        let write = |&(item, action): &(WorkloadKey, KeyAction)| {
             let operation = match action {
                 _ if item.0.is_counter() => Operation::Increment(1),
                 KeyAction::Write(Some(value)) | KeyAction::Swap(_, Some(value)) => {
@@ -251,14 +256,14 @@ impl<'a> TimelineClient<'a> {
         reply
     }
 
-    fn record(&self, calls: &[(Item, KeyAction)], began_us: u64, ended_us: Option<u64>) {
+    fn record(&self, calls: &[(WorkloadKey, KeyAction)], began_us: u64, ended_us: Option<u64>) {
         let mut timelines = self.workload.timelines.borrow_mut();
         for &(item, action) in calls {
-            timelines.entry(item).or_default().0.push(Call { action, began_us, ended_us });
+            timelines.entry(item).or_default().0.push(TimedCall { action, began_us, ended_us });
         }
     }
 }
 
-fn key_of((_, key): Item) -> Key {
+fn key_of((_, key): WorkloadKey) -> Key {
     short_key(&key.to_string())
 }

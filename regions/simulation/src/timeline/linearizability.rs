@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Anomaly, Call, KeyAction, Value};
+use super::{Anomaly, KeyAction, TimedCall, Value};
 
 /// The bound of the search.
 pub(super) const STATES_MAX: usize = 1_000_000;
@@ -39,7 +39,7 @@ struct State {
 
 impl State {
     /// Opens the calls that need wait no longer. Returns the open call that ends first.
-    fn advance(&mut self, answered: &[Call]) -> Option<Call> {
+    fn advance(&mut self, answered: &[TimedCall]) -> Option<TimedCall> {
         while let Some(call) = answered.get(self.next)
             && !self.open.iter().any(|open| answered[*open].precedes(call))
         {
@@ -50,11 +50,11 @@ impl State {
     }
 }
 
-pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
+pub(super) fn check(calls: &[TimedCall], states_max: usize) -> Result<(), Anomaly> {
     let (answered, unanswered) = prepare(calls);
     let mut visited = BTreeMap::<State, Vec<BTreeSet<usize>>>::new();
     let mut queue = VecDeque::from([(State::default(), BTreeSet::new())]);
-    let mut furthest = None::<Call>;
+    let mut furthest = None::<TimedCall>;
     let mut states = 0;
     while let Some((mut state, used)) = queue.pop_front() {
         let Some(due) = state.advance(&answered) else { return Ok(()) };
@@ -79,8 +79,7 @@ pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
             }
         }
         // An increment passes the value that an unanswered swap needs, so that cannot wait.
-        let is_due_swap =
-            |call: &Call| matches!(call.action, KeyAction::Swap(from, _) if from >= state.value);
+        let is_due_swap = |call: &TimedCall| matches!(call.action, KeyAction::Swap(from, _) if from >= state.value);
         is_blocked |= state.open.iter().any(|call| answered[*call].action == KeyAction::Increment)
             && unanswered.iter().any(is_due_swap);
         // An unanswered write can wait until a call needs it. Of equal ones the first will do.
@@ -100,14 +99,14 @@ pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
 }
 
 /// Returns the answered calls and the unanswered writes, each sorted by start time.
-fn prepare(calls: &[Call]) -> (Vec<Call>, Vec<Call>) {
+fn prepare(calls: &[TimedCall]) -> (Vec<TimedCall>, Vec<TimedCall>) {
     let seen = calls.iter().map(|call| match call.action {
         KeyAction::Read(value) | KeyAction::Swap(value, _) | KeyAction::Mismatch(value) => value,
         KeyAction::Write(_) | KeyAction::Increment => None,
     });
     let seen: BTreeSet<_> = seen.chain([None]).collect();
     let mut calls = calls.to_vec();
-    let counts = |call: &Call| call.action == KeyAction::Increment;
+    let counts = |call: &TimedCall| call.action == KeyAction::Increment;
     calls.retain(|call| call.ended_us.is_some() || call.action.written().is_some() || counts(call));
     // An increment builds on a value that no call need have seen.
     let is_counter = calls.iter().any(counts);

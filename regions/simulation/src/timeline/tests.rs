@@ -11,7 +11,7 @@ const C: Value = Some(3);
 const NEVER: u64 = u64::MAX;
 
 fn timeline(calls: &[(KeyAction, u64, u64)]) -> KeyTimeline {
-    let call = |&(action, began_us, end)| Call {
+    let call = |&(action, began_us, end)| TimedCall {
         action,
         began_us,
         ended_us: (end != NEVER).then_some(end),
@@ -95,8 +95,8 @@ fn a_search_beyond_its_bound_proves_nothing() {
 }
 
 /// Tries every order, without any shortcut.
-fn has_order(value: Value, calls: &[Call]) -> bool {
-    let may_be_first = |(nth, call): (usize, &Call)| {
+fn has_order(value: Value, calls: &[TimedCall]) -> bool {
+    let may_be_first = |(nth, call): (usize, &TimedCall)| {
         let fits = !matches!(call.action, Read(found) | Swap(found, _) if found != value);
         let rest = [&calls[..nth], &calls[nth + 1..]].concat();
         fits && !rest.iter().any(|other| other.precedes(call))
@@ -145,7 +145,7 @@ fn a_granted_claim_excludes_others_and_wins() {
 
 #[test]
 fn a_bounded_read_may_be_ahead_but_not_behind() {
-    let call = |action, began_us| Call { action, began_us, ended_us: Some(began_us + 1) };
+    let call = |action, began_us| TimedCall { action, began_us, ended_us: Some(began_us + 1) };
     let timeline = KeyTimeline(vec![call(Increment, 0), call(Increment, 20)]);
     let is_fresh = |value| timeline.check_not_behind(&call(Read(value), 10)).is_ok();
     assert_eq!([None, Some(1), Some(3)].map(is_fresh), [false, true, true]);

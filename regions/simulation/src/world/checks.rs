@@ -12,7 +12,7 @@ use super::World;
 use crate::api::texts;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
-use crate::oracle::Item;
+use crate::oracle::ModelItem;
 use crate::region::SimulatedRegion;
 
 /// A violation with a dump of the affected item.
@@ -88,7 +88,7 @@ fn unreadable(error: &StorageError) -> ItemViolation {
 fn check_item(
     name: RegionId,
     view: &View,
-    (key, item, resolver): (&ItemKey, &Item, &dyn Resolver),
+    (key, item, resolver): (&ItemKey, &ModelItem, &dyn Resolver),
 ) -> Vec<ItemViolation> {
     let state = match view.get(key) {
         Ok(state) => state,

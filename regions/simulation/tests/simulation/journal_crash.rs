@@ -21,7 +21,7 @@ const SEGMENT_BYTES: u64 = 4096;
 
 /// The expected content of the journal.
 #[derive(Default)]
-struct Model {
+struct JournalModel {
     /// Every payload appended and not known to be lost, from the first ever.
     payloads: Vec<Vec<u8>>,
     /// The position of each payload. Only those of retained payloads are used.
@@ -36,22 +36,22 @@ struct Model {
 type Verdict = Result<(), String>;
 
 /// The runs of one seed.
-struct History {
+struct JournalHistory {
     disk: SimulatedDisk,
     random: Random,
     lie: Option<Lie>,
     /// A fixed payload length, so that frames of different runs and segments share offsets and could be
     /// confused.
     equal_len: Option<usize>,
-    model: Model,
+    model: JournalModel,
 }
 
-impl History {
+impl JournalHistory {
     fn new(seed: u64, lie: Option<Lie>) -> Self {
         let mut random = Random::new(seed);
         let disk = SimulatedDisk::new(random.next_u64());
         let equal_len = random.one_in(3).then(|| 8 * usize::try_from(random.below(40)).unwrap());
-        Self { disk, random, lie, equal_len, model: Model::default() }
+        Self { disk, random, lie, equal_len, model: JournalModel::default() }
     }
 
     fn run(mut self) -> Verdict {
@@ -254,7 +254,7 @@ fn number(bytes: &[u8]) -> usize {
 }
 
 fn assert_seed_holds(seed: u64) {
-    let verdict = History::new(seed, None).run();
+    let verdict = JournalHistory::new(seed, None).run();
     assert_eq!(
         verdict,
         Ok(()),
@@ -279,7 +279,8 @@ fn one_seed_alone_holds() {
 #[test]
 fn a_disk_that_lies_about_syncs_is_found_out() {
     for lie in [Lie::SyncData, Lie::SyncDir] {
-        let caught = (0..40).filter(|&seed| History::new(seed, Some(lie)).run().is_err()).count();
+        let caught =
+            (0..40).filter(|&seed| JournalHistory::new(seed, Some(lie)).run().is_err()).count();
         assert!(caught > 0, "{lie:?}");
     }
 }
@@ -287,7 +288,7 @@ fn a_disk_that_lies_about_syncs_is_found_out() {
 /// The reader refuses a saved position that the journal no longer has.
 #[test]
 fn a_position_past_the_end_is_refused() {
-    let history = History::new(1, None);
+    let history = JournalHistory::new(1, None);
     let (mut journal, reader) = history.open().unwrap();
     let start = journal.append(&[b"unsynced"], Vec::new).unwrap();
     assert_eq!(reader.read_at(start).unwrap(), None);

@@ -33,35 +33,35 @@ mod workload;
 
 use failure::Failure;
 use life::StoreProcess;
-use model::Model;
+use model::StoreModel;
 use peer::Peer;
 
 const SEEDS: u64 = 1_000;
 const RUNS: usize = 4;
 
 /// The runs of one seed.
-struct History {
+struct StoreHistory {
     disk: SimulatedDisk,
     random: Random,
     /// The kind of sync that lies once the identity is written.
     lie: Option<Lie>,
     options: StoreOptions,
-    identity: identity::Expected,
-    model: Model,
+    identity: identity::ExpectedIdentities,
+    model: StoreModel,
     peer: Peer,
     /// True if the last run stopped cleanly and the directory has not been opened since.
     was_stopped: bool,
 }
 
-impl History {
+impl StoreHistory {
     fn new(seed: u64, lie: Option<Lie>) -> Self {
         let mut random = Random::new(seed);
         let disk = SimulatedDisk::new(random.next_u64());
         let options = options(&mut random);
         let region = RegionId::new("eu-west").unwrap();
         let peer = Peer::new(ReplicaId::new(region, Incarnation(random.next_u64())));
-        let identity = identity::Expected::default();
-        let model = Model::default();
+        let identity = identity::ExpectedIdentities::default();
+        let model = StoreModel::default();
         Self { disk, random, lie, options, identity, model, peer, was_stopped: false }
     }
 
@@ -186,7 +186,7 @@ fn options(random: &mut Random) -> StoreOptions {
 
 fn assert_seed_holds(seed: u64) {
     let command = "cargo test -p tombolo-simulation store_crash::one_seed";
-    let failure = History::new(seed, None).run().err().map(|failure| failure.to_string());
+    let failure = StoreHistory::new(seed, None).run().err().map(|failure| failure.to_string());
     assert_eq!(failure, None, "seed {seed}: repeat it with TOMBOLO_SEED={seed} {command}");
 }
 
@@ -210,7 +210,7 @@ fn the_identity_is_the_last_one_written_or_the_one_being_written() {
     for seed in 0..SEEDS {
         let mut random = Random::new(seed);
         let disk = SimulatedDisk::new(random.next_u64());
-        let mut expected = identity::Expected::default();
+        let mut expected = identity::ExpectedIdentities::default();
         for write in 0..6 {
             disk.inject(DiskFault::CrashAtCall(1 + random.below(9)));
             let identity = expected.mint();
@@ -227,7 +227,7 @@ fn the_identity_is_the_last_one_written_or_the_one_being_written() {
 #[test]
 fn a_disk_that_lies_about_syncs_is_found_out() {
     for lie in [Lie::SyncData, Lie::SyncDir] {
-        let run = |seed| panic::catch_unwind(|| History::new(seed, Some(lie)).run());
+        let run = |seed| panic::catch_unwind(|| StoreHistory::new(seed, Some(lie)).run());
         let is_found = |seed| matches!(run(seed), Ok(Err(Failure::Lost { .. })));
         assert!((0..400).any(is_found), "{lie:?}");
     }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use tombolo_replication::access::{TokenId, TokenSet};
 
-use self::world::World;
+use self::world::TokenWorld;
 
 const SEEDS: u64 = 100;
 const STEPS: usize = 600;
@@ -25,7 +25,7 @@ enum Bug {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Invariant {
+enum TokenInvariant {
     /// A region that has heard a revocation refuses the token. Only a restart forgets one that is not stored.
     HeardRevocationHolds,
     /// A restored region honours nothing before it has copied a peer's tokens.
@@ -37,14 +37,14 @@ enum Invariant {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-struct Violation {
-    invariant: Invariant,
+struct TokenViolation {
+    invariant: TokenInvariant,
     region: usize,
     token: TokenId,
 }
 
-impl World {
-    fn run(&mut self) -> Result<(), Violation> {
+impl TokenWorld {
+    fn run(&mut self) -> Result<(), TokenViolation> {
         // A few worlds need three pages.
         let count = if self.random.one_in(25) { 2 * TokenSet::PAGE_RECORDS_MAX + 1 } else { 3 };
         self.create(0, count);
@@ -60,21 +60,21 @@ impl World {
         self.machines[at].region.honours(secret, self.clock_ms(at))
     }
 
-    fn check_region(&self, region: usize) -> Result<(), Violation> {
+    fn check_region(&self, region: usize) -> Result<(), TokenViolation> {
         let machine = &self.machines[region];
         let refuses = |invariant, ids: &mut dyn Iterator<Item = TokenId>| {
             let honoured = ids.filter(|id| self.honours(region, *id)).min();
-            honoured.map_or(Ok(()), |token| Err(Violation { invariant, region, token }))
+            honoured.map_or(Ok(()), |token| Err(TokenViolation { invariant, region, token }))
         };
         if machine.is_behind {
-            refuses(Invariant::RestoredRegionWaits, &mut machine.heard.iter().map(|it| it.0))?;
+            refuses(TokenInvariant::RestoredRegionWaits, &mut machine.heard.iter().map(|it| it.0))?;
         }
         let mut revoked = machine.heard.iter().filter(|it| it.1).map(|it| it.0);
-        refuses(Invariant::HeardRevocationHolds, &mut revoked)?;
-        refuses(Invariant::SettledRevocationHolds, &mut self.settled.iter().copied())
+        refuses(TokenInvariant::HeardRevocationHolds, &mut revoked)?;
+        refuses(TokenInvariant::SettledRevocationHolds, &mut self.settled.iter().copied())
     }
 
-    fn check_convergence(&self) -> Result<(), Violation> {
+    fn check_convergence(&self) -> Result<(), TokenViolation> {
         let heard: BTreeSet<_> = self.machines.iter().flat_map(|it| &it.heard).copied().collect();
         let known = |news| heard.contains(&news) || self.acknowledged.contains(&news);
         for (secret, end_ms) in &self.issued {
@@ -83,7 +83,11 @@ impl World {
             for region in 0..self.machines.len() {
                 let has_expired = end_ms.is_some_and(|end_ms| end_ms <= self.clock_ms(region));
                 if self.honours(region, token) != (is_valid && !has_expired) {
-                    return Err(Violation { invariant: Invariant::Convergence, region, token });
+                    return Err(TokenViolation {
+                        invariant: TokenInvariant::Convergence,
+                        region,
+                        token,
+                    });
                 }
             }
         }
@@ -96,7 +100,7 @@ fn tokens_and_revocations_hold_through_cuts_restarts_and_restores() {
     let chosen = std::env::var("TOMBOLO_SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
     let mut reached = BTreeSet::new();
     for seed in chosen.map_or(0..=SEEDS - 1, |seed| seed..=seed) {
-        let mut world = World::new(seed, None);
+        let mut world = TokenWorld::new(seed, None);
         assert_eq!(world.run(), Ok(()), "TOMBOLO_SEED={seed} repeats it");
         reached.extend(world.reached);
     }
@@ -113,7 +117,7 @@ fn tokens_and_revocations_hold_through_cuts_restarts_and_restores() {
 #[test]
 fn one_seed_gives_one_exchange_of_tokens() {
     let files = |seed| {
-        let mut world = World::new(seed, None);
+        let mut world = TokenWorld::new(seed, None);
         world.run().unwrap();
         world.machines.iter().map(|it| it.region.file()).collect::<Vec<_>>()
     };
@@ -124,12 +128,13 @@ fn one_seed_gives_one_exchange_of_tokens() {
 #[test]
 fn each_invariant_of_tokens_finds_its_planted_bug() {
     for (bug, invariant) in [
-        (Bug::RevocationNotPulled, Invariant::HeardRevocationHolds),
-        (Bug::BackupNotMarked, Invariant::RestoredRegionWaits),
-        (Bug::OutdatedPeerBelieved, Invariant::SettledRevocationHolds),
-        (Bug::PageSkipped, Invariant::Convergence),
+        (Bug::RevocationNotPulled, TokenInvariant::HeardRevocationHolds),
+        (Bug::BackupNotMarked, TokenInvariant::RestoredRegionWaits),
+        (Bug::OutdatedPeerBelieved, TokenInvariant::SettledRevocationHolds),
+        (Bug::PageSkipped, TokenInvariant::Convergence),
     ] {
-        let mut found = (0..20 * SEEDS).filter_map(|seed| World::new(seed, Some(bug)).run().err());
+        let mut found =
+            (0..20 * SEEDS).filter_map(|seed| TokenWorld::new(seed, Some(bug)).run().err());
         assert!(found.any(|violation| violation.invariant == invariant), "{bug:?}");
     }
 }

@@ -25,7 +25,7 @@ pub(super) enum Action {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reply {
+pub(super) enum StockOutcome {
     /// The write is acknowledged, and has left a counter with this floor.
     Done(Option<i64>),
     /// The write never takes effect.
@@ -36,18 +36,18 @@ pub(super) enum Reply {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Entry {
+pub(super) struct StockCall {
     /// The number of the call. Numbers grow with time.
     pub(super) number: u64,
     /// The next number at the time of the reply.
     pub(super) ended: u64,
     pub(super) key: u64,
     pub(super) action: Action,
-    pub(super) reply: Reply,
+    pub(super) reply: StockOutcome,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Book(Vec<Entry>);
+pub(super) struct Book(Vec<StockCall>);
 
 impl Action {
     pub(super) fn operation(self) -> Operation {
@@ -61,7 +61,7 @@ impl Action {
     }
 }
 
-impl Reply {
+impl StockOutcome {
     /// Returns what `failure` means for the entry at place `at` of its call.
     pub(super) fn failed(failure: &Failure, at: usize) -> Self {
         match failure.outcome {
@@ -72,14 +72,14 @@ impl Reply {
     }
 }
 
-impl Entry {
+impl StockCall {
     /// Returns the amount of an adjustment, or 0.
     fn amount(&self) -> i64 {
         if let Action::Adjust(by) = self.action { by } else { 0 }
     }
 
     fn is_refused(&self) -> bool {
-        matches!(self.reply, Reply::Refused(_) | Reply::Aborted)
+        matches!(self.reply, StockOutcome::Refused(_) | StockOutcome::Aborted)
     }
 
     /// Returns the number of changes that the members hold of it.
@@ -89,11 +89,11 @@ impl Entry {
 }
 
 impl Book {
-    pub(super) fn record(&mut self, entry: Entry) {
+    pub(super) fn record(&mut self, entry: StockCall) {
         self.0.push(entry);
     }
 
-    fn of(&self, key: u64) -> impl Iterator<Item = &Entry> + Clone {
+    fn of(&self, key: u64) -> impl Iterator<Item = &StockCall> + Clone {
         self.0.iter().filter(move |entry| entry.key == key)
     }
 
@@ -106,8 +106,8 @@ impl Book {
         for entry in self.of(key).filter(|entry| entry.amount() != 0) {
             let (invariant, changes) = match (entry.reply, entry.changes(survey)) {
                 (_, changes @ 2..) => (Invariant::I3, changes),
-                (Reply::Done(_), 0) if keeps_writes => (Invariant::I1, 0),
-                (Reply::Refused(_) | Reply::Aborted, 1) => (Invariant::I10, 1),
+                (StockOutcome::Done(_), 0) if keeps_writes => (Invariant::I1, 0),
+                (StockOutcome::Refused(_) | StockOutcome::Aborted, 1) => (Invariant::I10, 1),
                 _ => continue,
             };
             return Err(invariant.violated(format!("{changes} changes are of {entry:?}")));
@@ -128,13 +128,15 @@ impl Book {
 
     /// Returns the floors that the acknowledged writes to `key` have shown.
     fn floors(&self, key: u64) -> BTreeSet<i64> {
-        let floor = |entry: &Entry| if let Reply::Done(floor) = entry.reply { floor } else { None };
+        let floor = |entry: &StockCall| {
+            if let StockOutcome::Done(floor) = entry.reply { floor } else { None }
+        };
         self.of(key).filter_map(floor).collect()
     }
 
     /// Returns the stock that was created above `floor`.
     fn created(&self, key: u64, floor: i64) -> Result<i64, Violation> {
-        let stock = |entry: &Entry| match entry.action {
+        let stock = |entry: &StockCall| match entry.action {
             Action::Create { floor: own, stock } if own == floor && !entry.is_refused() => {
                 Some(stock)
             }
@@ -148,13 +150,13 @@ impl Book {
     /// Checks that at no time more was acknowledged as sold than had been created or sent to be added.
     fn check_sales(&self, key: u64, floor: i64) -> Result<(), Violation> {
         let created = self.created(key, floor)?;
-        let is_done = |entry: &Entry| entry.reply == Reply::Done(Some(floor));
+        let is_done = |entry: &StockCall| entry.reply == StockOutcome::Done(Some(floor));
         let added = self.of(key).filter(|it| it.amount() > 0);
-        let added = added.filter(|it| is_done(it) || it.reply == Reply::Unknown);
+        let added = added.filter(|it| is_done(it) || it.reply == StockOutcome::Unknown);
         let mut sold = 0;
         for sale in self.of(key).filter(|it| it.amount() < 0 && is_done(it)) {
             sold -= sale.amount();
-            let added = added.clone().filter(|it| it.number < sale.ended).map(Entry::amount);
+            let added = added.clone().filter(|it| it.number < sale.ended).map(StockCall::amount);
             let stock = created + added.sum::<i64>();
             if sold > stock {
                 let detail = format!("{sold} of {stock} are sold with {sale:?}");
@@ -167,9 +169,11 @@ impl Book {
     /// Checks that the cluster may have had too little during each call that was refused as `below_floor`.
     fn check_refusals(&self, key: u64, floor: i64, survey: &Survey) -> Result<(), Violation> {
         let created = self.created(key, floor)?;
-        for refused in self.of(key).filter(|it| it.reply == Reply::Refused(ErrorCode::BelowFloor)) {
-            let counts = |entry: &&Entry| match entry.reply {
-                Reply::Done(_) if entry.amount() > 0 => entry.ended < refused.number,
+        for refused in
+            self.of(key).filter(|it| it.reply == StockOutcome::Refused(ErrorCode::BelowFloor))
+        {
+            let counts = |entry: &&StockCall| match entry.reply {
+                StockOutcome::Done(_) if entry.amount() > 0 => entry.ended < refused.number,
                 _ if entry.amount() > 0 || entry.is_refused() => false,
                 // A sale may have counted before it was lost.
                 _ => {
@@ -177,7 +181,7 @@ impl Book {
                         && (entry.changes(survey) > 0 || survey.regions_with_losses > 0)
                 }
             };
-            let least = created + self.of(key).filter(counts).map(Entry::amount).sum::<i64>();
+            let least = created + self.of(key).filter(counts).map(StockCall::amount).sum::<i64>();
             if least + refused.amount() >= 0 {
                 let detail = format!("the cluster had {least} or more during {refused:?}");
                 return Err(Invariant::Sellable.violated(detail));
@@ -200,9 +204,9 @@ impl Book {
         let mut most = created;
         for entry in self.of(key).filter(|entry| entry.changes(survey) > 0) {
             let by = entry.amount();
-            if is_only_creation || entry.reply == Reply::Done(Some(floor)) {
+            if is_only_creation || entry.reply == StockOutcome::Done(Some(floor)) {
                 (least, most) = (least + by, most + by);
-            } else if entry.reply == Reply::Unknown {
+            } else if entry.reply == StockOutcome::Unknown {
                 (least, most) = (least + by.min(0), most + by.max(0));
             }
         }

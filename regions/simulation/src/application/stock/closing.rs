@@ -2,7 +2,7 @@
 
 use tombolo_replication::request::{ErrorCode, Guarantees};
 
-use super::book::{Action, Reply};
+use super::book::{Action, StockOutcome};
 use super::{Form, KEYS, STOCK, Shop, value_of};
 use crate::Random;
 use crate::clients::short_key;
@@ -118,10 +118,10 @@ impl Shop<'_> {
             let wanted = random.pick([left, left / 2]).max(1);
             let sale = [(key, Action::Adjust(-wanted))];
             match (self.send(region, Form::Single, &sale, guarantees).await[0], left) {
-                (Reply::Done(_), 1..) => {}
-                (Reply::Refused(ErrorCode::BelowFloor), 0) => break,
+                (StockOutcome::Done(_), 1..) => {}
+                (StockOutcome::Refused(ErrorCode::BelowFloor), 0) => break,
                 // A counter with many accounts fills a simulated layer by itself.
-                (Reply::Refused(ErrorCode::Overloaded), _) => {
+                (StockOutcome::Refused(ErrorCode::Overloaded), _) => {
                     self.application.0.wait_to_retry(STOCK, region).await?;
                 }
                 (reply, _) => {

@@ -3,14 +3,14 @@
 use super::*;
 
 /// Writes 1 and 2 concurrently, then converges.
-fn script() -> Script {
-    Script::new(ResolverKind::LastWriteWins)
+fn script() -> HistoryBuilder {
+    HistoryBuilder::new(ResolverKind::LastWriteWins)
         .write(1, put("1"), ("a", 1), &[])
         .write(2, put("2"), ("b", 1), &[])
         .converged()
 }
 
-fn lost(script: Script, at: &str, values: &[&str]) -> Script {
+fn lost(script: HistoryBuilder, at: &str, values: &[&str]) -> HistoryBuilder {
     script.read(9, at, values, &[]).but(|last| {
         last.asked = RecordedRequest::ReadLost;
         if let RecordedOutcome::Done(answer) = &mut last.outcome {

@@ -2,8 +2,8 @@
 
 use super::*;
 
-fn script() -> Script {
-    Script::new(ResolverKind::LastWriteWins).write(1, put("1"), ("a", 1), &[])
+fn script() -> HistoryBuilder {
+    HistoryBuilder::new(ResolverKind::LastWriteWins).write(1, put("1"), ("a", 1), &[])
 }
 
 fn on(condition: RecordedCondition) -> impl FnOnce(&mut Operation) {
@@ -45,7 +45,7 @@ fn a_known_request_that_applies_twice_is_found() {
 fn an_answered_retry_resolves_an_unknown_outcome() {
     let counted = |session: Option<usize>, forgot: Option<&str>| {
         let alone = |last: &mut Operation| last.session = session;
-        let begin = Script::new(ResolverKind::Merge)
+        let begin = HistoryBuilder::new(ResolverKind::Merge)
             .not_answered(1, "a", RecordedRequest::Increment(5))
             .but(idempotent)
             .but(alone);

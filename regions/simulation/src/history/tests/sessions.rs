@@ -2,8 +2,8 @@
 
 use super::*;
 
-fn script() -> Script {
-    Script::new(ResolverKind::LastWriteWins)
+fn script() -> HistoryBuilder {
+    HistoryBuilder::new(ResolverKind::LastWriteWins)
 }
 
 #[test]
@@ -101,7 +101,8 @@ fn a_regressing_region_is_found_unless_it_lost_data() {
         let script = script().write(1, put("1"), ("a", 1), &[]);
         script.read(2, "b", &["1"], &[("a", 1)]).but(|last| last.session = None)
     };
-    let after = |script: Script| script.read(3, "b", &[], &[]).but(|last| last.session = None);
+    let after =
+        |script: HistoryBuilder| script.read(3, "b", &[], &[]).but(|last| last.session = None);
     assert_eq!(after(before()).found(), [Promise::Causality]);
     assert_eq!(after(before().forgot("b")).found(), []);
 }
@@ -156,7 +157,7 @@ fn a_stale_empty_answer_without_a_version_is_found() {
 
 #[test]
 fn a_flag_is_not_attributed_to_an_unanswered_write() {
-    let script = Script::new(ResolverKind::EnableWins)
+    let script = HistoryBuilder::new(ResolverKind::EnableWins)
         .write(1, put("true"), ("a", 1), &[])
         .not_answered(1, "c", put("true"))
         .on_key("other")

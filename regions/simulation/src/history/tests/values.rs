@@ -3,18 +3,16 @@
 use super::*;
 
 /// Returns the violations of a read that has seen all writes of `begin` and returns `shown`.
-fn read(begin: impl Fn() -> Script, shown: &[&str]) -> Vec<Promise> {
+fn read(begin: impl Fn() -> HistoryBuilder, shown: &[&str]) -> Vec<Promise> {
     begin().read(9, "z", shown, &[("a", 9), ("b", 9), ("c", 9)]).found()
 }
 
 /// Writes 1 and 2 concurrently, and 3 on top of 1.
-fn three(resolver: ResolverKind) -> Script {
-    Script::new(resolver).write(1, put("1"), ("a", 1), &[]).write(2, put("2"), ("b", 1), &[]).write(
-        1,
-        put("3"),
-        ("a", 2),
-        &[("a", 1)],
-    )
+fn three(resolver: ResolverKind) -> HistoryBuilder {
+    HistoryBuilder::new(resolver)
+        .write(1, put("1"), ("a", 1), &[])
+        .write(2, put("2"), ("b", 1), &[])
+        .write(1, put("3"), ("a", 2), &[("a", 1)])
 }
 
 #[test]
@@ -90,7 +88,7 @@ fn a_settlement_excuses_only_written_values() {
 #[test]
 fn a_counter_sums_acknowledged_and_some_unanswered_increments() {
     let begin = || {
-        Script::new(ResolverKind::Merge)
+        HistoryBuilder::new(ResolverKind::Merge)
             .write(1, RecordedRequest::Increment(5), ("a", 1), &[])
             .write(2, RecordedRequest::Increment(20), ("b", 1), &[])
             .refused(2, "b", RecordedRequest::Increment(100))
@@ -124,7 +122,7 @@ fn touch(added: &[&str], removed: &[&str]) -> RecordedRequest {
 fn an_element_is_there_by_the_rule_of_its_set() {
     // Add 1 and 2. Then one client removes 1 while another adds it again.
     let begin = |resolver| {
-        Script::new(resolver)
+        HistoryBuilder::new(resolver)
             .write(1, touch(&["1", "2"], &[]), ("a", 1), &[])
             .write(1, touch(&[], &["1"]), ("a", 2), &[("a", 1)])
             .write(2, touch(&["1"], &[]), ("b", 1), &[("a", 1)])
@@ -159,12 +157,9 @@ fn a_flag_follows_the_winning_side() {
         [(ResolverKind::EnableWins, "true"), (ResolverKind::DisableWins, "false")]
     {
         let begin = || {
-            Script::new(resolver).write(1, RecordedRequest::Switch(true), ("a", 1), &[]).write(
-                2,
-                RecordedRequest::Switch(false),
-                ("b", 1),
-                &[],
-            )
+            HistoryBuilder::new(resolver)
+                .write(1, RecordedRequest::Switch(true), ("a", 1), &[])
+                .write(2, RecordedRequest::Switch(false), ("b", 1), &[])
         };
         let wrong = if right == "true" { "false" } else { "true" };
         assert_eq!(read(begin, &[right]), []);

@@ -12,7 +12,7 @@ use tombolo_storage::{ConsecutiveChanges, KeyRange, LogRead, LogReader, View};
 use super::{
     failure::Failure,
     indexes,
-    model::{Model, Written},
+    model::{ModelChange, StoreModel},
     reference::Reference,
     workload,
 };
@@ -20,7 +20,7 @@ use super::{
 /// Checks that the view matches the first `count` changes, except for the digest.
 pub(crate) fn view(
     view: &View,
-    model: &Model,
+    model: &StoreModel,
     count: usize,
     random: &mut Random,
 ) -> Result<(), Failure> {
@@ -89,7 +89,7 @@ fn items(
 }
 
 /// Checks that every increment counts exactly once. The sum uses none of the store's code.
-fn sums(view: &View, changes: &[Written]) -> Result<(), Failure> {
+fn sums(view: &View, changes: &[ModelChange]) -> Result<(), Failure> {
     let mut sums = BTreeMap::new();
     for (item, by) in changes.iter().filter_map(|written| written.added.as_ref()) {
         *sums.entry(item).or_insert(0) += i128::from(*by);
@@ -106,7 +106,11 @@ fn sums(view: &View, changes: &[Written]) -> Result<(), Failure> {
 }
 
 /// Checks that the journal returns each stream's exact bytes from any unreleased position.
-pub(crate) fn log(log: &mut LogReader, model: &Model, random: &mut Random) -> Result<(), Failure> {
+pub(crate) fn log(
+    log: &mut LogReader,
+    model: &StoreModel,
+    random: &mut Random,
+) -> Result<(), Failure> {
     for (origin, changes) in model.streams(model.acknowledged()) {
         let mut after = random.below(changes.len() as u64 + 1);
         loop {
@@ -153,7 +157,7 @@ impl LogQuery {
         &self,
         found: &LogRead,
         changes: &[&SealedChange],
-        model: &Model,
+        model: &StoreModel,
     ) -> Result<Option<u64>, Failure> {
         let rest = &changes[usize::try_from(self.after).unwrap()..];
         match (found, rest.first()) {

@@ -7,7 +7,7 @@ use super::failure::Failure;
 
 /// The identities that a read may return.
 #[derive(Debug, Default)]
-pub(crate) struct Expected {
+pub(crate) struct ExpectedIdentities {
     /// The last identity written successfully.
     durable: Option<Identity>,
     /// The identities whose writes were interrupted since then. A kill leaves each of them visible.
@@ -15,7 +15,7 @@ pub(crate) struct Expected {
     minted: u64,
 }
 
-impl Expected {
+impl ExpectedIdentities {
     /// Creates the identity of a new incarnation.
     pub(crate) fn mint(&mut self) -> Identity {
         self.minted += 1;

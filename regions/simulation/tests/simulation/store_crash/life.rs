@@ -17,14 +17,14 @@ use super::{
     check::{self, LogQuery},
     failure::Failure,
     indexes,
-    model::{Model, Written},
+    model::{ModelChange, StoreModel},
     peer::Peer,
-    workload::{Draft, SCRATCH, draft, missing_table, one_of},
+    workload::{PlannedWrite, SCRATCH, draft, missing_table, one_of},
 };
 
 /// An open store, its leader, and the messages in flight between the actors.
 pub(crate) struct StoreProcess<'a> {
-    model: &'a mut Model,
+    model: &'a mut StoreModel,
     peer: &'a mut Peer,
     random: &'a mut Random,
     leader: Leader,
@@ -49,7 +49,7 @@ impl<'a> StoreProcess<'a> {
     pub(crate) fn new(
         store: Store,
         replica: ReplicaId,
-        (model, peer, random): (&'a mut Model, &'a mut Peer, &'a mut Random),
+        (model, peer, random): (&'a mut StoreModel, &'a mut Peer, &'a mut Random),
     ) -> Self {
         Self {
             model,
@@ -181,7 +181,8 @@ impl<'a> StoreProcess<'a> {
         if self.is_full()? {
             return Ok(());
         }
-        let Some(Draft { command, added }) = draft(self.random, self.leader.catalog()) else {
+        let Some(PlannedWrite { command, added }) = draft(self.random, self.leader.catalog())
+        else {
             return Ok(());
         };
         let state = self.overlay.latest(&command.item)?;
@@ -237,12 +238,12 @@ impl<'a> StoreProcess<'a> {
         Failure::unless(states.iter().all(|(_, state)| is_latest(state)), || {
             format!("{} was stamped before what its item had seen", change.dot)
         })?;
-        self.stage(Written { sealed: seal(change)?, added }, states)
+        self.stage(ModelChange { sealed: seal(change)?, added }, states)
     }
 
     fn stage(
         &mut self,
-        written: Written,
+        written: ModelChange,
         states: &[(ItemKey, Arc<ItemState>)],
     ) -> Result<(), Failure> {
         self.overlay.stage(&written.sealed, states.iter().cloned())?;

@@ -10,14 +10,14 @@ use super::{check::are_same, failure::Failure, reference::Reference};
 
 /// A change, with its increment if the item is an increment-only counter.
 #[derive(Clone, Debug)]
-pub(crate) struct Written {
+pub(crate) struct ModelChange {
     pub(crate) sealed: SealedChange,
     pub(crate) added: Option<(ItemKey, i64)>,
 }
 
 /// A closed group.
 #[derive(Clone, Copy, Debug)]
-struct Group {
+struct ModelGroup {
     /// The number of changes up to the group's end.
     end: usize,
     /// Its journal segment, once the append has returned.
@@ -26,10 +26,10 @@ struct Group {
 
 /// The expected content of the store.
 #[derive(Debug, Default)]
-pub(crate) struct Model {
+pub(crate) struct StoreModel {
     /// Everything staged and not known to be lost.
-    changes: Vec<Written>,
-    groups: Vec<Group>,
+    changes: Vec<ModelChange>,
+    groups: Vec<ModelGroup>,
     /// The number of changes that must survive: acknowledged, or returned by a recovery.
     acknowledged: usize,
     /// Journal segments before this one may be gone.
@@ -38,12 +38,12 @@ pub(crate) struct Model {
     newest: Reference,
 }
 
-impl Model {
+impl StoreModel {
     pub(crate) fn acknowledged(&self) -> usize {
         self.acknowledged
     }
 
-    pub(crate) fn first(&self, count: usize) -> &[Written] {
+    pub(crate) fn first(&self, count: usize) -> &[ModelChange] {
         &self.changes[..count]
     }
 
@@ -57,7 +57,7 @@ impl Model {
     /// Groups the first `count` changes by stream.
     pub(crate) fn streams(&self, count: usize) -> BTreeMap<ReplicaId, Vec<&SealedChange>> {
         let mut streams: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for Written { sealed, .. } in self.first(count) {
+        for ModelChange { sealed, .. } in self.first(count) {
             streams.entry(sealed.change.dot.replica).or_default().push(sealed);
         }
         streams
@@ -78,7 +78,7 @@ impl Model {
     /// Records a staged change and checks the resulting `states`.
     pub(crate) fn staged(
         &mut self,
-        written: Written,
+        written: ModelChange,
         states: &[(ItemKey, Arc<ItemState>)],
     ) -> Result<(), Failure> {
         self.newest.join(&written.sealed)?;
@@ -94,7 +94,7 @@ impl Model {
 
     /// Closes the staged changes as a group.
     pub(crate) fn closed(&mut self) {
-        self.groups.push(Group { end: self.changes.len(), segment: None });
+        self.groups.push(ModelGroup { end: self.changes.len(), segment: None });
     }
 
     /// Records the segment of the last closed group, which is not yet synced.

@@ -13,8 +13,8 @@ use tombolo_simulation::Random;
 
 use super::{
     failure::Failure,
-    model::Written,
-    workload::{Draft, draft, missing_table},
+    model::ModelChange,
+    workload::{PlannedWrite, draft, missing_table},
 };
 
 /// A leader without a disk.
@@ -23,7 +23,7 @@ pub(crate) struct Peer {
     leader: Leader,
     states: BTreeMap<ItemKey, Arc<ItemState>>,
     /// Its own changes, in order.
-    written: Vec<Written>,
+    written: Vec<ModelChange>,
 }
 
 fn empty_applier() -> Applier {
@@ -45,13 +45,13 @@ impl Peer {
     }
 
     /// Returns its change after sequence `seq`.
-    pub(crate) fn after(&self, seq: u64) -> Option<&Written> {
+    pub(crate) fn after(&self, seq: u64) -> Option<&ModelChange> {
         self.written.get(usize::try_from(seq).unwrap())
     }
 
     /// Makes a random write, unless it is refused.
     pub(crate) fn write(&mut self, random: &mut Random, now_ms: u64) -> Result<(), Failure> {
-        let Some(Draft { command, added }) = draft(random, self.leader.catalog()) else {
+        let Some(PlannedWrite { command, added }) = draft(random, self.leader.catalog()) else {
             return Ok(());
         };
         let state = self.states.get(&command.item).cloned();
@@ -62,7 +62,7 @@ impl Peer {
         let change = decided.change;
         let added = added.map(|by| (states[0].0.clone(), by));
         self.states.extend(states);
-        self.written.push(Written { sealed: seal(change)?, added });
+        self.written.push(ModelChange { sealed: seal(change)?, added });
         Ok(())
     }
 
@@ -75,7 +75,7 @@ impl Peer {
         let mut applier = empty_applier();
         applier.apply(&sealed.change, |_| Ok::<_, Infallible>(None)).unwrap();
         self.leader = Leader::resume(self.replica(), applier);
-        self.written.push(Written { sealed, added: None });
+        self.written.push(ModelChange { sealed, added: None });
         Ok(())
     }
 

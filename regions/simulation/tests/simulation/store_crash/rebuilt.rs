@@ -11,12 +11,12 @@ use tombolo_storage::{
     OpenMode, OverlayOptions, Store, StoreOptions, View, disk::Disk, journal::JournalOptions,
 };
 
-use super::{failure::Failure, model::Model};
+use super::{failure::Failure, model::StoreModel};
 
 const GROUP_CHANGES: usize = 7;
 
 /// Compares the digest of `view` with that of a new store which applied all acknowledged changes in memory.
-pub(crate) fn digests_agree(view: &View, model: &Model) -> Result<(), Failure> {
+pub(crate) fn digests_agree(view: &View, model: &StoreModel) -> Result<(), Failure> {
     let disk: Arc<dyn Disk> = Arc::new(SimulatedDisk::new(0));
     let options = StoreOptions {
         journal: JournalOptions {

@@ -2,14 +2,14 @@
 
 use tombolo_simulation::disk::DiskFault;
 
-use super::{History, failure::Failure, life::StoreProcess};
+use super::{StoreHistory, failure::Failure, life::StoreProcess};
 
 /// These calls write several layers and their merges.
 const CALLS: u64 = 200;
 
 /// Returns the number of runs after the recovery.
 fn recover_from_crash_at(call: u64) -> Result<usize, Failure> {
-    let mut history = History::new(1, None);
+    let mut history = StoreHistory::new(1, None);
     (history.options.overlay.seal_bytes, history.options.overlay.sealed_layers_max) = (1, 2);
     (history.options.cache_bytes, history.options.runs_max) = (1 << 16, 4);
     history.peer.record_protocol(5)?;

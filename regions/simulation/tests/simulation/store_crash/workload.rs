@@ -26,13 +26,13 @@ const KEYS: [&str; 6] = ["a", "aa", "b", "\u{0}", "é/ü", "long"];
 
 /// A command, with its increment if it writes to [`SUMS`].
 #[derive(Debug)]
-pub(crate) struct Draft {
+pub(crate) struct PlannedWrite {
     pub(crate) command: ItemCommand,
     pub(crate) added: Option<i64>,
 }
 
 /// Draws a command. Returns `None` if the drawn table does not exist.
-pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<Draft> {
+pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<PlannedWrite> {
     let (name, data_type) = one_of(random, &TABLES);
     let table = catalog.by_name(name)?.id;
     let by = i64::try_from(random.below(40)).unwrap() - 15;
@@ -52,7 +52,7 @@ pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<Draft> {
         }
     };
     let command = ItemCommand::new(ItemKey { table, key: key(random) }, operation);
-    Some(Draft { command, added: (name == SUMS).then_some(by) })
+    Some(PlannedWrite { command, added: (name == SUMS).then_some(by) })
 }
 
 /// Returns the definition of the first missing table.

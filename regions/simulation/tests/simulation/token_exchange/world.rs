@@ -12,7 +12,7 @@ use tombolo_replication::access::{
 use tombolo_simulation::Random;
 
 use super::region::Region;
-use super::{Bug, Violation};
+use super::{Bug, TokenViolation};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -27,7 +27,7 @@ pub(crate) struct Image {
     pub(crate) is_outdated: bool,
 }
 
-pub(crate) struct Machine {
+pub(crate) struct TokenMachine {
     pub(crate) region: Region,
     pub(crate) disk: Image,
     pub(crate) heard: BTreeSet<News>,
@@ -53,9 +53,9 @@ struct Message {
     body: Vec<u8>,
 }
 
-pub(crate) struct World {
+pub(crate) struct TokenWorld {
     pub(crate) random: Random,
-    pub(crate) machines: Vec<Machine>,
+    pub(crate) machines: Vec<TokenMachine>,
     /// Every token ever made, with its end. Its id is its index.
     pub(crate) issued: Vec<(Secret, Option<u64>)>,
     pub(crate) acknowledged: BTreeSet<News>,
@@ -70,13 +70,13 @@ pub(crate) struct World {
     cuts: BTreeSet<(usize, usize)>,
 }
 
-impl World {
+impl TokenWorld {
     pub(crate) fn new(seed: u64, bug: Option<Bug>) -> Self {
         let mut random = Random::new(seed);
         let count = 2 + usize::try_from(random.below(3)).unwrap();
         let file = TokenFile::default().encode().unwrap();
         let empty = Image { file, heard: BTreeSet::new(), is_outdated: false };
-        let machine = |own| Machine {
+        let machine = |own| TokenMachine {
             region: Region::start(&empty.file, random.next_u64(), others(count, own), 0),
             disk: empty.clone(),
             heard: BTreeSet::new(),
@@ -106,7 +106,7 @@ impl World {
     }
 
     /// Makes one random move of a client, a region or a fault.
-    pub(crate) fn step(&mut self) -> Result<(), Violation> {
+    pub(crate) fn step(&mut self) -> Result<(), TokenViolation> {
         let count = self.machines.len();
         let at = self.index(count);
         let peer = (at + 1 + self.index(count - 1)) % count;
@@ -139,7 +139,7 @@ impl World {
     }
 
     /// Ends all faults. One round ends every restore, and two more bring every record everywhere.
-    pub(crate) fn heal(&mut self) -> Result<(), Violation> {
+    pub(crate) fn heal(&mut self) -> Result<(), TokenViolation> {
         let count = self.machines.len();
         self.deliver_all()?;
         for at in (0..3).flat_map(|_| 0..count) {
@@ -189,7 +189,7 @@ impl World {
 
     fn join(&mut self, at: usize, tokens: &[Token]) {
         let now_ms = self.clock_ms(at);
-        let Machine { region, heard, .. } = &mut self.machines[at];
+        let TokenMachine { region, heard, .. } = &mut self.machines[at];
         let before = region.set.iter().len();
         region.join(tokens, now_ms);
         heard.extend(tokens.iter().map(news));
@@ -207,14 +207,14 @@ impl World {
         self.messages.push(Message { from, to, call, is_reply: false, body });
     }
 
-    fn deliver_all(&mut self) -> Result<(), Violation> {
+    fn deliver_all(&mut self) -> Result<(), TokenViolation> {
         while let Some(message) = self.messages.pop() {
             self.deliver(&message)?;
         }
         Ok(())
     }
 
-    fn deliver(&mut self, message: &Message) -> Result<(), Violation> {
+    fn deliver(&mut self, message: &Message) -> Result<(), TokenViolation> {
         let Message { from, to, call, is_reply, ref body } = *message;
         if !is_reply {
             match TokenRequest::decode(body).unwrap() {
@@ -287,7 +287,7 @@ impl World {
     }
 
     fn restore(&mut self, at: usize) {
-        let Machine { backup, disk, .. } = &mut self.machines[at];
+        let TokenMachine { backup, disk, .. } = &mut self.machines[at];
         let mut file = TokenFile::decode(&backup.file).unwrap();
         file.is_outdated = self.bug != Some(Bug::BackupNotMarked);
         let file = file.encode().unwrap();
@@ -315,7 +315,7 @@ impl World {
     }
 }
 
-impl Machine {
+impl TokenMachine {
     fn image(&self) -> Image {
         let Self { region, heard, .. } = self;
         Image { file: region.file(), heard: heard.clone(), is_outdated: region.is_outdated }

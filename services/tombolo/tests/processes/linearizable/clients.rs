@@ -7,7 +7,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use tombolo_simulation::Random;
-use tombolo_simulation::timeline::{Call, KeyAction, KeyTimeline, Value};
+use tombolo_simulation::timeline::{KeyAction, KeyTimeline, TimedCall, Value};
 
 use super::TABLE;
 use crate::support::{CallError, Client, Cluster, Region, eventually, item, throttle};
@@ -164,7 +164,7 @@ impl Record {
     }
 
     fn note(&self, key: u64, action: KeyAction, began_us: u64, ended_us: Option<u64>) {
-        self.timelines.lock().unwrap().entry(key).or_default().0.push(Call {
+        self.timelines.lock().unwrap().entry(key).or_default().0.push(TimedCall {
             action,
             began_us,
             ended_us,
