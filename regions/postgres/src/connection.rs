@@ -1,4 +1,7 @@
 //! A connection runs statements for a thread that blocks, and keeps them prepared.
+//!
+//! `tokio_postgres` expects a background task to move its messages. Here the caller moves them while it waits. For
+//! example, [`Connection::query`] queues a statement, and then polls the driver until the rows have arrived.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,6 +20,7 @@ use tokio_postgres::tls::NoTlsStream;
 use tokio_postgres::types::{FromSql, ToSql};
 use tokio_postgres::{AsyncMessage, Client, Config, NoTls, Row, Statement};
 use tombolo_storage::database::DatabaseError;
+use tombolo_storage::with_causes;
 
 use crate::failure::{self, STANDBY_HINT};
 use crate::schema::Schema;
@@ -56,7 +60,7 @@ pub(crate) struct Connection {
     driver: Mutex<Option<Driver>>,
     statements: Mutex<BTreeMap<String, Statement>>,
     /// The server's latest warning, or the cause of the session's end.
-    complaint: Mutex<Option<String>>,
+    warning: Mutex<Option<String>>,
     has_failed: AtomicBool,
     has_timed_out: AtomicBool,
 }
@@ -71,9 +75,15 @@ impl Connection {
     ) -> Result<Self, DatabaseError> {
         let opened = config.connect_raw(stream, NoTls).await;
         let (client, messages) = opened.map_err(|error| failure::of_login(&error))?;
-        let driver = Mutex::new(Some(Driver { socket, messages }));
-        let (statements, complaint, has_failed, has_timed_out) = Default::default();
-        Ok(Self { schema, client, driver, statements, complaint, has_failed, has_timed_out })
+        Ok(Self {
+            schema,
+            client,
+            driver: Mutex::new(Some(Driver { socket, messages })),
+            statements: Mutex::default(),
+            warning: Mutex::default(),
+            has_failed: AtomicBool::new(false),
+            has_timed_out: AtomicBool::new(false),
+        })
     }
 
     /// Runs statements without parameters. They travel as one message, and the first failure ends them.
@@ -87,20 +97,30 @@ impl Connection {
         sql: &str,
         parameters: &[&(dyn ToSql + Sync)],
     ) -> Result<Vec<Row>, DatabaseError> {
-        let prepared = lock(&self.statements).get(sql).cloned();
-        let statement = if let Some(statement) = prepared {
-            statement
-        } else {
-            let statement = self.wait(pin!(self.client.prepare(sql)))?;
-            lock(&self.statements).insert(sql.to_owned(), statement.clone());
-            statement
-        };
+        let statement = self.prepare(sql)?;
         self.wait(pin!(self.client.query(&statement, parameters)))
+    }
+
+    /// Runs a query that must have a row, and returns the first.
+    pub(crate) fn query_row(&self, sql: &str) -> Result<Row, DatabaseError> {
+        self.query(sql, &[])?.into_iter().next().ok_or_else(failure::missing_row)
+    }
+
+    fn prepare(&self, sql: &str) -> Result<Statement, DatabaseError> {
+        if let Some(statement) = lock(&self.statements).get(sql) {
+            return Ok(statement.clone());
+        }
+        let statement = self.wait(pin!(self.client.prepare(sql)))?;
+        lock(&self.statements).insert(sql.to_owned(), statement.clone());
+        Ok(statement)
     }
 
     /// Fails if the server has warned. That is how it reports a commit that no standby has confirmed.
     pub(crate) fn confirm(&self) -> Result<(), DatabaseError> {
-        lock(&self.complaint).take().map_or(Ok(()), |text| Err(DatabaseError::Unavailable(text)))
+        match lock(&self.warning).take() {
+            Some(warning) => Err(DatabaseError::Unavailable(warning)),
+            None => Ok(()),
+        }
     }
 
     /// Ends the transaction before the next statement, without waiting.
@@ -113,7 +133,7 @@ impl Connection {
 
     /// Forgets earlier warnings and failures. No transaction may be open.
     pub(crate) fn reset(&self) {
-        *lock(&self.complaint) = None;
+        *lock(&self.warning) = None;
         self.has_failed.store(false, Ordering::Relaxed);
     }
 
@@ -130,13 +150,15 @@ impl Connection {
         self.has_timed_out.load(Ordering::Relaxed)
     }
 
+    /// Blocks until `answer` is ready. A timeout or a failure of the socket ends the session.
     fn wait<T>(
         &self,
         mut answer: Pin<&mut dyn Future<Output = Result<T, tokio_postgres::Error>>>,
     ) -> Result<T, DatabaseError> {
         let mut driver = lock(&self.driver);
         let Some(socket) = driver.as_ref().map(|driver| driver.socket.clone()) else {
-            return self.confirm().and(Err(DatabaseError::Unavailable("connection closed".into())));
+            self.confirm()?;
+            return Err(DatabaseError::Unavailable("connection closed".into()));
         };
         let statement = poll_fn(|context| {
             // The first poll queues the statement.
@@ -150,29 +172,28 @@ impl Connection {
             Ok(answer) => answer.map_err(|error| self.fail(&error)),
             Err(error) => {
                 *driver = None;
-                Err(if error.kind() == ErrorKind::TimedOut {
-                    self.time_out()
-                } else {
-                    failure::of_socket(&error)
-                })
+                match error.kind() {
+                    ErrorKind::TimedOut => Err(self.time_out()),
+                    _ => Err(failure::of_socket(&error)),
+                }
             }
         }
     }
 
+    /// Moves all messages that need no wait. It clears `driver` if the session has ended.
     fn drive(&self, driver: &mut Option<Driver>, context: &mut Context<'_>) {
-        while let Some(Poll::Ready(message)) =
-            driver.as_mut().map(|it| it.messages.poll_message(context))
+        while let Some(open) = driver
+            && let Poll::Ready(message) = open.messages.poll_message(context)
         {
             match message {
                 Some(Ok(AsyncMessage::Notice(notice)))
                     if notice.parsed_severity() == Some(Severity::Warning) =>
                 {
-                    *lock(&self.complaint) = Some(notice.message().to_owned());
+                    *lock(&self.warning) = Some(notice.message().to_owned());
                 }
                 Some(Ok(_)) => {}
                 Some(Err(error)) => {
-                    lock(&self.complaint)
-                        .get_or_insert_with(|| tombolo_storage::with_causes(&error));
+                    lock(&self.warning).get_or_insert_with(|| with_causes(&error));
                     *driver = None;
                 }
                 None => *driver = None,
@@ -191,18 +212,15 @@ impl Connection {
 
     fn fail(&self, error: &tokio_postgres::Error) -> DatabaseError {
         self.has_failed.store(true, Ordering::Relaxed);
-        self.confirm()
-            .err()
-            .filter(|_| error.is_closed())
-            .unwrap_or_else(|| failure::of_statement(error))
+        // The driver says only that the session has ended. The warning has the cause.
+        match self.confirm() {
+            Err(cause) if error.is_closed() => cause,
+            _ => failure::of_statement(error),
+        }
     }
 }
 
-/// Returns a column of a row that must exist.
-pub(crate) fn column<'a, T: FromSql<'a>>(
-    row: Option<&'a Row>,
-    nth: usize,
-) -> Result<T, DatabaseError> {
-    let row = row.ok_or_else(|| DatabaseError::Refused("a row of the schema is missing".into()))?;
-    row.try_get(nth).map_err(|error| DatabaseError::Refused(tombolo_storage::with_causes(&error)))
+/// Returns the value in a column, counting from 0.
+pub(crate) fn column<'a, T: FromSql<'a>>(row: &'a Row, index: usize) -> Result<T, DatabaseError> {
+    row.try_get(index).map_err(|error| DatabaseError::Refused(with_causes(&error)))
 }

@@ -1,10 +1,12 @@
 //! The dialer finds the host that takes writes, and opens sessions with it.
 //!
-//! It keeps to one host until that fails. It reads the password and the authorities anew for each session.
+//! A URL such as `postgres://a,b/db` names a primary and its standby, which swap roles in a failover. The dialer keeps
+//! to one host until that fails. It reads the password and the authorities anew for each session.
 
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::net::IpAddr;
+use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,13 +16,12 @@ use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_postgres::Config;
 use tokio_rustls::TlsConnector;
-use tombolo_settings::Settings;
-use tombolo_settings::{DatabaseUrl, PeerAddress, SslMode, Storage};
+use tombolo_settings::{DatabaseUrl, PeerAddress, Settings, SslMode, Storage};
 use tombolo_storage::database::DatabaseError::{self, Refused, Unavailable};
 use tombolo_storage::with_causes;
 
 use crate::connection::{Connection, Stream};
-use crate::engine::Engine;
+use crate::dialect::Dialect;
 use crate::failure;
 use crate::schema::Schema;
 use crate::socket::Socket;
@@ -32,13 +33,17 @@ const PASSWORD_BYTES_MAX: u64 = 16 << 10;
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The message `SSLRequest`. We send it ourselves, because the driver knows no `verify-*` modes.
 const TLS_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
+const TLS_ACCEPTED: u8 = b'S';
+const TLS_DECLINED: u8 = b'N';
 
 /// A connection to a primary that is durable and has the schema.
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) connection: Connection,
-    engine: Engine,
+    dialect: Dialect,
+    /// The position of its host in the URL.
     host: usize,
+    /// The time of the last check of durability.
     checked: Instant,
 }
 
@@ -58,6 +63,7 @@ impl Dialer {
         let schema = Schema::of(settings);
         let settings = settings.storage.clone();
         let dialer = Self { url, settings, schema, host: 0.into() };
+        // A wrong URL or file must fail now, and not at the first call.
         dialer.config()?;
         dialer.tls()?;
         Ok(dialer)
@@ -70,18 +76,22 @@ impl Dialer {
         let mut causes = Vec::new();
         let mut is_refused = false;
         for host in (first..hosts.len()).chain(0..first) {
-            let error = match self.open(host) {
+            let cause = match self.open(host) {
                 Ok(session) => {
                     self.host.store(host, Ordering::Relaxed);
                     return Ok(session);
                 }
-                Err(error) => error,
+                Err(Refused(cause)) => {
+                    is_refused = true;
+                    cause
+                }
+                Err(Unavailable(cause)) => cause,
+                Err(error) => return Err(error),
             };
-            is_refused |= matches!(error, Refused(_));
-            let (Refused(cause) | Unavailable(cause)) = error else { return Err(error) };
             causes.push(format!("{}: {cause}", hosts[host]));
         }
-        Err(if is_refused { Refused } else { Unavailable }(causes.join("; ")))
+        let cause = causes.join("; ");
+        if is_refused { Err(Refused(cause)) } else { Err(Unavailable(cause)) }
     }
 
     /// Returns true if `session` may serve another call.
@@ -99,7 +109,7 @@ impl Dialer {
     /// Repeats the check of durability if it is due.
     pub(crate) fn recheck(&self, session: &mut Session) -> Result<(), DatabaseError> {
         if session.checked.elapsed() >= CHECK_INTERVAL {
-            session.engine.check_durability(&session.connection, &self.settings)?;
+            session.dialect.check_durability(&session.connection, &self.settings)?;
             session.checked = Instant::now();
         }
         Ok(())
@@ -122,9 +132,9 @@ impl Dialer {
             Connection::open(&config, socket.clone(), stream, self.schema.clone()).await
         });
         let connection = socket.block_on(login, deadline).map_err(failed)??;
-        let engine = Engine::set_up(&connection, &self.settings)?;
-        self.schema.migrate(&connection, engine)?;
-        Ok(Session { connection, engine, host, checked: Instant::now() })
+        let dialect = Dialect::set_up(&connection, &self.settings)?;
+        self.schema.migrate(&connection, dialect)?;
+        Ok(Session { connection, dialect, host, checked: Instant::now() })
     }
 
     async fn negotiate_tls(
@@ -136,24 +146,30 @@ impl Dialer {
         let Some(tls) = tls else { return Ok(Box::new(socket)) };
         socket.write_all(&TLS_REQUEST).await?;
         match socket.read_u8().await? {
-            b'S' => {
+            TLS_ACCEPTED => {
                 let name =
                     ServerName::try_from(host.host().to_owned()).map_err(io::Error::other)?;
                 Ok(Box::new(tls.connect(name, socket).await?))
             }
-            b'N' if self.ssl_mode() == SslMode::Prefer => Ok(Box::new(socket)),
-            b'N' => Err(io::Error::new(io::ErrorKind::InvalidData, "the server offers no TLS")),
+            TLS_DECLINED if self.ssl_mode() == SslMode::Prefer => Ok(Box::new(socket)),
+            TLS_DECLINED => {
+                Err(io::Error::new(io::ErrorKind::InvalidData, "the server offers no TLS"))
+            }
             _ => Err(io::Error::other("invalid answer to the request for TLS")),
         }
     }
 
+    /// Returns the URL's mode. The default is full verification, except on loopback without `storage.ca_file`.
     fn ssl_mode(&self) -> SslMode {
+        if let Some(mode) = self.url.ssl_mode() {
+            return mode;
+        }
         let is_loopback = |host: &str| {
             host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
         };
         let is_plain = self.settings.ca_file.is_none()
             && self.url.hosts().iter().map(PeerAddress::host).all(is_loopback);
-        self.url.ssl_mode().unwrap_or(if is_plain { SslMode::Disable } else { SslMode::VerifyFull })
+        if is_plain { SslMode::Disable } else { SslMode::VerifyFull }
     }
 
     fn tls(&self) -> Result<Option<TlsConnector>, DatabaseError> {
@@ -166,32 +182,31 @@ impl Dialer {
         Ok(Some(Arc::new(config).into()))
     }
 
+    /// Returns the driver's configuration. Its own TLS is off, because [`Self::negotiate_tls`] wraps the socket.
     fn config(&self) -> Result<Config, DatabaseError> {
-        let (base, query) = self.url.reveal().split_once('?').unwrap_or((self.url.reveal(), ""));
+        let url = self.url.reveal();
+        let (base, query) = url.split_once('?').unwrap_or((url, ""));
         let others: Vec<_> =
             query.split('&').filter(|pair| !pair.starts_with("sslmode=")).collect();
-        let parsed =
-            format!("{base}?sslmode=disable&application_name=tombolo&{}", others.join("&"))
-                .parse::<Config>();
-        let mut config =
-            parsed.map_err(|error| Refused(format!("storage.url: {}", with_causes(&error))))?;
+        let url = format!("{base}?sslmode=disable&application_name=tombolo&{}", others.join("&"));
+        let mut config = url
+            .parse::<Config>()
+            .map_err(|error| Refused(format!("storage.url: {}", with_causes(&error))))?;
         if let Some(path) = &self.settings.password_file {
-            let mut text = String::new();
-            let cause = match File::open(path)
-                .and_then(|file| file.take(PASSWORD_BYTES_MAX + 1).read_to_string(&mut text))
-            {
-                Ok(bytes) if bytes as u64 <= PASSWORD_BYTES_MAX => {
-                    config.password(text.trim_end_matches(['\r', '\n']));
-                    return Ok(config);
-                }
-                Ok(_) => format!("it exceeds {PASSWORD_BYTES_MAX} bytes"),
-                Err(error) => error.to_string(),
-            };
-            return Err(Refused(format!(
-                "cannot read the password file {}: {cause}",
-                path.display()
-            )));
+            let password = read_password(path).map_err(|cause| {
+                Refused(format!("cannot read the password file {}: {cause}", path.display()))
+            })?;
+            config.password(password);
         }
         Ok(config)
     }
+}
+
+fn read_password(path: &Path) -> io::Result<String> {
+    let mut text = String::new();
+    let bytes = File::open(path)?.take(PASSWORD_BYTES_MAX + 1).read_to_string(&mut text)?;
+    if bytes as u64 > PASSWORD_BYTES_MAX {
+        return Err(io::Error::other(format!("it exceeds {PASSWORD_BYTES_MAX} bytes")));
+    }
+    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }

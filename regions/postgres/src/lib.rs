@@ -9,8 +9,8 @@
 //! because a cancelled commit reports success without its standbys. After a timeout the connection is closed.
 
 mod connection;
+mod dialect;
 mod dialer;
-mod engine;
 mod failure;
 mod pool;
 mod reads;
@@ -30,7 +30,7 @@ use tombolo_storage::database::{
 use crate::dialer::Dialer;
 use crate::pool::{Lane, Pool};
 use crate::reads::Pin;
-use crate::writes::Transaction;
+use crate::writes::FencedWrite;
 
 /// A thread of low priority commits the state, so it gets at least this time between two statements.
 const STATE_IDLE_MIN: Duration = Duration::from_secs(3);
@@ -78,7 +78,7 @@ impl Database for Postgres {
 
     fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         let connection = self.pool.take(Lane::Append)?;
-        Transaction { connection: &connection, fence, space: Space::Journal, idle_max: self.lease }
+        FencedWrite { connection: &connection, fence, space: Space::Journal, idle_max: self.lease }
             .append(entries)
     }
 
@@ -89,13 +89,15 @@ impl Database for Postgres {
         revision: u64,
         batch: &WriteSet,
     ) -> Result<(), DatabaseError> {
-        let (lane, idle_max) = match space {
-            Space::Nodes => (Lane::Lease, self.lease),
-            Space::Journal | Space::Records => (Lane::Write, self.lease),
-            Space::State => (Lane::StateWrite, self.lease.max(STATE_IDLE_MIN)),
+        let lane = match space {
+            Space::Nodes => Lane::Lease,
+            Space::Journal | Space::Records => Lane::Write,
+            Space::State => Lane::StateWrite,
         };
+        let idle_max =
+            if space == Space::State { self.lease.max(STATE_IDLE_MIN) } else { self.lease };
         let connection = self.pool.take(lane)?;
-        Transaction { connection: &connection, fence, space, idle_max }.commit(revision, batch)
+        FencedWrite { connection: &connection, fence, space, idle_max }.commit(revision, batch)
     }
 
     fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError> {

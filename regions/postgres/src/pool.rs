@@ -1,4 +1,6 @@
-//! The pool bounds the sessions of each kind of call, so that no kind waits for another. It opens them on demand.
+//! No kind of call may wait for another. For example, slow scans must not delay the renewal of the lease.
+//!
+//! So the pool bounds the sessions of each kind separately. It opens them on demand.
 
 use std::ops::Deref;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -28,17 +30,23 @@ const LANES: usize = Lane::Pin as usize + 1;
 #[derive(Debug, Default)]
 struct Sessions {
     busy: [usize; LANES],
-    idle: [Vec<Session>; 3],
+    idle: IdleSessions,
 }
 
-impl Sessions {
-    /// The lease and the appends keep their sessions, and the other lanes share theirs.
-    fn idle(&mut self, lane: Lane) -> &mut Vec<Session> {
-        let [lease, append, shared] = &mut self.idle;
+/// The lease and the appends keep their sessions, and the other lanes share theirs.
+#[derive(Debug, Default)]
+struct IdleSessions {
+    lease: Vec<Session>,
+    append: Vec<Session>,
+    shared: Vec<Session>,
+}
+
+impl IdleSessions {
+    fn of(&mut self, lane: Lane) -> &mut Vec<Session> {
         match lane {
-            Lane::Lease => lease,
-            Lane::Append => append,
-            _ => shared,
+            Lane::Lease => &mut self.lease,
+            Lane::Append => &mut self.append,
+            _ => &mut self.shared,
         }
     }
 }
@@ -57,6 +65,24 @@ impl Pool {
 
     /// Returns a connection outside any transaction.
     pub(crate) fn take(self: &Arc<Self>, lane: Lane) -> Result<Pooled, DatabaseError> {
+        let mut pooled = self.reserve(lane)?;
+        // The server may have ended the session while it was idle.
+        if let Some(session) = &pooled.session {
+            session.connection.exchange();
+            if !session.connection.is_reusable() {
+                pooled.session = None;
+            }
+        }
+        match &mut pooled.session {
+            Some(session) => self.dialer.recheck(session)?,
+            None => pooled.session = Some(self.dialer.dial()?),
+        }
+        pooled.reset();
+        Ok(pooled)
+    }
+
+    /// Waits for room in `lane`. The result has a session only if one was idle.
+    fn reserve(self: &Arc<Self>, lane: Lane) -> Result<Pooled, DatabaseError> {
         let limit = if lane == Lane::Pin { PINS_MAX } else { LANE_SESSIONS_MAX };
         let is_full = |sessions: &mut Sessions| sessions.busy[lane as usize] == limit;
         let waited = self.freed[lane as usize].wait_timeout_while(
@@ -71,21 +97,9 @@ impl Pool {
             )));
         }
         sessions.busy[lane as usize] += 1;
-        sessions.idle(lane).retain(|session| self.dialer.is_current(session));
-        let mut pooled =
-            Pooled { session: sessions.idle(lane).pop(), lane, pool: Arc::clone(self) };
-        drop(sessions);
-        // The server may have ended the session while it was idle.
-        pooled.session.take_if(|session| {
-            session.connection.exchange();
-            !session.connection.is_reusable()
-        });
-        match &mut pooled.session {
-            Some(session) => self.dialer.recheck(session)?,
-            None => pooled.session = Some(self.dialer.dial()?),
-        }
-        pooled.reset();
-        Ok(pooled)
+        let idle = sessions.idle.of(lane);
+        idle.retain(|session| self.dialer.is_current(session));
+        Ok(Pooled { session: idle.pop(), lane, pool: Arc::clone(self) })
     }
 }
 
@@ -115,10 +129,10 @@ impl Drop for Pooled {
             // Each idle session with a silent host would cost another timeout.
             Some(session) if session.connection.has_timed_out() => {
                 self.pool.dialer.avoid(&session);
-                sessions.idle = Default::default();
+                sessions.idle = IdleSessions::default();
             }
             Some(session) if session.connection.is_reusable() => {
-                sessions.idle(self.lane).push(session);
+                sessions.idle.of(self.lane).push(session);
             }
             _ => {}
         }

@@ -1,10 +1,14 @@
-//! A read is one statement, so its entries and its revision come from one snapshot.
+//! A reader must know which revision its entries belong to, although a commit may fall between two statements.
+//!
+//! So a read is one statement. Its result has a row for each entry, and one more with only the revision.
 
+use tokio_postgres::Row;
 use tombolo_storage::database::{
     DatabaseError, DatabaseReader, LeaseRecord, Page, Selection, Space,
 };
 
 use crate::connection::{Connection, column};
+use crate::failure;
 use crate::pool::Pooled;
 use crate::schema::table;
 
@@ -12,12 +16,11 @@ impl Connection {
     pub(crate) fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
         let sql =
             format!("SELECT holder, revision FROM {}.spaces WHERE space = 'nodes'", self.schema);
-        let rows = self.query(&sql, &[])?;
-        let number = |nth| column(rows.first(), nth).map(i64::cast_unsigned);
-        Ok(LeaseRecord { holder: number(0)?, revision: number(1)? })
+        let row = self.query_row(&sql)?;
+        Ok(LeaseRecord { holder: unsigned(&row, 0)?, revision: unsigned(&row, 1)? })
     }
 
-    /// The server visits all selected rows, but fetches large values only up to `bytes_max`.
+    /// Reads one page. The server visits all selected rows, but fetches large values only up to `bytes_max`.
     pub(crate) fn read(
         &self,
         space: Space,
@@ -51,9 +54,9 @@ impl Connection {
         let mut entries = Vec::with_capacity(rows.len());
         let mut revision = None;
         for row in rows {
-            match column::<Option<Vec<u8>>>(Some(&row), 0)? {
-                Some(key) => entries.push((key, column(Some(&row), 1)?)),
-                None => revision = Some(row),
+            match column::<Option<Vec<u8>>>(&row, 0)? {
+                Some(key) => entries.push((key, column(&row, 1)?)),
+                None => revision = Some(unsigned(&row, 2)?),
             }
         }
         // SQL promises no order for a union. Rows that arrive in order cost one pass.
@@ -61,8 +64,13 @@ impl Connection {
         if is_descending {
             entries.reverse();
         }
-        Ok(Page { revision: column::<i64>(revision.as_ref(), 2)?.cast_unsigned(), entries })
+        Ok(Page { revision: revision.ok_or_else(failure::missing_row)?, entries })
     }
+}
+
+/// SQL has no unsigned integers, so a `bigint` holds their bits.
+fn unsigned(row: &Row, index: usize) -> Result<u64, DatabaseError> {
+    column(row, index).map(i64::cast_unsigned)
 }
 
 /// A read-only transaction. It never reconnects. While it lasts, vacuum keeps the rows that it sees.

@@ -1,4 +1,4 @@
-//! Each region has a schema of its own:
+//! Several regions may share a database, so each has a schema of its own, such as `tombolo_shop_eu-west`:
 //!
 //! ```text
 //! nodes, journal, records, state (key, value)   one table for each space
@@ -13,9 +13,11 @@ use tombolo_settings::Settings;
 use tombolo_storage::database::{DatabaseError, Space};
 
 use crate::connection::{Connection, column};
-use crate::engine::Engine;
+use crate::dialect::Dialect;
 
 const VERSION: i64 = 1;
+/// The room for a cluster's id in a schema's name. The server truncates a name to 63 bytes.
+const CLUSTER_BYTES: usize = 30;
 
 /// Returns the name of a space's table, and of its rows in `spaces` and `locks`.
 pub(crate) fn table(space: Space) -> &'static str {
@@ -35,9 +37,9 @@ impl Schema {
     /// A cluster's id has no underscore, dot or quote, so no two regions get the same name.
     pub(crate) fn of(settings: &Settings) -> Self {
         let mut cluster = settings.cluster.id.to_string();
-        // The server truncates a name to 63 bytes.
-        if cluster.len() > 30 {
-            cluster = format!("{cluster:.13}.{:.16}", blake3::hash(cluster.as_bytes()).to_hex());
+        if cluster.len() > CLUSTER_BYTES {
+            let hash = blake3::hash(cluster.as_bytes()).to_hex();
+            cluster = format!("{cluster:.13}.{hash:.16}");
         }
         Self(format!("tombolo_{cluster}_{}", settings.region.name))
     }
@@ -46,11 +48,11 @@ impl Schema {
     pub(crate) fn migrate(
         &self,
         connection: &Connection,
-        engine: Engine,
+        dialect: Dialect,
     ) -> Result<(), DatabaseError> {
         let mut version = self.version(connection)?;
         if version < VERSION {
-            let created = connection.run(&self.definition(engine));
+            let created = connection.run(&self.definition(dialect));
             if connection.has_timed_out() {
                 return created;
             }
@@ -75,27 +77,29 @@ impl Schema {
         if connection.query(find, &[&self.0])?.is_empty() {
             return Ok(0);
         }
-        let rows = connection
-            .query(&format!("SELECT coalesce(max(version), 0) FROM {self}.version"), &[])?;
-        column(rows.first(), 0)
+        let sql = format!("SELECT coalesce(max(version), 0) FROM {self}.version");
+        column(&connection.query_row(&sql)?, 0)
     }
 
-    fn definition(&self, engine: Engine) -> String {
-        let is_postgres = matches!(engine, Engine::Postgres | Engine::Aurora);
+    /// Returns the statements that create the schema.
+    fn definition(&self, dialect: Dialect) -> String {
+        let is_postgres = matches!(dialect, Dialect::Postgres | Dialect::Aurora);
         // PostgreSQL creates all or nothing. The others may have to continue an earlier attempt.
         let create = if is_postgres { "CREATE TABLE" } else { "CREATE TABLE IF NOT EXISTS" };
         // YugabyteDB would shard by hash, which cannot scan a range.
-        let order = if engine == Engine::Yugabyte { " ASC" } else { "" };
+        let order = if dialect == Dialect::Yugabyte { " ASC" } else { "" };
         let mut statements = vec![format!(
             "CREATE SCHEMA IF NOT EXISTS {self}; {create} {self}.version (version bigint PRIMARY KEY); \
              {create} {self}.spaces (space text PRIMARY KEY, holder bigint NOT NULL, revision bigint NOT NULL); \
              {create} {self}.locks (space text PRIMARY KEY)"
         )];
-        statements.extend(Space::ALL.map(table).map(|table| format!(
-            "{create} {self}.{table} (key bytea NOT NULL, value bytea NOT NULL, PRIMARY KEY (key{order})); \
-             INSERT INTO {self}.spaces VALUES ('{table}', 0, 0) ON CONFLICT DO NOTHING; \
-             INSERT INTO {self}.locks VALUES ('{table}') ON CONFLICT DO NOTHING"
-        )));
+        for table in Space::ALL.map(table) {
+            statements.push(format!(
+                "{create} {self}.{table} (key bytea NOT NULL, value bytea NOT NULL, PRIMARY KEY (key{order})); \
+                 INSERT INTO {self}.spaces VALUES ('{table}', 0, 0) ON CONFLICT DO NOTHING; \
+                 INSERT INTO {self}.locks VALUES ('{table}') ON CONFLICT DO NOTHING"
+            ));
+        }
         if is_postgres {
             // Compression and vacuum's truncation would delay appends. Free space lets an update skip the index.
             statements.push(format!(

@@ -1,7 +1,9 @@
-//! The calling thread reads and writes the socket itself. A thread between would add two wake-ups to each commit.
+//! A thread between the caller and the socket would add two wake-ups to each commit.
+//!
+//! So the calling thread reads and writes the socket itself, and sleeps in `poll` until the server answers.
 
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::net::{Shutdown, TcpStream, ToSocketAddrs as _};
+use std::net::{Shutdown, SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
@@ -23,15 +25,15 @@ const READ_BYTES: usize = 32 << 10;
 
 /// A socket without a runtime. It wakes no task, so its futures need [`Socket::block_on`].
 #[derive(Clone, Debug)]
-pub(crate) struct Socket(Arc<Shared>);
+pub(crate) struct Socket(Arc<SocketState>);
 
 #[derive(Debug)]
-struct Shared {
+struct SocketState {
     stream: TcpStream,
     is_write_blocked: AtomicBool,
 }
 
-/// Set when a future wants another poll at once.
+/// A flag that is set when a future wants another poll at once.
 #[derive(Default)]
 struct Woken(AtomicBool);
 
@@ -46,27 +48,39 @@ fn time_left(deadline: Instant) -> io::Result<Duration> {
     if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(left) }
 }
 
+/// Returns the addresses of `host`. The system's lookup has no timeout, so it runs on a thread of its own.
+fn resolve(host: &PeerAddress, deadline: Instant) -> io::Result<Vec<SocketAddr>> {
+    let name = (host.host().to_owned(), host.port());
+    let (sender, receiver) = mpsc::channel();
+    thread::Builder::new()
+        .name("dns".to_owned())
+        .spawn(move || sender.send(name.to_socket_addrs()))?;
+    match receiver.recv_timeout(time_left(deadline)?) {
+        Ok(addresses) => Ok(addresses?.collect()),
+        Err(cause) => Err(io::Error::new(ErrorKind::TimedOut, cause)),
+    }
+}
+
+fn connect_to_first(addresses: Vec<SocketAddr>, deadline: Instant) -> io::Result<TcpStream> {
+    let mut last_error = io::Error::other("the name has no address");
+    for address in addresses {
+        match TcpStream::connect_timeout(&address, time_left(deadline)?) {
+            Ok(stream) => return Ok(stream),
+            Err(error) => last_error = error,
+        }
+    }
+    Err(last_error)
+}
+
 impl Socket {
     /// Connects to the first address of `host` that accepts.
     pub(crate) fn connect(host: &PeerAddress, deadline: Instant) -> io::Result<Self> {
-        // The lookup of a name has no timeout, so it gets a thread.
-        let name = (host.host().to_owned(), host.port());
-        let (found, addresses) = mpsc::channel();
-        thread::Builder::new()
-            .name("dns".to_owned())
-            .spawn(move || found.send(name.to_socket_addrs()))?;
-        let mut stream = Err(io::Error::other("the name has no address"));
-        for address in
-            addresses.recv_timeout(time_left(deadline)?).or(Err(ErrorKind::TimedOut))??
-        {
-            stream = stream.or_else(|_| TcpStream::connect_timeout(&address, time_left(deadline)?));
-        }
-        let stream = stream?;
+        let stream = connect_to_first(resolve(host, deadline)?, deadline)?;
         stream.set_nonblocking(true)?;
         stream.set_nodelay(true)?;
         let keepalive = TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE);
         SockRef::from(&stream).set_tcp_keepalive(&keepalive)?;
-        Ok(Self(Arc::new(Shared { stream, is_write_blocked: false.into() })))
+        Ok(Self(Arc::new(SocketState { stream, is_write_blocked: false.into() })))
     }
 
     /// Runs a future that waits only for this socket. Unlike tokio's `block_on`, it works within a runtime.

@@ -1,7 +1,8 @@
-//! A fenced write locks its row of `spaces` until it has committed, and a transfer waits for all those rows.
+//! A node that has lost the lease must write nothing, even if it froze in the middle of a commit.
 //!
-//! The statement that takes this lock travels together with its commit. So a frozen holder never holds it. A fence
-//! fails by setting a revision to NULL: the error stops the commit that follows.
+//! So a fenced write locks its row of `spaces` until it has committed, and a transfer waits for all those rows. The
+//! statement that takes this lock travels together with its commit, so a frozen holder never holds it. A fence fails
+//! by setting a revision to NULL: the error stops the commit that follows.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -19,8 +20,14 @@ const CHUNK_ROWS: usize = 2_048;
 const ENTRIES: &str = "unnest($1::bytea[], $2::bytea[]) AS entry (key, value)";
 const REPLACE: &str = "ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 
-/// Returns the keys and the values of the first entries, as many as fit one statement.
-fn chunk(entries: &[KeyValue]) -> (Vec<&[u8]>, Vec<&[u8]>) {
+/// The entries of one statement, as the two arrays that [`ENTRIES`] joins.
+struct Chunk<'a> {
+    keys: Vec<&'a [u8]>,
+    values: Vec<&'a [u8]>,
+}
+
+/// Returns as many of the first entries as fit one statement.
+fn first_chunk(entries: &[KeyValue]) -> Chunk<'_> {
     let mut keys = Vec::new();
     let mut values = Vec::new();
     let mut bytes = 0;
@@ -32,14 +39,15 @@ fn chunk(entries: &[KeyValue]) -> (Vec<&[u8]>, Vec<&[u8]>) {
         keys.push(&key[..]);
         values.push(&value[..]);
     }
-    (keys, values)
+    Chunk { keys, values }
 }
 
 impl Connection {
     pub(crate) fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
         let schema = &self.schema;
-        let [old, revision, new] =
-            [expected.holder, expected.revision, holder].map(u64::cast_signed);
+        let old = expected.holder.cast_signed();
+        let revision = expected.revision.cast_signed();
+        let new = holder.cast_signed();
         self.run(&format!(
             "BEGIN; UPDATE {schema}.spaces SET revision = \
              CASE WHEN holder = {old} AND revision = {revision} THEN revision + 1 END WHERE space = 'nodes'; \
@@ -59,7 +67,7 @@ impl Connection {
             table(space)
         );
         while !entries.is_empty() {
-            let (keys, values) = chunk(entries);
+            let Chunk { keys, values } = first_chunk(entries);
             self.query(&sql, &[&keys, &values])?;
             entries = &entries[keys.len()..];
         }
@@ -75,6 +83,7 @@ impl Connection {
         self.confirm()
     }
 
+    /// Deletes the keys in `range`, with one statement for each chunk.
     fn clear(&self, space: Space, range: &Range<Vec<u8>>) -> Result<(), DatabaseError> {
         let schema = &self.schema;
         let table = table(space);
@@ -85,7 +94,10 @@ impl Connection {
         let mut start = range.start.clone();
         while start < range.end {
             let found = self.query(&find, &[&start, &range.end])?;
-            let end = if found.is_empty() { range.end.clone() } else { column(found.first(), 0)? };
+            let end = match found.first() {
+                Some(row) => column(row, 0)?,
+                None => range.end.clone(),
+            };
             self.query(&delete, &[&start, &end])?;
             start = end;
         }
@@ -93,8 +105,16 @@ impl Connection {
     }
 }
 
+/// The effect of a write on the revision of its space.
+#[derive(Clone, Copy)]
+enum RevisionChange {
+    Keep,
+    /// The space must have the revision before this one. After an attempt without an answer, it may have this one.
+    AdvanceTo(u64),
+}
+
 /// One fenced write.
-pub(crate) struct Transaction<'a> {
+pub(crate) struct FencedWrite<'a> {
     pub(crate) connection: &'a Connection,
     pub(crate) fence: Fence<'a>,
     pub(crate) space: Space,
@@ -102,25 +122,24 @@ pub(crate) struct Transaction<'a> {
     pub(crate) idle_max: Duration,
 }
 
-impl Transaction<'_> {
-    /// Takes one round trip, unless the entries exceed a statement.
+impl FencedWrite<'_> {
+    /// Appends to the journal. It takes one round trip, unless the entries exceed a statement.
     pub(crate) fn append(&self, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         let Self { connection, fence, .. } = self;
-        let (keys, values) = chunk(entries);
+        let Chunk { keys, values } = first_chunk(entries);
         if keys.len() < entries.len() {
-            return self.run("true", "revision", &|| connection.upsert(self.space, entries));
+            return self.run(RevisionChange::Keep, &|| connection.upsert(self.space, entries));
         }
         let sql = format!(
             "WITH fence AS ({} FOR SHARE), \
              written AS (INSERT INTO {}.journal SELECT key, value FROM fence, {ENTRIES} {REPLACE} RETURNING 1) \
              SELECT 1 FROM fence",
-            self.check("$3", "$4"),
+            self.fence_query("$3", "$4"),
             connection.schema
         );
-        if connection
-            .query(&sql, &[&keys, &values, &fence.holder.cast_signed(), &fence.journal_key])?
-            .is_empty()
-        {
+        let holder = fence.holder.cast_signed();
+        let fence_rows = connection.query(&sql, &[&keys, &values, &holder, &fence.journal_key])?;
+        if fence_rows.is_empty() {
             return Err(DatabaseError::Fenced);
         }
         connection.confirm()
@@ -128,19 +147,19 @@ impl Transaction<'_> {
 
     pub(crate) fn commit(&self, revision: u64, batch: &WriteSet) -> Result<(), DatabaseError> {
         let Self { connection, space, .. } = *self;
-        let [before, revision] = [revision.saturating_sub(1), revision].map(u64::cast_signed);
-        self.run(&format!("revision IN ({before}, {revision})"), &revision.to_string(), &|| {
-            batch.cleared.iter().try_for_each(|range| connection.clear(space, range))?;
+        self.run(RevisionChange::AdvanceTo(revision), &|| {
+            for range in &batch.cleared {
+                connection.clear(space, range)?;
+            }
             connection.delete(space, &batch.removed)?;
             connection.upsert(space, &batch.written)
         })
     }
 
-    /// Commits `edit` and sets the space's `revision`, if its row meets the fence and `condition`.
+    /// Commits `edit` if the fence holds, and if the space's revision fits.
     fn run(
         &self,
-        condition: &str,
-        revision: &str,
+        revision: RevisionChange,
         edit: &dyn Fn() -> Result<(), DatabaseError>,
     ) -> Result<(), DatabaseError> {
         let Self { connection, fence, .. } = self;
@@ -154,19 +173,30 @@ impl Transaction<'_> {
             self.idle_max.as_millis()
         ))?;
         // The edits may change the journal, so its key is checked before them. A restore would end the session.
-        let is_fenced =
-            connection.query(&self.check("$1", "$2"), &[&holder, &fence.journal_key])?.is_empty();
+        let is_fenced = connection
+            .query(&self.fence_query("$1", "$2"), &[&holder, &fence.journal_key])?
+            .is_empty();
         let edited = if is_fenced { Err(DatabaseError::Fenced) } else { edit() };
-        edited.inspect_err(|_| connection.roll_back())?;
+        if edited.is_err() {
+            connection.roll_back();
+            return edited;
+        }
+        let case = match revision {
+            RevisionChange::Keep => format!("holder = {holder} THEN revision"),
+            RevisionChange::AdvanceTo(next) => {
+                let previous = next.saturating_sub(1).cast_signed();
+                let next = next.cast_signed();
+                format!("holder = {holder} AND revision IN ({previous}, {next}) THEN {next}")
+            }
+        };
         connection.run(&format!(
-            "UPDATE {schema}.spaces SET revision = CASE WHEN holder = {holder} AND {condition} THEN {revision} END \
-             WHERE space = '{table}'; COMMIT"
+            "UPDATE {schema}.spaces SET revision = CASE WHEN {case} END WHERE space = '{table}'; COMMIT"
         ))?;
         connection.confirm()
     }
 
-    /// Returns a query that has a row if the fence in these parameters holds.
-    fn check(&self, holder: &str, key: &str) -> String {
+    /// Returns a query that has a row if the fence holds. `holder` and `key` name its parameters, such as `$1`.
+    fn fence_query(&self, holder: &str, key: &str) -> String {
         let schema = &self.connection.schema;
         let table = table(self.space);
         format!(

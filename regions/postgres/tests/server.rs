@@ -23,6 +23,7 @@ fn settings(url: &str) -> Settings {
     settings
 }
 
+/// Connects, and takes the lease.
 fn holder(settings: &Settings) -> Postgres {
     let database = Postgres::new(settings).unwrap();
     database.transfer(LeaseRecord::default(), FENCE.holder).unwrap();
@@ -59,12 +60,8 @@ async fn the_contract_holds_within_a_runtime_and_scans_only_indexes() {
     server.query("VACUUM ANALYZE").unwrap();
     contract::check(&database, &mut |_, _| {}).unwrap();
     drop(database);
-    eventually(|| {
-        server
-            .query("SELECT pid FROM pg_stat_activity WHERE application_name = 'tombolo'")
-            .unwrap()
-            .is_empty()
-    });
+    let sessions = "SELECT pid FROM pg_stat_activity WHERE application_name = 'tombolo'";
+    eventually(|| server.query(sessions).unwrap().is_empty());
     let scans = "SELECT sum(seq_tup_read), sum(idx_scan) > 0 FROM pg_stat_user_tables WHERE relname IN ('journal', 'state')";
     assert_eq!(server.query(scans).unwrap(), "0|t");
 }
@@ -78,6 +75,7 @@ fn racing_nodes_create_one_schema_for_each_region_and_refuse_a_newer_one() {
             scope.spawn(|| connect(&own).unwrap());
         }
     });
+    // These names have the greatest length, and differ only in their last characters.
     for (cluster, region) in [("1", "1"), ("1", "2"), ("2", "1")] {
         let mut other = own.clone();
         other.cluster.id = format!("{cluster:c>64}").parse().unwrap();
@@ -138,10 +136,8 @@ fn a_stalled_commit_delays_no_transfer_and_is_fenced_by_it() {
     let batch = WriteSet { written: vec![(vec![1], vec![2])], ..WriteSet::default() };
     thread::scope(|scope| {
         let commit = scope.spawn(|| database.commit(FENCE, Space::State, 1, &batch));
-        eventually(|| {
-            server.query("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'").unwrap()
-                == "1"
-        });
+        let stalled = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+        eventually(|| server.query(stalled).unwrap() == "1");
         database.append(FENCE, &batch.written).unwrap();
         database.transfer(database.lease().unwrap(), 2).unwrap();
         assert_eq!(commit.join().unwrap(), Err(DatabaseError::Fenced));
@@ -173,12 +169,11 @@ fn threads_share_a_pin_which_ends_without_another_call() {
     database.commit(FENCE, Space::State, 1, &batch).unwrap();
     let pin = database.pin().unwrap();
     thread::scope(|scope| {
-        for entry in batch.written.chunks(1) {
+        for (key, value) in &batch.written {
             scope.spawn(|| {
-                let page = pin
-                    .read(Space::State, Selection::Keys(std::slice::from_ref(&entry[0].0)), 1)
-                    .unwrap();
-                assert!(page.entries == *entry);
+                let keys = [key.clone()];
+                let page = pin.read(Space::State, Selection::Keys(&keys), 1).unwrap();
+                assert!(page.entries == [(key.clone(), value.clone())]);
             });
         }
     });
@@ -200,7 +195,9 @@ fn a_silent_host_is_given_up() {
 fn certificates_and_passwords_are_checked() {
     let mut server = Server::new().unwrap();
     let folder = tempfile::tempdir().unwrap();
-    let [own, other, password] = ["own", "other", "password"].map(|name| folder.path().join(name));
+    let own = folder.path().join("own");
+    let other = folder.path().join("other");
+    let password = folder.path().join("password");
     let port = server.port();
     let with = |host: &str, query: &str, authority: Option<&std::path::Path>| {
         let mut settings =
@@ -217,8 +214,8 @@ fn certificates_and_passwords_are_checked() {
     connect(&with("127.0.0.1", "?sslmode=prefer", None)).unwrap();
     assert_refused(&with("127.0.0.1", "?sslmode=require", None), "offers no TLS");
 
-    let [authority, _] = [&own, &other]
-        .map(|folder| Authority::create(folder, &plain.cluster.id, Validity::days(1)).unwrap());
+    let authority = Authority::create(&own, &plain.cluster.id, Validity::days(1)).unwrap();
+    Authority::create(&other, &plain.cluster.id, Validity::days(1)).unwrap();
     let issued = authority.issue(plain.region.name, &[], Validity::days(1)).unwrap();
     server.query("ALTER ROLE postgres PASSWORD 'open sesame'").unwrap();
     server.crash().unwrap();

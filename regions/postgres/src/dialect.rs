@@ -1,4 +1,6 @@
-//! The engines differ in their session settings and in what makes a commit durable.
+//! Several databases speak PostgreSQL's protocol, and they differ in their settings and in what makes a commit durable.
+//!
+//! For example, PostgreSQL needs a synchronous standby, while Aurora's storage replicates by itself.
 
 use tombolo_settings::Storage;
 use tombolo_storage::database::DatabaseError::{self, Refused, Unavailable};
@@ -15,26 +17,27 @@ const POSTGRES_SESSION: &str = "SET synchronous_commit = on; SET plan_cache_mode
     SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Engine {
+pub(crate) enum Dialect {
     Postgres,
     Aurora,
     Yugabyte,
     Cockroach,
 }
 
-impl Engine {
-    /// Recognizes the engine and configures the session. It fails unless the server is a durable primary.
+impl Dialect {
+    /// Recognizes the dialect and configures the session. It fails unless the server is a durable primary.
     pub(crate) fn set_up(
         connection: &Connection,
         settings: &Storage,
     ) -> Result<Self, DatabaseError> {
-        let rows =
-            connection.query("SELECT version(), current_setting('transaction_read_only')", &[])?;
-        if column::<&str>(rows.first(), 1)? != "off" {
+        let row =
+            connection.query_row("SELECT version(), current_setting('transaction_read_only')")?;
+        let version: &str = column(&row, 0)?;
+        let read_only: &str = column(&row, 1)?;
+        if read_only != "off" {
             return Err(Unavailable("the server is read-only".into()));
         }
         connection.run(SESSION)?;
-        let version: &str = column(rows.first(), 0)?;
         if version.contains("CockroachDB") {
             return Ok(Self::Cockroach);
         }
@@ -47,11 +50,12 @@ impl Engine {
             Err(Refused(_)) if connection.run("SELECT aurora_version()").is_ok() => {
                 Ok(Self::Aurora)
             }
-            checked => checked.map(|()| Self::Postgres),
+            Err(error) => Err(error),
+            Ok(()) => Ok(Self::Postgres),
         }
     }
 
-    /// Refuses a PostgreSQL that could lose a commit. The other engines replicate below SQL.
+    /// Refuses a PostgreSQL that could lose a commit. The other databases replicate below SQL.
     pub(crate) fn check_durability(
         self,
         connection: &Connection,
@@ -60,14 +64,15 @@ impl Engine {
         if self != Self::Postgres {
             return Ok(());
         }
-        let rows = connection.query(
+        let row = connection.query_row(
             "SELECT current_setting('fsync'), current_setting('synchronous_standby_names')",
-            &[],
         )?;
-        if column::<&str>(rows.first(), 0)? != "on" {
+        let fsync: &str = column(&row, 0)?;
+        let standbys: &str = column(&row, 1)?;
+        if fsync != "on" {
             return Err(Refused("the server runs with fsync = off; turn it on".into()));
         }
-        if column::<&str>(rows.first(), 1)?.is_empty() && !settings.single_copy {
+        if standbys.is_empty() && !settings.single_copy {
             return Err(Refused(
                 "the server has no synchronous standbys; set its synchronous_standby_names, or accept the risk \
                  with storage.single_copy = true".into(),
