@@ -19,9 +19,13 @@ use tombolo_causality::RegionId;
 use tombolo_settings::ClusterId;
 
 use crate::TlsError;
-use crate::certificate::{self, PemFile};
+use crate::certificate::{self, PemFile, UriName};
 
 const DAY: Duration = Duration::from_hours(24);
+
+const KEY_MODE: u32 = 0o600;
+const CERTIFICATE_MODE: u32 = 0o644;
+const DIRECTORY_MODE: u32 = 0o755;
 
 /// The start of the name of an authority that this module creates.
 pub(crate) const COMMON_NAME_PREFIX: &str = "Tombolo authority ";
@@ -63,7 +67,8 @@ impl Validity {
     }
 
     fn apply(self, params: &mut CertificateParams) {
-        (params.not_before, params.not_after) = (self.from.into(), self.until.into());
+        params.not_before = self.from.into();
+        params.not_after = self.until.into();
     }
 }
 
@@ -74,8 +79,8 @@ impl IssuedFiles {
     }
 
     fn write(&self, certificate: &rcgen::Certificate, key: &KeyPair) -> Result<(), TlsError> {
-        write(&self.key, &key.serialize_pem(), 0o600)?;
-        write(&self.certificate, &certificate.pem(), 0o644)
+        write(&self.key, &key.serialize_pem(), KEY_MODE)?;
+        write(&self.certificate, &certificate.pem(), CERTIFICATE_MODE)
     }
 }
 
@@ -92,13 +97,14 @@ impl Authority {
         validity: Validity,
     ) -> Result<Self, TlsError> {
         let files = Self::files(directory);
-        if let Some(path) = [&files.key, &files.certificate].into_iter().find(|it| it.exists()) {
+        if let Some(path) = [&files.key, &files.certificate].into_iter().find(|path| path.exists())
+        {
             return Err(TlsError::Exists { path: path.clone() });
         }
-        let created = DirBuilder::new().recursive(true).mode(0o755).create(directory);
+        let created = DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(directory);
         created.map_err(|cause| TlsError::Write { path: directory.to_owned(), cause })?;
         let key = KeyPair::generate()?;
-        let mut params = own_params(cluster.as_str(), &key)?;
+        let mut params = authority_params(cluster.as_str(), &key)?;
         validity.apply(&mut params);
         files.write(&params.self_signed(&key)?, &key)?;
         Self::open(directory)
@@ -114,12 +120,13 @@ impl Authority {
         let public = key.der_bytes();
         // The file may have become a bundle, which also holds another authority.
         let mut certificates = own.certificates()?.into_iter();
-        let certificate =
-            certificates.find(|it| it.windows(public.len()).any(|part| part == public));
-        let named = certificate.and_then(|it| certificate::names(&it).pop());
-        let (cluster, _) =
-            named.ok_or_else(|| own.malformed("certificate of `tombolo certs init` for ca.key"))?;
-        let issuer = Issuer::new(own_params(&cluster, &key)?, key);
+        let certificate = certificates.find(|der| certificate::contains(der, public));
+        let Some(UriName { cluster, .. }) =
+            certificate.and_then(|der| certificate::names(&der).pop())
+        else {
+            return Err(own.malformed("certificate of `tombolo certs init` for ca.key"));
+        };
+        let issuer = Issuer::new(authority_params(&cluster, &key)?, key);
         Ok(Self { directory: directory.to_owned(), cluster, issuer })
     }
 
@@ -142,7 +149,7 @@ impl Authority {
         }
         let hosts = hosts.iter().map(String::as_str).chain(LOCAL_HOSTS);
         let mut params = CertificateParams::new(hosts.map(str::to_owned).collect::<Vec<_>>())?;
-        name(&mut params, region.as_str(), &certificate::uri(&self.cluster, region.as_str()))?;
+        set_names(&mut params, region.as_str(), &certificate::uri(&self.cluster, region.as_str()))?;
         params.is_ca = IsCa::ExplicitNoCa;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages =
@@ -153,21 +160,26 @@ impl Authority {
         // A region may be called `ca`, but no region's name has an underscore.
         let name = if region.as_str() == "ca" { "ca_region" } else { region.as_str() };
         let files = IssuedFiles::named(&self.directory, name);
-        files.write(&params.signed_by(&key, &self.issuer)?, &key).map(|()| files)
+        files.write(&params.signed_by(&key, &self.issuer)?, &key)?;
+        Ok(files)
     }
 }
 
 /// Describes an authority. Its name includes part of its key, so that an old and a new one differ.
-fn own_params(cluster: &str, key: &KeyPair) -> Result<CertificateParams, rcgen::Error> {
+fn authority_params(cluster: &str, key: &KeyPair) -> Result<CertificateParams, rcgen::Error> {
     let tag = key.der_bytes().last_chunk().copied().map_or(0, u32::from_be_bytes);
     let mut params = CertificateParams::default();
-    name(&mut params, &format!("{COMMON_NAME_PREFIX}{tag:08x}"), &certificate::uri(cluster, ""))?;
+    set_names(
+        &mut params,
+        &format!("{COMMON_NAME_PREFIX}{tag:08x}"),
+        &certificate::uri(cluster, ""),
+    )?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)
 }
 
-fn name(params: &mut CertificateParams, common: &str, uri: &str) -> Result<(), rcgen::Error> {
+fn set_names(params: &mut CertificateParams, common: &str, uri: &str) -> Result<(), rcgen::Error> {
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common);
     params.subject_alt_names.push(SanType::URI(uri.try_into()?));
@@ -180,7 +192,8 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), TlsError> {
         file.write_all(text.as_bytes())?;
         file.as_file().set_permissions(Permissions::from_mode(mode))?;
         file.as_file().sync_all()?;
-        Ok(file.persist(path).map(drop)?)
+        file.persist(path)?;
+        Ok(())
     };
     replace().map_err(|cause| TlsError::Write { path: path.to_owned(), cause })
 }

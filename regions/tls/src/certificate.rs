@@ -17,6 +17,8 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 /// The DER tag of a certificate's version.
 const VERSION_TAG: u8 = 0xa0;
 
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
 const SCHEME: &str = "tombolo://";
 
 pub(crate) type Certificate = CertificateDer<'static>;
@@ -30,27 +32,20 @@ pub(crate) struct PemFile {
 
 impl PemFile {
     pub(crate) fn read(path: &Path) -> Result<Self, TlsError> {
-        let mut bytes = Vec::new();
-        let read = File::open(path).and_then(|file| {
-            let length = file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
-            if length as u64 > FILE_BYTES_MAX {
-                Err(io::ErrorKind::FileTooLarge.into())
-            } else {
-                Ok(())
-            }
-        });
-        read.map_err(|cause| TlsError::Read { path: path.to_owned(), cause })?;
+        let bytes =
+            read_bounded(path).map_err(|cause| TlsError::Read { path: path.to_owned(), cause })?;
         // Some editors add a byte order mark.
-        let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes).to_vec();
+        let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes).to_vec();
         Ok(Self { path: path.to_owned(), bytes })
     }
 
     /// Returns at least one certificate.
     pub(crate) fn certificates(&self) -> Result<Vec<Certificate>, TlsError> {
         let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.bytes).collect();
-        let is_valid =
-            |all: &Vec<Certificate>| !all.is_empty() && all.iter().all(|it| issuance(it).is_some());
-        all.ok().filter(is_valid).ok_or_else(|| self.malformed("certificate"))
+        match all {
+            Ok(all) if !all.is_empty() && all.iter().all(|der| issuance(der).is_some()) => Ok(all),
+            _ => Err(self.malformed("certificate")),
+        }
     }
 
     pub(crate) fn key(&self) -> Result<PrivateKeyDer<'static>, TlsError> {
@@ -58,8 +53,36 @@ impl PemFile {
         key.map_err(|_| self.malformed("unencrypted private key"))
     }
 
+    /// Returns the error for a file without the `expected` content. It omits the parser's cause, which may quote a key.
     pub(crate) fn malformed(&self, expected: &'static str) -> TlsError {
         TlsError::Malformed { path: self.path.clone(), expected }
+    }
+}
+
+fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > FILE_BYTES_MAX {
+        return Err(io::ErrorKind::FileTooLarge.into());
+    }
+    Ok(bytes)
+}
+
+/// Returns true if the encoding `der` has `part` anywhere.
+pub(crate) fn contains(der: &[u8], part: &[u8]) -> bool {
+    der.windows(part.len()).any(|window| window == part)
+}
+
+/// The parts of a name such as `tombolo://shop/eu-west`.
+pub(crate) struct UriName {
+    pub(crate) cluster: String,
+    region: String,
+}
+
+impl UriName {
+    fn parse(uri: &str) -> Option<Self> {
+        let (cluster, region) = uri.strip_prefix(SCHEME)?.split_once('/')?;
+        Some(Self { cluster: cluster.to_owned(), region: region.to_owned() })
     }
 }
 
@@ -68,11 +91,10 @@ pub(crate) fn uri(cluster: &str, region: &str) -> String {
     format!("{SCHEME}{cluster}/{region}")
 }
 
-/// Returns the cluster and the region of each Tombolo name in a certificate.
-pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<(String, String)> {
+/// Returns each Tombolo name in a certificate.
+pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<UriName> {
     let Ok(parsed) = webpki::EndEntityCert::try_from(certificate) else { return Vec::new() };
-    let names = parsed.valid_uri_names().filter_map(|it| it.strip_prefix(SCHEME)?.split_once('/'));
-    names.map(|(cluster, region)| (cluster.to_owned(), region.to_owned())).collect()
+    parsed.valid_uri_names().filter_map(UriName::parse).collect()
 }
 
 /// Returns the one region of `cluster` that a certificate names. It must be `expected`, if that is given.
@@ -82,22 +104,26 @@ pub(crate) fn region(
     expected: Option<RegionId>,
 ) -> Result<RegionId, HandshakeError> {
     let names = names(certificate);
-    let region = match names.as_slice() {
-        [(found, region)] if found == cluster => region.parse().ok(),
-        _ => None,
-    };
-    region.filter(|region| expected.is_none_or(|expected| expected == *region)).ok_or_else(|| {
-        let found: Vec<_> =
-            names.iter().take(2).map(|(cluster, region)| uri(cluster, region)).collect();
-        HandshakeError::WrongName {
-            expected: uri(cluster, expected.as_ref().map_or("REGION", RegionId::as_str)),
-            found: if found.is_empty() {
-                "no region".to_owned()
-            } else {
-                found.join(" and ").escape_debug().to_string()
-            },
-        }
+    if let [name] = names.as_slice()
+        && name.cluster == cluster
+        && let Ok(region) = name.region.parse::<RegionId>()
+        && expected.is_none_or(|expected| expected == region)
+    {
+        return Ok(region);
+    }
+    Err(HandshakeError::WrongName {
+        expected: uri(cluster, expected.as_ref().map_or("REGION", RegionId::as_str)),
+        found: describe(&names),
     })
+}
+
+/// Lists the first two names for a message. The other side has chosen them, so they are escaped.
+fn describe(names: &[UriName]) -> String {
+    if names.is_empty() {
+        return "no region".to_owned();
+    }
+    let uris: Vec<_> = names.iter().take(2).map(|name| uri(&name.cluster, &name.region)).collect();
+    uris.join(" and ").escape_debug().to_string()
 }
 
 /// The issuer of a certificate, and its validity in seconds since 1970.
@@ -111,27 +137,27 @@ pub(crate) struct Issuance {
 /// Reads the issuer and the validity of a certificate (RFC 5280, section 4.1).
 pub(crate) fn issuance(certificate: &CertificateDer<'_>) -> Option<Issuance> {
     let signed = fields(fields(certificate)?.first()?)?;
-    // The version is optional. The serial number and the algorithm follow it.
     let has_version = signed.first()?.starts_with(&[VERSION_TAG]);
-    let [issuer, validity, ..] = signed.get(2 + usize::from(has_version)..)? else { return None };
-    let validity = fields(validity)?;
+    let after_version = if has_version { &signed[1..] } else { &signed[..] };
+    let [_serial_number, _algorithm, issuer, validity, ..] = after_version else { return None };
+    let [start, end, ..] = &fields(validity)?[..] else { return None };
     Some(Issuance {
         issuer: issuer.clone(),
-        start_s: yasna::parse_der(validity.first()?, time_s).ok()?,
-        end_s: yasna::parse_der(validity.get(1)?, time_s).ok()?,
+        start_s: yasna::parse_der(start, time_s).ok()?,
+        end_s: yasna::parse_der(end, time_s).ok()?,
     })
 }
 
 /// Splits a DER sequence into its encoded fields.
 #[expect(clippy::redundant_closure_for_method_calls, reason = "a method's path fixes one lifetime")]
 fn fields(sequence: &[u8]) -> Option<Vec<Vec<u8>>> {
-    yasna::parse_der(sequence, |it| it.collect_sequence_of(|field| field.read_der())).ok()
+    yasna::parse_der(sequence, |reader| reader.collect_sequence_of(|field| field.read_der())).ok()
 }
 
 fn time_s(reader: BERReader<'_, '_>) -> ASN1Result<i64> {
-    Ok(if reader.lookahead_tag()? == yasna::tags::TAG_UTCTIME {
-        reader.read_utctime()?.datetime().unix_timestamp()
+    if reader.lookahead_tag()? == yasna::tags::TAG_UTCTIME {
+        Ok(reader.read_utctime()?.datetime().unix_timestamp())
     } else {
-        reader.read_generalized_time()?.datetime().unix_timestamp()
-    })
+        Ok(reader.read_generalized_time()?.datetime().unix_timestamp())
+    }
 }

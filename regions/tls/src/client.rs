@@ -27,7 +27,8 @@ pub(crate) fn authorities(
 /// Returns the TLS configuration of a client that calls `https` URLs.
 pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, TlsError> {
     let authorities = authorities(ca_file)?;
-    let roots = RootCerts::from(authorities.iter().map(|it| Certificate::from_der(it).to_owned()));
+    let roots =
+        RootCerts::from(authorities.iter().map(|der| Certificate::from_der(der).to_owned()));
     Ok(TlsConfig::builder()
         .root_certs(roots)
         .unversioned_rustls_crypto_provider(provider())

@@ -1,4 +1,6 @@
-//! Credentials are the TLS configurations that one reading of `[tls]` and its files gives. They never change.
+//! A reload must never pair a new certificate with an old key.
+//!
+//! So credentials hold all TLS configurations that one reading of `[tls]` and its files gives, and never change.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,8 +13,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use tombolo_settings::Settings;
-use tombolo_settings::{TlsMode, TlsSettings};
+use tombolo_settings::{Settings, TlsMode, TlsSettings};
 
 use crate::certificate::{self, Certificate, PemFile};
 use crate::verifier::{ListenerVerifier, Trust, fingerprint};
@@ -25,10 +26,20 @@ const PEER_PROTOCOLS: [&[u8]; 2] = [b"tombolo", &[b'-'; 96]];
 /// The contents of the files that the modes need.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct Files {
-    /// Authorities, certificate and key.
-    peers: Option<[PemFile; 3]>,
-    /// Certificate and key.
-    https: Option<[PemFile; 2]>,
+    peers: Option<PeerFiles>,
+    https: Option<IdentityFiles>,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+struct PeerFiles {
+    authorities: PemFile,
+    identity: IdentityFiles,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+struct IdentityFiles {
+    certificate: PemFile,
+    key: PemFile,
 }
 
 pub(crate) struct Credentials {
@@ -43,8 +54,8 @@ pub(crate) struct Credentials {
 pub(crate) struct PeerCredentials {
     pub(crate) dialler: Arc<ClientConfig>,
     pub(crate) listener: Arc<ServerConfig>,
-    listeners: Arc<ListenerVerifier>,
-    diallers: Arc<dyn ClientCertVerifier>,
+    listener_verifier: Arc<ListenerVerifier>,
+    dialler_verifier: Arc<dyn ClientCertVerifier>,
     own: Arc<CertifiedKey>,
     own_path: PathBuf,
 }
@@ -61,14 +72,20 @@ impl Files {
     pub(crate) fn read(tls: &TlsSettings) -> Result<Self, TlsError> {
         // The settings' own check has made sure that these paths are set.
         let read = |path: &Option<PathBuf>| PemFile::read(&path.clone().unwrap_or_default());
+        let identity = |certificate, key| -> Result<_, TlsError> {
+            Ok(IdentityFiles { certificate: read(certificate)?, key: read(key)? })
+        };
         let mut files = Self::default();
         if tls.replication != TlsMode::Off {
-            files.peers = Some([read(&tls.ca_file)?, read(&tls.cert_file)?, read(&tls.key_file)?]);
+            files.peers = Some(PeerFiles {
+                authorities: read(&tls.ca_file)?,
+                identity: identity(&tls.cert_file, &tls.key_file)?,
+            });
         }
         if tls.serves_https() {
             files.https = Some(match tls.https_cert_file {
-                Some(_) => [read(&tls.https_cert_file)?, read(&tls.https_key_file)?],
-                None => [read(&tls.cert_file)?, read(&tls.key_file)?],
+                Some(_) => identity(&tls.https_cert_file, &tls.https_key_file)?,
+                None => identity(&tls.cert_file, &tls.key_file)?,
             });
         }
         Ok(files)
@@ -77,60 +94,44 @@ impl Files {
 
 impl Credentials {
     pub(crate) fn new(settings: Settings, files: Files) -> Result<Self, TlsError> {
-        let mut credentials = Self {
-            settings,
-            files: Files::default(),
-            peers: None,
-            https: None,
-            https_fingerprint: None,
-            expiries: Vec::new(),
-        };
-        let expiries = |name, chain: &[Certificate]| -> Vec<_> {
-            chain.iter().filter_map(|der| CertificateExpiry::read(name, der)).collect()
-        };
-        let earliest = |name, chain: &[Certificate]| {
-            expiries(name, chain).into_iter().min_by_key(|it| it.end_s)
-        };
-        if let Some([authorities, own, key]) = &files.peers {
-            let peers = PeerCredentials::new(&credentials.settings, authorities, own, key)?;
-            credentials.expiries.extend(earliest("region", &peers.own.cert));
+        let mut expiries = Vec::new();
+        let mut peers = None;
+        if let Some(files) = &files.peers {
+            let credentials = PeerCredentials::new(&settings, files)?;
+            expiries.extend(CertificateExpiry::earliest("region", &credentials.own.cert));
             // An old authority may stay in the file beside its successor.
-            let authorities = expiries("authority", &authorities.certificates()?);
-            credentials.expiries.extend(authorities.into_iter().max_by_key(|it| it.end_s));
-            credentials.peers = Some(peers);
+            let authorities = files.authorities.certificates()?;
+            expiries.extend(CertificateExpiry::latest("authority", &authorities));
+            peers = Some(credentials);
         }
-        if let Some([own, key]) = &files.https {
-            let own = certified_key(own, key)?;
-            credentials.https_fingerprint = own.cert.first().map(fingerprint);
-            credentials.expiries.extend(earliest("https", &own.cert));
-            let mut config = ServerConfig::builder_with_provider(provider())
-                .with_safe_default_protocol_versions()?
-                .with_no_client_auth()
-                .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
-            config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-            credentials.https = Some(Arc::new(config));
+        let mut https = None;
+        let mut https_fingerprint = None;
+        if let Some(identity) = &files.https {
+            let own = certified_key(identity)?;
+            https_fingerprint = own.cert.first().map(fingerprint);
+            expiries.extend(CertificateExpiry::earliest("https", &own.cert));
+            https = Some(https_config(own)?);
         }
-        Ok(Self { files, ..credentials })
+        Ok(Self { settings, files, peers, https, https_fingerprint, expiries })
     }
 
     /// Checks that a peer with the same authorities would accept this region now, on either side.
     pub(crate) fn check_own(&self) -> Result<(), TlsError> {
         let Some(peers) = &self.peers else { return Ok(()) };
-        let verify = |side| peers.verify(side, &peers.own.cert);
-        let verified = verify(Side::Listener).and_then(|()| verify(Side::Dialler));
-        verified.map_err(|cause| TlsError::Untrusted { path: peers.own_path.clone(), cause })
+        for side in [Side::Listener, Side::Dialler] {
+            if let Err(cause) = peers.verify(side, &peers.own.cert) {
+                return Err(TlsError::Untrusted { path: peers.own_path.clone(), cause });
+            }
+        }
+        Ok(())
     }
 }
 
 impl PeerCredentials {
-    fn new(
-        settings: &Settings,
-        authorities: &PemFile,
-        own_file: &PemFile,
-        key: &PemFile,
-    ) -> Result<Self, TlsError> {
-        let own = certified_key(own_file, key)?;
-        let own_path = own_file.path.clone();
+    fn new(settings: &Settings, files: &PeerFiles) -> Result<Self, TlsError> {
+        let PeerFiles { authorities, identity } = files;
+        let own = certified_key(identity)?;
+        let own_path = identity.certificate.path.clone();
         let cluster = settings.cluster.id.as_str();
         let region = settings.region.name;
         if let Err(HandshakeError::WrongName { expected, found }) =
@@ -146,42 +147,59 @@ impl PeerCredentials {
         }
         let roots = Arc::new(roots);
         let algorithms = provider.signature_verification_algorithms;
-        let listeners = Arc::new(ListenerVerifier {
+        let listener_verifier = Arc::new(ListenerVerifier {
             trust: Trust::Authorities(Arc::clone(&roots)),
             algorithms,
         });
-        let diallers = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider));
-        let diallers = diallers.build().map_err(|_| malformed())?;
+        let dialler_verifier =
+            WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider));
+        let dialler_verifier = dialler_verifier.build().map_err(|_| malformed())?;
         let resolver = || Arc::new(SingleCertAndKey::from(Arc::clone(&own)));
 
         let mut dialler = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&TLS13])?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::<ListenerVerifier>::clone(&listeners))
+            .with_custom_certificate_verifier(Arc::<ListenerVerifier>::clone(&listener_verifier))
             .with_client_cert_resolver(resolver());
         dialler.alpn_protocols = PEER_PROTOCOLS.map(<[u8]>::to_vec).into();
         let mut listener = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13])?
-            .with_client_cert_verifier(Arc::clone(&diallers))
+            .with_client_cert_verifier(Arc::clone(&dialler_verifier))
             .with_cert_resolver(resolver());
         // A resumed session would skip the check of certificates.
-        (dialler.resumption, listener.send_tls13_tickets) = (Resumption::disabled(), 0);
+        dialler.resumption = Resumption::disabled();
+        listener.send_tls13_tickets = 0;
         let dialler = Arc::new(dialler);
         let listener = Arc::new(listener);
-        Ok(Self { dialler, listener, listeners, diallers, own, own_path })
+        Ok(Self { dialler, listener, listener_verifier, dialler_verifier, own, own_path })
     }
 
     /// Verifies the `chain` that a region shows on `side` of a connection.
     pub(crate) fn verify(&self, side: Side, chain: &[Certificate]) -> Result<(), HandshakeError> {
-        let (own, rest) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
-        Ok(match side {
-            Side::Listener => self.listeners.verify(own, rest, UnixTime::now()),
-            Side::Dialler => self.diallers.verify_client_cert(own, rest, UnixTime::now()).map(drop),
-        }?)
+        let (own, intermediates) =
+            chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
+        let now = UnixTime::now();
+        match side {
+            Side::Listener => self.listener_verifier.verify(own, intermediates, now)?,
+            Side::Dialler => {
+                self.dialler_verifier.verify_client_cert(own, intermediates, now)?;
+            }
+        }
+        Ok(())
     }
 }
 
-fn certified_key(certificate: &PemFile, key: &PemFile) -> Result<Arc<CertifiedKey>, TlsError> {
+fn https_config(own: Arc<CertifiedKey>) -> Result<Arc<ServerConfig>, TlsError> {
+    let mut config = ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok(Arc::new(config))
+}
+
+fn certified_key(identity: &IdentityFiles) -> Result<Arc<CertifiedKey>, TlsError> {
+    let IdentityFiles { certificate, key } = identity;
     let certified = CertifiedKey::from_der(certificate.certificates()?, key.key()?, &provider());
     certified.map(Arc::new).map_err(|cause| TlsError::KeyMismatch {
         key: key.path.clone(),

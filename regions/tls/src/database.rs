@@ -1,4 +1,6 @@
-//! The TLS configuration for a database, which checks what libpq's `sslmode` asks for.
+//! A database's URL chooses the checks of its certificate with libpq's `sslmode`, but rustls always makes them all.
+//!
+//! This verifier makes only the chosen ones. For example, `verify-ca` checks the chain and not the host's name.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -85,22 +85,17 @@ impl From<io::Error> for HandshakeError {
 impl HandshakeError {
     /// Returns the kind under which it is counted. A closed connection is no refusal.
     pub(crate) fn refusal(&self) -> Option<Refusal> {
-        use CertificateError as C;
-        use rustls::Error as E;
+        use CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext};
+        use rustls::Error::{InvalidCertificate, NoCertificatesPresented};
         Some(match self {
             Self::Closed => return None,
             Self::PlainText => Refusal::PlainText,
             Self::Timeout => Refusal::Timeout,
             Self::WrongName { .. } => Refusal::WrongName,
-            Self::Protocol(E::InvalidCertificate(
-                C::Expired
-                | C::ExpiredContext { .. }
-                | C::NotValidYet
-                | C::NotValidYetContext { .. },
+            Self::Protocol(InvalidCertificate(
+                Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. },
             )) => Refusal::Expired,
-            Self::Protocol(E::InvalidCertificate(_) | E::NoCertificatesPresented) => {
-                Refusal::Untrusted
-            }
+            Self::Protocol(InvalidCertificate(_) | NoCertificatesPresented) => Refusal::Untrusted,
             Self::Protocol(_) => Refusal::Protocol,
         })
     }

@@ -1,4 +1,4 @@
-//! The end of a certificate, and how long before it the warnings begin.
+//! The warnings about a certificate must begin early enough to renew it.
 //!
 //! A person needs weeks to renew a certificate on every machine, so the notice is 60 days. But a certificate of
 //! 24 hours would then warn all its life. Programs renew such certificates with a third of their life left, so
@@ -29,7 +29,22 @@ pub struct CertificateExpiry {
 
 #[expect(clippy::cast_precision_loss, reason = "a float holds the seconds of millions of years")]
 impl CertificateExpiry {
-    pub(crate) fn read(certificate: &'static str, der: &CertificateDer<'_>) -> Option<Self> {
+    /// Returns the first end among `certificates`.
+    pub(crate) fn earliest(
+        name: &'static str,
+        certificates: &[CertificateDer<'_>],
+    ) -> Option<Self> {
+        let expiries = certificates.iter().filter_map(|der| Self::read(name, der));
+        expiries.min_by_key(|expiry| expiry.end_s)
+    }
+
+    /// Returns the last end among `certificates`.
+    pub(crate) fn latest(name: &'static str, certificates: &[CertificateDer<'_>]) -> Option<Self> {
+        let expiries = certificates.iter().filter_map(|der| Self::read(name, der));
+        expiries.max_by_key(|expiry| expiry.end_s)
+    }
+
+    fn read(certificate: &'static str, der: &CertificateDer<'_>) -> Option<Self> {
         let issuance = certificate::issuance(der)?;
         Some(Self { certificate, end_s: issuance.end_s, notice_s: notice_s(&issuance) })
     }
@@ -52,8 +67,8 @@ impl CertificateExpiry {
 
 fn notice_s(issuance: &Issuance) -> i64 {
     let life_s = issuance.end_s.saturating_sub(issuance.start_s);
-    let own = COMMON_NAME_PREFIX.as_bytes();
-    let is_from_own_authority = issuance.issuer.windows(own.len()).any(|part| part == own);
+    let is_from_own_authority =
+        certificate::contains(&issuance.issuer, COMMON_NAME_PREFIX.as_bytes());
     if is_from_own_authority && life_s > DAILY_LIFE_S {
         NOTICE_S
     } else {

@@ -22,8 +22,12 @@ use crate::certificate::{self, Certificate};
 use crate::credentials::Credentials;
 use crate::{HandshakeError, Tls};
 
-/// The start of a TLS handshake. No request begins so, and no hello has the length that it would spell.
-const CLIENT_HELLO: [u8; 3] = [0x16, 0x03, 0x01];
+/// The starts of a TLS handshake, whose record has the minor version 1 or 3. No request begins with these bytes, and
+/// no hello of a region has the length that they would spell.
+const HANDSHAKE_STARTS: [[u8; 3]; 2] = [[0x16, 0x03, 0x01], [0x16, 0x03, 0x03]];
+
+/// The pause between two looks at a connection's first bytes. Peeking does not wait for further ones.
+const PEEK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The pause between two trial handshakes with a peer.
 const TRIAL_INTERVAL: Duration = Duration::from_secs(1);
@@ -67,7 +71,8 @@ pub struct PlainConnection(Tls);
 
 impl Drop for PlainConnection {
     fn drop(&mut self) {
-        (self.0).0.plain_peers.fetch_sub(1, Ordering::Relaxed);
+        let Self(Tls(state)) = self;
+        state.plain_peers.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -82,7 +87,7 @@ impl Tls {
         let credentials = self.0.credentials.load_full();
         let address = stream.peer_addr().ok();
         let is_on = credentials.settings.tls.mode(listener) != TlsMode::Off;
-        let config = credentials.https.clone().filter(|_| is_on);
+        let config = if is_on { credentials.https.clone() } else { None };
         let accepted = timeout(wait, accept(config.map(TlsAcceptor::from), stream)).await;
         let accepted = accepted.unwrap_or(Err(HandshakeError::Timeout));
         accepted.inspect_err(|error| self.record(listener, address, error))
@@ -109,7 +114,7 @@ impl Tls {
 
     /// Proves this region to `peer` on `stream`, and checks the peer's certificate.
     ///
-    /// The peer checks this region's afterwards, so its refusal shows only in the first read.
+    /// The peer checks this region's certificate afterwards, so its refusal shows only in the first read.
     pub async fn connect(
         &self,
         stream: TcpStream,
@@ -119,10 +124,10 @@ impl Tls {
         let address = stream.peer_addr()?;
         let peers = credentials.peers.as_ref().ok_or(HandshakeError::Closed)?;
         let connector = TlsConnector::from(Arc::clone(&peers.dialler));
-        let connected = connector.connect(ServerName::from(address.ip()), stream).await;
-        let connected = connected.map_err(HandshakeError::from);
-        let identified =
-            connected.and_then(|it| identify(&credentials, Box::new(it.into()), Some(peer)));
+        let identified = match connector.connect(ServerName::from(address.ip()), stream).await {
+            Ok(stream) => identify(&credentials, Box::new(stream.into()), Some(peer)),
+            Err(error) => Err(error.into()),
+        };
         identified.inspect_err(|error| self.record(Listener::Replication, Some(address), error))
     }
 
@@ -146,7 +151,9 @@ impl Tls {
     ) {
         // This state holds the sender, so the signal never closes.
         match reloads {
-            Some(mut reloads) => drop(reloads.changed().await),
+            Some(mut reloads) => {
+                reloads.changed().await.ok();
+            }
             // A plain connection that follows a failed handshake must not be replaced at once.
             None if self.mode(Listener::Replication) != TlsMode::Off => sleep(TRIAL_INTERVAL).await,
             None => {}
@@ -218,24 +225,35 @@ async fn accept(
     stream: TcpStream,
 ) -> Result<Accepted<Box<TlsStream>>, HandshakeError> {
     let Some(acceptor) = acceptor else { return Ok(Accepted::Plain(stream)) };
-    let mut first = [0; CLIENT_HELLO.len()];
-    loop {
-        match stream.peek(&mut first).await? {
-            0 => return Err(HandshakeError::Closed),
-            // The record's minor version is 1 or 3.
-            _ if matches!(first, CLIENT_HELLO | [0x16, 0x03, 0x03]) => break,
-            length if first[..length] != CLIENT_HELLO[..length] => {
-                return Ok(Accepted::Plain(stream));
-            }
-            // Peeking does not wait for further bytes.
-            _ => sleep(Duration::from_millis(10)).await,
-        }
+    if !begins_handshake(&stream).await? {
+        return Ok(Accepted::Plain(stream));
     }
-    Ok(Accepted::Tls(Box::new(acceptor.accept(stream).await?.into())))
+    let stream = acceptor.accept(stream).await?;
+    Ok(Accepted::Tls(Box::new(stream.into())))
 }
 
+/// Waits until the first bytes tell TLS from plain text. It consumes none of them.
+async fn begins_handshake(stream: &TcpStream) -> Result<bool, HandshakeError> {
+    let mut first = [0; 3];
+    loop {
+        let length = stream.peek(&mut first).await?;
+        if length == 0 {
+            return Err(HandshakeError::Closed);
+        }
+        if HANDSHAKE_STARTS.contains(&first) {
+            return Ok(true);
+        }
+        if !HANDSHAKE_STARTS.iter().any(|start| start.starts_with(&first[..length])) {
+            return Ok(false);
+        }
+        sleep(PEEK_INTERVAL).await;
+    }
+}
+
+/// Returns the certificates that the other side has shown, its own first.
 fn chain(stream: &TlsStream) -> &[Certificate] {
-    stream.get_ref().1.peer_certificates().unwrap_or_default()
+    let (_socket, session) = stream.get_ref();
+    session.peer_certificates().unwrap_or_default()
 }
 
 fn identify(
@@ -243,7 +261,7 @@ fn identify(
     stream: Box<TlsStream>,
     expected: Option<RegionId>,
 ) -> Result<PeerStream, HandshakeError> {
-    let own = chain(&stream).first().ok_or(rustls::Error::NoCertificatesPresented)?;
-    let region = certificate::region(own, credentials.settings.cluster.id.as_str(), expected)?;
+    let shown = chain(&stream).first().ok_or(rustls::Error::NoCertificatesPresented)?;
+    let region = certificate::region(shown, credentials.settings.cluster.id.as_str(), expected)?;
     Ok(PeerStream { stream, region })
 }

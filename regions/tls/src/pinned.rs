@@ -38,5 +38,6 @@ pub async fn connect_pinned(stream: TcpStream, fingerprint: String) -> io::Resul
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_no_client_auth();
     config.resumption = Resumption::disabled();
-    Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?.into()))
+    let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await?;
+    Ok(Box::new(stream.into()))
 }

@@ -1,3 +1,5 @@
+//! A stranger, such as a port scanner, can cause any number of refusals, and must not flood the log.
+//!
 //! Every refused handshake is counted. The log gets at most one line a second for each kind.
 
 use core::time::Duration;
@@ -50,21 +52,28 @@ impl Refusal {
 
 /// A counter of events that a stranger can cause, and so must not flood the log.
 #[derive(Debug, Default)]
-pub struct Throttle(Mutex<(u64, Option<Instant>)>);
+pub struct Throttle(Mutex<ThrottleState>);
+
+#[derive(Debug, Default)]
+struct ThrottleState {
+    total: u64,
+    logged_at: Option<Instant>,
+}
 
 impl Throttle {
     /// Counts an event. Returns the total if this one should be logged.
     pub fn count(&self) -> Option<u64> {
-        let (total, logged_at) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        *total += 1;
-        logged_at.is_none_or(|at| at.elapsed() >= LOG_INTERVAL_MIN).then(|| {
-            *logged_at = Some(Instant::now());
-            *total
-        })
+        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        state.total += 1;
+        if state.logged_at.is_some_and(|at| at.elapsed() < LOG_INTERVAL_MIN) {
+            return None;
+        }
+        state.logged_at = Some(Instant::now());
+        Some(state.total)
     }
 
     /// Returns the number of events.
     pub fn total(&self) -> u64 {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).0
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).total
     }
 }

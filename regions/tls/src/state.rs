@@ -1,4 +1,6 @@
-//! The TLS state of a region: its current credentials, their reload, and its counters.
+//! Certificates are renewed while a region runs, and a reload may find a new certificate beside its old key.
+//!
+//! So the region keeps its credentials until a whole new set is valid. This state holds them, and the counters of TLS.
 
 use core::fmt;
 use core::sync::atomic::{AtomicUsize, Ordering};
@@ -7,17 +9,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
 use tokio::sync::watch;
-use tombolo_settings::Settings;
-use tombolo_settings::{Listener, TlsMode};
+use tombolo_settings::{Listener, Settings, TlsMode};
 
 use crate::credentials::{Credentials, Files};
 use crate::{CertificateExpiry, HandshakeError, Refusal, Throttle, TlsError};
 
 /// A region's TLS. Cloning shares it.
 #[derive(Clone)]
-pub struct Tls(pub(crate) Arc<State>);
+pub struct Tls(pub(crate) Arc<TlsState>);
 
-pub(crate) struct State {
+pub(crate) struct TlsState {
     pub(crate) credentials: ArcSwap<Credentials>,
     /// Signals after the credentials were replaced.
     pub(crate) reloaded: watch::Sender<()>,
@@ -42,7 +43,7 @@ impl Tls {
         if let Err(error) = credentials.check_own() {
             tracing::warn!(%error, "other regions will refuse this region's certificate");
         }
-        Ok(Self(Arc::new(State {
+        Ok(Self(Arc::new(TlsState {
             reload: Mutex::new(Reload { wanted: settings.clone(), failure: None }),
             credentials: ArcSwap::from_pointee(credentials),
             reloaded: watch::Sender::new(()),
@@ -55,8 +56,10 @@ impl Tls {
     ///
     /// After an error the former credentials stay in use, and later calls try again. Each new error is logged.
     pub fn reload(&self, newer: Option<&Settings>) -> Result<bool, TlsError> {
-        let wanted = self.reload_state().wanted.clone();
-        let wanted = newer.map_or(Ok(wanted.clone()), |newer| wanted.with_tls_of(newer))?;
+        let mut wanted = self.reload_state().wanted.clone();
+        if let Some(newer) = newer {
+            wanted = wanted.with_tls_of(newer)?;
+        }
         let result = self.replace(wanted.clone());
         let failure = result.as_ref().err().map(ToString::to_string);
         let before = core::mem::replace(&mut *self.reload_state(), Reload { wanted, failure });

@@ -57,7 +57,8 @@ impl ServerCertVerifier for ListenerVerifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.verify(own, intermediates, now).map(|()| ServerCertVerified::assertion())
+        self.verify(own, intermediates, now)?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(

@@ -1,4 +1,4 @@
-//! Tests certificates from files to handshakes, over loopback.
+//! These tests follow certificates from files to handshakes, over loopback.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 
 use std::fs;
@@ -14,8 +14,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
-use tombolo_settings::Settings;
-use tombolo_settings::{Listener, TlsMode};
+use tombolo_settings::{Listener, Settings, TlsMode};
 use tombolo_tls::{Accepted, Authority, HandshakeError, Refusal, Tls, Validity};
 
 fn id(name: &str) -> RegionId {
@@ -49,11 +48,12 @@ fn issued() -> TempDir {
 async fn sockets() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let near = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-    (near, listener.accept().await.unwrap().0)
+    let (far, _) = listener.accept().await.unwrap();
+    (near, far)
 }
 
 /// Returns the regions that the dialler and the listener each find at the other end.
-async fn meet(dialler: &Tls, expected: &str, listener: &Tls) -> Result<[RegionId; 2], String> {
+async fn handshake(dialler: &Tls, expected: &str, listener: &Tls) -> Result<[RegionId; 2], String> {
     let (near, far) = sockets().await;
     let deadline = Instant::now() + Duration::from_secs(30);
     match tokio::join!(dialler.connect(near, id(expected)), listener.accept_peer(far, deadline)) {
@@ -99,7 +99,7 @@ async fn an_outside_authority_may_sign_through_an_intermediate_one() {
         outside(&[ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth]);
     let a = load(&directory, "a");
     let b = load(&directory, "b");
-    assert_eq!(meet(&a, "b", &b).await, Ok([id("b"), id("a")]));
+    assert_eq!(handshake(&a, "b", &b).await, Ok([id("b"), id("a")]));
     // The intermediate certificate ends first.
     assert_eq!(format!("{:.0}", a.expiries()[0].days_left()), "5");
 }
@@ -119,7 +119,7 @@ async fn a_certificate_for_servers_only_cannot_dial() {
     let directory = outside(&[ExtendedKeyUsagePurpose::ServerAuth]);
     let a = load(&directory, "a");
     let b = load(&directory, "b");
-    assert!(meet(&a, "b", &b).await.is_err());
+    assert!(handshake(&a, "b", &b).await.is_err());
     assert_eq!(b.refusals(Listener::Replication, Refusal::Untrusted), 1);
 }
 
@@ -129,15 +129,15 @@ async fn a_dialler_refuses_another_region_and_another_authority() {
     let other = issued();
     let a = load(&own, "a");
     assert_eq!(
-        meet(&a, "c", &load(&own, "b")).await.unwrap_err(),
+        handshake(&a, "c", &load(&own, "b")).await.unwrap_err(),
         "the certificate is for tombolo://tombolo/b, not for tombolo://tombolo/c"
     );
     assert_eq!(
-        meet(&a, "b", &load(&other, "b")).await.unwrap_err(),
+        handshake(&a, "b", &load(&other, "b")).await.unwrap_err(),
         "the certificate comes from an authority that is not trusted"
     );
-    let counts = [Refusal::WrongName, Refusal::Untrusted];
-    assert_eq!(counts.map(|refusal| a.refusals(Listener::Replication, refusal)), [1, 1]);
+    assert_eq!(a.refusals(Listener::Replication, Refusal::WrongName), 1);
+    assert_eq!(a.refusals(Listener::Replication, Refusal::Untrusted), 1);
 }
 
 #[tokio::test]
@@ -160,7 +160,7 @@ async fn a_refused_reload_keeps_the_former_files() {
     let refused = async |reason: &str| {
         let error = a.reload(None).unwrap_err().to_string();
         assert!(error.contains(reason) && a.has_failed_reload(), "{error}");
-        assert_eq!(meet(&a, "b", &b).await, Ok([id("b"), id("a")]));
+        assert_eq!(handshake(&a, "b", &b).await, Ok([id("b"), id("a")]));
     };
     assert!(!a.reload(None).unwrap());
     copy(other.path().join("a.key"), "a.key");
@@ -180,7 +180,8 @@ async fn a_refused_reload_keeps_the_former_files() {
     refused("the certificate is not valid yet").await;
 
     authority.issue(id("a"), &[], valid).unwrap();
-    assert!(a.reload(None).unwrap() && !a.has_failed_reload());
+    assert!(a.reload(None).unwrap());
+    assert!(!a.has_failed_reload());
 }
 
 #[test]
