@@ -1,7 +1,7 @@
-//! A function's argument reaches it as JSON, in which no number is rounded.
+//! JavaScript would round a number such as 9007199254740993, and a resolver would then change the data.
 //!
-//! A number that a double would change is taken out of the text, and a placeholder from 2^53 on takes its
-//! place. No other number is that large, so the sandbox can put it back as a `JSON.rawJSON`.
+//! So a number that a double would change is taken out of the argument's JSON, and a placeholder from 2^53 on takes its
+//! place. No other number is that large, so the sandbox can put the original back as a `JSON.rawJSON`.
 
 use tombolo_causality::rfc3339;
 use tombolo_datatypes::JsonText;
@@ -13,7 +13,10 @@ const FIRST_PLACEHOLDER: u64 = 1 << 53;
 /// The largest integer that arithmetic can tell from its neighbours.
 const SAFE_INTEGER: f64 = 9_007_199_254_740_991.0;
 
-/// The list of writes.
+/// A double keeps every decimal number with this many digits.
+const EXACT_DIGITS: usize = 15;
+
+/// The list of writes that a function gets.
 pub(crate) struct Arguments {
     pub(crate) json: String,
     /// The numbers that the placeholders stand for.
@@ -23,26 +26,27 @@ pub(crate) struct Arguments {
 impl Arguments {
     pub(crate) fn new(writes: &[Input]) -> Self {
         let mut arguments = Self { json: "[".to_owned(), numbers: Vec::new() };
-        for (nth, Input { value, written }) in writes.iter().enumerate() {
-            arguments.json.push_str(if nth == 0 { "{\"value\":" } else { ",{\"value\":" });
-            arguments.add(value.as_ref().map_or("null", JsonText::as_str));
-            arguments.json.extend([
-                if value.is_some() { ",\"deleted\":false" } else { ",\"deleted\":true" },
-                ",\"region\":\"",
-                written.dot.replica.region.as_str(),
-                "\",\"written_at\":\"",
-                &rfc3339::text(written.stamp.millis()),
-                "\"}",
-            ]);
+        for (index, write) in writes.iter().enumerate() {
+            if index > 0 {
+                arguments.json.push(',');
+            }
+            arguments.add_write(write);
         }
         arguments.json.push(']');
         arguments
     }
 
+    fn add_write(&mut self, Input { value, written }: &Input) {
+        self.json.push_str(r#"{"value":"#);
+        self.add_value(value.as_ref().map_or("null", JsonText::as_str));
+        self.json.extend([r#","deleted":"#, if value.is_none() { "true" } else { "false" }]);
+        self.json.extend([r#","region":""#, written.dot.replica.region.as_str(), "\""]);
+        self.json.extend([r#","written_at":""#, &rfc3339::text(written.stamp.millis()), "\"}"]);
+    }
+
     /// Appends a valid, compact JSON text.
-    fn add(&mut self, mut rest: &str) {
-        while let Some(start) = rest.find(|it: char| it == '"' || it == '-' || it.is_ascii_digit())
-        {
+    fn add_value(&mut self, mut rest: &str) {
+        while let Some(start) = rest.find(starts_string_or_number) {
             let (before, from) = rest.split_at(start);
             let (token, after) = from.split_at(token_length(from));
             self.json.push_str(before);
@@ -59,28 +63,34 @@ impl Arguments {
     }
 }
 
+fn starts_string_or_number(character: char) -> bool {
+    matches!(character, '"' | '-' | '0'..='9')
+}
+
 /// Returns the length of the string or the number that `text` begins with.
 fn token_length(text: &str) -> usize {
     if !text.starts_with('"') {
         return text.find([',', ']', '}']).unwrap_or(text.len());
     }
-    let mut is_escaped = true;
-    let end = text.bytes().position(|byte| {
-        let is_end = byte == b'"' && !is_escaped;
+    let mut is_escaped = false;
+    for (index, byte) in text.bytes().enumerate().skip(1) {
+        if byte == b'"' && !is_escaped {
+            return index + 1;
+        }
         is_escaped = byte == b'\\' && !is_escaped;
-        is_end
-    });
-    end.map_or(text.len(), |end| end + 1)
+    }
+    text.len()
 }
 
 /// Returns true if the nearest double is a safe one, and prints as the same number.
 fn fits_a_double(number: &str) -> bool {
-    if number.len() <= 15 && !number.contains(['e', 'E']) {
+    if number.len() <= EXACT_DIGITS && !number.contains(['e', 'E']) {
         return true;
     }
-    let double = number.parse::<f64>().ok().filter(|double| double.abs() <= SAFE_INTEGER);
-    double.is_some_and(|double| {
-        let printed = JsonText::from_checked(&format!("{double:e}"));
-        printed.is_equivalent(&JsonText::from_checked(number))
-    })
+    let Ok(double) = number.parse::<f64>() else { return false };
+    if double.abs() > SAFE_INTEGER {
+        return false;
+    }
+    let printed = JsonText::from_checked(&format!("{double:e}"));
+    printed.is_equivalent(&JsonText::from_checked(number))
 }

@@ -1,7 +1,7 @@
 //! This crate runs the functions of custom resolvers, which are JavaScript, in `QuickJS`.
 //!
-//! Every call gets a fresh runtime without a clock, chance or I/O, and its limits count steps and bytes. So
-//! equal inputs give equal results. Only the binary and tests name this crate.
+//! All regions must get the same result from the same writes. So every call gets a fresh runtime without a clock, random
+//! numbers or I/O, and its limits count steps and bytes. Only the server, the binary and tests name this crate.
 
 mod arguments;
 mod meter;
@@ -34,11 +34,15 @@ impl Engine for QuickJs {
         let arguments = Arguments::new(writes);
         let text = Sandbox::run(watchdog, |sandbox| {
             let writes = sandbox.parse(arguments)?;
-            let result = sandbox.call(&sandbox.load(source)?, writes)?;
+            let resolve = sandbox.load(source)?;
+            let result = sandbox.call(&resolve, writes)?;
             sandbox.print(result, result_bytes_max)
         })?;
-        let parse = |text: String| JsonText::parse(text.as_bytes());
-        Ok(text.map(parse).transpose().map_err(|error| Fault::NotJson(error.fault.to_string()))?)
+        let Some(text) = text else { return Ok(None) };
+        match JsonText::parse(text.as_bytes()) {
+            Ok(value) => Ok(Some(value)),
+            Err(error) => Err(Fault::NotJson(error.fault.to_string()).into()),
+        }
     }
 }
 

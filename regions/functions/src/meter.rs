@@ -1,6 +1,6 @@
-//! The meter counts the steps of one call, and remembers the first limit that it reaches.
+//! A function could catch the error of a limit and go on, as in `try { 'a'.repeat(1e8) } catch { return 1 }`.
 //!
-//! A function can catch the error of a limit, but the call has failed all the same.
+//! So the meter counts the steps of one call, and remembers the first limit that it reaches. Such a call has failed.
 
 use std::cell::Cell;
 use std::fmt;
@@ -27,7 +27,7 @@ pub(crate) enum Limit {
 pub(crate) struct Meter {
     steps: Cell<u32>,
     reached: Cell<Option<Limit>>,
-    tosses: Cell<u32>,
+    generator: Cell<u32>,
 }
 
 impl Meter {
@@ -40,14 +40,19 @@ impl Meter {
         self.reached().is_some()
     }
 
-    /// Returns the next bit of a fixed, irregular sequence.
-    pub(crate) fn toss(&self) -> bool {
-        self.tosses.set(self.tosses.get().wrapping_mul(1_664_525).wrapping_add(1_013_904_223));
-        self.tosses.get() >> 31 == 1
+    /// Returns the next bit of a linear congruential generator. Every call of a function sees the same sequence.
+    pub(crate) fn next_bit(&self) -> bool {
+        const MULTIPLIER: u32 = 1_664_525;
+        const INCREMENT: u32 = 1_013_904_223;
+        let state = self.generator.get().wrapping_mul(MULTIPLIER).wrapping_add(INCREMENT);
+        self.generator.set(state);
+        state >> 31 == 1
     }
 
     pub(crate) fn reach(&self, limit: Limit) {
-        self.reached.set(self.reached().or(Some(limit)));
+        if self.reached().is_none() {
+            self.reached.set(Some(limit));
+        }
     }
 
     pub(crate) fn reached(&self) -> Option<Limit> {

@@ -28,7 +28,7 @@
   const arrayMethods = others(Array.prototype, words("length constructor at push pop keys values entries toString"));
   remove(globalThis, unwanted);
 
-  const size = (it) => (typeof it === "string" ? it.length / 16 : isArray(it) ? it.length : 0);
+  const size = (value) => (typeof value === "string" ? value.length / 16 : isArray(value) ? value.length : 0);
   const charge = (steps) => {
     if (count(steps < 1e9 ? steps | 0 : 1e9)) throw "a limit is reached";
   };
@@ -52,13 +52,13 @@
   // Only an array's length can be trusted.
   meter(Array.prototype, arrayMethods, sizes, (self) => (isArray(self) ? self : from(self)));
   const flatten = (list, depth, into) => {
-    list.forEach((it) => (depth >= 1 && isArray(it) ? flatten(it, depth - 1, into) : into.push(it)));
+    list.forEach((element) => (depth >= 1 && isArray(element) ? flatten(element, depth - 1, into) : into.push(element)));
     return into;
   };
   Array.prototype.flat = function (depth = 1) { return flatten(this, depth, []); };
   Array.prototype.flatMap = function (map, self) { return flatten(this.map(map, self), 1, []); };
   meter(Array, ["from"]);
-  meter(Object, ["assign"], (_, args) => sizes(undefined, args.slice(1).map((it) => ownKeys(Object(it)))));
+  meter(Object, ["assign"], (_, args) => sizes(undefined, args.slice(1).map((source) => ownKeys(Object(source)))));
   meter(Object, words("keys values entries getOwnPropertyNames"));
   meter(String.prototype, words("concat padEnd padStart repeat slice substr substring"));
   meter(String.prototype, words(
@@ -71,34 +71,35 @@
   meter(RegExp.prototype, ["exec"], (_, args) => (size(args[0]) < 256 ? size(args[0]) : 256));
   // The engine spreads a collection in one step, unless its iterator is written in JavaScript.
   for (const kind of [[], "", new Map(), new Set()]) {
-    const iterator = getPrototypeOf(kind[Symbol.iterator]()), next = iterator.next;
+    const iterator = getPrototypeOf(kind[Symbol.iterator]());
+    const next = iterator.next;
     iterator.next = function () { return apply(next, this, []); };
   }
   // These are the input's numbers that a double cannot hold. Each stays exact in a copy of a value.
   const rawNumbers = new Set();
-  JSON.parse = (text, reviver) => parse(text, rawNumbers.size === 0 ? reviver : function (name, it, context) {
-    if (rawNumbers.has(context.source)) it = rawJSON(context.source);
-    return typeof reviver === "function" ? apply(reviver, this, [name, it, context]) : it;
+  JSON.parse = (text, reviver) => parse(text, rawNumbers.size === 0 ? reviver : function (name, value, context) {
+    if (rawNumbers.has(context.source)) value = rawJSON(context.source);
+    return typeof reviver === "function" ? apply(reviver, this, [name, value, context]) : value;
   });
-  const restore = (it) => (rawNumbers.has(it?.rawJSON) && ownKeys(it).length === 1 ? rawJSON(it.rawJSON) : it);
+  const restore = (value) => (rawNumbers.has(value?.rawJSON) && ownKeys(value).length === 1 ? rawJSON(value.rawJSON) : value);
   meter(JSON, ["parse", "rawJSON"], (_, args) => 4 * size(args[0]));
-  JSON.stringify = (value, replacer, space) => {
-    const text = stringify(value, function (name, it) {
-      if (typeof replacer === "function") it = apply(replacer, this, [name, it]);
-      charge(size(name) + size(it));
-      return it;
+  JSON.stringify = (root, replacer, space) => {
+    const text = stringify(root, function (name, value) {
+      if (typeof replacer === "function") value = apply(replacer, this, [name, value]);
+      charge(size(name) + size(value));
+      return value;
     }, space);
-    return isArray(replacer) ? stringify(value, replacer, space) : text;
+    return isArray(replacer) ? stringify(root, replacer, space) : text;
   };
 
-  const check = (it) => {
-    const type = typeof it;
+  const check = (value) => {
+    const type = typeof value;
     if (type === "string") {
-      if (!it.isWellFormed()) throw "it contains half a surrogate pair";
+      if (!value.isWellFormed()) throw "it contains half a surrogate pair";
     } else if (type === "number") {
-      if (it - it !== 0) throw `it contains ${it}`;
-    } else if (type === "object" && it !== null && !isArray(it) && !isRawJSON(it)) {
-      const kind = apply(tag, it, []).slice(8, -1);
+      if (value - value !== 0) throw `it contains ${value}`;
+    } else if (type === "object" && value !== null && !isArray(value) && !isRawJSON(value)) {
+      const kind = apply(tag, value, []).slice(8, -1);
       if (kind !== "Object") throw `it contains an object of the class ${kind}`;
     } else if (type === "function" || type === "symbol") {
       throw `it contains a ${type}`;
@@ -106,19 +107,19 @@
   };
   return {
     // arguments.rs describes the placeholders.
-    parse: (text, numbers) => parse(text, numbers.length === 0 ? undefined : (_, it) => {
-      if (typeof it !== "number" || it < 2 ** 53) return it;
-      const number = numbers[(it - 2 ** 53) / 2];
+    parse: (text, numbers) => parse(text, numbers.length === 0 ? undefined : (_, value) => {
+      if (typeof value !== "number" || value < 2 ** 53) return value;
+      const number = numbers[(value - 2 ** 53) / 2];
       rawNumbers.add(number);
       return rawJSON(number);
     }),
     // An empty text means that the result is too long.
     print(result, room) {
-      const text = stringify(result, (_, it) => {
-        room -= typeof it === "string" || isArray(it) ? it.length : 0;
+      const text = stringify(result, (_, value) => {
+        room -= typeof value === "string" || isArray(value) ? value.length : 0;
         if (room < 0) return undefined;
-        check(it);
-        return restore(it);
+        check(value);
+        return restore(value);
       });
       return room < 0 ? "" : text;
     },

@@ -1,4 +1,6 @@
-//! A sandbox is a runtime for one call. `prelude.js` prepares its built-in functions.
+//! One call must leave nothing for the next, such as a counter in `globalThis`.
+//!
+//! So each call gets a sandbox: a fresh runtime with limits. `prelude.js` prepares its built-in functions.
 
 use std::fmt;
 use std::rc::Rc;
@@ -15,6 +17,7 @@ use crate::meter::{HEAP_BYTES_MAX, Limit, Meter, STACK_BYTES_MAX};
 /// The steps between two calls of the interrupt handler, in the interpreter and in a regular expression.
 const STEPS_PER_POLL: u32 = 10_000;
 
+/// The steps that the creation of an error costs.
 const STEPS_PER_ERROR: u32 = 200;
 
 /// The file name that tells the user's lines from the prelude's.
@@ -67,7 +70,10 @@ impl<'js> Sandbox<'js> {
         runtime.set_memory_limit(HEAP_BYTES_MAX);
         runtime.set_max_stack_size(STACK_BYTES_MAX);
         let result = context.with(|ctx| work(&Sandbox::new(ctx, &meter)?));
-        meter.reached().map_or(result, |limit| Err(Fault::Limit(limit)))
+        match meter.reached() {
+            Some(limit) => Err(Fault::Limit(limit)),
+            None => result,
+        }
     }
 
     fn new(ctx: Ctx<'js>, meter: &Rc<Meter>) -> Result<Self, Error> {
@@ -85,11 +91,14 @@ impl<'js> Sandbox<'js> {
     /// Runs `source`, and returns its function `resolve`.
     pub(crate) fn load(&self, source: &str) -> Result<Function<'js>, Fault> {
         let mut options = EvalOptions::default();
-        (options.strict, options.filename) = (false, Some(FILE.to_owned()));
-        let found = self.ctx.eval_with_options::<(), _>(source, options).and_then(|()| {
-            self.ctx.eval::<Option<_>, _>("typeof resolve === 'function' ? resolve : undefined")
-        });
-        found.map_err(|error| self.fault(error))?.ok_or(Fault::NoFunction)
+        options.strict = false;
+        options.filename = Some(FILE.to_owned());
+        self.ctx.eval_with_options::<(), _>(source, options).map_err(|error| self.fault(error))?;
+        match self.ctx.eval("typeof resolve === 'function' ? resolve : undefined") {
+            Ok(Some(resolve)) => Ok(resolve),
+            Ok(None) => Err(Fault::NoFunction),
+            Err(error) => Err(self.fault(error)),
+        }
     }
 
     pub(crate) fn parse(&self, arguments: Arguments) -> Result<Value<'js>, Fault> {
@@ -113,7 +122,9 @@ impl<'js> Sandbox<'js> {
         bytes_max: usize,
     ) -> Result<Option<String>, Fault> {
         let print: Function<'js> = self.prelude.get("print")?;
-        match print.call::<_, Option<String>>((result, bytes_max)).map_err(|it| self.fault(it)) {
+        let printed = print.call::<_, Option<String>>((result, bytes_max));
+        match printed.map_err(|error| self.fault(error)) {
+            // The prelude returns an empty text if it has stopped at the limit.
             Ok(Some(text)) if text.is_empty() || text.len() > bytes_max => {
                 Err(Fault::TooLarge { bytes_max })
             }
@@ -122,6 +133,7 @@ impl<'js> Sandbox<'js> {
         }
     }
 
+    /// Takes the pending exception, and describes it.
     fn fault(&self, error: Error) -> Fault {
         if !error.is_exception() {
             return error.into();
@@ -130,6 +142,7 @@ impl<'js> Sandbox<'js> {
         if let Some(limit) = limit_behind(&thrown) {
             return Fault::Limit(limit);
         }
+        // `watch` has replaced the stack trace with the line.
         let line = thrown.as_object().and_then(|error| error.get("stack").ok());
         let describe = self.prelude.get::<_, Function<'js>>("describe");
         let message = describe.and_then(|describe| describe.call((thrown,)));
@@ -145,11 +158,14 @@ fn watch<'js>(meter: &Meter, error: &Value<'js>, calls: &Value<'js>) -> Result<O
     if !meter.charge(STEPS_PER_ERROR) {
         return line(calls);
     }
-    // The engine drops an interrupt that falls on this call. Extra calls keep a loop from falling into that step.
-    match error.ctx().userdata::<Function<'js>>() {
-        Some(count) if meter.toss() => count.call::<_, bool>((0,)).map(|_| None),
-        _ => Ok(None),
+    // The engine drops an interrupt that falls on this call, and a loop could meet every interrupt here.
+    // Extra calls at irregular times shift the next interrupt elsewhere.
+    if let Some(count) = error.ctx().userdata::<Function<'js>>()
+        && meter.next_bit()
+    {
+        count.call::<_, bool>((0,))?;
     }
+    Ok(None)
 }
 
 /// Returns the limit that `error` reports. It calls no function, because the stack may be full.
@@ -171,7 +187,8 @@ fn limit_behind(error: &Value<'_>) -> Option<Limit> {
 
 /// Returns the innermost of the user's lines in a list of call sites. It becomes the error's `stack`.
 fn line(calls: &Value<'_>) -> Result<Option<u32>, Error> {
-    for call in calls.as_array().into_iter().flat_map(rquickjs::Array::iter::<Object<'_>>) {
+    let Some(calls) = calls.as_array() else { return Ok(None) };
+    for call in calls.iter::<Object<'_>>() {
         let call = call?;
         let method = |name| call.get::<_, Function<'_>>(name);
         let file: Option<String> = method("getFileName")?.call((This(call.clone()),))?;

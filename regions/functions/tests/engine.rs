@@ -1,14 +1,15 @@
-//! The engine's promises: what a function sees, what it may return, and where it is stopped.
+//! These tests check what a function sees, what it may return, and where it is stopped.
 
 use tombolo_causality::{Dot, HybridTimestamp};
 use tombolo_datatypes::{JsonText, WriteId};
 use tombolo_functions::QuickJs;
-use tombolo_resolvers::{Engine, Input};
+use tombolo_resolvers::{Engine, Input, SourceError};
 
 const STEPS: &str = "the function needs more than 5000000 steps";
 const MEMORY: &str = "the function needs more than 32 MiB of memory";
 const STACK: &str = "the function needs more than 1 MiB of stack";
 
+/// Runs `source` on one write for each value, and returns the result or the error as text. `None` is a deletion.
 #[cfg(test)]
 fn fold(source: &str, values: &[Option<&str>]) -> String {
     let input = |(seq, value): (u64, Option<&str>)| Input {
@@ -28,11 +29,13 @@ fn fold(source: &str, values: &[Option<&str>]) -> String {
 
 /// Runs each body on the writes `w`, and lists all that have another outcome.
 fn expect(values: &[Option<&str>], cases: &[(&str, &str)]) {
-    let run = |(body, expected): &(&str, &str)| {
+    let mut wrong = Vec::new();
+    for (body, expected) in cases {
         let outcome = fold(&format!("function resolve(w) {{ {body} }}"), values);
-        (outcome != *expected).then(|| format!("{body} => {outcome:.200}"))
-    };
-    let wrong: Vec<_> = cases.iter().filter_map(run).collect();
+        if outcome != *expected {
+            wrong.push(format!("{body} => {outcome:.200}"));
+        }
+    }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
@@ -58,15 +61,15 @@ fn no_number_is_rounded() {
         &[
             ("return w[0].value", raw),
             ("return JSON.parse(JSON.stringify(w[0].value))", raw),
-            ("return w[0].value.map(it => ({ ...it }))", raw),
-            ("return JSON.parse('[1E21,2]', (_, it) => it === 2 ? 3 : it)", "[1E21,3]"),
+            ("return w[0].value.map(n => ({ ...n }))", raw),
+            ("return JSON.parse('[1E21,2]', (_, n) => n === 2 ? 3 : n)", "[1E21,3]"),
             ("return { rawJSON: '1' }", r#"{"rawJSON":"1"}"#),
             ("return w[0].value.every(JSON.isRawJSON)", "true"),
             ("return w[0].value[0].rawJSON", r#""9007199254740993""#),
             ("return w[0].value[0] + 1", threw),
             ("return w[0].value[0] > 1", threw),
             (
-                "return w[1].value.map(it => it * 1)",
+                "return w[1].value.map(n => n * 1)",
                 "[9007199254740991,0.1,1.5,-200,0.30000000000000004,0]",
             ),
         ],
@@ -93,7 +96,7 @@ fn metered_built_ins_keep_their_meaning() {
         &[],
         &[
             ("return [[1, [2]], , 3].flat()", "[1,[2],3]"),
-            ("return [1, 2].flatMap(it => [it, [it]])", "[1,[1],2,[2]]"),
+            ("return [1, 2].flatMap(n => [n, [n]])", "[1,[1],2,[2]]"),
             ("return [...new Set([3, 1, 3])].sort((a, b) => a - b)", "[1,3]"),
             ("return Array.prototype.slice.call(arguments).length", "1"),
             ("return Object.fromEntries(new Map([['a', 1]]))", r#"{"a":1}"#),
@@ -189,9 +192,8 @@ fn a_result_must_be_a_value() {
 
 #[test]
 fn a_source_is_refused_with_its_line() {
-    let check =
-        |source| QuickJs.check(source, || false).map_err(|error| (error.line, error.message));
-    let refused = |line, message: &str| Err((line, message.to_owned()));
+    let check = |source| QuickJs.check(source, || false);
+    let refused = |line, message: &str| Err(SourceError { line, message: message.to_owned() });
     assert_eq!(check("const resolve = w => '1n' + /2n/ // 3n"), Ok(()));
     assert_eq!(
         check("function resolve() {\n  return 0x1n }"),
@@ -205,8 +207,8 @@ fn a_source_is_refused_with_its_line() {
     assert_eq!(check("const resolve = w => w.async"), Ok(()));
     assert_eq!(check("async function resolve() {}"), refused(Some(1), "async is not available"));
     assert_eq!(check("for (;;);"), refused(None, STEPS));
-    assert_eq!(check("function resolve() {\n  return 1 +; }").unwrap_err().0, Some(2));
-    assert_eq!(check("import a from 'a'").unwrap_err().0, Some(1));
+    assert_eq!(check("function resolve() {\n  return 1 +; }").unwrap_err().line, Some(2));
+    assert_eq!(check("import a from 'a'").unwrap_err().line, Some(1));
 }
 
 #[test]
