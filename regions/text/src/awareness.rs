@@ -1,4 +1,6 @@
-//! An awareness message lists clients' states. Editors parse each as JSON, so it is validated for them.
+//! An awareness message lists the states of clients, such as `{"cursor": 7}`.
+//!
+//! Editors parse each state as JSON, so an invalid one would throw in all of them. Decoding refuses it.
 
 use serde::de::IgnoredAny;
 
@@ -29,9 +31,12 @@ impl<'a> AwarenessState<'a> {
             if !is_json(json) {
                 return Err(InvalidUpdate::Json);
             }
-            states.push(Self { client, clock, json: (json.trim() != "null").then_some(json) });
+            let has_left = json.trim() == "null";
+            let json = if has_left { None } else { Some(json) };
+            states.push(Self { client, clock, json });
         }
-        reader.finish().map(|()| states)
+        reader.finish()?;
+        Ok(states)
     }
 
     /// Encodes a message's payload.
@@ -46,9 +51,11 @@ impl<'a> AwarenessState<'a> {
     }
 }
 
-/// Skipping a value allocates nothing, but only parsing it limits its depth.
+/// Returns true if `text` is JSON of a bounded depth.
 fn is_json(text: &str) -> bool {
-    if text.matches('[').count() + text.matches('{').count() <= YJS_NESTING_MAX.into() {
+    // Skipping a value allocates nothing, but does not limit its depth. A text with few brackets needs no limit.
+    let brackets = text.matches('[').count() + text.matches('{').count();
+    if brackets <= YJS_NESTING_MAX.into() {
         serde_json::from_str::<IgnoredAny>(text).is_ok()
     } else {
         yrs::Any::from_json(text).is_ok()

@@ -1,5 +1,8 @@
-//! A document wraps one of yrs, which sees only what an [`Outline`] lets through. None of its panics escapes.
+//! yrs may panic, or corrupt a document, on an update such as an insertion whose parent is a string.
+//!
+//! So this wrapper shows yrs only what an [`Outline`] lets through, and turns each panic into an error.
 
+use core::fmt::Display;
 use core::mem::ManuallyDrop;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -17,22 +20,23 @@ use crate::{Outline, validate};
 
 /// The name of the `Y.Text` that is the item's value.
 const ROOT: &str = "text";
+/// Yjs 13 draws its client ids from 32 bits. Ours collide less often, and take one byte more.
+const CLIENT_ID_BITS: u32 = 42;
 
 #[derive(Debug)]
-pub(crate) struct Document {
+pub(crate) struct YrsDocument {
     doc: Doc,
     text: TextRef,
     outline: Outline,
     /// The updates of which a part waits for insertions that the document lacks.
     pending: Vec<Vec<u8>>,
-    /// It serves until an update changes the document.
+    /// The editor caches positions. An update that changes the document drops it, and the next edit builds a new one.
     editor: Option<Editor>,
 }
 
-impl Document {
+impl YrsDocument {
     pub(crate) fn load(updates: &[&[u8]], random: u64) -> Result<Self, TextError> {
-        // Yjs 13 draws its own ids from 32 bits. Ours have 42, which take one byte more.
-        let client = ClientID::new(random >> 22);
+        let client = ClientID::new(random >> (u64::BITS - CLIENT_ID_BITS));
         let doc = Doc::with_options(Options {
             offset_kind: OffsetKind::Utf16,
             // A cleanup would delete what no stored update deletes.
@@ -42,12 +46,13 @@ impl Document {
         let text = doc.get_or_insert_text(ROOT);
         let outline = Outline::default();
         let mut document = Self { doc, text, outline, pending: Vec::new(), editor: None };
-        document.apply(updates).map(|()| document)
+        document.apply(updates)?;
+        Ok(document)
     }
 
     /// Returns the whole document as one update, and checks that it loads again with nothing missing.
     pub(crate) fn encode(&self) -> Result<Vec<u8>, TextError> {
-        guarded(|| {
+        catch_panic(|| {
             let mut whole = self.doc.transact().encode_state_as_update_v1(&StateVector::default());
             if !self.pending.is_empty() {
                 whole = self.with_pending(whole)?;
@@ -71,18 +76,19 @@ impl Document {
             let update = decode(bytes)?;
             inserted.merge_with(update.insertions(true));
             deleted.merge_with(update.delete_set().clone());
-            parts.push(yrs::diff_updates_v1(bytes, &known).or(Err(TextError::InvalidUpdate))?);
+            parts.push(yrs::diff_updates_v1(bytes, &known).map_err(invalid_update)?);
         }
-        let whole = yrs::merge_updates_v1(parts).or(Err(TextError::InvalidUpdate))?;
+        let whole = yrs::merge_updates_v1(parts).map_err(invalid_update)?;
         let kept = decode(&whole)?;
-        let missing = [inserted.diff(&kept.insertions(true)), deleted.diff(kept.delete_set())];
-        if missing.iter().all(IdSet::is_empty) { Ok(whole) } else { Err(TextError::Incomplete) }
+        let is_complete = inserted.diff(&kept.insertions(true)).is_empty()
+            && deleted.diff(kept.delete_set()).is_empty();
+        if is_complete { Ok(whole) } else { Err(TextError::Incomplete) }
     }
 }
 
-impl TextDocument for Document {
+impl TextDocument for YrsDocument {
     fn string(&self) -> Result<String, TextError> {
-        guarded(|| Ok(self.text.get_string(&self.doc.transact())))
+        catch_panic(|| Ok(self.text.get_string(&self.doc.transact())))
     }
 
     fn apply(&mut self, updates: &[&[u8]]) -> Result<(), TextError> {
@@ -93,36 +99,41 @@ impl TextDocument for Document {
             let all: Vec<_> =
                 self.pending.iter().map(Vec::as_slice).chain(updates.iter().copied()).collect();
             let difference = self.outline.difference(&all);
-            self.pending = difference.incomplete.iter().map(|at| all[*at].to_vec()).collect();
-            self.editor.take_if(|_| !difference.is_empty());
+            self.pending = difference.incomplete.iter().map(|&index| all[index].to_vec()).collect();
+            if !difference.is_empty() {
+                self.editor = None;
+            }
             let update = decode(&self.outline.apply(difference))?;
-            transaction.apply_update(update).or(Err(TextError::InvalidUpdate))
+            transaction.apply_update(update).map_err(invalid_update)
         })
     }
 
     fn edit(&mut self, edits: &[&TextEdit]) -> Result<Edited, TextError> {
         transact(&self.doc, |transaction| {
             let editor = self.editor.get_or_insert_with(|| Editor::new(&self.text, transaction));
-            let length = editor.length();
+            let length_before = editor.length();
             let results = edits.iter().map(|edit| editor.edit(transaction, edit)).collect();
             editor.flush(transaction);
             let difference = self.outline.difference(&[&transaction.encode_update_v1()]);
-            if !difference.invalid.is_empty() || !difference.incomplete.is_empty() {
-                return Err(TextError::InvalidUpdate);
+            if let Some(cause) = difference.invalid.values().next() {
+                return Err(invalid_update(cause));
             }
-            let is_shorter = editor.length() < length;
+            if !difference.incomplete.is_empty() {
+                return Err(invalid_update("an edit depends on unknown insertions"));
+            }
+            let is_shorter = editor.length() < length_before;
             Ok(Edited { update: self.outline.apply(difference), results, is_shorter })
         })
     }
 
     fn replace(&mut self, update: &[u8]) -> Result<Vec<u8>, TextError> {
-        let others = guarded(|| {
+        let replaced = catch_panic(|| {
             let clocks = self.doc.transact().state_vector();
             let all = IdSet::from_iter(clocks.iter().map(|(client, end)| (*client, Some(0..*end))));
             Ok(all.diff(&decode(update)?.insertions(true)))
         })?;
-        // This update has the insertions of no client, and then its delete set.
-        let deletion = [vec![0], others.encode_v1()].concat();
+        // An update that only deletes has a count of 0 clients, and then its delete set.
+        let deletion = [vec![0], replaced.encode_v1()].concat();
         self.pending.clear();
         self.apply(&[&deletion, update])?;
         self.encode()
@@ -130,11 +141,17 @@ impl TextDocument for Document {
 }
 
 fn decode(update: &[u8]) -> Result<Update, TextError> {
-    validate(update).or(Err(TextError::InvalidUpdate))?;
-    Update::decode_v1(update).or(Err(TextError::InvalidUpdate))
+    validate(update).map_err(invalid_update)?;
+    Update::decode_v1(update).map_err(invalid_update)
 }
 
-fn guarded<T>(work: impl FnOnce() -> Result<T, TextError>) -> Result<T, TextError> {
+/// Logs `cause`. The error leaves it out, because it reaches clients.
+pub(crate) fn invalid_update(cause: impl Display) -> TextError {
+    tracing::debug!(%cause, "cannot use a Yjs update");
+    TextError::InvalidUpdate
+}
+
+fn catch_panic<T>(work: impl FnOnce() -> Result<T, TextError>) -> Result<T, TextError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or(Err(TextError::Panicked))
 }
 
@@ -142,7 +159,7 @@ fn transact<T>(
     doc: &Doc,
     work: impl FnOnce(&mut TransactionMut<'_>) -> Result<T, TextError>,
 ) -> Result<T, TextError> {
-    guarded(|| {
+    catch_panic(|| {
         // A transaction commits when it is dropped. If that panicked during a panic, the process would abort.
         let mut transaction = ManuallyDrop::new(doc.transact_mut());
         let result = work(&mut transaction);
@@ -159,7 +176,7 @@ mod tests {
 
     #[test]
     fn a_panic_within_a_transaction_becomes_an_error() {
-        let Document { doc, text, .. } = Document::load(&[], 1).unwrap();
+        let YrsDocument { doc, text, .. } = YrsDocument::load(&[], 1).unwrap();
         let beyond_the_end = transact(&doc, |transaction| {
             text.insert(transaction, 0, "a");
             text.remove_range(transaction, 0, 2);

@@ -1,15 +1,21 @@
-//! An editor checks edits by position, and makes them in a `Y.Text`.
+//! yrs finds a position by walking the text from its start, so many small edits of a long text are slow.
 //!
-//! yrs finds a position by walking the text from its start. So the editor checks positions against notes of its
-//! own, and joins a run of typing into one splice.
+//! The editor checks positions against its own index, and joins adjacent edits into one splice. For example, "a" at 5
+//! and "b" at 6 reach the `Y.Text` as "ab" at 5.
 
 use core::iter::zip;
+use core::ops::Range;
 
 use tombolo_datatypes::{EditError, TextEdit};
 use yrs::types::text::YChange;
 use yrs::{Any, GetString, Out, Text, TextRef, TransactionMut};
 
-/// All positions count UTF-16 code units of the visible string.
+use crate::lib0::utf16_length;
+
+/// The second halves of surrogate pairs.
+const LOW_SURROGATES: Range<u16> = 0xDC00..0xE000;
+
+/// The editor of one text. All positions count UTF-16 code units of the visible string.
 #[derive(Debug)]
 pub(crate) struct Editor {
     text: TextRef,
@@ -22,6 +28,7 @@ pub(crate) struct Editor {
     pending: Splice,
 }
 
+/// The replacement of `deleted` units from `at` on.
 #[derive(Debug, Default)]
 struct Splice {
     at: u32,
@@ -62,7 +69,8 @@ impl Editor {
                 self.check(start.into(), 0)?;
                 self.check(u64::from(start) + u64::from(count), 0)?;
                 if let Some((at, _)) = *insert {
-                    self.check(at.into(), if at > start { count } else { 0 })?;
+                    let deleted_before = if at > start { count } else { 0 };
+                    self.check(at.into(), deleted_before)?;
                 }
                 self.splice(transaction, start, count, "");
                 if let Some((at, string)) = insert {
@@ -86,17 +94,15 @@ impl Editor {
     fn replace(&mut self, transaction: &mut TransactionMut<'_>, new: &str) {
         self.flush(transaction);
         let old = self.text.get_string(transaction);
-        let (start, new) = new.split_at(common_bytes(old.chars(), new.chars()));
-        let old = &old[start.len()..];
-        let end = common_bytes(old.chars().rev(), new.chars().rev());
-        self.splice(
-            transaction,
-            units(start),
-            units(&old[..old.len() - end]),
-            &new[..new.len() - end],
-        );
+        let (prefix, new) = new.split_at(common_bytes(old.chars(), new.chars()));
+        let old = &old[prefix.len()..];
+        let suffix_bytes = common_bytes(old.chars().rev(), new.chars().rev());
+        let deleted = &old[..old.len() - suffix_bytes];
+        let inserted = &new[..new.len() - suffix_bytes];
+        self.splice(transaction, units(prefix), units(deleted), inserted);
     }
 
+    /// Replaces `count` units from `at` on with `string`. The caller has checked the positions.
     fn splice(&mut self, transaction: &mut TransactionMut<'_>, at: u32, count: u32, string: &str) {
         let end = at + count;
         let added = units(string);
@@ -104,12 +110,15 @@ impl Editor {
             return;
         }
         let within = count_below(&self.pairs, at)..count_below(&self.pairs, end);
-        self.pairs[within.end..].iter_mut().for_each(|pair| *pair = *pair - count + added);
+        for pair in &mut self.pairs[within.end..] {
+            *pair = *pair - count + added;
+        }
         self.pairs.splice(within, pairs_in(string, at));
         self.length = self.length - count + added;
 
+        let is_apart = at > self.pending.end() || end < self.pending.at;
         // A joined splice would delete the objects between its parts.
-        if at > self.pending.end() || end < self.pending.at || !self.embeds.is_empty() {
+        if is_apart || !self.embeds.is_empty() {
             self.flush(transaction);
             self.pending.at = at;
         }
@@ -127,9 +136,9 @@ impl Editor {
         }
         self.text.insert(transaction, index, &String::from_utf16_lossy(&inserted));
         self.embeds.drain(within);
-        self.embeds[before..]
-            .iter_mut()
-            .for_each(|it| *it = *it - deleted + narrow(inserted.len()));
+        for embed in &mut self.embeds[before..] {
+            *embed = *embed - deleted + narrow(inserted.len());
+        }
     }
 }
 
@@ -140,21 +149,30 @@ impl Splice {
 
     /// Adds a later splice from `at` to `end`, which touches or overlaps the inserted units.
     fn join(&mut self, at: u32, end: u32, string: &str) {
-        let own = at.saturating_sub(self.at) as usize..(end.min(self.end()) - self.at) as usize;
-        self.deleted += end - at - narrow(own.len());
-        self.inserted.splice(own, string.encode_utf16());
+        // The later splice deletes this part of the inserted units. The rest of what it deletes is old text.
+        let overlap_start = at.saturating_sub(self.at);
+        let overlap_end = end.min(self.end()) - self.at;
+        let overlap = overlap_start as usize..overlap_end as usize;
+        self.deleted += end - at - narrow(overlap.len());
+        self.inserted.splice(overlap, string.encode_utf16());
         self.at = self.at.min(at);
     }
 }
 
 /// Returns the positions within the surrogate pairs of a string that begins at `start`.
 fn pairs_in(string: &str, start: u32) -> impl Iterator<Item = u32> {
-    let units = zip(start.., if string.is_ascii() { "" } else { string }.encode_utf16());
-    units.filter(|(_, unit)| (0xDC00..0xE000).contains(unit)).map(|(at, _)| at)
+    // ASCII has no pairs, and is much faster to recognize than to encode.
+    let searched = if string.is_ascii() { "" } else { string };
+    let units = zip(start.., searched.encode_utf16());
+    units.filter(|(_, unit)| LOW_SURROGATES.contains(unit)).map(|(at, _)| at)
 }
 
+/// Returns the length in UTF-8 of the characters with which both begin.
 fn common_bytes(one: impl Iterator<Item = char>, other: impl Iterator<Item = char>) -> usize {
-    zip(one, other).take_while(|(one, other)| one == other).map(|(it, _)| it.len_utf8()).sum()
+    zip(one, other)
+        .take_while(|(one, other)| one == other)
+        .map(|(common, _)| common.len_utf8())
+        .sum()
 }
 
 fn count_below(positions: &[u32], at: u32) -> usize {
@@ -162,7 +180,7 @@ fn count_below(positions: &[u32], at: u32) -> usize {
 }
 
 fn units(string: &str) -> u32 {
-    narrow(if string.is_ascii() { string.len() } else { string.encode_utf16().count() })
+    narrow(utf16_length(string))
 }
 
 /// The limit of an item keeps all lengths far below 2³².

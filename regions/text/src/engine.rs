@@ -4,7 +4,7 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::TextState;
 use tombolo_resolvers::{TextDocument, TextEngine, TextError};
 
-use crate::document::Document;
+use crate::document::{YrsDocument, invalid_update};
 use crate::validate;
 
 /// The text engine on yrs.
@@ -13,13 +13,16 @@ pub struct Yrs;
 
 impl TextEngine for Yrs {
     fn load(&self, text: &TextState, random: u64) -> Result<Box<dyn TextDocument>, TextError> {
-        Ok(Box::new(Document::load(&updates(text), random)?))
+        Ok(Box::new(YrsDocument::load(&updates(text), random)?))
     }
 
     fn compact(&self, text: &TextState) -> Result<Vec<u8>, TextError> {
         let updates = updates(text);
-        updates.iter().try_for_each(|update| validate(update)).or(Err(TextError::InvalidUpdate))?;
-        Document::load(&updates, 0)?.encode()
+        // Loading skips an invalid update, so a compaction would lose it.
+        for update in &updates {
+            validate(update).map_err(invalid_update)?;
+        }
+        YrsDocument::load(&updates, 0)?.encode()
     }
 }
 

@@ -1,4 +1,10 @@
 //! This crate reads, edits and compacts Yjs documents with yrs.
+//!
+//! yrs trusts its input, but updates come from any editor. So each passes two checks first:
+//!
+//! ```text
+//! update ─▶ validate (its syntax) ─▶ Outline (its place in the document) ─▶ yrs
+//! ```
 
 mod awareness;
 mod document;

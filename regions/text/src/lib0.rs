@@ -6,6 +6,10 @@ use crate::InvalidUpdate;
 
 /// JavaScript counts exactly below this.
 const INTEGER_END: u64 = 1 << 53;
+/// An integer has 7 bits in each byte, the lowest first. All bytes but its last have this flag.
+const CONTINUES: u8 = 0x80;
+/// The bytes of the longest integer.
+const INTEGER_BYTES: u32 = 8;
 
 /// The bytes that are still to be read.
 #[derive(Clone, Copy, Debug)]
@@ -15,10 +19,10 @@ impl<'a> Reader<'a> {
     /// Reads an unsigned integer of up to 53 bits.
     pub fn integer(&mut self) -> Result<u64, InvalidUpdate> {
         let mut value = 0;
-        for place in 0..8 {
+        for place in 0..INTEGER_BYTES {
             let byte = self.byte()?;
-            value |= u64::from(byte & 0x7f) << (7 * place);
-            if byte < 0x80 && value < INTEGER_END {
+            value |= u64::from(byte & !CONTINUES) << (7 * place);
+            if byte & CONTINUES == 0 && value < INTEGER_END {
                 return Ok(value);
             }
         }
@@ -55,6 +59,11 @@ impl<'a> Reader<'a> {
     pub(crate) fn since(self, earlier: Self) -> &'a [u8] {
         &earlier.0[..earlier.0.len() - self.0.len()]
     }
+}
+
+/// Returns the length of `text` as JavaScript counts it.
+pub(crate) fn utf16_length(text: &str) -> usize {
+    if text.is_ascii() { text.len() } else { text.encode_utf16().count() }
 }
 
 /// Appends unsigned integers.

@@ -65,15 +65,19 @@ impl Outline {
                 outline.spans.insert(Id { client, clock }, Span::default());
             }
         }
-        reader.finish().map(|()| outline)
+        reader.finish()?;
+        Ok(outline)
     }
 
     /// Encodes the number of insertions of each client.
     pub fn state_vector(&self) -> Vec<u8> {
-        let ends = core::iter::successors(self.spans.last_key_value(), |(last, _)| {
-            self.spans.range(..Id { clock: 0, ..**last }).next_back()
-        });
-        let ends: Vec<_> = ends.map(|(last, _)| [last.client, last.clock + 1]).collect();
+        let mut ends = Vec::new();
+        let mut next = self.spans.last_key_value();
+        while let Some((&Id { client, clock }, _)) = next {
+            ends.push([client, clock + 1]);
+            // The span before this client's first is the last of another client.
+            next = self.spans.range(..Id { client, clock: 0 }).next_back();
+        }
         let mut out = Vec::new();
         write_integers(&mut out, &[ends.len() as u64]);
         write_integers(&mut out, ends.as_flattened());
@@ -100,19 +104,29 @@ impl Outline {
         (self.spans.len() + self.deleted.len()) * ENTRY_BYTES + self.list_bytes
     }
 
+    /// Returns the span that contains `id`.
     fn span(&self, id: Id) -> Option<&Span> {
         let (last, span) = self.spans.range(id..).next()?;
         (last.client == id.client).then_some(span)
     }
 
+    /// Returns the client's last insertion, with its span.
     fn last(&self, client: u64) -> Option<(Id, &Span)> {
         let (last, span) = self.spans.range(..Id { client, clock: u64::MAX }).next_back()?;
         (last.client == client).then_some((*last, span))
     }
 
+    /// Returns the clock after the client's last insertion.
+    fn end(&self, client: u64) -> Option<u64> {
+        self.last(client).map(|(last, _)| last.clock + 1)
+    }
+
+    /// Appends a span that ends with `last`, and joins it with an equal one before it.
     fn push(&mut self, last: Id, span: Span) {
-        if let Some((before, _)) = self.last(last.client).filter(|(_, it)| **it == span) {
-            self.spans.remove(&before);
+        if let Some((previous_last, previous)) = self.last(last.client)
+            && *previous == span
+        {
+            self.spans.remove(&previous_last);
         }
         self.spans.insert(last, span);
     }

@@ -5,13 +5,15 @@
 //! It judges one update's syntax. [`Outline`](crate::Outline) judges how blocks fit into a document.
 
 pub(crate) mod block;
+pub(crate) mod content;
 #[cfg(test)]
 mod tests;
 
 use core::ops::Range;
 use std::collections::BTreeSet;
 
-use self::block::{Block, Id, SKIP};
+use self::block::{Block, Id};
+use self::content::SKIP;
 use crate::lib0::Reader;
 
 /// The deepest nesting of shared types, and of the arrays and objects in a value.
@@ -71,28 +73,46 @@ pub fn validate(update: &[u8]) -> Result<(), InvalidUpdate> {
 /// Validates `update`, and reports its blocks and each client's deleted ranges.
 pub(crate) fn read_update<'a>(
     update: &'a [u8],
-    mut on_block: impl FnMut(&Block<'a>),
-    mut on_deleted: impl FnMut(u64, Range<u64>),
+    on_block: impl FnMut(&Block<'a>),
+    on_deleted: impl FnMut(u64, Range<u64>),
 ) -> Result<(), InvalidUpdate> {
     let mut reader = Reader(update);
+    read_blocks(&mut reader, on_block)?;
+    read_delete_set(&mut reader, on_deleted)?;
+    reader.finish()
+}
+
+fn read_blocks<'a>(
+    reader: &mut Reader<'a>,
+    mut on_block: impl FnMut(&Block<'a>),
+) -> Result<(), InvalidUpdate> {
     let mut clients = BTreeSet::new();
     for _ in 0..reader.integer()? {
         let count = reader.integer()?;
-        let mut id = Id::read(&mut reader)?;
-        let mut has_block = false;
+        let mut id = Id::read(reader)?;
         require(clients.insert(id.client), InvalidUpdate::Unordered)?;
-        for at in 0..count {
-            let block = Block::read(&mut reader, id)?;
-            // yrs recurses once for each of several skips in a row.
-            require(block.kind != SKIP || has_block || at == 0, InvalidUpdate::Empty)?;
-            (id.clock, has_block) = (block.end, block.kind != SKIP);
-            if has_block {
+        let mut ends_in_skip = false;
+        for _ in 0..count {
+            let block = Block::read(reader, id)?;
+            if block.kind != SKIP {
                 on_block(&block);
+            } else if ends_in_skip {
+                // yrs recurses once for each of several skips in a row.
+                return Err(InvalidUpdate::Empty);
             }
+            ends_in_skip = block.kind == SKIP;
+            id.clock = block.end;
         }
-        require(has_block, InvalidUpdate::Empty)?;
+        require(count > 0 && !ends_in_skip, InvalidUpdate::Empty)?;
     }
-    clients.clear();
+    Ok(())
+}
+
+fn read_delete_set(
+    reader: &mut Reader<'_>,
+    mut on_deleted: impl FnMut(u64, Range<u64>),
+) -> Result<(), InvalidUpdate> {
+    let mut clients = BTreeSet::new();
     for _ in 0..reader.integer()? {
         let client = reader.integer()?;
         let mut end = 0;
@@ -104,7 +124,7 @@ pub(crate) fn read_update<'a>(
             on_deleted(client, start..end);
         }
     }
-    reader.finish()
+    Ok(())
 }
 
 fn end_of(start: u64, length: u64) -> Result<u64, InvalidUpdate> {
@@ -112,9 +132,14 @@ fn end_of(start: u64, length: u64) -> Result<u64, InvalidUpdate> {
     clock(start + length)
 }
 
-/// yrs subtracts clocks as `i32`.
+/// Checks the range of a clock. yrs subtracts clocks as `i32`.
 fn clock(value: u64) -> Result<u64, InvalidUpdate> {
-    require(i32::try_from(value).is_ok(), InvalidUpdate::OutOfRange).map(|()| value)
+    require(i32::try_from(value).is_ok(), InvalidUpdate::OutOfRange)?;
+    Ok(value)
+}
+
+fn unsupported(what: &'static str, tag: u8) -> InvalidUpdate {
+    InvalidUpdate::Unsupported { what, tag: tag.into() }
 }
 
 fn require(holds: bool, error: InvalidUpdate) -> Result<(), InvalidUpdate> {

@@ -47,13 +47,15 @@ fn edited(text: &str, edit: &TextEdit) -> Option<String> {
     let splice = |text: &str, (at, count): (u32, u32), new: &str| {
         let units: Vec<_> = text.encode_utf16().collect();
         let start = String::from_utf16(units.get(..at as usize)?).ok()?;
-        Some(start + new + &String::from_utf16(units.get((at + count) as usize..)?).ok()?)
+        let end = String::from_utf16(units.get((at + count) as usize..)?).ok()?;
+        Some(start + new + &end)
     };
     match edit.clone() {
         TextEdit::Replace(new) => Some(new),
         TextEdit::Patch { delete, insert } => {
             let (at, new) = insert.unwrap_or_default();
-            splice(&splice(text, delete.unwrap_or_default(), "")?, (at, 0), &new)
+            let shortened = splice(text, delete.unwrap_or_default(), "")?;
+            splice(&shortened, (at, 0), &new)
         }
     }
 }
@@ -130,7 +132,8 @@ fn compaction_keeps_other_types_and_drops_deleted_content() {
     let map = doc.get_or_insert_map("meta");
     let mut transaction = doc.transact_mut();
     transaction.apply_update(Update::decode_v1(&merged).unwrap()).unwrap();
-    assert_eq!((text.len(&transaction), map.get(&transaction, "title")), (4, Some("Plan".into())));
+    assert_eq!(text.len(&transaction), 4);
+    assert_eq!(map.get(&transaction, "title"), Some("Plan".into()));
 }
 
 #[test]

@@ -6,10 +6,11 @@ use core::ops::Range;
 use std::collections::BTreeMap;
 
 use crate::lib0::write_integers;
+use crate::validate::block::Id;
 
-/// Maps a range's client and end to its start. Ranges neither overlap nor touch.
+/// The start of each range, by the id at which it ends. Ranges neither overlap nor touch.
 #[derive(Debug, Default)]
-pub(super) struct DeleteSet(BTreeMap<(u64, u64), u64>);
+pub(super) struct DeleteSet(BTreeMap<Id, u64>);
 
 impl DeleteSet {
     pub(super) fn len(&self) -> usize {
@@ -24,21 +25,21 @@ impl DeleteSet {
         while let Some(found) = self.reaching(client, range.start)
             && found.start <= range.end
         {
-            self.0.remove(&(client, found.end));
+            self.0.remove(&Id { client, clock: found.end });
             range = range.start.min(found.start)..range.end.max(found.end);
         }
-        self.0.insert((client, range.end), range.start);
+        self.0.insert(Id { client, clock: range.end }, range.start);
     }
 
     pub(super) fn extend(&mut self, other: &Self) {
-        for (&(client, end), &start) in &other.0 {
+        for (&Id { client, clock: end }, &start) in &other.0 {
             self.insert(client, start..end);
         }
     }
 
     pub(super) fn write(&self, out: &mut Vec<u8>) {
         let mut clients = BTreeMap::<_, Vec<_>>::new();
-        for (&(client, end), &start) in &self.0 {
+        for (&Id { client, clock: end }, &start) in &self.0 {
             clients.entry(client).or_default().push([start, end - start]);
         }
         write_integers(out, &[clients.len() as u64]);
@@ -50,7 +51,7 @@ impl DeleteSet {
 
     /// Returns the client's first range that ends at `clock` or later.
     fn reaching(&self, client: u64, clock: u64) -> Option<Range<u64>> {
-        let (&(found, end), &start) = self.0.range((client, clock)..).next()?;
-        (found == client).then_some(start..end)
+        let (end, &start) = self.0.range(Id { client, clock }..).next()?;
+        (end.client == client).then_some(start..end.clock)
     }
 }

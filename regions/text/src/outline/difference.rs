@@ -1,16 +1,22 @@
-//! A difference is the part of some updates that is new to an outline and has all that it depends on.
+//! Updates overlap, and arrive in any order. For example, an editor sends "abc" to a document that has "ab".
 //!
+//! A difference is the part of some updates that is new to an outline and has all that it depends on: here "c".
 //! Each client's blocks are taken in the order of their clocks. A client whose next block names an unknown
 //! insertion waits until that has been taken. Blocks are copied as bytes, so their content never changes.
 
+use core::ops::Range;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{ENTRY_BYTES, List, Outline, Span};
 use crate::InvalidUpdate;
 use crate::lib0::{Reader, write_integers};
-use crate::validate::block::{Block, COLLECTED, DELETED, Id, TYPE};
+use crate::validate::block::{Block, Id};
+use crate::validate::content::{COLLECTED, DELETED, TYPE};
 use crate::validate::{YJS_NESTING_MAX, read_update};
+
+/// An update without insertions and deletions.
+const EMPTY_UPDATE: [u8; 2] = [0, 0];
 
 /// The result of [`Outline::difference`]. It names updates by their positions in the input.
 #[derive(Debug, Default)]
@@ -19,16 +25,17 @@ pub struct Difference {
     pub update: Vec<u8>,
     /// The updates of which a part is left out, because it depends on unknown insertions.
     pub incomplete: BTreeSet<usize>,
-    /// The invalid updates. Each counts up to an error of syntax, and its misplaced blocks count as collected.
+    /// The invalid updates. Each is used up to its first error of syntax. A block with a wrong parent becomes a collected one.
     pub invalid: BTreeMap<usize, InvalidUpdate>,
     pub(super) added: Outline,
 }
 
 /// One client's blocks.
 #[derive(Default)]
-struct Run<'a> {
+struct ClientBlocks<'a> {
     /// The blocks that are not yet taken, the next one last.
     offered: Vec<Offered<'a>>,
+    /// The encoding of the taken blocks.
     taken: Vec<u8>,
     taken_count: u64,
 }
@@ -40,10 +47,32 @@ struct Offered<'a> {
     update: usize,
 }
 
+/// A range that an update deletes.
+struct Deletion {
+    client: u64,
+    range: Range<u64>,
+    update: usize,
+}
+
+/// The outcome of an attempt to take a block.
+enum Progress {
+    /// The block's new part is taken, if it has one.
+    Done,
+    /// The block depends on this unknown insertion.
+    WaitsFor(Id),
+}
+
+/// The spans of the insertions that a block names.
+struct Dependencies<'a> {
+    left: Option<&'a Span>,
+    right: Option<&'a Span>,
+    parent: Option<&'a Span>,
+}
+
 impl Difference {
     /// Returns true if nothing is new.
     pub fn is_empty(&self) -> bool {
-        self.update == [0, 0]
+        self.update == EMPTY_UPDATE
     }
 
     /// Returns true if a whole document's difference has every insertion of `outline`.
@@ -56,102 +85,110 @@ impl Difference {
         self.added.bytes()
     }
 
-    pub(super) fn new(known: &Outline, updates: &[&[u8]]) -> Self {
-        let mut this = Self::default();
-        let mut deleted = Vec::new();
-        let mut runs = BTreeMap::<u64, Run<'_>>::new();
+    pub(super) fn new<'a>(known: &Outline, updates: &[&'a [u8]]) -> Self {
+        let mut difference = Self::default();
+        let mut deletions = Vec::new();
+        let mut clients = BTreeMap::<u64, ClientBlocks<'a>>::new();
         for (update, bytes) in updates.iter().enumerate() {
-            let read = read_update(
-                bytes,
-                |&Block { id: Id { client, clock }, end, bytes, .. }| {
-                    if known.span(Id { client, clock: end - 1 }).is_none() {
-                        runs.entry(client).or_default().offered.push(Offered {
-                            clock,
-                            bytes,
-                            update,
-                        });
-                    }
-                },
-                |client, range| deleted.push((update, client, range)),
-            );
-            this.invalid.extend(read.err().map(|error| (update, error)));
-        }
-        this.take_runs(known, &mut runs);
-        for (update, client, mut range) in deleted {
-            let end = this.next_clock(known, client);
-            if range.end > end {
-                this.incomplete.insert(update);
-                range.end = end;
-            }
-            if !range.is_empty() && !known.deleted.covers(client, &range) {
-                this.added.deleted.insert(client, range);
+            let on_block = |block: &Block<'a>| {
+                if known.span(block.last()).is_none() {
+                    let offered = Offered { clock: block.id.clock, bytes: block.bytes, update };
+                    clients.entry(block.id.client).or_default().offered.push(offered);
+                }
+            };
+            let on_deleted = |client, range| deletions.push(Deletion { client, range, update });
+            if let Err(error) = read_update(bytes, on_block, on_deleted) {
+                difference.invalid.insert(update, error);
             }
         }
-        runs.retain(|_, run| run.taken_count > 0);
-        write_integers(&mut this.update, &[runs.len() as u64]);
-        for (client, run) in runs.into_iter().rev() {
-            let start = known.last(client).map_or(0, |(last, _)| last.clock + 1);
-            write_integers(&mut this.update, &[run.taken_count, client, start]);
-            this.update.extend(run.taken);
+        difference.take_blocks(known, &mut clients);
+        for deletion in deletions {
+            difference.take_deletion(known, deletion);
         }
-        this.added.deleted.write(&mut this.update);
-        this
+        difference.encode(known, clients);
+        difference
     }
 
-    fn take_runs(&mut self, known: &Outline, runs: &mut BTreeMap<u64, Run<'_>>) {
-        for run in runs.values_mut() {
-            run.offered.sort_by_key(|block| block.clock);
-            run.offered.reverse();
+    /// Writes the taken blocks and deletions as one update.
+    fn encode(&mut self, known: &Outline, mut clients: BTreeMap<u64, ClientBlocks<'_>>) {
+        clients.retain(|_, blocks| blocks.taken_count > 0);
+        write_integers(&mut self.update, &[clients.len() as u64]);
+        for (client, blocks) in clients.into_iter().rev() {
+            let start = known.end(client).unwrap_or(0);
+            write_integers(&mut self.update, &[blocks.taken_count, client, start]);
+            self.update.extend(blocks.taken);
         }
-        let mut ready: Vec<_> = runs.keys().copied().collect();
+        self.added.deleted.write(&mut self.update);
+    }
+
+    /// Takes the part of a deletion whose insertions are known, unless all of them are deleted already.
+    fn take_deletion(&mut self, known: &Outline, Deletion { client, mut range, update }: Deletion) {
+        let end = self.next_id(known, client).clock;
+        if range.end > end {
+            self.incomplete.insert(update);
+            range.end = end;
+        }
+        if !range.is_empty() && !known.deleted.covers(client, &range) {
+            self.added.deleted.insert(client, range);
+        }
+    }
+
+    fn take_blocks(&mut self, known: &Outline, clients: &mut BTreeMap<u64, ClientBlocks<'_>>) {
+        for blocks in clients.values_mut() {
+            blocks.offered.sort_by_key(|block| block.clock);
+            blocks.offered.reverse();
+        }
+        let mut ready: Vec<_> = clients.keys().copied().collect();
         let mut waiting = BTreeMap::<Id, Vec<u64>>::new();
         while let Some(client) = ready.pop() {
-            let run = runs.entry(client).or_default();
-            while let Some(&offered) = run.offered.last() {
-                match self.take(known, client, offered, run) {
-                    Ok(None) => {}
-                    Ok(Some(missing)) => {
+            let blocks = clients.entry(client).or_default();
+            while let Some(&offered) = blocks.offered.last() {
+                match self.take_block(known, client, offered, blocks) {
+                    Ok(Progress::Done) => {}
+                    Ok(Progress::WaitsFor(missing)) => {
                         waiting.entry(missing).or_default().push(client);
                         break;
                     }
-                    Err(error) => drop(self.invalid.insert(offered.update, error)),
+                    Err(error) => {
+                        self.invalid.insert(offered.update, error);
+                    }
                 }
-                run.offered.pop();
+                blocks.offered.pop();
             }
-            let taken =
-                Id { client, clock: 0 }..Id { client, clock: self.next_clock(known, client) };
-            ready.extend(waiting.extract_if(taken, |_, _| true).flat_map(|(_, clients)| clients));
+            let taken = Id { client, clock: 0 }..self.next_id(known, client);
+            for (_, unblocked) in waiting.extract_if(taken, |_, _| true) {
+                ready.extend(unblocked);
+            }
         }
-        self.incomplete.extend(runs.values().flat_map(|run| &run.offered).map(|it| it.update));
+        let left_over = clients.values().flat_map(|blocks| &blocks.offered);
+        self.incomplete.extend(left_over.map(|block| block.update));
     }
 
     /// Takes the new part of a block, or returns an insertion that it must wait for.
-    fn take(
+    fn take_block(
         &mut self,
         known: &Outline,
         client: u64,
         offered: Offered<'_>,
-        run: &mut Run<'_>,
-    ) -> Result<Option<Id>, InvalidUpdate> {
-        let next = Id { client, clock: self.next_clock(known, client) };
+        blocks: &mut ClientBlocks<'_>,
+    ) -> Result<Progress, InvalidUpdate> {
+        let next = self.next_id(known, client);
         if offered.clock > next.clock {
-            return Ok(Some(next));
+            return Ok(Progress::WaitsFor(next));
         }
         let tail;
         let mut block =
             Block::read(&mut Reader(offered.bytes), Id { client, clock: offered.clock })?;
         if block.end <= next.clock {
-            return Ok(None);
+            return Ok(Progress::Done);
         }
         if offered.clock < next.clock {
             tail = block.tail(next.clock)?;
             block = Block::read(&mut Reader(&tail), next)?;
         }
-        let find = |id| known.span(id).or_else(|| self.added.span(id)).ok_or(id);
-        let list = match [block.left, block.right, block.parent].map(|id| id.map(find).transpose())
-        {
-            [Ok(left), Ok(right), Ok(parent)] => list_of(&block, [left, right], parent),
-            [Err(id), ..] | [_, Err(id), _] | [.., Err(id)] => return Ok(Some(id)),
+        let list = match self.dependencies(known, &block) {
+            Ok(dependencies) => list_of(&block, &dependencies),
+            Err(missing) => return Ok(Progress::WaitsFor(missing)),
         };
         if block.root.is_some() || block.parent.is_some() {
             let names = [block.root, block.key].into_iter().flatten();
@@ -161,42 +198,52 @@ impl Difference {
             Ok(list) => {
                 // A key has one value. yrs would keep the others after it has freed their map.
                 let replaced = next.clock..block.end - 1;
-                if !replaced.is_empty() && list.as_ref().is_some_and(|it| it.key.is_some()) {
+                if !replaced.is_empty() && list.as_ref().is_some_and(|list| list.key.is_some()) {
                     self.added.deleted.insert(client, replaced);
                 }
-                run.taken.extend_from_slice(block.bytes);
+                blocks.taken.extend_from_slice(block.bytes);
                 Span { list, kind: block.kind }
             }
             Err(error) => {
                 self.invalid.insert(offered.update, error);
-                write_integers(&mut run.taken, &[COLLECTED.into(), block.end - next.clock]);
+                write_integers(&mut blocks.taken, &[COLLECTED.into(), block.end - next.clock]);
                 Span::default()
             }
         };
-        run.taken_count += 1;
-        self.added.push(Id { client, clock: block.end - 1 }, span);
-        Ok(None)
+        blocks.taken_count += 1;
+        self.added.push(block.last(), span);
+        Ok(Progress::Done)
     }
 
-    fn next_clock(&self, known: &Outline, client: u64) -> u64 {
-        self.added.last(client).or_else(|| known.last(client)).map_or(0, |(last, _)| last.clock + 1)
+    /// Finds the insertions that `block` names, or returns the first unknown one.
+    fn dependencies<'a>(
+        &'a self,
+        known: &'a Outline,
+        block: &Block<'_>,
+    ) -> Result<Dependencies<'a>, Id> {
+        let find = |id| known.span(id).or_else(|| self.added.span(id)).ok_or(id);
+        Ok(Dependencies {
+            left: block.left.map(find).transpose()?,
+            right: block.right.map(find).transpose()?,
+            parent: block.parent.map(find).transpose()?,
+        })
+    }
+
+    /// Returns the client's first insertion that is neither known nor taken.
+    fn next_id(&self, known: &Outline, client: u64) -> Id {
+        let clock = self.added.end(client).or_else(|| known.end(client)).unwrap_or(0);
+        Id { client, clock }
     }
 }
 
 /// Finds the list that `block` joins. Returns `None` if that has been collected.
 fn list_of(
     block: &Block<'_>,
-    neighbours: [Option<&Span>; 2],
-    parent: Option<&Span>,
+    dependencies: &Dependencies<'_>,
 ) -> Result<Option<Arc<List>>, InvalidUpdate> {
-    let depth = match parent {
+    let depth = match dependencies.parent {
         None if block.root.is_some() => 0,
-        None => {
-            return match neighbours.map(|span| span?.list.as_ref()) {
-                [Some(left), Some(right)] if left != right => Err(InvalidUpdate::Parent),
-                [left, right] => Ok(left.or(right).cloned()),
-            };
-        }
+        None => return list_of_neighbours(dependencies),
         Some(Span { list: None, .. } | Span { kind: DELETED, .. }) => return Ok(None),
         Some(Span { list: Some(list), kind: TYPE }) => list.depth + 1,
         Some(_) => return Err(InvalidUpdate::Parent),
@@ -207,4 +254,14 @@ fn list_of(
     let root = block.root.map(Box::from);
     let key = block.key.map(Box::from);
     Ok(Some(Arc::new(List { root, parent: block.parent, key, depth })))
+}
+
+/// A block that names no parent joins the list of its neighbours, which must agree.
+fn list_of_neighbours(dependencies: &Dependencies<'_>) -> Result<Option<Arc<List>>, InvalidUpdate> {
+    let left = dependencies.left.and_then(|span| span.list.as_ref());
+    let right = dependencies.right.and_then(|span| span.list.as_ref());
+    if left.is_some() && right.is_some() && left != right {
+        return Err(InvalidUpdate::Parent);
+    }
+    Ok(left.or(right).cloned())
 }

@@ -1,4 +1,4 @@
-//! Tests outlines against exact bytes, and against yrs.
+//! These tests check outlines against exact bytes, and against yrs.
 
 use yrs::updates::decoder::Decode;
 use yrs::{Doc, GetString, ReadTxn, StateVector, Text, Transact, Update};
@@ -35,6 +35,7 @@ fn only_the_new_part_of_a_block_is_taken() {
     let abc = b"\x01\x01\x01\x00\x04\x01\x01t\x03abc\x00";
     assert_eq!(outline_of(&[AB]).difference(&[abc]).update, C);
     let editor = Outline::from_state_vector(&outline_of(&[AB]).state_vector()).unwrap();
+    // Client 1 inserts 7, null and 9. The editor lacks only the 9.
     let values = [1, 1, 1, 0, 8, 1, 1, b't', 3, 125, 7, 126, 125, 9, 0];
     assert_eq!(editor.difference(&[&values]).update, [1, 1, 1, 2, 0x88, 1, 1, 1, 125, 9, 0]);
     let pair = "\x01\x01\x01\x00\x04\x01\x01t\x05a😀\x00".as_bytes();
@@ -44,7 +45,9 @@ fn only_the_new_part_of_a_block_is_taken() {
 #[test]
 fn what_lacks_a_dependency_is_left_out() {
     let difference = Outline::default().difference(&[AB, D, DELETE_C]);
-    assert_eq!((&*difference.update, difference.incomplete), (AB, [1, 2].into()));
+    assert_eq!(difference.update, AB);
+    assert_eq!(difference.incomplete, [1, 2].into());
+    // Clients 1 and 2 each name the other as their left neighbour.
     let cycle = b"\x02\x01\x02\x00\x84\x01\x00\x01a\x01\x01\x00\x84\x02\x00\x01b\x00";
     assert!(Outline::default().difference(&[cycle]).is_empty());
 }
@@ -63,12 +66,16 @@ fn a_block_with_an_invalid_parent_counts_as_collected() {
 
 #[test]
 fn all_but_the_last_value_of_a_key_are_deleted() {
+    // Client 1 sets the key `k` of the map `m` to true, false and null.
     let block = [1, 1, 1, 0, 0x28, 1, 1, b'm', 1, b'k', 3, 120, 121, 126];
-    assert_eq!(merge(&[&[&block[..], &[0]].concat()]), [&block[..], &[1, 1, 1, 0, 2]].concat());
+    let deleting_none = [&block[..], &[0]].concat();
+    let deleting_two = [&block[..], &[1, 1, 1, 0, 2]].concat();
+    assert_eq!(merge(&[&deleting_none]), deleting_two);
 }
 
 #[test]
 fn shared_types_nest_a_hundred_levels_across_updates() {
+    // Each update inserts an array into the array of the update before.
     let mut outline = outline_of(&[&[1, 1, 1, 0, 7, 1, 1, b't', 0, 0]]);
     for clock in 1..=101 {
         let difference = outline.difference(&[&[1, 1, 1, clock, 7, 0, 1, clock - 1, 0, 0]]);
