@@ -1,96 +1,125 @@
-//! A region counts and times its own work, and reports it to Prometheus.
+//! These metrics count the work of a region's actors and of its `Client`.
 //!
-//! One process may run many regions, as a simulation does, so there is no global registry. Each part owns its
-//! instruments, and declares them with [`metrics!`]. A scrape hands a [`Page`] to each part, which adds its metrics.
-//! A value that the region knows anyway, such as the number of members, needs no instrument: the scrape reads it.
-//!
-//! Recording takes no lock and no allocation. No label holds a table or a key.
+//! Services declare their own with the items of [`tombolo_metrics`], which this module passes on.
 
-mod instruments;
-mod page;
-mod region;
 mod write_times;
 
-pub use prometheus::proto::MetricType;
-pub use prometheus::{Histogram, IntCounter, IntGauge};
+use std::time::Instant;
 
-pub use self::instruments::{CountHistogram, Instrument, UintGauge};
-pub use self::page::{Family, Page, Section};
-pub use self::region::RegionMetrics;
+pub use tombolo_metrics::{
+    CountHistogram, Family, Histogram, Instrument, IntCounter, IntGauge, MetricType, Page, Section,
+    UintGauge, metrics,
+};
+
 pub use self::write_times::WriteTimes;
-#[doc(inline)]
-pub use crate::declare_metrics as metrics;
 
-/// Declares a struct of instruments, with one row for each metric.
-///
-/// A row gives the help text, the [`Instrument`], the name, and a field for each value of its label. A section is a
-/// heading in the manual. Fields in the struct's own braces appear on no page.
-///
-/// ```
-/// use tombolo_actors::metrics::{IntCounter, IntGauge, Page, metrics};
-///
-/// metrics! {
-///     /// The instruments of a shop.
-///     pub struct ShopMetrics {}
-///
-///     section "Shop" {
-///         /// Open carts.
-///         IntGauge "shop_carts" => carts;
-///         /// Orders, by result: paid or refused.
-///         IntCounter "shop_orders_total" =>
-///             paid { result = "paid" },
-///             refused { result = "refused" };
-///     }
-/// }
-///
-/// let shop = ShopMetrics::default();
-/// shop.paid.inc();
-/// let mut page = Page::default();
-/// shop.report(&mut page);
-/// assert!(page.encode().contains("shop_orders_total{result=\"paid\"} 1"));
-/// ```
-#[doc(hidden)]
-#[macro_export]
-macro_rules! declare_metrics {
-    (
-        $(#[$attribute:meta])*
-        $visibility:vis struct $set:ident {
-            $($(#[$unlisted_attribute:meta])* $unlisted:ident: $unlisted_instrument:ident,)*
-        }
-        $(section $title:literal {$(
-            $(#[doc = $help:literal])+
-            $instrument:ident $name:literal => $($field:ident $({ $label:ident = $value:literal })?),+;
-        )+})+
-    ) => {
-        $(#[$attribute])*
-        #[derive(Clone, Debug)]
-        $visibility struct $set {
-            $($(#[$unlisted_attribute])* $visibility $unlisted: $unlisted_instrument,)*
-            $($($(
-                #[doc = concat!("A series of `", $name, "`.")]
-                $visibility $field: $instrument,
-            )+)+)+
-        }
+metrics! {
+    /// The instruments of one region.
+    pub struct RegionMetrics {
+        /// Lookups of a repeated request that found its record in the state.
+        repeated_from_state: IntCounter,
+        /// Memory of the largest item that was written since the last collection.
+        largest_item_bytes: UintGauge,
+        /// Size of the items with tentative writes, in the table that has the most.
+        tentative_bytes: UintGauge,
+    }
 
-        impl Default for $set {
-            fn default() -> Self {
-                Self {
-                    $($unlisted: $crate::metrics::Instrument::unnamed(),)*
-                    $($($($field: $crate::metrics::Instrument::unnamed(),)+)+)+
-                }
-            }
-        }
+    section "Requests and traces" {
+        /// Time of an acknowledged write, by step: parse, mailbox (waiting for the leader), decide, journal (grouping
+        /// and fdatasync) or reply.
+        Histogram "tombolo_write_step_duration_seconds" =>
+            parse { step = "parse" },
+            mailbox { step = "mailbox" },
+            decide { step = "decide" },
+            journal { step = "journal" },
+            reply { step = "reply" };
+        /// Requests that repeated an Idempotency-Key and got the earlier answer without a new write.
+        IntCounter "tombolo_requests_repeated_total" => repeated;
+        /// Writes answered 412 because their precondition failed.
+        IntCounter "tombolo_conditions_unmet_total" => conditions_unmet;
+        /// Writes answered 504 because fewer than w regions acknowledged them in time.
+        IntCounter "tombolo_write_concerns_unmet_total" => concerns_unmet;
+        /// Time that requests waited for this region to catch up with their session.
+        Histogram "tombolo_session_wait_duration_seconds" => freshness_wait;
+        /// Requests forwarded to a peer, by outcome: answered, unanswered or not_sent.
+        IntCounter "tombolo_forwards_total" =>
+            forwards_answered { outcome = "answered" },
+            forwards_unanswered { outcome = "unanswered" },
+            forwards_not_sent { outcome = "not_sent" };
+        /// Requests answered 503 overloaded, by the limit reached (label full): bodies (memory for requests), mailbox
+        /// (queued writes), overlay (changes not yet in the state file) or waiting (requests that wait for other
+        /// regions).
+        IntCounter "tombolo_requests_refused_total" =>
+            refused_mailbox { full = "mailbox" },
+            refused_overlay { full = "overlay" },
+            refused_waiting { full = "waiting" },
+            refused_bodies { full = "bodies" };
+        /// Requests refused because too few regions answered a read.
+        IntCounter "tombolo_read_quorums_unmet_total" => quorums_unmet;
+        /// Unconfirmed writes that a failover discarded, counting those that reached this region.
+        IntCounter "tombolo_void_writes_total" => void_writes;
+        /// Requests refused because their table's home region was unavailable.
+        IntCounter "tombolo_home_unavailable_total" => homes_unavailable;
+        /// Takeovers (new epochs) of leader_follower tables that this region has seen.
+        IntCounter "tombolo_takeovers_total" => takeovers;
+    }
 
-        impl $set {
-            /// Adds the present values to `page`.
-            $visibility fn report(&self, page: &mut $crate::metrics::Page) {$(
-                let section = page.section($title);
-                $(
-                    let kind = <$instrument as $crate::metrics::Instrument>::KIND;
-                    let family = section.family(kind, $name, concat!($($help),+).trim_start());
-                    $(family.instrument(&[$((stringify!($label), $value))?], &self.$field);)+
-                )+
-            )+}
-        }
-    };
+    section "Storage and changes" {
+        /// Changes committed together by one fdatasync.
+        CountHistogram "tombolo_group_changes" => group_changes;
+        /// Time of one journal write and its fdatasync.
+        Histogram "tombolo_journal_sync_duration_seconds" => sync;
+        /// Bytes of changes written to the journal.
+        IntCounter "tombolo_journal_written_bytes_total" => journal_bytes;
+        /// Time to move one in-memory layer into the state file.
+        Histogram "tombolo_materialize_duration_seconds" => materialize;
+        /// Applied changes, by origin: local or remote.
+        IntCounter "tombolo_changes_applied_total" =>
+            changes_local { origin = "local" },
+            changes_remote { origin = "remote" };
+        /// Writes that lost to a concurrent write and became open conflicts here.
+        IntCounter "tombolo_conflicts_opened_total" => conflicts;
+        /// Expired conflicts of idle items that this region has pruned for all regions.
+        IntCounter "tombolo_conflicts_pruned_total" => conflicts_pruned;
+        /// Rounds in which this region asked its peers for shares of a bounded counter.
+        IntCounter "tombolo_borrow_rounds_total" => borrow_rounds;
+        /// Transfers of a bounded counter's shares that this region has made.
+        IntCounter "tombolo_share_transfers_total" => share_transfers;
+        /// Decrements that got 409 allowance_exhausted.
+        IntCounter "tombolo_allowances_exhausted_total" => allowances_exhausted;
+        /// Deleted and expired items purged from the state file once no region needs them.
+        IntCounter "tombolo_items_forgotten_total" => items_collected;
+        /// Size of the received changes that wait for their dependencies.
+        UintGauge "tombolo_held_back_bytes" => held_back_bytes;
+        /// Key ranges compared with a peer at this region's request.
+        IntCounter "tombolo_verify_spans_compared_total" => spans_compared;
+        /// Items that changed when this region merged a peer's state.
+        IntCounter "tombolo_items_repaired_total" => states_joined;
+        /// Item states from peers that this region refused as invalid.
+        IntCounter "tombolo_states_refused_total" => states_refused;
+    }
+
+    section "The change feed" {
+        /// Entries that the change feed has sent, in pages and streams.
+        IntCounter "tombolo_feed_entries_total" => feed_entries;
+        /// Reads of the change feed whose position had expired.
+        IntCounter "tombolo_feed_positions_expired_total" => feed_expired;
+        /// Repaired or rolled back items that this region has announced to the change feed.
+        IntCounter "tombolo_feed_announced_items_total" => feed_announced;
+    }
+}
+
+impl RegionMetrics {
+    /// Records the leader's steps of a write.
+    pub(crate) fn observe(&self, times: &WriteTimes) {
+        self.mailbox.observe((times.dequeued - times.enqueued).as_secs_f64());
+        self.decide.observe((times.staged - times.dequeued).as_secs_f64());
+        self.journal.observe((times.durable - times.staged).as_secs_f64());
+    }
+
+    /// Records the steps of a write before and after the leader's.
+    pub fn observe_request(&self, arrived: Instant, times: WriteTimes, answered: Instant) {
+        self.parse.observe((times.enqueued - arrived).as_secs_f64());
+        self.reply.observe((answered - times.durable).as_secs_f64());
+    }
 }

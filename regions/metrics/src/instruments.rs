@@ -4,7 +4,7 @@
 use prometheus::core::{Atomic, AtomicU64, GenericGauge, Metric};
 use prometheus::{Histogram, HistogramOpts, IntCounter, proto};
 
-use super::MetricType;
+use crate::MetricType;
 
 /// The library requires a name and a help text. The page supplies the real ones.
 const UNNAMED: &str = "unnamed";

@@ -6,7 +6,7 @@
 use prometheus::TextEncoder;
 use prometheus::proto::{self, LabelPair, MetricFamily, MetricType};
 
-use super::Instrument;
+use crate::Instrument;
 
 /// The metrics of one scrape.
 #[derive(Debug, Default)]
