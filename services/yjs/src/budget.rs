@@ -1,4 +1,6 @@
-//! A budget bounds a total that many tasks add to, such as the memory of all rooms. Its gauge is the total.
+//! Many tasks add to one total, such as the memory of all rooms, and none of them can bound it alone.
+//!
+//! So each task reserves its part of a budget. The budget's gauge holds the total, and the metrics show it.
 
 use prometheus::core::{AtomicU64, GenericGauge};
 use tombolo_api::mount::Resource;
@@ -7,12 +9,13 @@ use crate::close::Close;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Budget {
+    /// The name of the limit in a refusal.
     what: &'static str,
     used: GenericGauge<AtomicU64>,
     limit: u64,
 }
 
-/// A part of a budget, until it is dropped.
+/// A part of a budget. Dropping it returns that part.
 #[derive(Debug)]
 pub(crate) struct Reservation {
     budget: Budget,
@@ -31,7 +34,8 @@ impl Budget {
 
     pub(crate) fn reserve(&self, amount: usize) -> Result<Reservation, Close> {
         let mut reservation = Reservation { budget: self.clone(), amount: 0 };
-        reservation.resize(amount).map(|()| reservation)
+        reservation.resize(amount)?;
+        Ok(reservation)
     }
 
     /// Gives `resource` this budget's use and limit.

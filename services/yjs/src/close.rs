@@ -3,7 +3,7 @@
 //! y-websocket stops at a code from 4400 to 4499, and reconnects after any other. So those codes, 4000 plus an
 //! HTTP status, are for what a new connection would only repeat.
 
-use actix_http::ws::CloseReason;
+use actix_http::ws::{CloseCode, CloseReason};
 use actix_web::http::StatusCode;
 use tombolo_actors::RequestError;
 use tombolo_api::mount::Refusal;
@@ -14,6 +14,10 @@ use crate::metrics::YjsMetrics;
 /// The room for a reason in a close frame (RFC 6455, 5.5).
 const REASON_BYTES: usize = 123;
 
+/// A code at which y-websocket stops is this plus an HTTP status.
+const FINAL_CODE_BASE: u16 = 4000;
+
+/// The reason why a socket ends.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Close {
     #[error("Closed by the editor")]
@@ -46,41 +50,53 @@ impl Close {
     pub(crate) fn reason(&self) -> CloseReason {
         let mut text = self.to_string();
         text.truncate(text.floor_char_boundary(REASON_BYTES));
-        CloseReason { code: self.code().into(), description: Some(text) }
+        CloseReason { code: self.code(), description: Some(text) }
     }
 
+    /// Counts and logs the end of a socket, unless its editor has closed it.
     pub(crate) fn record(&self, metrics: &YjsMetrics) {
-        match self.code() {
-            1000 => return,
-            1008 => metrics.closed_slow.inc(),
-            1013 => metrics.closed_unavailable.inc(),
-            4401..=4404 => metrics.closed_denied.inc(),
-            _ => metrics.closed_invalid.inc(),
-        }
-        tracing::debug!(code = self.code(), reason = %self, "closed an editor's socket");
-    }
-
-    fn code(&self) -> u16 {
-        match self {
-            Self::Left => 1000,
-            Self::Frame(_) => 1002,
-            Self::Text => 1003,
-            Self::Slow | Self::Silent => 1008,
-            Self::Invalid(_) => 4400,
-            Self::Deleted | Self::Dropped => 4404,
-            Self::TooLarge { .. } => 4413,
-            Self::Refused(it) if matches!(it.status.as_u16(), 401..=404) => {
-                4000 + it.status.as_u16()
+        let counter = match self {
+            Self::Left => return,
+            Self::Slow | Self::Silent => &metrics.closed_slow,
+            Self::Deleted | Self::Dropped => &metrics.closed_denied,
+            Self::Refused(refusal) if is_final(refusal) => &metrics.closed_denied,
+            Self::Full(_) | Self::RoomEnded | Self::Refused(_) => &metrics.closed_unavailable,
+            Self::Frame(_) | Self::Text | Self::Invalid(_) | Self::TooLarge { .. } => {
+                &metrics.closed_invalid
             }
-            Self::Full(_) | Self::RoomEnded | Self::Refused(_) => 1013,
+        };
+        counter.inc();
+        tracing::debug!(code = u16::from(self.code()), reason = %self, "closed an editor's socket");
+    }
+
+    fn code(&self) -> CloseCode {
+        match self {
+            Self::Left => CloseCode::Normal,
+            Self::Frame(_) => CloseCode::Protocol,
+            Self::Text => CloseCode::Unsupported,
+            Self::Slow | Self::Silent => CloseCode::Policy,
+            Self::Invalid(_) => final_code(StatusCode::BAD_REQUEST),
+            Self::Deleted | Self::Dropped => final_code(StatusCode::NOT_FOUND),
+            Self::TooLarge { .. } => final_code(StatusCode::PAYLOAD_TOO_LARGE),
+            Self::Refused(refusal) if is_final(refusal) => final_code(refusal.status),
+            Self::Full(_) | Self::RoomEnded | Self::Refused(_) => CloseCode::Again,
         }
     }
 
-    /// Words a full budget for a client that has no socket yet.
+    /// Turns a full budget into an HTTP error, for a client that has no socket yet.
     pub(crate) fn overloaded(self) -> Refusal {
         let detail = self.to_string();
         Refusal { status: StatusCode::SERVICE_UNAVAILABLE, code: "overloaded", detail }
     }
+}
+
+/// Returns true if a new connection would get the same refusal.
+fn is_final(refusal: &Refusal) -> bool {
+    (StatusCode::UNAUTHORIZED..=StatusCode::NOT_FOUND).contains(&refusal.status)
+}
+
+fn final_code(status: StatusCode) -> CloseCode {
+    (FINAL_CODE_BASE + status.as_u16()).into()
 }
 
 impl From<RequestError> for Close {

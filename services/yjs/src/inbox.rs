@@ -1,4 +1,6 @@
-//! A room's inbox holds what arrives while the room writes. When it is full, sockets are no longer read.
+//! Editors go on typing while their room waits for a write. The room's inbox holds their messages meanwhile.
+//!
+//! When it is full, sockets are no longer read, so TCP slows the editors down.
 
 use std::sync::Arc;
 
@@ -10,9 +12,9 @@ use crate::close::Close;
 use crate::message::Message;
 use crate::outbox::Outbox;
 
-/// The events that wait for one room, and so the updates that share a write.
+/// The most events that wait for one room. It also bounds the updates that share a write.
 pub(crate) const ROOM_EVENTS_MAX: usize = 4_096;
-/// Their size. A larger message waits alone.
+/// The most bytes of those events. A larger message waits alone.
 const ROOM_EVENTS_BYTES_MAX: u32 = 1 << 20;
 /// The memory of an event beside its message.
 const EVENT_BYTES: usize = 128;
@@ -20,13 +22,20 @@ const EVENT_BYTES: usize = 128;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct EditorId(pub(crate) u64);
 
+/// What an editor's grant allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EditorRole {
+    Reader,
+    Writer,
+}
+
 /// A room's end of a socket. Dropping it closes the socket, so none outlives its room.
 #[derive(Debug)]
 pub(crate) struct Editor {
     pub(crate) caller: Caller,
     pub(crate) outbox: Arc<Outbox>,
-    pub(crate) may_write: bool,
-    /// True while it owes the answer to the room's state vector.
+    pub(crate) role: EditorRole,
+    /// True while the editor has not yet answered the room's state vector.
     pub(crate) is_asked: bool,
 }
 
@@ -40,7 +49,11 @@ pub(crate) enum Event {
 }
 
 /// A message's part of the inbox and of the region's memory.
-pub(crate) type Space = (OwnedSemaphorePermit, Reservation);
+#[derive(Debug)]
+pub(crate) struct Space {
+    _bytes: OwnedSemaphorePermit,
+    pub(crate) memory: Reservation,
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Inbox {
@@ -58,21 +71,29 @@ impl Inbox {
 
     /// Waits for space for a message.
     pub(crate) async fn reserve(&self, bytes: usize) -> Result<Space, Close> {
-        let reservation = self.memory.reserve(bytes + EVENT_BYTES)?;
+        let memory = self.memory.reserve(bytes + EVENT_BYTES)?;
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(ROOM_EVENTS_BYTES_MAX);
         let permit = Arc::clone(&self.space).acquire_many_owned(bytes).await;
-        Ok((permit.map_err(|_| Close::RoomEnded)?, reservation))
+        let permit = permit.map_err(|_| Close::RoomEnded)?;
+        Ok(Space { _bytes: permit, memory })
     }
 
     pub(crate) async fn send(&self, event: Event) -> Result<(), Close> {
         self.events.send(event).await.map_err(|_| Close::RoomEnded)
     }
 
-    /// Adds another region's message, unless that would take a wait.
-    pub(crate) fn offer(&self, message: Message, bytes: usize) -> Option<()> {
-        let permit = Arc::clone(&self.space).try_acquire_many_owned(bytes.try_into().ok()?).ok()?;
-        let space = (permit, self.memory.reserve(bytes + EVENT_BYTES).ok()?);
-        self.events.try_send(Event::Published(message, space)).ok()
+    /// Adds another region's message. Drops it if the inbox or the memory is full.
+    pub(crate) fn offer(&self, message: Message, bytes: usize) {
+        if let Some(space) = self.try_reserve(bytes) {
+            self.events.try_send(Event::Published(message, space)).ok();
+        }
+    }
+
+    fn try_reserve(&self, bytes: usize) -> Option<Space> {
+        let permits = u32::try_from(bytes).ok()?;
+        let permit = Arc::clone(&self.space).try_acquire_many_owned(permits).ok()?;
+        let memory = self.memory.reserve(bytes + EVENT_BYTES).ok()?;
+        Some(Space { _bytes: permit, memory })
     }
 
     pub(crate) fn is_closed(&self) -> bool {

@@ -30,31 +30,35 @@ use tombolo_actors::metrics::Page;
 use tombolo_api::mount::{Mount, MountRequest, Refusal, Resource};
 use tombolo_replication::Key;
 
+use self::inbox::EditorRole;
 use self::rooms::Rooms;
 
 /// The y-websocket server of one region.
 #[derive(Debug)]
-pub struct Yjs(Arc<Rooms>);
+pub struct Yjs {
+    rooms: Arc<Rooms>,
+}
 
 impl Yjs {
     /// Creates the server. The current tokio runtime receives the awareness of other regions.
     pub fn new(region: &RestrictedRegion) -> Self {
-        Self(Rooms::start(region))
+        Self { rooms: Rooms::start(region) }
     }
 
     async fn connect(&self, request: &mut MountRequest<'_>) -> Result<HttpResponse, Refusal> {
         let mut caller = request.admit().await?;
         let (name, key) = parse_path(request.path())?;
         let key = caller.client().grant_key(name, key)?;
-        let may_write = caller.client().may_write(&key);
+        let role =
+            if caller.client().may_write(&key) { EditorRole::Writer } else { EditorRole::Reader };
         let table = caller.client().table(name)?;
         if !table.shape.data_type.is_text() {
             let detail = format!("Table {name:?} has the type {}, not text", table.shape.data_type);
             return Err(Refusal { status: StatusCode::CONFLICT, code: "wrong_type", detail });
         }
         let (response, incoming) = request.upgrade()?;
-        let seat = self.0.enter(&table, key)?;
-        Ok(socket::open(seat, caller, may_write, response, incoming))
+        let room = self.rooms.enter(&table, key)?;
+        Ok(socket::open(room, caller, role, response, incoming))
     }
 }
 
@@ -70,20 +74,24 @@ impl Mount for Yjs {
     }
 
     fn report_metrics(&self, page: &mut Page) {
-        self.0.metrics.report(page);
+        self.rooms.metrics.report(page);
     }
 
     fn resources(&self) -> Vec<Resource> {
-        self.0.resources()
+        self.rooms.resources()
     }
 }
 
 /// Splits `/{table}/{key}`. The key may hold slashes.
 fn parse_path(path: &str) -> Result<(&str, Key), Refusal> {
     let bad_key = |detail| Refusal { status: StatusCode::BAD_REQUEST, code: "bad_key", detail };
-    let parts = path.strip_prefix('/').and_then(|path| path.split_once('/'));
-    let (table, key) = parts.ok_or_else(|| bad_key("The address must be /yjs/TABLE/KEY".into()))?;
-    let key = percent_decode_str(key).decode_utf8();
-    let key = key.map_err(|_| bad_key("The key is not UTF-8".into()))?;
-    Ok((table, Key::new(&key).map_err(|error| bad_key(error.to_string()))?))
+    let Some((table, encoded)) = path.strip_prefix('/').and_then(|path| path.split_once('/'))
+    else {
+        return Err(bad_key("The address must be /yjs/TABLE/KEY".into()));
+    };
+    let Ok(decoded) = percent_decode_str(encoded).decode_utf8() else {
+        return Err(bad_key("The key is not UTF-8".into()));
+    };
+    let key = Key::new(&decoded).map_err(|error| bad_key(error.to_string()))?;
+    Ok((table, key))
 }

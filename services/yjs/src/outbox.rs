@@ -1,6 +1,6 @@
-//! An outbox holds the frames that one editor has not read yet. Editors share a frame's memory.
+//! One editor on a slow link must not hold up its room. So an outbox holds the frames that it has not read yet.
 //!
-//! A room never waits for an editor. One that falls behind is cut off, and catches up when it reconnects.
+//! An editor that falls too far behind is cut off, and catches up when it reconnects. Editors share a frame's memory.
 
 use core::cell::Cell;
 use std::collections::VecDeque;
@@ -16,10 +16,12 @@ use crate::budget::{Budget, Reservation};
 use crate::close::Close;
 use crate::message::Message;
 
-/// The frames that may wait for an editor, beside the one that it reads and the largest.
+/// The most bytes that wait for an editor. The frame being sent and the largest frame do not count.
 const EDITOR_BACKLOG_BYTES_MAX: usize = 8 << 20;
-/// The same once half the memory is used, so that slow editors go before others are refused.
+/// That limit once half the memory is used. Slow editors are then cut off before others are refused.
 const EDITOR_SCARCE_BACKLOG_BYTES_MAX: usize = 256 << 10;
+/// A server masks no frame (RFC 6455, 5.1).
+const IS_MASKED: bool = false;
 /// The memory of a frame beside its bytes.
 const FRAME_BYTES: usize = 128;
 /// A frame is sent in chunks, so that the connection holds no second copy.
@@ -41,9 +43,19 @@ struct Backlog {
     largest_bytes: usize,
 }
 
+/// An encoded frame, with the reservation of its memory.
 struct Frame {
     bytes: BytesMut,
     _memory: Reservation,
+}
+
+/// The connection's progress through an outbox.
+struct ChunkReader {
+    outbox: Arc<Outbox>,
+    /// The unsent bytes of the current frame.
+    rest: Bytes,
+    may_close: Rc<Cell<bool>>,
+    has_ended: bool,
 }
 
 impl AsRef<[u8]> for Frame {
@@ -56,7 +68,8 @@ impl AsRef<[u8]> for Frame {
 pub(crate) fn frame(memory: &Budget, code: OpCode, payload: &[u8]) -> Result<Bytes, Close> {
     let reservation = memory.reserve(payload.len() + FRAME_BYTES)?;
     let mut bytes = BytesMut::new();
-    Parser::write_message(&mut bytes, payload, code, true, false);
+    let is_last_fragment = true;
+    Parser::write_message(&mut bytes, payload, code, is_last_fragment, IS_MASKED);
     Ok(Bytes::from_owner(Frame { bytes, _memory: reservation }))
 }
 
@@ -70,7 +83,7 @@ impl Outbox {
         })
     }
 
-    /// Sends a message in a frame of its own: y-websocket reads only a frame's first.
+    /// Sends a message in a frame of its own: y-websocket reads only the first message of a frame.
     pub(crate) fn send(&self, message: &Message) {
         self.push(frame(&self.memory, OpCode::Binary, &message.encode()));
     }
@@ -113,28 +126,18 @@ impl Outbox {
     pub(crate) fn close_frame(&self) -> Option<Bytes> {
         let close = self.closed.get()?;
         let mut frame = BytesMut::new();
-        Parser::write_close(&mut frame, Some(close.reason()), false);
+        Parser::write_close(&mut frame, Some(close.reason()), IS_MASKED);
         Some(frame.freeze())
     }
 
     /// Returns the bytes for the connection, which end with the close frame.
     ///
-    /// `may_close` tells whether a close frame could stand in place of the latest chunk.
+    /// `may_close` is set with each chunk. It is true if that chunk begins a frame, so a close frame may replace it.
     pub(crate) fn chunks(self: Arc<Self>, may_close: Rc<Cell<bool>>) -> impl Stream<Item = Bytes> {
-        stream::unfold(Some((self, Bytes::new(), may_close)), async |state| {
-            let (outbox, mut rest, may_close) = state?;
-            may_close.set(rest.is_empty());
-            while rest.is_empty() {
-                if let Some(frame) = outbox.close_frame() {
-                    may_close.set(false);
-                    return Some((frame, None));
-                }
-                match outbox.pop() {
-                    Some(frame) => rest = frame,
-                    None => outbox.changed.notified().await,
-                }
-            }
-            Some((rest.split_to(rest.len().min(CHUNK_BYTES)), Some((outbox, rest, may_close))))
+        let reader = ChunkReader { outbox: self, rest: Bytes::new(), may_close, has_ended: false };
+        stream::unfold(reader, async |mut reader| {
+            let chunk = reader.next().await?;
+            Some((chunk, reader))
         })
     }
 
@@ -150,6 +153,28 @@ impl Outbox {
 
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
         self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ChunkReader {
+    async fn next(&mut self) -> Option<Bytes> {
+        if self.has_ended {
+            return None;
+        }
+        self.may_close.set(self.rest.is_empty());
+        while self.rest.is_empty() {
+            if let Some(frame) = self.outbox.close_frame() {
+                self.may_close.set(false);
+                self.has_ended = true;
+                return Some(frame);
+            }
+            match self.outbox.pop() {
+                Some(frame) => self.rest = frame,
+                None => self.outbox.changed.notified().await,
+            }
+        }
+        let length = self.rest.len().min(CHUNK_BYTES);
+        Some(self.rest.split_to(length))
     }
 }
 

@@ -1,7 +1,7 @@
-//! A room's task serves the editors of one item, in rounds.
+//! Fifty editors of one text would cause a write for each keystroke. So one task, their *room*, serves them in rounds.
 //!
 //! A round takes all events that wait, stores their updates in one write, and then sends that to everybody. No
-//! timer delays it: a lone keystroke is written at once, and batches grow only as writes take time.
+//! timer delays it: a lone keystroke is written at once, and rounds grow only as writes take time.
 
 mod awareness;
 mod document;
@@ -21,8 +21,9 @@ use tombolo_replication::TableDefinition;
 
 use self::awareness::Awareness;
 use self::document::Document;
+use self::sync::{Edit, Round};
 use crate::close::Close;
-use crate::inbox::{Editor, EditorId, Event, ROOM_EVENTS_MAX};
+use crate::inbox::{Editor, EditorId, EditorRole, Event, ROOM_EVENTS_MAX};
 use crate::message::Message;
 use crate::outbox::frame;
 use crate::rooms::{CHANNEL_PREFIX, Rooms};
@@ -34,10 +35,12 @@ const TICK: Duration = Duration::from_secs(1);
 
 pub(crate) struct Room {
     rooms: Arc<Rooms>,
+    /// The channel to the rooms of this item in other regions.
     channel: String,
     document: Document,
     awareness: Awareness,
     editors: BTreeMap<EditorId, Box<Editor>>,
+    /// The time at which the room opened, or an editor last left.
     last_left: Instant,
 }
 
@@ -61,7 +64,7 @@ impl Room {
     pub(crate) async fn run(mut self, mut events: mpsc::Receiver<Event>) {
         let Err(close) = self.serve(&mut events).await;
         events.close();
-        // A newcomer has not seen the deleted document, so it may try again.
+        // Editors that are still joining have not seen a deleted document. They get `RoomEnded`, and try again.
         while close != Close::Deleted
             && let Ok(event) = events.try_recv()
         {
@@ -77,7 +80,7 @@ impl Room {
 
     async fn serve(&mut self, events: &mut mpsc::Receiver<Event>) -> Result<Infallible, Close> {
         self.publish(&Message::AwarenessQuery);
-        self.follow(self.document.load().await?).await?;
+        self.broadcast_changes(self.document.load().await?).await?;
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -87,32 +90,40 @@ impl Room {
                     0 => return Err(Close::RoomEnded),
                     _ => self.handle_round(round).await?,
                 },
-                () = self.document.changed() => self.follow(self.document.read()?).await?,
-                now = tick.tick() => {
-                    self.document.view()?;
-                    let expired = self.awareness.expire(now);
-                    self.show(&expired);
-                    if self.editors.is_empty() && now >= self.last_left + ROOM_IDLE_MAX {
-                        self.rooms.evict(events);
-                    }
-                }
+                () = self.document.changed() => self.broadcast_changes(self.document.read()?).await?,
+                now = tick.tick() => self.handle_tick(now, events)?,
             }
         }
     }
 
+    fn handle_tick(
+        &mut self,
+        now: Instant,
+        events: &mut mpsc::Receiver<Event>,
+    ) -> Result<(), Close> {
+        self.document.check_available()?;
+        let expired = self.awareness.expire(now);
+        self.broadcast_states(&expired);
+        if self.editors.is_empty() && now >= self.last_left + ROOM_IDLE_MAX {
+            self.rooms.evict(events);
+        }
+        Ok(())
+    }
+
     async fn handle_round(&mut self, events: Vec<Event>) -> Result<(), Close> {
-        let mut round = sync::Round::default();
+        let mut round = Round::default();
         let mut left = Vec::new();
+        // The messages leave the inbox now, but keep their memory until the round ends.
         let mut memory = Vec::new();
         for event in events {
             match event {
                 Event::Joined(id, editor) => {
                     self.editors.insert(id, editor);
-                    self.ask(id);
-                    self.introduce(id);
+                    self.request_updates(id);
+                    self.send_present(id);
                 }
-                Event::Received(id, message, (_, reservation)) => {
-                    memory.push(reservation);
+                Event::Received(id, message, space) => {
+                    memory.push(space.memory);
                     if let Err(close) = self.handle_message(id, message, &mut round) {
                         left.push((id, close));
                     }
@@ -132,28 +143,33 @@ impl Room {
         &mut self,
         id: EditorId,
         message: Message,
-        round: &mut sync::Round,
+        round: &mut Round,
     ) -> Result<(), Close> {
         let Some(editor) = self.editors.get_mut(&id) else { return Ok(()) };
+        let may_write = editor.role == EditorRole::Writer;
         match message {
-            Message::StateVector(vector) => drop(round.vectors.insert(id, vector)),
-            Message::AwarenessQuery => drop(round.queries.insert(id)),
-            Message::Update(_) if !editor.may_write => {
+            Message::StateVector(vector) => {
+                round.vectors.insert(id, vector);
+            }
+            Message::AwarenessQuery => {
+                round.queries.insert(id);
+            }
+            Message::Update(_) if !may_write => {
                 editor.outbox.send(&Message::Denial("The token may only read this document"));
             }
             Message::Update(update) => {
-                round.edits.push(sync::Edit { id, update, is_answer: false });
+                round.edits.push(Edit { id, update, is_answer: false });
             }
-            Message::Difference(update) if editor.may_write => {
+            Message::Difference(update) if may_write => {
                 editor.is_asked = false;
-                round.edits.push(sync::Edit { id, update, is_answer: true });
+                round.edits.push(Edit { id, update, is_answer: true });
             }
-            Message::Awareness(states) if editor.may_write => {
+            Message::Awareness(states) if may_write => {
                 let merged = self.awareness.merge(&states, Some(id), Instant::now())?;
                 if !merged.removed.is_empty() {
                     editor.outbox.send(&self.awareness.message(&merged.removed));
                 }
-                self.show(&merged.changed);
+                self.broadcast_states(&merged.changed);
                 self.publish_states(&merged.changed);
             }
             Message::Difference(_) | Message::Awareness(_) | Message::Denial(_) => {}
@@ -164,12 +180,12 @@ impl Room {
     fn handle_published(&mut self, message: Message) {
         match message {
             Message::AwarenessQuery => {
-                self.publish_states(&self.awareness.present(|by| by.is_some()));
+                self.publish_states(&self.awareness.present_here());
             }
             Message::Awareness(states) => match self.awareness.merge(&states, None, Instant::now())
             {
                 Ok(merged) => {
-                    self.show(&merged.changed);
+                    self.broadcast_states(&merged.changed);
                     self.publish_states(&merged.removed);
                 }
                 Err(error) => tracing::debug!(%error, "dropped another region's awareness"),
@@ -185,20 +201,22 @@ impl Room {
         }
         self.last_left = Instant::now();
         let removed = self.awareness.remove_editor(id, self.last_left);
-        self.show(&removed);
+        self.broadcast_states(&removed);
         self.publish_states(&removed);
     }
 
     /// Tells one editor who is present.
-    fn introduce(&self, id: EditorId) {
-        let present = self.awareness.present(|_| true);
-        if let Some(editor) = self.editors.get(&id).filter(|_| !present.is_empty()) {
+    fn send_present(&self, id: EditorId) {
+        let present = self.awareness.present();
+        if !present.is_empty()
+            && let Some(editor) = self.editors.get(&id)
+        {
             editor.outbox.send(&self.awareness.message(&present));
         }
     }
 
     /// Sends the awareness of `clients` to this region's editors.
-    fn show(&self, clients: &[u64]) {
+    fn broadcast_states(&self, clients: &[u64]) {
         if !clients.is_empty() {
             self.broadcast(&self.awareness.message(clients));
         }
@@ -206,12 +224,16 @@ impl Room {
 
     fn broadcast(&self, message: &Message) {
         let frame = frame(&self.rooms.memory, OpCode::Binary, &message.encode());
-        self.editors.values().for_each(|editor| editor.outbox.push(frame.clone()));
+        for editor in self.editors.values() {
+            editor.outbox.push(frame.clone());
+        }
     }
 
     /// Sends the awareness of `clients` to other regions, singly, so that each fits a publication.
     fn publish_states(&self, clients: &[u64]) {
-        clients.chunks(1).for_each(|client| self.publish(&self.awareness.message(client)));
+        for &client in clients {
+            self.publish(&self.awareness.message(&[client]));
+        }
     }
 
     fn publish(&self, message: &Message) {

@@ -1,4 +1,6 @@
-//! The registry opens one room for each item that has editors, and holds what all rooms share.
+//! Two editors of one text may connect to different HTTP workers, and must still meet in one room.
+//!
+//! So a registry opens one room for each item that has editors. It also holds the budgets that all rooms share.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::BTreeMap;
@@ -19,7 +21,7 @@ use crate::message::Message;
 use crate::metrics::YjsMetrics;
 use crate::room::Room;
 
-/// The open rooms, with the idle ones.
+/// The most open rooms, idle ones included.
 const ROOMS_MAX: usize = 10_000;
 /// The memory of all rooms and of their editors' messages.
 const ROOMS_BYTES_MAX: usize = 1 << 30;
@@ -27,7 +29,7 @@ const ROOMS_BYTES_MAX: usize = 1 << 30;
 const ROOM_THREADS_MAX: usize = 4;
 /// Fewer bytes take less time to read than to hand to another thread.
 const INLINE_BYTES: usize = 8 << 10;
-/// A room's channel between regions is this, its table, a slash and its key.
+/// The start of a room's channel between regions, as in `yjs/TABLE/KEY`.
 pub(crate) const CHANNEL_PREFIX: &str = "yjs/";
 
 #[derive(Debug)]
@@ -42,7 +44,7 @@ pub(crate) struct Rooms {
     next_editor: AtomicU64,
 }
 
-/// An editor's place in a room. It keeps the room from being evicted.
+/// An editor's handle on its room. It keeps the room from being evicted.
 pub(crate) struct Seat {
     pub(crate) editor: EditorId,
     pub(crate) inbox: Inbox,
@@ -55,7 +57,7 @@ impl Rooms {
         let settings = region.settings();
         let metrics = Arc::new(YjsMetrics::default());
         let bytes = (2 * settings.memory_shares().decoded_bytes).min(ROOMS_BYTES_MAX);
-        // Sockets last, so they must leave connections for requests.
+        // Sockets stay open for long, so they must leave a quarter of the connections for requests.
         let sockets = settings.http.connections_max - settings.http.connections_max / 4;
         let rooms = Arc::new(Self {
             region: region.clone(),
@@ -113,7 +115,8 @@ impl Rooms {
         let item = ItemKey { table: table.id, key: granted.key().clone() };
         let mut inboxes = self.inboxes();
         if inboxes.get(&item).is_none_or(Inbox::is_closed) {
-            inboxes.insert(item.clone(), self.open(table, granted).map_err(Close::overloaded)?);
+            let inbox = self.open(table, granted).map_err(Close::overloaded)?;
+            inboxes.insert(item.clone(), inbox);
         }
         let metrics = Arc::clone(&self.metrics);
         Ok(Seat { editor, inbox: inboxes[&item].clone(), metrics, _socket: socket })
@@ -132,6 +135,7 @@ impl Rooms {
         spawn_local(async move {
             room.run(events).await;
             let mut inboxes = rooms.inboxes();
+            // A new room may have taken the place of this one.
             if inboxes.get(&item).is_some_and(Inbox::is_closed) {
                 inboxes.remove(&item);
             }
@@ -142,6 +146,7 @@ impl Rooms {
 
     /// Closes an idle room's inbox, unless an editor has just entered.
     pub(crate) fn evict(&self, events: &mut mpsc::Receiver<Event>) {
+        // No editor can enter while the lock is held. The registry itself has one sender.
         let _inboxes = self.inboxes();
         if events.sender_strong_count() == 1 {
             events.close();
@@ -157,18 +162,35 @@ impl Rooms {
         if bytes <= INLINE_BYTES {
             return Ok(work());
         }
+        self.in_background(work).await
+    }
+
+    /// Runs `work` on a blocking thread.
+    pub(crate) async fn in_background<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Close> {
         let _permit = self.threads.acquire().await;
         blocking(work).await.map_err(|_| Close::RoomEnded)
     }
 
-    /// Passes another region's message to its room, if that is open and keeps up. Editors repeat their awareness.
-    fn deliver(&self, Publication { channel, payload }: Publication) -> Option<()> {
-        let (table, key) =
-            str::from_utf8(&channel).ok()?.strip_prefix(CHANNEL_PREFIX)?.split_once('/')?;
-        let table = self.region.view().catalog().by_name(table)?.id;
+    /// Passes another region's message to its room, if that is open and keeps up.
+    ///
+    /// A lost message does no harm, because editors repeat their awareness.
+    fn deliver(&self, Publication { channel, payload }: Publication) {
+        let Some(item) = self.item_of_channel(&channel) else { return };
         let bytes = payload.len();
-        let message = Message::take(&mut payload.into()).ok()?;
-        self.inboxes().get(&ItemKey { table, key: Key::new(key).ok()? })?.offer(message, bytes)
+        let Ok(message) = Message::take(&mut payload.into()) else { return };
+        if let Some(inbox) = self.inboxes().get(&item) {
+            inbox.offer(message, bytes);
+        }
+    }
+
+    fn item_of_channel(&self, channel: &[u8]) -> Option<ItemKey> {
+        let channel = str::from_utf8(channel).ok()?;
+        let (name, key) = channel.strip_prefix(CHANNEL_PREFIX)?.split_once('/')?;
+        let table = self.region.view().catalog().by_name(name)?.id;
+        Some(ItemKey { table, key: Key::new(key).ok()? })
     }
 
     fn inboxes(&self) -> MutexGuard<'_, BTreeMap<ItemKey, Inbox>> {

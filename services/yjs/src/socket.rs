@@ -1,4 +1,6 @@
-//! A socket's task passes an editor's messages to its room, while the editor answers and its credential holds.
+//! An editor may vanish without closing its socket, for example when a laptop sleeps, and its credential may end.
+//!
+//! So each socket has a task. It pings the editor, and passes its messages to the room until either happens.
 
 mod frames;
 
@@ -19,7 +21,7 @@ use tombolo_api::mount::{Caller, ClientBytes, set_farewell};
 
 use self::frames::{Frames, Incoming};
 use crate::close::Close;
-use crate::inbox::{Editor, Event};
+use crate::inbox::{Editor, EditorRole, Event};
 use crate::message::Message;
 use crate::outbox::{Outbox, frame};
 use crate::rooms::Seat;
@@ -31,33 +33,37 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// A closed socket is read for this long, or until a pause. Unread bytes would reset it and lose the reason.
 const LINGER: Duration = Duration::from_secs(1);
 const LINGER_PAUSE: Duration = Duration::from_millis(100);
+/// The awareness of no client.
+const EMPTY_AWARENESS: &[u8] = &[0];
 
 struct Socket {
-    seat: Seat,
+    room: Seat,
     caller: Caller,
     outbox: Arc<Outbox>,
 }
 
 /// Starts a socket's task. Returns `response` with the bytes for the editor.
 pub(crate) fn open(
-    seat: Seat,
+    room: Seat,
     caller: Caller,
-    may_write: bool,
+    role: EditorRole,
     mut response: HttpResponseBuilder,
     incoming: ClientBytes,
 ) -> HttpResponse {
-    let outbox = Outbox::new(seat.inbox.memory.clone());
+    let outbox = Outbox::new(room.inbox.memory.clone());
     let editor =
-        Editor { caller: caller.clone(), outbox: Arc::clone(&outbox), may_write, is_asked: false };
+        Editor { caller: caller.clone(), outbox: Arc::clone(&outbox), role, is_asked: false };
     let may_close = Rc::new(Cell::new(true));
     let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));
-    let socket = Socket { seat, caller, outbox: Arc::clone(&outbox) };
+    let socket = Socket { room, caller, outbox: Arc::clone(&outbox) };
     let task = spawn_local(socket.run(Box::new(editor), incoming));
+    // The body ends only with the task, so that the connection stays open while that lingers.
     let end = stream::once(task).filter_map(async |_| None);
-    let mut response = response.body(BodyStream::new(chunks.chain(end).map(Ok::<_, Infallible>)));
+    let body = chunks.chain(end).map(Ok::<_, Infallible>);
+    let mut response = response.body(BodyStream::new(body));
     set_farewell(&mut response, move |refusal| {
         outbox.close(refusal.into());
-        outbox.close_frame().filter(|_| may_close.get())
+        if may_close.get() { outbox.close_frame() } else { None }
     });
     response
 }
@@ -72,9 +78,9 @@ impl Socket {
             Err(close) = self.read(editor, &mut incoming) => close,
         };
         self.outbox.close(close);
-        self.outbox.closed().await.record(&self.seat.metrics);
-        // A room that has ended has no editors left.
-        self.seat.inbox.send(Event::Left(self.seat.editor)).await.ok();
+        self.outbox.closed().await.record(&self.room.metrics);
+        // This fails only if the room has ended, and then it needs no notice.
+        self.room.inbox.send(Event::Left(self.room.editor)).await.ok();
         drop(self);
         let drain = async { while timeout(LINGER_PAUSE, incoming.discard()).await == Ok(true) {} };
         timeout(LINGER, drain).await.ok();
@@ -83,9 +89,9 @@ impl Socket {
     async fn keep_alive(&self) -> Infallible {
         loop {
             sleep(KEEPALIVE_INTERVAL).await;
-            self.outbox.push(frame(&self.seat.inbox.memory, OpCode::Ping, &[]));
-            // Browsers hide pings from scripts, so an awareness of nobody follows.
-            self.outbox.send(&Message::Awareness(Bytes::from_static(&[0])));
+            self.outbox.push(frame(&self.room.inbox.memory, OpCode::Ping, &[]));
+            // Browsers hide pings from scripts, so an empty message follows.
+            self.outbox.send(&Message::Awareness(Bytes::from_static(EMPTY_AWARENESS)));
         }
     }
 
@@ -94,14 +100,16 @@ impl Socket {
         editor: Box<Editor>,
         bytes: &mut ClientBytes,
     ) -> Result<Infallible, Close> {
-        let inbox = &self.seat.inbox;
+        let inbox = &self.room.inbox;
         let bytes_max = self.caller.region().settings().items.item_bytes_max;
         let mut frames = Frames::new(bytes_max, inbox.memory.reserve(0)?);
-        inbox.send(Event::Joined(self.seat.editor, editor)).await?;
+        inbox.send(Event::Joined(self.room.editor, editor)).await?;
         loop {
-            let chunk =
-                timeout(EDITOR_SILENCE_MAX, bytes.read()).await.map_err(|_| Close::Silent)??;
-            frames.extend(&chunk.ok_or(Close::Left)?)?;
+            let Ok(read) = timeout(EDITOR_SILENCE_MAX, bytes.read()).await else {
+                return Err(Close::Silent);
+            };
+            let Some(chunk) = read? else { return Err(Close::Left) };
+            frames.extend(&chunk)?;
             while let Some(incoming) = frames.next()? {
                 match incoming {
                     Incoming::Ping(bytes) => {
@@ -113,12 +121,13 @@ impl Socket {
         }
     }
 
+    /// Sends each Yjs message of one WebSocket message to the room.
     async fn pass_on(&self, mut bytes: Bytes) -> Result<(), Close> {
         loop {
             let before = bytes.len();
             let message = Message::take(&mut bytes)?;
-            let space = self.seat.inbox.reserve(before - bytes.len()).await?;
-            self.seat.inbox.send(Event::Received(self.seat.editor, message, space)).await?;
+            let space = self.room.inbox.reserve(before - bytes.len()).await?;
+            self.room.inbox.send(Event::Received(self.room.editor, message, space)).await?;
             if bytes.is_empty() {
                 return Ok(());
             }

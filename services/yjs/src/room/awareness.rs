@@ -1,7 +1,9 @@
-//! Awareness is each client's passing state, such as its name and cursor. It is never stored.
+//! Editors show each other's names and cursors. Yjs calls this *awareness*, and it is never stored.
 //!
-//! A client counts its states with a clock. The higher clock wins, and at equal clocks a removal. Clients repeat
-//! what they receive, so a state belongs to the editor that brought it first, and a removal is kept for a while.
+//! A client counts its states with a clock. The higher clock wins, and at equal clocks a removal wins.
+//!
+//! Clients repeat what they receive: Bob may send Ann's cursor after she has left. So a state belongs to the editor
+//! that brought it first, and a removal is kept for a while.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -14,9 +16,9 @@ use crate::close::Close;
 use crate::inbox::EditorId;
 use crate::message::Message;
 
-/// One client's state.
+/// The largest state of one client.
 const AWARENESS_STATE_BYTES_MAX: usize = 60 << 10;
-/// All states of a room.
+/// The most bytes of all states of a room.
 const AWARENESS_BYTES_MAX: usize = 1 << 20;
 /// The time that a state lasts. Clients renew theirs in half of it.
 const AWARENESS_AGE_MAX: Duration = Duration::from_secs(30);
@@ -24,6 +26,7 @@ const AWARENESS_AGE_MAX: Duration = Duration::from_secs(30);
 const ENTRY_BYTES: usize = 128;
 
 pub(super) struct Awareness {
+    /// The latest state of each Yjs client, by its id.
     entries: BTreeMap<u64, Entry>,
     bytes: usize,
     memory: Reservation,
@@ -43,9 +46,22 @@ struct Entry {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Merged {
     pub(super) changed: Vec<u64>,
-    /// The sender does not know of their removal. A client that hears of its own raises its clock, and so
-    /// reappears at once after a reconnect.
+    /// The removed clients that the sender still takes for present. A client that hears of its own removal raises
+    /// its clock, and so reappears at once after a reconnect.
     pub(super) removed: Vec<u64>,
+}
+
+impl Entry {
+    fn is_present(&self) -> bool {
+        self.json.is_some()
+    }
+
+    fn is_superseded_by(&self, state: &AwarenessState<'_>) -> bool {
+        if state.clock == self.clock {
+            return self.is_present() && state.json.is_none();
+        }
+        state.clock > self.clock
+    }
 }
 
 impl Awareness {
@@ -64,30 +80,23 @@ impl Awareness {
             return Err(Close::TooLarge { what: "awareness", bytes_max: AWARENESS_BYTES_MAX });
         }
         let states = AwarenessState::decode(message)?;
-        let mut merged = Merged::default();
-        if states.iter().filter_map(|it| it.json).any(|it| it.len() > AWARENESS_STATE_BYTES_MAX) {
+        let mut texts = states.iter().filter_map(|state| state.json);
+        if texts.any(|json| json.len() > AWARENESS_STATE_BYTES_MAX) {
             return Err(Close::TooLarge {
                 what: "awareness state",
                 bytes_max: AWARENESS_STATE_BYTES_MAX,
             });
         }
-        for AwarenessState { client, clock, json } in states {
-            let known = self.entries.get(&client);
-            if let Some(known) =
-                known.filter(|it| (it.clock, it.json.is_none()) >= (clock, json.is_none()))
+        let mut merged = Merged::default();
+        for state in states {
+            if let Some(known) = self.entries.get(&state.client)
+                && !known.is_superseded_by(&state)
             {
-                merged.removed.extend((known.json.is_none() && json.is_some()).then_some(client));
-                continue;
-            }
-            let bytes = ENTRY_BYTES + json.map_or(0, str::len);
-            let total = self.bytes + bytes - known.map_or(0, |it| it.bytes);
-            if total <= AWARENESS_BYTES_MAX && self.memory.resize(total).is_ok() {
-                self.bytes = total;
-                self.entries.insert(
-                    client,
-                    Entry { clock, json: json.map(Box::from), editor, changed: now, bytes },
-                );
-                merged.changed.push(client);
+                if !known.is_present() && state.json.is_some() {
+                    merged.removed.push(state.client);
+                }
+            } else if self.try_store(&state, editor, now) {
+                merged.changed.push(state.client);
             }
         }
         // A message may name one client many times.
@@ -98,11 +107,39 @@ impl Awareness {
         Ok(merged)
     }
 
-    /// Lists the clients that have a state, by their editors.
-    pub(super) fn present(&self, is_wanted: impl Fn(Option<EditorId>) -> bool) -> Vec<u64> {
-        let present =
-            self.entries.iter().filter(|(_, it)| it.json.is_some() && is_wanted(it.editor));
-        present.map(|(client, _)| *client).collect()
+    /// Returns false if the state does not fit into the room or the region's memory.
+    fn try_store(
+        &mut self,
+        state: &AwarenessState<'_>,
+        editor: Option<EditorId>,
+        now: Instant,
+    ) -> bool {
+        let bytes = ENTRY_BYTES + state.json.map_or(0, str::len);
+        let replaced_bytes = self.entries.get(&state.client).map_or(0, |known| known.bytes);
+        let total = self.bytes + bytes - replaced_bytes;
+        if total > AWARENESS_BYTES_MAX || self.memory.resize(total).is_err() {
+            return false;
+        }
+        self.bytes = total;
+        let json = state.json.map(Box::from);
+        let entry = Entry { clock: state.clock, json, editor, changed: now, bytes };
+        self.entries.insert(state.client, entry);
+        true
+    }
+
+    /// Lists the clients of all regions that have a state.
+    pub(super) fn present(&self) -> Vec<u64> {
+        self.clients(Entry::is_present)
+    }
+
+    /// Lists the clients of this region that have a state.
+    pub(super) fn present_here(&self) -> Vec<u64> {
+        self.clients(|entry| entry.is_present() && entry.editor.is_some())
+    }
+
+    fn clients(&self, is_wanted: impl Fn(&Entry) -> bool) -> Vec<u64> {
+        let wanted = self.entries.iter().filter(|(_, entry)| is_wanted(entry));
+        wanted.map(|(client, _)| *client).collect()
     }
 
     /// Removes and returns an editor's clients.
@@ -113,15 +150,17 @@ impl Awareness {
     /// Removes and returns the clients that were not renewed, such as those of a region that has vanished.
     pub(super) fn expire(&mut self, now: Instant) -> Vec<u64> {
         let is_old = |entry: &Entry| now >= entry.changed + AWARENESS_AGE_MAX;
-        self.entries.retain(|_, entry| entry.json.is_some() || !is_old(entry));
+        self.entries.retain(|_, entry| entry.is_present() || !is_old(entry));
         self.remove(now, is_old)
     }
 
     fn remove(&mut self, now: Instant, is_due: impl Fn(&Entry) -> bool) -> Vec<u64> {
         let mut removed = Vec::new();
         for (client, entry) in &mut self.entries {
-            if is_due(entry) && entry.json.take().is_some() {
-                (entry.changed, entry.bytes) = (now, ENTRY_BYTES);
+            if is_due(entry) && entry.is_present() {
+                entry.json = None;
+                entry.changed = now;
+                entry.bytes = ENTRY_BYTES;
                 removed.push(*client);
             }
         }
@@ -145,8 +184,8 @@ mod tests {
     use super::*;
     use crate::budget::Budget;
 
-    fn start() -> (Awareness, Instant) {
-        (Awareness::new(Budget::of(usize::MAX).reserve(0).unwrap()), Instant::now())
+    fn empty() -> Awareness {
+        Awareness::new(Budget::of(usize::MAX).reserve(0).unwrap())
     }
 
     fn state(client: u64, json: &str) -> Vec<u8> {
@@ -155,7 +194,8 @@ mod tests {
 
     #[test]
     fn a_repeated_state_neither_changes_its_editor_nor_revives_it() {
-        let (mut awareness, now) = start();
+        let mut awareness = empty();
+        let now = Instant::now();
         let state = state(7, "{}");
         assert_eq!(awareness.merge(&state, Some(EditorId(1)), now).unwrap().changed, [7]);
         assert_eq!(awareness.merge(&state, Some(EditorId(2)), now), Ok(Merged::default()));
@@ -169,7 +209,8 @@ mod tests {
 
     #[test]
     fn the_awareness_of_a_silent_region_expires() {
-        let (mut awareness, now) = start();
+        let mut awareness = empty();
+        let now = Instant::now();
         awareness.merge(&state(7, "{}"), None, now).unwrap();
         assert!(awareness.expire(now + AWARENESS_AGE_MAX / 2).is_empty());
         assert_eq!(awareness.expire(now + AWARENESS_AGE_MAX), [7]);
@@ -180,13 +221,14 @@ mod tests {
 
     #[test]
     fn awareness_is_bounded_for_a_client_and_for_a_room() {
-        let (mut awareness, now) = start();
+        let mut awareness = empty();
+        let now = Instant::now();
         let largest = format!("{:?}", "a".repeat(AWARENESS_STATE_BYTES_MAX - 2));
         let refused = awareness.merge(&state(0, &format!("[{largest}]")), None, now);
         assert!(matches!(refused, Err(Close::TooLarge { .. })));
         for client in 0..20 {
             awareness.merge(&state(client, &largest), None, now).unwrap();
         }
-        assert_eq!(awareness.present(|_| true).len(), 17);
+        assert_eq!(awareness.present().len(), 17);
     }
 }

@@ -1,7 +1,8 @@
-//! A room knows its item by an outline of all that it has sent to its editors.
+//! An edit reaches a room several times: from its editor, from the stored item, and again inside a compaction.
+//! The room must write it and send it only once.
 //!
-//! Every update passes through the outline, from an editor or from the item. So nothing is written or sent
-//! twice, and a compaction shows exactly the edits that the room has not seen.
+//! So the room keeps an *outline* of all that it has sent to its editors: the ids of the edits, without their content.
+//! It compares every update with the outline, and takes only the difference.
 
 use core::mem::take;
 use core::slice::from_ref;
@@ -37,22 +38,27 @@ pub(super) struct Document {
     watch: TextWatch,
     outline: Outline,
     memory: Reservation,
+    /// True once the room has read or written the text. If it is then missing, it was deleted.
     exists: bool,
-    /// The version that was last read, and its number of updates.
-    seen: (VersionVector, usize),
+    /// The version that was last read.
+    seen_version: VersionVector,
+    /// The number of updates that it had.
+    seen_updates: usize,
     /// The stored updates whose dependencies are missing.
     pending: Vec<Bytes>,
 }
 
 impl Stored {
+    /// Returns the text and its version, unless it is absent or deleted.
     fn text(&self) -> Option<(&TextState, &VersionVector)> {
         let state = self.0.as_ref()?;
-        Some((state.text().filter(|text| text.exists())?, state.context()))
+        let text = state.text().filter(|text| text.exists())?;
+        Some((text, state.context()))
     }
 
     fn updates(&self) -> Vec<Bytes> {
-        let all = self.text().map(|(text, _)| text.updates_after(&VersionVector::new()));
-        all.into_iter().flatten().map(shared).collect()
+        let Some((text, _)) = self.text() else { return Vec::new() };
+        text.updates_after(&VersionVector::new()).into_iter().map(update_bytes).collect()
     }
 }
 
@@ -72,7 +78,8 @@ impl Document {
             outline: Outline::default(),
             memory: rooms.memory.reserve(ROOM_BYTES)?,
             exists: false,
-            seen: (VersionVector::new(), 0),
+            seen_version: VersionVector::new(),
+            seen_updates: 0,
             pending: Vec::new(),
         })
     }
@@ -82,10 +89,16 @@ impl Document {
         self.watch.changed().await;
     }
 
-    /// Returns the current view, unless the table is dropped or a state transfer runs.
-    pub(super) fn view(&self) -> Result<CheckedView, Close> {
+    /// Fails if the table is dropped or a state transfer runs.
+    pub(super) fn check_available(&self) -> Result<(), Close> {
+        self.view().map(drop)
+    }
+
+    fn view(&self) -> Result<CheckedView, Close> {
         let view = self.rooms.region.complete_view()?;
-        view.catalog().by_id(&self.item.table).ok_or(Close::Dropped)?;
+        if view.catalog().by_id(&self.item.table).is_none() {
+            return Err(Close::Dropped);
+        }
         Ok(view)
     }
 
@@ -99,8 +112,7 @@ impl Document {
         let view = self.view()?;
         let table = Arc::clone(&self.table);
         let granted = self.granted.clone();
-        let state =
-            self.rooms.compute(usize::MAX, move || view.get_granted(&table, &granted)).await?;
+        let state = self.rooms.in_background(move || view.get_granted(&table, &granted)).await?;
         Ok(Stored(state?))
     }
 
@@ -111,8 +123,9 @@ impl Document {
     /// Returns what an editor with this state vector lacks.
     pub(super) async fn missing(&self, stored: &Stored, vector: Bytes) -> Result<Bytes, Close> {
         let updates = stored.updates();
-        let missing = self.rooms.compute(size(&updates) + vector.len(), move || {
-            Ok(difference(&Outline::from_state_vector(&vector)?, &updates).update.into())
+        let missing = self.rooms.compute(total_bytes(&updates) + vector.len(), move || {
+            let known = Outline::from_state_vector(&vector)?;
+            Ok(difference(&known, &updates).update.into())
         });
         missing.await?
     }
@@ -122,20 +135,22 @@ impl Document {
         let Some((text, version)) = stored.text() else {
             return if self.exists { Err(Close::Deleted) } else { Ok(None) };
         };
-        let new = text.updates_after(&self.seen.0);
+        let new = text.updates_after(&self.seen_version);
         // A repair can add updates within the version, and a creation replaces those of a deleted document.
-        let has_only_grown = version.descends(&self.seen.0)
-            && text.updates.count() <= self.seen.1 + new.len()
+        let has_only_grown = version.descends(&self.seen_version)
+            && text.updates.count() <= self.seen_updates + new.len()
             && new.iter().all(|update| update.kind == UpdateKind::Edit);
         let updates: Vec<_> = if has_only_grown {
-            take(&mut self.pending).into_iter().chain(new.into_iter().map(shared)).collect()
+            take(&mut self.pending).into_iter().chain(new.into_iter().map(update_bytes)).collect()
         } else {
             self.check_continued(stored.updates()).await?;
             stored.updates()
         };
-        (self.exists, self.seen) = (true, (version.clone(), text.updates.count()));
+        self.exists = true;
+        self.seen_version = version.clone();
+        self.seen_updates = text.updates.count();
         let difference = self.difference(updates.clone()).await?;
-        self.pending = difference.incomplete.iter().map(|at| updates[*at].clone()).collect();
+        self.pending = difference.incomplete.iter().map(|&index| updates[index].clone()).collect();
         if difference.is_empty() {
             return Ok(None);
         }
@@ -148,14 +163,15 @@ impl Document {
         if !self.exists {
             return Ok(());
         }
-        let is_continued = self.with_outline(size(&updates), move |outline| {
+        let is_continued = self.with_outline(total_bytes(&updates), move |outline| {
             difference(&Outline::default(), &updates).covers(outline)
         });
         if is_continued.await? { Ok(()) } else { Err(Close::Deleted) }
     }
 
+    /// Returns what `updates` add to the outline.
     pub(super) async fn difference(&mut self, updates: Vec<Bytes>) -> Result<Difference, Close> {
-        self.with_outline(size(&updates), move |outline| difference(outline, &updates)).await
+        self.with_outline(total_bytes(&updates), move |outline| difference(outline, &updates)).await
     }
 
     /// Stores a difference. Returns its update once that is durable.
@@ -164,44 +180,44 @@ impl Document {
         caller: &mut Caller,
         difference: Difference,
     ) -> Result<Bytes, Close> {
-        // A write names its table, and that name may now be another's.
-        self.view()?;
+        // A write names its table, and a new table may have taken that name.
+        self.check_available()?;
         self.reserve(&difference)?;
-        let operation = if self.exists { TextOperation::Append } else { TextOperation::Create };
+        let update = difference.update.as_slice().into();
+        let operation =
+            if self.exists { TextOperation::Append(update) } else { TextOperation::Create(update) };
         let write = ItemWrite {
             table: self.granted.table().to_owned(),
             key: self.item.key.clone(),
-            operation: Operation::Text(operation(difference.update.as_slice().into())),
+            operation: Operation::Text(operation),
             condition: None,
             ttl: Ttl::Unnamed,
         };
-        let options = WriteOptions { returns: Returns::Version, ..WriteOptions::default() };
-        let mut attempt = async || {
-            let written = Box::pin(caller.client().write(from_ref(&write), &options)).await;
-            written.map(drop).map_err(Refusal::from)
-        };
-        if let Err(refusal) = attempt().await {
+        if let Err(refusal) = submit(caller, &write).await {
             // A burst can fill the item before the compactor comes.
             let is_full = refusal.status == StatusCode::PAYLOAD_TOO_LARGE;
             if !is_full || !Box::pin(self.rooms.region.compact_text(&self.item)).await? {
                 return Err(refusal.into());
             }
-            attempt().await?;
+            submit(caller, &write).await?;
         }
         self.rooms.metrics.writes.inc();
         self.exists = true;
         self.apply(difference).await
     }
 
+    /// Reserves the memory that the outline will have with `difference`.
     fn reserve(&mut self, difference: &Difference) -> Result<(), Close> {
         self.memory.resize(ROOM_BYTES + self.outline.bytes() + difference.outline_bytes())
     }
 
+    /// Adds `difference` to the outline, and returns its update.
     async fn apply(&mut self, difference: Difference) -> Result<Bytes, Close> {
         self.with_outline(difference.outline_bytes(), |outline| outline.apply(difference).into())
             .await
     }
 
+    /// Lends the outline to `work`, which reads about `bytes` and may run on another thread.
     async fn with_outline<T: Send + 'static>(
         &mut self,
         bytes: usize,
@@ -214,11 +230,18 @@ impl Document {
     }
 }
 
-fn shared(update: &TextUpdate) -> Bytes {
+async fn submit(caller: &mut Caller, write: &ItemWrite) -> Result<(), Refusal> {
+    let options = WriteOptions { returns: Returns::Version, ..WriteOptions::default() };
+    Box::pin(caller.client().write(from_ref(write), &options)).await?;
+    Ok(())
+}
+
+/// Returns the bytes of an update without copying them.
+fn update_bytes(update: &TextUpdate) -> Bytes {
     Bytes::from_owner(Arc::clone(&update.bytes))
 }
 
-fn size(updates: &[Bytes]) -> usize {
+fn total_bytes(updates: &[Bytes]) -> usize {
     updates.iter().map(Bytes::len).sum()
 }
 

@@ -1,4 +1,6 @@
-//! This decoder joins a client's bytes into frames, and fragments into messages, within a limit and a budget.
+//! A client can announce a frame of 4 GiB, or send fragments without end.
+//!
+//! So this decoder joins bytes into frames, and fragments into messages, within a limit and a budget.
 
 use core::mem::take;
 
@@ -8,6 +10,9 @@ use tokio_util::codec::Decoder;
 
 use crate::budget::Reservation;
 use crate::close::Close;
+
+/// The second byte of a masked frame whose length follows in 64 bits (RFC 6455, 5.2).
+const MASKED_AND_LONG: u8 = 0xff;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Incoming {
@@ -42,16 +47,15 @@ impl Frames {
             // An idle socket keeps no buffer.
             self.unread = BytesMut::new();
         }
-        self.memory.resize(self.unread.len() + self.fragments.len()).map(|()| incoming)
+        self.memory.resize(self.unread.len() + self.fragments.len())?;
+        Ok(incoming)
     }
 
     fn decode(&mut self) -> Result<Option<Incoming>, Close> {
         loop {
             // The codec refuses a long frame only once it has all of it.
-            if let Some([_, 0xff, length @ ..]) = self.unread.first_chunk::<10>() {
-                self.check_size(
-                    usize::try_from(u64::from_be_bytes(*length)).unwrap_or(usize::MAX),
-                )?;
+            if let Some(length) = long_frame_length(&self.unread) {
+                self.check_size(length)?;
             }
             let frame = self.codec.decode(&mut self.unread);
             let Some(frame) = frame.map_err(|error| Close::Frame(error.to_string()))? else {
@@ -77,7 +81,9 @@ impl Frames {
     }
 
     fn add_fragment(&mut self, bytes: &[u8]) -> Result<(), Close> {
-        self.check_size(bytes.len()).map(|()| self.fragments.extend_from_slice(bytes))
+        self.check_size(bytes.len())?;
+        self.fragments.extend_from_slice(bytes);
+        Ok(())
     }
 
     fn check_size(&self, bytes: usize) -> Result<(), Close> {
@@ -88,6 +94,13 @@ impl Frames {
     }
 }
 
+/// Returns the length that the frame at the start of `bytes` announces, if it does so in 64 bits.
+fn long_frame_length(bytes: &[u8]) -> Option<usize> {
+    let [_opcode, MASKED_AND_LONG, rest @ ..] = bytes else { return None };
+    let length = u64::from_be_bytes(*rest.first_chunk()?);
+    Some(usize::try_from(length).unwrap_or(usize::MAX))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -96,8 +109,12 @@ mod tests {
     /// Decodes messages of up to three bytes, which arrive a byte at a time.
     fn decode(bytes: &[u8]) -> Result<Vec<Incoming>, Close> {
         let mut frames = Frames::new(3, Budget::of(20).reserve(0)?);
-        let feed = |byte| frames.extend(byte).and_then(|()| frames.next()).transpose();
-        bytes.chunks(1).filter_map(feed).collect()
+        let mut decoded = Vec::new();
+        for &byte in bytes {
+            frames.extend(&[byte])?;
+            decoded.extend(frames.next()?);
+        }
+        Ok(decoded)
     }
 
     #[test]
