@@ -1,6 +1,6 @@
-//! `_all_docs` lists the documents in a range of ids, or those that `keys` names.
+//! Applications list a database by id, as in `_all_docs?startkey="a"&endkey="c"`, or name documents in `keys`.
 //!
-//! Ids sort by code point. A long list is no snapshot, and `offset` is only the value of `skip`.
+//! Ids sort by code point. A long list is no snapshot, and `offset` only repeats the value of `skip`.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use tombolo_actors::KeyRange;
 use tombolo_api::mount::MountRequest;
-use tombolo_datatypes::ItemState;
+use tombolo_datatypes::{ItemState, RevisionsState};
 use tombolo_replication::Key;
 use tombolo_replication::index::Direction;
 
@@ -18,7 +18,7 @@ use crate::changes::{Feeds, Summary};
 use crate::database::Database;
 use crate::error::CouchError;
 use crate::query::Query;
-use crate::reply::{CHUNK_BYTES, push};
+use crate::reply::{CHUNK_BYTES, Remaining, push};
 use crate::selection::{Listing, Selection, Slice};
 use crate::{body, render};
 
@@ -39,7 +39,9 @@ enum Wanted {
 struct Rows {
     /// The text before the first row, until it is written.
     opening: Option<String>,
+    /// The rows that are still to be left out.
     skip: u64,
+    /// The most rows that may still be written.
     limit: u64,
     /// The form of `doc`, if rows have one.
     document: Option<render::Options>,
@@ -58,7 +60,7 @@ pub(crate) async fn answer(
     let wanted = Wanted::of(&query)?;
     let skip = query.number("skip")?.unwrap_or(0);
     let limit = query.number("limit")?.unwrap_or(u64::MAX);
-    let document = query.flag("include_docs")?.then_some(render::Options::of(&query)?);
+    let document = render::Options::of_included_documents(&query)?;
     let Summary { live, update_seq, .. } = feeds.summary(&db).await?;
     let sequence = if query.flag("update_seq")? {
         format!(r#""update_seq":"{update_seq}","#)
@@ -85,23 +87,38 @@ impl Wanted {
             }
             return Ok(Self::Keys(keys.into_iter()));
         }
-        let successor = |id: String| id + "\0";
-        let (from, to) = match (is_descending, query.flag_or("inclusive_end", true)?) {
-            (false, true) => (start, end.map(successor)),
-            (false, false) => (start, end),
-            (true, true) => (end, start.map(successor)),
-            (true, false) => (end.map(successor), start.map(successor)),
+        let includes_end = query.flag_or("inclusive_end", true)?;
+        // A range includes its lower bound and excludes its upper one, whatever its direction.
+        let range = if is_descending {
+            let lower = if includes_end { end } else { end.map(successor) };
+            between(lower, start.map(successor)).in_order(Direction::Descending)
+        } else {
+            let upper = if includes_end { end.map(successor) } else { end };
+            between(start, upper).in_order(Direction::Ascending)
         };
-        let direction = if is_descending { Direction::Descending } else { Direction::Ascending };
-        let range = KeyRange::all().starting_at(from.unwrap_or_default()).in_order(direction);
-        Ok(Self::Range(to.into_iter().fold(range, KeyRange::before)))
+        Ok(Self::Range(range))
+    }
+}
+
+/// Returns the first id that sorts after `id`.
+fn successor(id: String) -> String {
+    id + "\0"
+}
+
+fn between(lower: Option<String>, upper: Option<String>) -> KeyRange {
+    let range = KeyRange::all().starting_at(lower.unwrap_or_default());
+    match upper {
+        Some(upper) => range.before(upper),
+        None => range,
     }
 }
 
 /// Reads the first parameter of `names` that is given. Other values than strings sort before or after all ids.
 fn bound(query: &Query, names: [&str; 3]) -> Result<Option<String>, CouchError> {
-    let value = names.into_iter().find_map(|name| query.json(name).transpose()).transpose()?;
-    Ok(value.map(|value| match value {
+    let Some(name) = names.into_iter().find(|name| query.text(name).is_some()) else {
+        return Ok(None);
+    };
+    Ok(query.json(name)?.map(|value| match value {
         Value::String(id) => id,
         Value::Array(_) | Value::Object(_) => char::MAX.to_string().repeat(Key::BYTES_MAX),
         _ => String::new(),
@@ -109,65 +126,94 @@ fn bound(query: &Query, names: [&str; 3]) -> Result<Option<String>, CouchError> 
 }
 
 impl Listing for AllDocs {
-    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<bool, CouchError> {
+    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<Remaining, CouchError> {
         let Self { wanted, rows } = self;
-        let is_full = |nth, rows: &Rows, out: &[u8]| {
-            rows.limit == 0 || nth == SLICE_DOCUMENTS || out.len() >= CHUNK_BYTES
+        let remaining = match wanted {
+            Wanted::Range(range) => rows.add_range(slice, range, out)?,
+            Wanted::Keys(keys) => rows.add_keys(slice, keys, out)?,
         };
-        let mut has_more = false;
-        match wanted {
-            Wanted::Range(range) => {
-                for (nth, document) in (1..).zip(slice.documents(range.clone())?) {
-                    let (entry, item) = document?;
-                    if !entry.is_deleted && rows.begin(out) {
-                        push(out, entry.key.as_str());
-                        rows.end(out, entry.key.as_str(), Some(&item))?;
-                    }
-                    if is_full(nth, rows, out) {
-                        (*range, has_more) = (range.clone().after(entry.key), rows.limit > 0);
-                        break;
-                    }
-                }
-            }
-            Wanted::Keys(keys) => {
-                for (nth, json) in (1..).zip(keys) {
-                    if rows.begin(out) {
-                        let id: String = serde_json::from_str(json.get()).unwrap_or_default();
-                        let item = Key::new(&id).map_or(Ok(None), |key| slice.item(&key))?;
-                        push(out, &json);
-                        rows.end(out, &id, item.as_deref())?;
-                    }
-                    if is_full(nth, rows, out) {
-                        has_more = rows.limit > 0;
-                        break;
-                    }
-                }
-            }
+        if remaining == Remaining::More && rows.limit > 0 {
+            return Ok(Remaining::More);
         }
-        if !has_more {
-            out.extend(rows.opening.take().unwrap_or_default().bytes());
-            out.extend(b"\n]}\n");
-        }
-        Ok(has_more)
+        out.extend(rows.opening.take().unwrap_or_default().bytes());
+        out.extend(b"\n]}\n");
+        Ok(Remaining::Nothing)
     }
 }
 
 impl Rows {
-    /// Appends a row up to its key. Returns false if `skip` or `limit` leaves it out.
-    fn begin(&mut self, out: &mut Vec<u8>) -> bool {
+    /// Appends the rows at the start of `range`, and leaves the rest in it.
+    fn add_range(
+        &mut self,
+        slice: &Slice<'_>,
+        range: &mut KeyRange,
+        out: &mut Vec<u8>,
+    ) -> Result<Remaining, CouchError> {
+        for (read, document) in (1..).zip(slice.documents(range.clone())?) {
+            let (head, item) = document?;
+            if !head.is_deleted && self.take_row() {
+                self.begin(out);
+                push(out, head.key.as_str());
+                self.end(out, head.key.as_str(), Some(&item))?;
+            }
+            if self.is_slice_full(read, out) {
+                *range = range.clone().after(head.key);
+                return Ok(Remaining::More);
+            }
+        }
+        Ok(Remaining::Nothing)
+    }
+
+    /// Appends the rows of the next `keys`. A key that is no valid id gets the row of a missing document.
+    fn add_keys(
+        &mut self,
+        slice: &Slice<'_>,
+        keys: impl Iterator<Item = Box<RawValue>>,
+        out: &mut Vec<u8>,
+    ) -> Result<Remaining, CouchError> {
+        for (read, json) in (1..).zip(keys) {
+            if self.take_row() {
+                let id: String = serde_json::from_str(json.get()).unwrap_or_default();
+                let item = match Key::new(&id) {
+                    Ok(key) => slice.item(&key)?,
+                    Err(_) => None,
+                };
+                self.begin(out);
+                push(out, &json);
+                self.end(out, &id, item.as_deref())?;
+            }
+            if self.is_slice_full(read, out) {
+                return Ok(Remaining::More);
+            }
+        }
+        Ok(Remaining::Nothing)
+    }
+
+    fn is_slice_full(&self, documents: usize, out: &[u8]) -> bool {
+        self.limit == 0 || documents == SLICE_DOCUMENTS || out.len() >= CHUNK_BYTES
+    }
+
+    /// Counts a row. Returns false if `skip` or `limit` leaves it out.
+    fn take_row(&mut self) -> bool {
         if self.skip > 0 || self.limit == 0 {
             self.skip = self.skip.saturating_sub(1);
             return false;
         }
         self.limit -= 1;
-        out.extend(self.opening.take().as_deref().unwrap_or(",").bytes());
-        out.extend(b"\n{\"key\":");
         true
     }
 
+    /// Appends a row up to its key.
+    fn begin(&mut self, out: &mut Vec<u8>) {
+        out.extend(self.opening.take().as_deref().unwrap_or(",").bytes());
+        out.extend(b"\n{\"key\":");
+    }
+
+    /// Appends the rest of a row after its key.
     fn end(&self, out: &mut Vec<u8>, id: &str, item: Option<&ItemState>) -> Result<(), CouchError> {
         let tree = item.and_then(ItemState::revisions);
-        let Some((tree, winner)) = tree.and_then(|tree| Some((tree, tree.winner()?))) else {
+        let winner = tree.and_then(RevisionsState::winner);
+        let Some((tree, winner)) = tree.zip(winner) else {
             out.extend(br#","error":"not_found"}"#);
             return Ok(());
         };
@@ -175,7 +221,10 @@ impl Rows {
         push(out, id);
         out.extend(br#","value":{"rev":"#);
         push(out, &winner.id.to_string());
-        out.extend(if winner.body.is_deleted { r#","deleted":true}"# } else { "}" }.bytes());
+        if winner.body.is_deleted {
+            out.extend(br#","deleted":true"#);
+        }
+        out.push(b'}');
         match &self.document {
             Some(_) if winner.body.is_deleted => out.extend(br#","doc":null"#),
             Some(options) => {

@@ -1,14 +1,15 @@
 //! These calls read and write one attachment as plain bytes.
 //!
-//! A user chooses the bytes and their type. So a browser gets them in a sandbox, without scripts and outside our origin.
+//! A user chooses the bytes and their type, and could upload a page with a script. So a browser gets them in a
+//! sandbox, without scripts and outside our origin.
 
-use core::iter::once;
+use core::ops::RangeInclusive;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::http::header::{
-    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_RANGE, CONTENT_SECURITY_POLICY, ETAG, HeaderMap,
-    HeaderValue, IF_NONE_MATCH, IF_RANGE, RANGE, Range,
+    ACCEPT_RANGES, ByteRangeSpec, CACHE_CONTROL, CONTENT_RANGE, CONTENT_SECURITY_POLICY, ETAG,
+    HeaderMap, HeaderValue, IF_NONE_MATCH, IF_RANGE, RANGE, Range,
 };
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::Bytes;
@@ -32,49 +33,54 @@ pub(crate) async fn get(
     query: &Query,
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.fetch(&mut once(id)).await?;
+    db.fetch_one(id).await?;
     let tree = db.tree(&db.view().await?, id)?;
     let rev = query.revision("rev")?;
     let document = Document::find(id, &tree, rev.as_ref())?;
-    serve(document.body.attachments.get(name).ok_or_else(missing)?, request.headers())
+    let attachment = document.body.attachments.get(name).ok_or_else(missing)?;
+    serve(attachment, request.headers())
 }
 
 fn serve(attachment: &Attachment, headers: &HeaderMap) -> Result<HttpResponse, CouchError> {
     let bytes = Bytes::from_owner(Arc::clone(render::bytes(attachment)?));
     let tag = format!("\"{}\"", attachment.digest.trim_start_matches("md5-"));
-    let content_type =
-        HeaderValue::from_str(&attachment.content_type).ok().filter(|it| !it.is_empty());
+    let content_type = match HeaderValue::from_str(&attachment.content_type) {
+        Ok(stored) if !stored.is_empty() => stored,
+        _ => HeaderValue::from_static(BINARY),
+    };
     let mut response = HttpResponse::Ok();
     response
-        .content_type(content_type.unwrap_or(HeaderValue::from_static(BINARY)))
+        .content_type(content_type)
         .insert_header((CONTENT_SECURITY_POLICY, "sandbox"))
         .insert_header((CACHE_CONTROL, "private, no-cache"))
         .insert_header((ACCEPT_RANGES, "bytes"))
         .insert_header((ETAG, tag.as_str()));
-    let header = |name| headers.get(name).and_then(|it| it.to_str().ok());
+    let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
     if header(IF_NONE_MATCH) == Some(&tag) {
         return Ok(response.status(StatusCode::NOT_MODIFIED).finish());
     }
-    if header(IF_RANGE).is_none_or(|it| it == tag)
+    if header(IF_RANGE).is_none_or(|expected| expected == tag)
         && let Some(Ok(Range::Bytes(ranges))) = header(RANGE).map(str::parse)
         && let [range] = &ranges[..]
     {
-        let length = bytes.len();
-        let (first, last) = range.to_satisfiable_range(length as u64).ok_or_else(|| {
-            let reason = format!("The attachment has {length} bytes");
-            CouchError::new(
-                StatusCode::RANGE_NOT_SATISFIABLE,
-                "requested_range_not_satisfiable",
-                reason,
-            )
-        })?;
-        let index = |offset| usize::try_from(offset).map_err(CouchError::internal);
-        response.insert_header((CONTENT_RANGE, format!("bytes {first}-{last}/{length}")));
-        return Ok(response
-            .status(StatusCode::PARTIAL_CONTENT)
-            .body(bytes.slice(index(first)?..=index(last)?)));
+        let range = satisfiable(range, bytes.len())?;
+        let content_range = format!("bytes {}-{}/{}", range.start(), range.end(), bytes.len());
+        response.insert_header((CONTENT_RANGE, content_range));
+        return Ok(response.status(StatusCode::PARTIAL_CONTENT).body(bytes.slice(range)));
     }
     Ok(response.body(bytes))
+}
+
+/// Returns the offsets that `range` selects among `length` bytes.
+fn satisfiable(range: &ByteRangeSpec, length: usize) -> Result<RangeInclusive<usize>, CouchError> {
+    let Some((first, last)) = range.to_satisfiable_range(length as u64) else {
+        let status = StatusCode::RANGE_NOT_SATISFIABLE;
+        let reason = format!("The attachment has {length} bytes");
+        return Err(CouchError::new(status, "requested_range_not_satisfiable", reason));
+    };
+    let first = usize::try_from(first).map_err(CouchError::internal)?;
+    let last = usize::try_from(last).map_err(CouchError::internal)?;
+    Ok(first..=last)
 }
 
 /// Adds, replaces or deletes an attachment, in a new revision of its document.
@@ -87,28 +93,23 @@ pub(crate) async fn write(
 ) -> Result<HttpResponse, CouchError> {
     submission::check_name(&name)?;
     let rev = documents::named_revision(query, request)?;
-    db.fetch(&mut once(&*id)).await?;
+    db.fetch_one(&id).await?;
     let mut draft = draft(&db, &id, rev.as_deref())?;
     let bytes_max = db.limits().attachments_bytes_max;
-    let is_named = rev.is_some();
-    let plan = |draft| Plan::single(db, Submission::new(id, rev, draft), Mode::Edit);
     if request.method() == Method::DELETE {
-        draft.attachments.remove(&name).ok_or_else(if is_named {
-            missing
-        } else {
-            CouchError::conflict
-        })?;
-        return documents::write(plan(draft)?, StatusCode::OK).await;
+        if draft.attachments.remove(&name).is_none() {
+            return Err(if rev.is_some() { missing() } else { CouchError::conflict() });
+        }
+        let plan = Plan::single(db, Submission::new(id, rev, draft), Mode::Edit)?;
+        return documents::write(plan, StatusCode::OK).await;
     }
     let content_type = body::content_type(request).map(str::to_owned);
-    let digest = request
-        .headers()
-        .get("content-md5")
-        .map(|it| format!("md5-{}", it.as_bytes().escape_ascii()));
+    let md5 = request.headers().get("content-md5");
+    let digest = md5.map(|md5| format!("md5-{}", md5.as_bytes().escape_ascii()));
     let plan = body::read(request, bytes_max, move |bytes| {
         let attachment = submission::inline(&name, content_type, bytes, digest.as_deref())?;
         draft.attachments.insert(name, DraftAttachment::Inline(attachment));
-        plan(draft)
+        Plan::single(db, Submission::new(id, rev, draft), Mode::Edit)
     });
     let plan = plan.await.map_err(|error| match error.status {
         StatusCode::PAYLOAD_TOO_LARGE => CouchError::attachments_too_large(bytes_max),
@@ -141,7 +142,7 @@ mod tests {
     fn served(headers: &[(HeaderName, &str)]) -> HttpResponse {
         let page = submission::inline("a", Some("text/html".into()), b"<script>", None).unwrap();
         let headers = headers.iter().map(|(name, value)| (name.clone(), value.parse().unwrap()));
-        serve(&page, &headers.collect()).unwrap_or_else(|it| it.response())
+        serve(&page, &headers.collect()).unwrap_or_else(|error| error.response())
     }
 
     #[test]

@@ -1,4 +1,6 @@
-//! A request's body is bounded, and a long one is parsed on another thread.
+//! Parsing a `_bulk_docs` of 60 MiB would hold up every other client of its HTTP worker.
+//!
+//! So a request's body is bounded, and a long one is parsed on another thread.
 
 use actix_web::http::StatusCode;
 use actix_web::http::header::CONTENT_TYPE;
@@ -46,11 +48,12 @@ pub(crate) fn content_type<'a>(request: &MountRequest<'a>) -> Option<&'a str> {
 
 /// Returns true if the body has this media type, with any parameters.
 pub(crate) fn has_type(request: &MountRequest<'_>, expected: &str) -> bool {
-    let essence = content_type(request).and_then(|it| it.split(';').next());
-    essence.is_some_and(|it| it.trim().eq_ignore_ascii_case(expected))
+    let Some(header) = content_type(request) else { return false };
+    let media_type = header.split(';').next().unwrap_or_default();
+    media_type.trim().eq_ignore_ascii_case(expected)
 }
 
-/// Refuses the media types that another site's page can post without asking.
+/// Refuses the media types that another site's page can post without a CORS preflight.
 pub(crate) fn require_json(request: &MountRequest<'_>) -> Result<(), CouchError> {
     if has_type(request, JSON) {
         return Ok(());

@@ -1,4 +1,6 @@
-//! `_bulk_docs` writes many documents. Each succeeds or fails alone.
+//! A device pushes its offline edits together, by `_bulk_docs`. One conflict must not keep the others out.
+//!
+//! So each document succeeds or fails alone, and gets a row in the answer. With `new_edits=false` only failures do.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -37,14 +39,9 @@ pub(crate) async fn answer(
     request.admit_entries(submissions.len())?;
     let mut outcomes = write(&db, submissions, mode).await?;
     if mode == Mode::Replicate {
-        outcomes.retain(|it| it.error.is_some());
+        outcomes.retain(|outcome| outcome.error.is_some());
     }
-    // A replicator never repeats a refused document. So a fault of the server must fail the request, unless that
-    // would hide a new revision.
-    let mut errors = outcomes.iter().filter_map(|it| it.error.as_ref());
-    if let Some(fault) = errors.find(|it| it.status.is_server_error())
-        && outcomes.iter().all(|it| it.error.is_some())
-    {
+    if let Some(fault) = fault_of_request(&outcomes) {
         return Err(fault.clone());
     }
     let rows = outcomes.iter().map(|Outcome { id, rev, error, .. }| Row {
@@ -59,21 +56,34 @@ pub(crate) async fn answer(
     Ok(response)
 }
 
+/// Returns the error that fails the whole request, if there is one.
+///
+/// A replicator never repeats a refused document. So a fault of the server must fail the request, unless that
+/// would hide a new revision.
+fn fault_of_request(outcomes: &[Outcome]) -> Option<&CouchError> {
+    if outcomes.iter().any(|outcome| outcome.error.is_none()) {
+        return None;
+    }
+    let mut errors = outcomes.iter().filter_map(|outcome| outcome.error.as_ref());
+    errors.find(|error| error.status.is_server_error())
+}
+
 /// Writes the submissions in as many plans as they need, which is nearly always one.
 async fn write(
     db: &Database,
     submissions: Vec<Submission>,
     mode: Mode,
 ) -> Result<Vec<Outcome>, CouchError> {
-    let ids: Vec<_> = submissions.iter().map(|it| it.id.clone().unwrap_or_default()).collect();
+    let ids: Vec<_> =
+        submissions.iter().map(|submission| submission.id.clone().unwrap_or_default()).collect();
     db.fetch(&mut ids.iter().map(String::as_str)).await?;
     let mut rest = submissions.into_iter();
     let mut outcomes = Vec::new();
     while outcomes.len() < ids.len() {
         let db = db.clone();
         let planned = blocking(move || (Plan::new(db, &mut rest, mode), rest));
-        let plan;
-        (plan, rest) = planned.await.map_err(CouchError::internal)?;
+        let (plan, unplanned) = planned.await.map_err(CouchError::internal)?;
+        rest = unplanned;
         match plan {
             Ok(plan) => outcomes.extend(plan.execute().await),
             Err(error) if outcomes.is_empty() || mode == Mode::Replicate => return Err(error),

@@ -1,4 +1,6 @@
-//! `_bulk_get` reads many revisions. The answer is rendered one revision at a time, so it may have any size.
+//! A replicator pulls many revisions with their attachments in one `_bulk_get`, which may not fit into memory.
+//!
+//! So the answer is rendered one revision at a time.
 
 use std::vec::IntoIter;
 
@@ -14,7 +16,7 @@ use crate::database::Database;
 use crate::error::CouchError;
 use crate::query::{Query, revisions};
 use crate::render::{self, Document, Options};
-use crate::reply::{self, JSON, List};
+use crate::reply::{self, JSON, List, Remaining};
 
 #[derive(Deserialize)]
 #[serde(expecting = "an object with `docs`")]
@@ -33,6 +35,7 @@ struct Wanted {
 struct Results {
     db: Database,
     options: Options,
+    /// True if each named revision stands for the leaves that descend from it.
     is_latest: bool,
     wanted: IntoIter<Wanted>,
     list: List,
@@ -53,10 +56,10 @@ pub(crate) async fn answer(
     query: &Query,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.view().await?;
+    db.meet_read_level().await?;
     let Body { docs } = body::json(request).await?;
     request.admit_entries(docs.len())?;
-    db.fetch(&mut docs.iter().map(|it| it.id.as_str())).await?;
+    db.fetch(&mut docs.iter().map(|wanted| wanted.id.as_str())).await?;
     let mut results = Results {
         db,
         options: Options::of(query)?,
@@ -69,7 +72,8 @@ pub(crate) async fn answer(
 }
 
 impl Results {
-    fn write_next(&mut self, out: &mut Vec<u8>) -> Result<bool, CouchError> {
+    /// Appends the next revision of the current entry, or else begins the next entry.
+    fn write_next(&mut self, out: &mut Vec<u8>) -> Result<Remaining, CouchError> {
         if let Some(Entry { id, tree, options, revs }) = &mut self.entry
             && let Some(rev) = revs.next()
         {
@@ -77,11 +81,11 @@ impl Results {
             Document::find(id, tree, Some(&rev))?.json(out, options)?;
             out.extend_from_slice(if revs.len() > 0 { b"}," } else { b"}]}" });
             self.db.metrics.read.inc();
-            return Ok(true);
+            return Ok(Remaining::More);
         }
         let Some(wanted) = self.wanted.next() else {
             self.list.close(out);
-            return Ok(false);
+            return Ok(Remaining::Nothing);
         };
         self.list.separate(out);
         out.push(b'{');
@@ -89,18 +93,17 @@ impl Results {
         out.extend_from_slice(br#","docs":["#);
         match self.find(&wanted) {
             Ok(entry) => self.entry = Some(entry),
-            // A replicator would skip the document for good.
+            // After an error in a row, a replicator would skip the document for good.
             Err(error) if error.status.is_server_error() => return Err(error),
             Err(CouchError { error, reason, .. }) => {
                 let rev = wanted.rev.as_deref().unwrap_or("undefined");
-                reply::push(
-                    out,
-                    &json!({"error": {"id": wanted.id, "rev": rev, "error": error, "reason": reason}}),
-                );
+                let failure =
+                    json!({"id": wanted.id, "rev": rev, "error": error, "reason": reason});
+                reply::push(out, &json!({"error": failure}));
                 out.extend_from_slice(b"]}");
             }
         }
-        Ok(true)
+        Ok(Remaining::More)
     }
 
     /// Returns an entry with at least one revision.
@@ -112,11 +115,15 @@ impl Results {
         let revs = match rev {
             Some(rev) if self.is_latest => render::latest(&tree, rev.parse()?),
             Some(rev) => vec![rev.parse()?],
-            None => tree.winner().iter().map(|it| it.id.clone()).collect(),
+            None => tree.winner().iter().map(|leaf| leaf.id.clone()).collect(),
         };
-        revs.first().and_then(|it| tree.body(it)).ok_or_else(CouchError::missing)?;
+        if revs.first().is_none_or(|rev| tree.body(rev).is_none()) {
+            return Err(CouchError::missing());
+        }
         let mut options = self.options.clone();
-        if let (Some(known), Some(sent)) = (&mut options.attachments_since, atts_since) {
+        if let Some(known) = &mut options.attachments_since
+            && let Some(sent) = atts_since
+        {
             *known = revisions(sent)?;
         }
         Ok(Entry { id: id.clone(), tree, options, revs: revs.into_iter() })

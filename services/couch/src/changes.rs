@@ -1,6 +1,7 @@
-//! `_changes` lists the documents that have changed since a [sequence](crate::sequence).
+//! A device that was offline asks what it has missed, as in `_changes?since=42-AQEB&limit=100`.
 //!
-//! A page is short only at the end, because clients stop at a short page.
+//! The answer lists the documents that have changed since that [sequence](crate::sequence). Only the last page has
+//! fewer rows than its limit, because clients stop at a short page.
 
 mod counts;
 mod descending;
@@ -29,10 +30,20 @@ use crate::database::Database;
 use crate::error::CouchError;
 use crate::query::Query;
 use crate::selection::Selection;
-use crate::sequence::{Codec, Sequence};
+use crate::sequence::Sequence;
 
-/// A table and a key prefix.
-pub(crate) type Subject = (TableId, String);
+/// The documents of one table whose ids have one prefix. Their callers share one count.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Subject {
+    pub(crate) table: TableId,
+    pub(crate) prefix: String,
+}
+
+impl Subject {
+    fn of(db: &Database) -> Self {
+        Self { table: db.table_id(), prefix: db.key_prefix().to_owned() }
+    }
+}
 
 /// The state that the feeds of all databases share.
 #[derive(Clone, Debug, Default)]
@@ -63,10 +74,10 @@ pub(crate) async fn answer(
     let all = Selection::of(&db, feeds.counts.last_size(&db));
     let (mut selection, selector) = filter::apply(all, &db, &query, request).await?;
     let mode = Mode::of(&query)?;
-    let codec = Codec::new(db.table_id(), db.key_prefix());
+    let codec = db.codec();
     let rows = Rows::new(&query, mode, codec, selector)?;
-    let limit =
-        query.number("limit")?.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);
+    let limit = query.number("limit")?.unwrap_or(u64::MAX);
+    let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     if query.flag("descending")? {
         return selection.answer(Box::new(Descending::new(rows, now, limit))).await;
     }
@@ -77,7 +88,7 @@ pub(crate) async fn answer(
     };
     let backlog = since.backlog(&now);
     if backlog > 0 && !since.is_first() && !selection.has_ids() {
-        // The size decides between the caller's documents and everybody's journal.
+        // The size tells which costs less: a scan of the caller's documents, or a read of all users' changes.
         selection.estimate(feeds.counts.size(&db, backlog).await?);
     }
     let page = Box::new(Page::new(rows, since, limit));

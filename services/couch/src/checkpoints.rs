@@ -1,4 +1,4 @@
-//! A region shows the sessions of a push's checkpoint only if it has all that they have pushed.
+//! A device that changes regions could skip documents, if the new region showed it an outdated checkpoint.
 //!
 //! A replicator keeps its checkpoint on both sides, and trusts the source's wherever a session's id matches. Say that
 //! a device pushes up to 9 to one region, whose checkpoint reaches a second region only up to 5. If the second showed
@@ -21,7 +21,6 @@ use tombolo_replication::access::Scope;
 pub(crate) use self::expiry::Expiry;
 use crate::database::Database;
 use crate::error::CouchError;
-use crate::sequence::Codec;
 
 /// The longest wait for the region that wrote a checkpoint.
 const CHECKPOINT_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -34,13 +33,15 @@ type Members<'a> = BTreeMap<String, &'a RawValue>;
 /// Returns the start that `key` shares with all local documents of its key prefix, or `None` for a document's key.
 pub(crate) fn local_prefix(key: &str) -> Option<&str> {
     static SEPARATOR: LazyLock<String> = LazyLock::new(|| Checkpoint::key("", ""));
-    key.get(..key.find(SEPARATOR.as_str())? + SEPARATOR.len())
+    let start = key.find(SEPARATOR.as_str())?;
+    key.get(..start + SEPARATOR.len())
 }
 
 /// Returns the local document `id` as this region may show it.
 pub(crate) async fn read(db: &Database, id: &str) -> Result<Option<Checkpoint>, CouchError> {
     let region = db.caller.region();
     let mut tree = db.tree(&db.view().await?, id)?;
+    // This region has all that was pushed to the trusted replica.
     let mut trusted = region.replica();
     if let Some(author) = author(&tree)
         && author.region != region.name()
@@ -48,7 +49,7 @@ pub(crate) async fn read(db: &Database, id: &str) -> Result<Option<Checkpoint>, 
         && region.catch_up_with(author, CHECKPOINT_WAIT_MAX).await
     {
         trusted = author;
-        db.fetch(&mut core::iter::once(id)).await?;
+        db.fetch_one(id).await?;
         tree = db.tree(&db.latest_view(Scope::Read)?, id)?;
     }
     let Some(checkpoint) = tree.checkpoint() else { return Ok(None) };
@@ -94,7 +95,7 @@ impl<'a> Push<'a> {
     fn parse(db: &Database, json: &'a JsonText) -> Option<Self> {
         let members: Members<'a> = serde_json::from_str(json.as_str()).ok()?;
         let sequence = members.get("last_seq").or(members.get("source_last_seq"))?;
-        let codec = Codec::new(db.table_id(), db.key_prefix());
+        let codec = db.codec();
         let is_pull = serde_json::from_str::<String>(sequence.get())
             .is_ok_and(|sequence| codec.decode_own(&sequence).is_some());
         if is_pull || !members.contains_key(SESSION) {
@@ -104,7 +105,7 @@ impl<'a> Push<'a> {
         Some(Self { history: serde_json::from_str(history.get()).ok()?, members })
     }
 
-    /// The sequence stays. It is true of this region, and serves a client that keeps no checkpoint itself.
+    /// Removes the sessions. The sequence stays: it holds for this region, and serves a client that keeps no checkpoint itself.
     fn without_sessions(mut self) -> Result<JsonText, CouchError> {
         self.members.remove(SESSION);
         self.history.clear();

@@ -1,4 +1,6 @@
-//! `_compact` drops the bodies of replaced revisions from the caller's documents, in all regions.
+//! A document keeps the bodies of revisions that it has replaced, and they take space.
+//!
+//! `_compact` drops them from the caller's documents, in all regions. The revisions' ids stay.
 
 use tombolo_actors::KeyRange;
 use tombolo_actors::host::blocking;
@@ -22,9 +24,9 @@ pub(crate) async fn run(
         db.caller.check_running()?;
         request.check_credential()?;
         let reader = db.clone();
-        let keys;
-        (keys, rest) =
-            blocking(move || page(&reader, range)).await.map_err(CouchError::internal)??;
+        let read = blocking(move || page(&reader, range));
+        let (keys, unread) = read.await.map_err(CouchError::internal)??;
+        rest = unread;
         for result in db.write(keys.into_iter().map(|key| (key, Revise::Compact))).await {
             result?;
         }

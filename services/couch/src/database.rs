@@ -1,4 +1,7 @@
-//! A database is a table of the type `revisions`, as one caller sees it.
+//! CouchDB's clients name databases and documents, and a region stores tables and items. This module translates.
+//!
+//! A database is a table of the type `revisions`, as one caller sees it. A document's id is its key, except that
+//! `_local/a` gets a key below the caller's prefix.
 
 use std::sync::Arc;
 
@@ -11,6 +14,7 @@ use tombolo_replication::{Key, TableDefinition, TableId};
 
 use crate::error::CouchError;
 use crate::metrics::CouchMetrics;
+use crate::sequence::Codec;
 use crate::submission::Limits;
 
 /// A handle on a database. It holds no view, so a stream may keep it.
@@ -49,12 +53,21 @@ impl Database {
         self.caller.key_prefix()
     }
 
+    /// Returns the codec of the caller's sequences.
+    pub(crate) fn codec(&self) -> Codec {
+        Codec::new(self.table_id(), self.key_prefix())
+    }
+
+    /// Waits until later views meet the table's read level. It fails if the caller may not read.
+    pub(crate) async fn meet_read_level(&self) -> Result<(), CouchError> {
+        self.view().await.map(drop)
+    }
+
     /// Returns a view at the table's read level, if the caller may read.
     pub(crate) async fn view(&self) -> Result<CheckedView, CouchError> {
         let mut caller = self.caller.clone();
-        self.unless_dropped(
-            caller.client().view(Some(self.name()), None, Guarantees::default()).await?,
-        )
+        let view = caller.client().view(Some(self.name()), None, Guarantees::default()).await?;
+        self.unless_dropped(view)
     }
 
     /// Returns the region's latest view. A long answer continues with it after [`Self::view`], so that a slow client
@@ -72,9 +85,13 @@ impl Database {
         if !view.is_remote() {
             return Ok(());
         }
-        // The read refuses an invalid id.
+        // An invalid id is skipped here, and refused when it is read.
         let keys: Vec<_> = ids.filter_map(|id| self.key(id).ok()).collect();
         Ok(view.fetch(&self.table, &keys).await?)
+    }
+
+    pub(crate) async fn fetch_one(&self, id: &str) -> Result<(), CouchError> {
+        self.fetch(&mut core::iter::once(id)).await
     }
 
     /// Returns the state of the document `id`. It fails if the caller may not read it.
@@ -141,15 +158,19 @@ impl Database {
     }
 
     fn unless_dropped(&self, view: CheckedView) -> Result<CheckedView, CouchError> {
-        view.catalog().by_id(&self.table.id).ok_or_else(CouchError::no_database)?;
+        if view.catalog().by_id(&self.table.id).is_none() {
+            return Err(CouchError::no_database());
+        }
         Ok(view)
     }
 }
 
 fn key(prefix: &str, id: &str) -> Result<Key, CouchError> {
     let illegal = |reason: &str| CouchError::invalid("illegal_docid", reason);
+    if Checkpoint::is_key(id) {
+        return Err(illegal("This document id is reserved"));
+    }
     let key = match id.split_once('/') {
-        _ if Checkpoint::is_key(id) => return Err(illegal("This document id is reserved")),
         Some(("_local", name)) if !name.is_empty() => Key::new(&Checkpoint::key(prefix, name)),
         Some(("_design", name)) if !name.is_empty() => Key::new(id),
         _ if id.starts_with('_') => {

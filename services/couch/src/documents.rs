@@ -1,6 +1,7 @@
-//! These calls read and write one document. Design documents are plain documents.
+//! These calls read and write one document, as in `PUT /couch/notes/a?rev=1-x`. Design documents are plain documents.
+//!
+//! A replicator reads several revisions at once, with `open_revs`. It gets a JSON array or `multipart/mixed`.
 
-use core::iter::once;
 use std::collections::BTreeSet;
 
 use actix_web::HttpResponse;
@@ -18,8 +19,8 @@ use crate::error::CouchError;
 use crate::multipart::{self, Writer};
 use crate::plan::{Outcome, Plan};
 use crate::query::Query;
-use crate::render::{self, Document, Options};
-use crate::reply::{self, JSON, List};
+use crate::render::{self, Document, Options, TypedBody};
+use crate::reply::{self, JSON, List, Remaining};
 use crate::submission::{Mode, Parser, Submission};
 
 pub(crate) async fn get(
@@ -28,7 +29,7 @@ pub(crate) async fn get(
     query: &Query,
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.fetch(&mut once(&*id)).await?;
+    db.fetch_one(&id).await?;
     if id.starts_with("_local/") {
         let checkpoint = checkpoints::read(&db, &id).await?.ok_or_else(CouchError::missing)?;
         return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, &checkpoint)));
@@ -37,24 +38,27 @@ pub(crate) async fn get(
     let options = Options::of(query)?;
     let metrics = &db.metrics;
     if let Some(revs) = open_revisions(&tree, query)? {
-        metrics.read.inc_by(revs.iter().filter_map(|it| tree.body(it)).count() as u64);
-        let answer = if accepts(request, "multipart/mixed") { as_parts } else { as_array };
-        return answer(id, tree, revs, options);
+        let stored = revs.iter().filter(|rev| tree.body(rev).is_some());
+        metrics.read.inc_by(stored.count() as u64);
+        if accepts(request, "multipart/mixed") {
+            return as_parts(id, tree, revs, options);
+        }
+        return as_array(id, tree, revs, options);
     }
     let mut rev = query.revision("rev")?;
     if query.flag("latest")? {
-        rev = rev.and_then(|it| render::latest(&tree, it).into_iter().next());
+        rev = rev.and_then(|rev| render::latest(&tree, rev).into_iter().next());
     }
     let document = Document::find(&id, &tree, rev.as_ref())?;
-    let (content_type, body) = if accepts(request, "multipart/related") {
+    let TypedBody { content_type, bytes } = if accepts(request, "multipart/related") {
         document.related(&options)?
     } else {
         let mut out = Vec::new();
         document.json(&mut out, &options)?;
-        (JSON.to_owned(), out)
+        TypedBody::json(out)
     };
     metrics.read.inc();
-    let response = HttpResponse::Ok().content_type(content_type).body(body);
+    let response = HttpResponse::Ok().content_type(content_type).body(bytes);
     Ok(reply::tagged(response, &document.rev.to_string()))
 }
 
@@ -64,17 +68,19 @@ fn open_revisions(
     query: &Query,
 ) -> Result<Option<Vec<RevisionId>>, CouchError> {
     if query.text("open_revs") == Some("all") {
-        tree.winner().ok_or_else(CouchError::missing)?;
-        return Ok(Some(tree.leaves().map(|it| it.id.clone()).collect()));
+        if tree.winner().is_none() {
+            return Err(CouchError::missing());
+        }
+        return Ok(Some(tree.leaves().map(|leaf| leaf.id.clone()).collect()));
     }
     let is_latest = query.flag("latest")?;
+    let Some(mut revs) = query.revisions("open_revs")? else { return Ok(None) };
+    if is_latest {
+        revs = revs.into_iter().flat_map(|rev| render::latest(tree, rev)).collect();
+    }
     let mut seen = BTreeSet::new();
-    Ok(query.revisions("open_revs")?.map(|revs| {
-        let revs = revs
-            .into_iter()
-            .flat_map(|it| if is_latest { render::latest(tree, it) } else { vec![it] });
-        revs.filter(|it| seen.insert(it.clone())).collect()
-    }))
+    revs.retain(|rev| seen.insert(rev.clone()));
+    Ok(Some(revs))
 }
 
 fn as_array(
@@ -88,7 +94,7 @@ fn as_array(
     reply::chunked(JSON, move |out| {
         let Some(rev) = revs.next() else {
             list.close(out);
-            return Ok(false);
+            return Ok(Remaining::Nothing);
         };
         list.separate(out);
         if let Ok(document) = Document::find(&id, &tree, Some(&rev)) {
@@ -98,7 +104,7 @@ fn as_array(
         } else {
             reply::push(out, &json!({"missing": rev.to_string()}));
         }
-        Ok(true)
+        Ok(Remaining::More)
     })
 }
 
@@ -115,17 +121,17 @@ fn as_parts(
     reply::chunked(&format!("multipart/mixed; boundary=\"{}\"", writer.boundary()), move |out| {
         let Some(rev) = revs.next() else {
             writer.finish(out);
-            return Ok(false);
+            return Ok(Remaining::Nothing);
         };
-        let (content_type, body) = match Document::find(&id, &tree, Some(&rev)) {
+        let TypedBody { content_type, bytes } = match Document::find(&id, &tree, Some(&rev)) {
             Ok(document) => document.related(&options)?,
-            Err(_) => (
-                format!("{JSON}; error=\"true\""),
-                json!({"missing": rev.to_string()}).to_string().into(),
-            ),
+            Err(_) => TypedBody {
+                content_type: format!("{JSON}; error=\"true\""),
+                bytes: json!({"missing": rev.to_string()}).to_string().into(),
+            },
         };
-        writer.part(out, &[("Content-Type", &content_type)], &body);
-        Ok(true)
+        writer.part(out, &[("Content-Type", &content_type)], &bytes);
+        Ok(Remaining::More)
     })
 }
 
@@ -142,20 +148,21 @@ pub(crate) async fn put(
     }
     let mode = Mode::from_new_edits(query.flag_or("new_edits", true)?);
     let rev = named_revision(query, request)?;
-    let related =
-        body::content_type(request).filter(|_| body::has_type(request, "multipart/related"));
-    let boundary = related.map(multipart::boundary).transpose()?.map(str::to_owned);
+    let boundary = match body::content_type(request) {
+        Some(header) if body::has_type(request, "multipart/related") => {
+            Some(multipart::boundary(header)?.to_owned())
+        }
+        _ => None,
+    };
     let plan = body::read(request, DOCUMENTS_BYTES_MAX, move |bytes| {
         let mut parser = Parser::new(db.limits());
         let sent = match boundary {
             Some(boundary) => parser.related(bytes, &boundary)?,
             None => parser.single(bytes)?,
         };
-        Plan::single(
-            db,
-            Submission { id: id.or(sent.id), rev: agreed(rev, sent.rev)?, ..sent },
-            mode,
-        )
+        let id = id.or(sent.id);
+        let rev = agreed(rev, sent.rev)?;
+        Plan::single(db, Submission { id, rev, ..sent }, mode)
     });
     write(plan.await?, StatusCode::CREATED).await
 }
@@ -167,9 +174,10 @@ pub(crate) async fn delete(
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     let rev = named_revision(query, request)?;
-    db.fetch(&mut once(&*id)).await?;
+    db.fetch_one(&id).await?;
     let tree = db.tree(&db.latest_view(Scope::Write)?, &id)?;
     if tree.checkpoint().is_none() && (rev.is_none() || tree.winner().is_none()) {
+        // A document that is missing or deleted gets 404, and no conflict.
         Document::find(&id, &tree, None)?;
     }
     let deletion = Submission::new(id, rev, RevisionDraft::deletion());
@@ -181,7 +189,8 @@ pub(crate) async fn write(plan: Plan, status: StatusCode) -> Result<HttpResponse
     match plan.execute().await.pop() {
         Some(Outcome { error: Some(error), .. }) => Err(error),
         Some(Outcome { id, rev: Some(rev), .. }) => {
-            Ok(reply::tagged(reply::json(status, &json!({"ok": true, "id": id, "rev": rev})), &rev))
+            let response = reply::json(status, &json!({"ok": true, "id": id, "rev": rev}));
+            Ok(reply::tagged(response, &rev))
         }
         _ => Err(CouchError::internal("The write has no result")),
     }
@@ -192,10 +201,14 @@ pub(crate) fn named_revision(
     query: &Query,
     request: &MountRequest<'_>,
 ) -> Result<Option<String>, CouchError> {
-    let tag = request.headers().get(IF_MATCH).map(|it| String::from_utf8_lossy(it.as_bytes()));
-    agreed(query.text("rev").map(str::to_owned), tag.map(|it| it.trim_matches('"').to_owned()))
+    let in_query = query.text("rev").map(str::to_owned);
+    let tag = request.headers().get(IF_MATCH);
+    let in_header =
+        tag.map(|tag| String::from_utf8_lossy(tag.as_bytes()).trim_matches('"').to_owned());
+    agreed(in_query, in_header)
 }
 
+/// Returns the revision that either side names. It fails if they name different ones.
 fn agreed(one: Option<String>, other: Option<String>) -> Result<Option<String>, CouchError> {
     if one.is_some() && other.is_some() && one != other {
         return Err(CouchError::bad_request(
@@ -206,5 +219,6 @@ fn agreed(one: Option<String>, other: Option<String>) -> Result<Option<String>, 
 }
 
 fn accepts(request: &MountRequest<'_>, media_type: &str) -> bool {
-    request.headers().get_all(ACCEPT).any(|it| it.to_str().is_ok_and(|it| it.contains(media_type)))
+    let mut headers = request.headers().get_all(ACCEPT).filter_map(|header| header.to_str().ok());
+    headers.any(|header| header.contains(media_type))
 }

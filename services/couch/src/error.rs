@@ -1,4 +1,6 @@
-//! An error has CouchDB's form: a status, a word that programs match on, and a reason for people.
+//! CouchDB's clients act on the words of its errors, as in `{"error":"conflict","reason":"Document update conflict."}`.
+//!
+//! So every error is translated into that form: a status, a word that programs match on, and a reason for people.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -29,7 +31,7 @@ pub(crate) struct CouchError {
 
 impl CouchError {
     pub(crate) fn new(status: StatusCode, error: &'static str, reason: impl AsRef<str>) -> Self {
-        let printable = reason.as_ref().chars().filter(|it| !it.is_control());
+        let printable = reason.as_ref().chars().filter(|letter| !letter.is_control());
         Self { status, error, reason: printable.take(REASON_CHARS_MAX).collect(), shortage: None }
     }
 

@@ -1,4 +1,4 @@
-//! The fuzzer reaches this crate's parsers here.
+//! The parsers of this crate read bytes from any client, but they are private. The fuzzer reaches them here.
 
 use actix_web::web::Bytes;
 use tombolo_datatypes::{JsonText, RevisionsState};
@@ -19,23 +19,29 @@ pub fn parse_all(bytes: &[u8]) -> Vec<String> {
     selector::fuzz(bytes);
     sequence::fuzz(bytes);
     let text = String::from_utf8_lossy(bytes);
-    let errors = [
+    let results = [
         Options::of(&Query::parse(&text)).map(drop),
         parser().single(bytes).map(check),
         parser().related(&Bytes::copy_from_slice(bytes), "b").map(check),
         parser().bulk(bytes).map(|(submissions, _)| submissions.into_iter().for_each(check)),
+        Route::parse(&text).map(drop),
     ];
-    let errors = errors.into_iter().filter_map(Result::err).chain(Route::parse(&text).err());
-    errors.inspect(|it| assert_ne!(it.status, 500, "{it}")).map(|it| it.reason).collect()
+    let mut reasons = Vec::new();
+    for error in results.into_iter().filter_map(Result::err) {
+        assert_ne!(error.status, 500, "{error}");
+        reasons.push(error.reason);
+    }
+    reasons
 }
 
 fn parser() -> Parser {
     Parser::new(Limits { json_bytes_max: 1 << 20, attachments_bytes_max: 1 << 16 })
 }
 
+/// Panics unless the body parses to itself again, and can be a first revision.
 fn check(Submission { mut draft, .. }: Submission) {
     let again: Option<JsonText> =
-        parser().single(draft.json.as_str().as_bytes()).ok().map(|it| it.draft.json);
+        parser().single(draft.json.as_str().as_bytes()).ok().map(|parsed| parsed.draft.json);
     assert_eq!(again.as_ref(), Some(&draft.json));
     draft.attachments.clear();
     assert_eq!(RevisionsState::default().edit(None, draft).err(), None);

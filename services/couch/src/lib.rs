@@ -66,7 +66,7 @@ const INSTANCE_START_TIME: &str = "0";
 pub struct Couch {
     /// The counts of its work.
     pub metrics: Arc<CouchMetrics>,
-    /// Clients name their checkpoints after it, so all regions of a cluster have the same.
+    /// The server's id. Clients name their checkpoints after it, so it is the same in all regions of a cluster.
     uuid: String,
     feeds: Feeds,
     _expiry: Expiry,
@@ -92,9 +92,10 @@ impl Couch {
             ));
         }
         let caller = request.admit().await?;
+        // Only an admitted client learns that its path is invalid.
         let route = route?;
         let query = Query::parse(request.query());
-        if !route.methods().split(',').any(|it| it == method) {
+        if !route.methods().split(',').any(|allowed| allowed == method) {
             return Ok(method_not_allowed(route.methods()));
         }
         match route {
@@ -135,7 +136,8 @@ impl Couch {
             (Resource::BulkGet, _) => bulk_get::answer(db, &query, request).await,
             (Resource::RevsDiff, _) => revs_diff::answer(db, request).await,
             (Resource::Compact, _) => {
-                compaction::run(db, request).await.map(|()| reply::ok(StatusCode::ACCEPTED))
+                compaction::run(db, request).await?;
+                Ok(reply::ok(StatusCode::ACCEPTED))
             }
             (Resource::ViewCleanup, _) => Ok(reply::ok(StatusCode::ACCEPTED)),
             // Every write is durable before its answer.
@@ -165,7 +167,10 @@ impl Mount for Couch {
     }
 
     fn answer<'a>(&'a self, request: &'a mut MountRequest<'_>) -> LocalBoxFuture<'a, HttpResponse> {
-        Box::pin(async { finish(self.dispatch(request).await.unwrap_or_else(|it| it.response())) })
+        Box::pin(async {
+            let answered = self.dispatch(request).await;
+            with_common_headers(answered.unwrap_or_else(|error| error.response()))
+        })
     }
 
     fn report_metrics(&self, page: &mut Page) {
@@ -173,12 +178,11 @@ impl Mount for Couch {
     }
 
     fn refuse(&self, refusal: Refusal) -> HttpResponse {
-        finish(CouchError::from(refusal).response())
+        with_common_headers(CouchError::from(refusal).response())
     }
 }
 
-/// Adds the headers of every answer.
-fn finish(mut response: HttpResponse) -> HttpResponse {
+fn with_common_headers(mut response: HttpResponse) -> HttpResponse {
     let headers = response.headers_mut();
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if !headers.contains_key(CACHE_CONTROL) {
@@ -195,7 +199,8 @@ async fn create(
     if query.flag("partitioned")? {
         return Err(CouchError::not_implemented("Partitioned databases are not supported"));
     }
-    if request.define_table(name, DataType::Revisions).await? {
+    let is_new = request.define_table(name, DataType::Revisions).await?;
+    if is_new {
         return Ok(reply::ok(StatusCode::CREATED));
     }
     Err(CouchError::new(

@@ -1,4 +1,7 @@
-//! This module frames multipart bodies (RFC 2046), in which CouchDB's replicator moves attachments.
+//! Base64 makes an attachment a third longer, so CouchDB's replicator sends its bytes as a part of a multipart body.
+//!
+//! This module reads and writes such bodies (RFC 2046). With the boundary `b`, the line `--b` begins each part, and
+//! `--b--` ends the last.
 
 use std::hash::{BuildHasher, RandomState};
 
@@ -10,6 +13,7 @@ use crate::error::CouchError;
 
 const MULTIPART_PARTS_MAX: usize = 10_000;
 const PART_HEADERS_MAX: usize = 16;
+const CRLF: &[u8] = b"\r\n";
 
 /// One part of a request's body.
 #[derive(Debug, PartialEq, Eq)]
@@ -26,10 +30,14 @@ pub(crate) struct Writer {
 
 /// Returns the boundary that a `Content-Type` names.
 pub(crate) fn boundary(content_type: &str) -> Result<&str, CouchError> {
-    let mut parameters = content_type.split(';').filter_map(|it| it.trim().split_once('='));
+    let mut parameters =
+        content_type.split(';').filter_map(|parameter| parameter.trim().split_once('='));
     let found = parameters.find(|(name, _)| name.eq_ignore_ascii_case("boundary"));
-    let found = found.map(|(_, value)| value.trim_matches('"')).filter(|it| !it.is_empty());
-    found.ok_or_else(|| malformed("Content-Type names no boundary"))
+    let boundary = found.map_or("", |(_, value)| value.trim_matches('"'));
+    if boundary.is_empty() {
+        return Err(malformed("Content-Type names no boundary"));
+    }
+    Ok(boundary)
 }
 
 /// Splits `body` into its parts, without copying them.
@@ -37,7 +45,8 @@ pub(crate) fn parse(body: &Bytes, boundary: &str) -> Result<Vec<Part>, CouchErro
     let delimiter = format!("\r\n--{boundary}").into_bytes();
     let finder = Finder::new(&delimiter);
     let find = |bytes| finder.find(bytes).ok_or_else(|| malformed("a boundary is missing"));
-    let mut rest = match body.strip_prefix(&delimiter[2..]) {
+    // The first boundary needs no line break before it.
+    let mut rest = match body.strip_prefix(&delimiter[CRLF.len()..]) {
         Some(rest) => rest,
         None => &body[find(body)? + delimiter.len()..],
     };
@@ -46,31 +55,36 @@ pub(crate) fn parse(body: &Bytes, boundary: &str) -> Result<Vec<Part>, CouchErro
         if parts.len() == MULTIPART_PARTS_MAX {
             return Err(malformed(&format!("more than {MULTIPART_PARTS_MAX} parts")));
         }
-        let padding = rest.iter().take_while(|it| matches!(it, b' ' | b'\t')).count();
-        rest = rest[padding..]
-            .strip_prefix(b"\r\n")
-            .ok_or_else(|| malformed("a boundary must end its line"))?;
+        rest = skip_line_end(rest)?;
         let end = find(rest)?;
-        let mut headers = [httparse::EMPTY_HEADER; PART_HEADERS_MAX];
-        // The delimiter's line break may also end the headers of an empty part.
-        let Ok(httparse::Status::Complete((start, headers))) =
-            httparse::parse_headers(&rest[..end + 2], &mut headers)
-        else {
-            return Err(malformed("a part has invalid or too many headers"));
-        };
-        parts.push(Part {
-            filename: filename(headers),
-            body: body.slice_ref(&rest[start.min(end)..end]),
-        });
+        parts.push(parse_part(body, &rest[..end + CRLF.len()])?);
         rest = &rest[end + delimiter.len()..];
     }
     Ok(parts)
 }
 
+/// Skips the padding and the line break after a boundary.
+fn skip_line_end(bytes: &[u8]) -> Result<&[u8], CouchError> {
+    let padding = bytes.iter().take_while(|byte| matches!(byte, b' ' | b'\t')).count();
+    bytes[padding..].strip_prefix(CRLF).ok_or_else(|| malformed("a boundary must end its line"))
+}
+
+/// Parses a part of `body`. `bytes` includes the next delimiter's line break, which may end an empty part's headers.
+fn parse_part(body: &Bytes, bytes: &[u8]) -> Result<Part, CouchError> {
+    let mut headers = [httparse::EMPTY_HEADER; PART_HEADERS_MAX];
+    let parsed = httparse::parse_headers(bytes, &mut headers);
+    let Ok(httparse::Status::Complete((start, headers))) = parsed else {
+        return Err(malformed("a part has invalid or too many headers"));
+    };
+    let end = bytes.len() - CRLF.len();
+    Ok(Part { filename: filename(headers), body: body.slice_ref(&bytes[start.min(end)..end]) })
+}
+
 fn filename(headers: &[httparse::Header<'_>]) -> Option<String> {
-    let header = headers.iter().find(|it| it.name.eq_ignore_ascii_case("content-disposition"))?;
-    let disposition =
-        ContentDisposition::from_raw(&HeaderValue::from_bytes(header.value).ok()?).ok()?;
+    let header =
+        headers.iter().find(|header| header.name.eq_ignore_ascii_case("content-disposition"))?;
+    let value = HeaderValue::from_bytes(header.value).ok()?;
+    let disposition = ContentDisposition::from_raw(&value).ok()?;
     disposition.get_filename().map(str::to_owned)
 }
 
@@ -95,7 +109,7 @@ impl Writer {
         for (name, value) in headers {
             out.extend(format!("{name}: {}\r\n", value.replace(char::is_control, "")).bytes());
         }
-        for piece in [b"\r\n", body, b"\r\n"] {
+        for piece in [CRLF, body, CRLF] {
             out.extend_from_slice(piece);
         }
     }
@@ -127,7 +141,8 @@ mod tests {
                     \r\nx--b\r\n\r\n--b\r\nA: b\r\n\r\n--b--\r\n";
         let parts =
             parse(&body.into(), boundary("multipart/related; Boundary=\"b\"").unwrap()).unwrap();
-        let parts: Vec<_> = parts.iter().map(|it| (it.filename.as_deref(), &it.body[..])).collect();
+        let parts: Vec<_> =
+            parts.iter().map(|part| (part.filename.as_deref(), &part.body[..])).collect();
         assert_eq!(parts, [(None, &b"{}"[..]), (Some("a;é"), b"\r\nx--b\r\n"), (None, b"")]);
     }
 

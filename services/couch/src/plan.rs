@@ -1,7 +1,7 @@
-//! A plan turns submissions into writes, and then makes them in batches.
+//! In one `_bulk_docs`, a malformed document must keep all others out, but a conflict must fail only its own.
 //!
-//! Its submissions are checked before the first write, so a malformed one stores nothing. A conflict or a foreign id
-//! fails only its own document. The leader checks each parent again, so a stale view loses no update.
+//! So a plan first checks its submissions against a view and turns them into writes. It then makes them in batches.
+//! A foreign id fails alone too. The leader checks each parent again, so a stale view loses no update.
 
 use core::iter::once;
 use std::collections::BTreeMap;
@@ -51,8 +51,28 @@ pub(crate) struct Plan {
     writes: Vec<(Key, Revise)>,
     /// The size of the revisions in `writes`.
     bytes: usize,
-    /// The place and the size of each document's last merge.
-    merges: BTreeMap<Key, (usize, usize)>,
+    /// Each document's last merge, which its next replicated revision may join.
+    merges: BTreeMap<Key, OpenMerge>,
+}
+
+#[derive(Debug)]
+struct OpenMerge {
+    /// The place of its write in the plan.
+    write: usize,
+    bytes: usize,
+}
+
+/// A submission that the plan has accepted.
+struct PlannedRevision {
+    rev: String,
+    /// The place of its write in the plan, unless the revision is known.
+    write: Option<usize>,
+}
+
+/// The document that was read last. The next submission often names it again.
+struct LastRead {
+    key: Key,
+    tree: RevisionsState,
 }
 
 impl Plan {
@@ -81,25 +101,9 @@ impl Plan {
         };
         let mut last = None;
         while plan.bytes < PLAN_BYTES
-            && let Some(mut submission) = submissions.next()
+            && let Some(submission) = submissions.next()
         {
-            let id = match (submission.id.take(), mode) {
-                (Some(id), _) => id,
-                (None, Mode::Edit) => format!("{}{}", plan.db.key_prefix(), random_id()?),
-                (None, Mode::Replicate) => {
-                    return Err(CouchError::bad_request("new_edits=false needs _id"));
-                }
-            };
-            let sent = submission.rev.clone().filter(|_| mode == Mode::Replicate);
-            let outcome = match plan.add(&view, &mut last, &id, submission) {
-                Ok((rev, write)) => Outcome { id, rev: Some(rev), error: None, write },
-                Err(error)
-                    if matches!(error.status, StatusCode::CONFLICT | StatusCode::FORBIDDEN) =>
-                {
-                    Outcome { id, rev: sent, error: Some(error), write: None }
-                }
-                Err(error) => return Err(error),
-            };
+            let outcome = plan.take(&view, &mut last, submission)?;
             plan.outcomes.push(outcome);
         }
         Ok(plan)
@@ -114,37 +118,76 @@ impl Plan {
         }
         let metrics = &self.db.metrics;
         for outcome in &mut self.outcomes {
-            if let Some(Err(error)) = outcome.write.map(|it| &results[it]) {
+            if let Some(write) = outcome.write
+                && let Err(error) = &results[write]
+            {
                 outcome.error = Some(error.clone());
-                outcome.rev.take_if(|_| self.mode == Mode::Edit);
+                if self.mode == Mode::Edit {
+                    outcome.rev = None;
+                }
             }
-            match outcome {
-                Outcome { id, .. } if id.starts_with("_local/") => {}
-                Outcome { error: Some(_), .. } => metrics.refused.inc(),
-                Outcome { write: Some(_), .. } => metrics.written.inc(),
-                Outcome { .. } => {}
+            if outcome.id.starts_with("_local/") {
+                continue;
+            }
+            if outcome.error.is_some() {
+                metrics.refused.inc();
+            } else if outcome.write.is_some() {
+                metrics.written.inc();
             }
         }
         self.outcomes
     }
 
-    /// Returns the submission's revision and the place of its write. `last` spares a document's next revision a read.
+    /// Adds a submission, or refuses it alone. An error fails the whole plan.
+    fn take(
+        &mut self,
+        view: &CheckedView,
+        last: &mut Option<LastRead>,
+        mut submission: Submission,
+    ) -> Result<Outcome, CouchError> {
+        let id = match submission.id.take() {
+            Some(id) => id,
+            None => self.new_id()?,
+        };
+        let own_rev = match self.mode {
+            Mode::Edit => None,
+            Mode::Replicate => submission.rev.clone(),
+        };
+        match self.add(view, last, &id, submission) {
+            Ok(PlannedRevision { rev, write }) => {
+                Ok(Outcome { id, rev: Some(rev), error: None, write })
+            }
+            Err(error) if matches!(error.status, StatusCode::CONFLICT | StatusCode::FORBIDDEN) => {
+                Ok(Outcome { id, rev: own_rev, error: Some(error), write: None })
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn new_id(&self) -> Result<String, CouchError> {
+        match self.mode {
+            Mode::Edit => Ok(format!("{}{}", self.db.key_prefix(), random_id()?)),
+            Mode::Replicate => Err(CouchError::bad_request("new_edits=false needs _id")),
+        }
+    }
+
     fn add(
         &mut self,
         view: &CheckedView,
-        last: &mut Option<(Key, RevisionsState)>,
+        last: &mut Option<LastRead>,
         id: &str,
         submission: Submission,
-    ) -> Result<(String, Option<usize>), CouchError> {
+    ) -> Result<PlannedRevision, CouchError> {
         let key = self.db.key(id)?;
         let tree = match last.take() {
-            Some((known, tree)) if known == key => tree,
+            Some(read) if read.key == key => read.tree,
             _ => self.db.tree_at(view, &key)?,
         };
-        let (_, tree) = last.insert((key.clone(), tree));
+        let tree = &last.insert(LastRead { key: key.clone(), tree }).tree;
         if Checkpoint::is_key(key.as_str()) {
-            let (number, revise) = local(&self.db, tree, submission, self.mode)?;
-            return Ok((format!("0-{number}"), Some(self.push(key, revise))));
+            let (number, revise) = revise_local(&self.db, tree, submission, self.mode)?;
+            let write = Some(self.push(key, revise));
+            return Ok(PlannedRevision { rev: format!("0-{number}"), write });
         }
         let Submission { rev, ancestry, draft, .. } = submission;
         let path = path(rev.as_deref(), ancestry)?;
@@ -152,22 +195,24 @@ impl Plan {
             RevisionError::Conflict => CouchError::conflict(),
             error => CouchError::from(error).in_document(Some(id)),
         };
-        match (self.mode, path.first()) {
-            (Mode::Edit, parent) => {
-                let (rev, revise) = tree.edit(parent, draft).map_err(named)?;
-                Ok((rev.to_string(), Some(self.push(key, revise))))
-            }
-            (Mode::Replicate, None) => {
-                Err(CouchError::bad_request("new_edits=false needs _rev or _revisions"))
-            }
-            (Mode::Replicate, Some(rev)) if tree.contains(rev) => Ok((rev.to_string(), None)),
-            (Mode::Replicate, Some(rev)) => {
-                let rev = rev.to_string();
-                Ok((rev, Some(self.merge(key, tree.replicated(path, draft).map_err(named)?))))
-            }
+        if self.mode == Mode::Edit {
+            let parent = path.first();
+            let (rev, revise) = tree.edit(parent, draft).map_err(named)?;
+            let write = Some(self.push(key, revise));
+            return Ok(PlannedRevision { rev: rev.to_string(), write });
         }
+        let Some(newest) = path.first() else {
+            return Err(CouchError::bad_request("new_edits=false needs _rev or _revisions"));
+        };
+        let rev = newest.to_string();
+        if tree.contains(newest) {
+            return Ok(PlannedRevision { rev, write: None });
+        }
+        let revision = tree.replicated(path, draft).map_err(named)?;
+        Ok(PlannedRevision { rev, write: Some(self.merge(key, revision)) })
     }
 
+    /// Adds a write, and returns its place.
     fn push(&mut self, key: Key, revise: Revise) -> usize {
         if let Revise::Create(revision) | Revise::Edit(revision) = &revise {
             self.bytes += revision.bytes();
@@ -176,35 +221,36 @@ impl Plan {
         self.writes.len() - 1
     }
 
+    /// Adds a replicated revision, and returns the place of its write.
     fn merge(&mut self, key: Key, revision: Revision) -> usize {
         let bytes = revision.bytes();
         self.bytes += bytes;
-        if let Some((place, total)) = self.merges.get_mut(&key)
-            && *total + bytes <= MERGE_BYTES
-            && let (_, Revise::Merge(revisions)) = &mut self.writes[*place]
+        if let Some(open) = self.merges.get_mut(&key)
+            && open.bytes + bytes <= MERGE_BYTES
+            && let (_, Revise::Merge(revisions)) = &mut self.writes[open.write]
         {
-            *total += bytes;
+            open.bytes += bytes;
             revisions.push(revision);
-            return *place;
+            return open.write;
         }
-        self.merges.insert(key.clone(), (self.writes.len(), bytes));
+        self.merges.insert(key.clone(), OpenMerge { write: self.writes.len(), bytes });
         self.push(key, Revise::Merge(vec![revision]))
     }
 }
 
 /// Returns the revision that a submission names, followed by its ancestors.
 fn path(rev: Option<&str>, ancestry: Vec<RevisionId>) -> Result<Vec<RevisionId>, CouchError> {
-    match (rev.map(str::parse::<RevisionId>).transpose()?, ancestry.first()) {
-        (Some(rev), None) => Ok(vec![rev]),
-        (Some(rev), Some(first)) if rev != *first => {
-            Err(CouchError::bad_request("_rev and _revisions name different revisions"))
-        }
-        _ => Ok(ancestry),
+    let Some(rev) = rev else { return Ok(ancestry) };
+    let rev: RevisionId = rev.parse()?;
+    match ancestry.first() {
+        None => Ok(vec![rev]),
+        Some(first) if *first == rev => Ok(ancestry),
+        Some(_) => Err(CouchError::bad_request("_rev and _revisions name different revisions")),
     }
 }
 
 /// Returns the next number of a local document, and the write that gives it.
-fn local(
+fn revise_local(
     db: &Database,
     tree: &RevisionsState,
     Submission { rev, draft, .. }: Submission,
@@ -213,15 +259,19 @@ fn local(
     if !draft.attachments.is_empty() {
         return Err(CouchError::bad_request("A local document cannot have attachments"));
     }
-    let stored = tree.checkpoint().map_or(0, |it| it.number);
-    let named = rev.map_or(Some(0), |it| it.strip_prefix("0-")?.parse().ok());
-    let replaces = match mode {
-        Mode::Edit => named.ok_or(RevisionError::InvalidId)?,
-        Mode::Replicate => stored,
+    let replaces = match (mode, rev) {
+        (Mode::Edit, Some(rev)) => local_number(&rev).ok_or(RevisionError::InvalidId)?,
+        (Mode::Edit, None) => 0,
+        (Mode::Replicate, _) => tree.checkpoint().map_or(0, |stored| stored.number),
     };
     if draft.is_deleted {
         return Ok((0, Revise::Checkpoint { replaces: Some(replaces), json: None }));
     }
     let json = Some(checkpoints::to_store(db, tree, draft.json)?);
     Ok((replaces.saturating_add(1), Revise::Checkpoint { replaces: Some(replaces), json }))
+}
+
+/// Parses the revision of a local document, such as `0-7`.
+fn local_number(rev: &str) -> Option<u64> {
+    rev.strip_prefix("0-")?.parse().ok()
 }

@@ -1,4 +1,5 @@
-//! A query holds the parameters of a request.
+//! CouchDB's parameters are flags, numbers or JSON, as in `?revs=true&limit=2&keys=["a"]`. A query reads each by its
+//! type, and names the one that is malformed.
 //!
 //! Unknown parameters are ignored, as in CouchDB: its clients add some to defeat caches.
 
@@ -22,7 +23,8 @@ impl Query {
     }
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
-        self.0.iter().rfind(|(it, _)| it == name).map(|(_, value)| value.as_str())
+        let (_, value) = self.0.iter().rfind(|(given, _)| given == name)?;
+        Some(value)
     }
 
     pub(crate) fn flag(&self, name: &str) -> Result<bool, CouchError> {
@@ -47,7 +49,8 @@ impl Query {
     }
 
     pub(crate) fn revisions(&self, name: &str) -> Result<Option<Vec<RevisionId>>, CouchError> {
-        self.json::<Vec<String>>(name)?.as_deref().map(revisions).transpose()
+        let Some(texts) = self.json::<Vec<String>>(name)? else { return Ok(None) };
+        revisions(&texts).map(Some)
     }
 
     fn parsed<T: core::str::FromStr>(
@@ -63,7 +66,7 @@ impl Query {
 }
 
 pub(crate) fn revisions(texts: &[String]) -> Result<Vec<RevisionId>, CouchError> {
-    texts.iter().map(|it| Ok(it.parse()?)).collect()
+    texts.iter().map(|text| Ok(text.parse()?)).collect()
 }
 
 #[cfg(test)]
@@ -74,7 +77,8 @@ mod tests {
     fn the_last_parameter_of_a_name_counts() {
         let query = Query::parse("limit=1&limit=2&revs=true&keys=%5B%22a+b%22%5D");
         assert_eq!(query.number("limit"), Ok(Some(2)));
-        assert_eq!((query.flag("revs"), query.flag("latest")), (Ok(true), Ok(false)));
+        assert_eq!(query.flag("revs"), Ok(true));
+        assert_eq!(query.flag("latest"), Ok(false));
         assert_eq!(query.json("keys"), Ok(Some(["a b".to_owned()])));
     }
 

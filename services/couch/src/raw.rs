@@ -1,4 +1,6 @@
-//! These functions walk one level of JSON and build no tree. So values keep their text, and a caller can stop at a limit.
+//! A parsed tree of JSON would turn `1.10` into `1.1`, and take its memory before any limit is checked.
+//!
+//! So these functions walk one level of JSON and build no tree. Values keep their text, and a caller can stop early.
 
 use core::fmt;
 
@@ -8,7 +10,7 @@ use serde_json::value::RawValue;
 
 use crate::error::CouchError;
 
-/// Calls `visit` with the name and the value of each member. An error calls the object `what`.
+/// Calls `visit` with the name and the value of each member. `what` names the object in an error.
 pub(crate) fn members<'a>(
     object: &'a RawValue,
     what: &str,
@@ -20,7 +22,7 @@ pub(crate) fn members<'a>(
     walk(object, &mut visit)
 }
 
-/// Calls `visit` with each element. An error calls the array `what`.
+/// Calls `visit` with each element. `what` names the array in an error.
 pub(crate) fn elements<'a>(
     array: &'a RawValue,
     what: &str,
@@ -48,7 +50,10 @@ struct Walk<'a, 'v> {
 
 impl<'a> Walk<'a, '_> {
     fn step<E: Error>(&mut self, name: String, value: &'a RawValue) -> Result<(), E> {
-        (self.visit)(name, value).map_err(|error| E::custom(self.refusal.insert(error)))
+        let Err(refusal) = (self.visit)(name, value) else { return Ok(()) };
+        let error = E::custom(&refusal);
+        self.refusal = Some(refusal);
+        Err(error)
     }
 }
 

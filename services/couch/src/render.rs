@@ -1,4 +1,6 @@
-//! A revision is rendered as its stored body with CouchDB's special members around it.
+//! A revision is stored as `{"n":1}`, and a client expects `{"_id":"a","_rev":"1-x","n":1}`.
+//!
+//! This module adds CouchDB's special members around the stored text, which it never parses.
 
 use std::io;
 use std::sync::Arc;
@@ -39,10 +41,36 @@ impl Options {
             revs_info: query.flag_or("revs_info", meta)?,
             conflicts: query.flag_or("conflicts", meta)?,
             deleted_conflicts: query.flag_or("deleted_conflicts", meta)?,
-            attachments_since: query
-                .revisions("atts_since")?
-                .or(query.flag("attachments")?.then(Vec::new)),
+            attachments_since: attachments_since(query)?,
         })
+    }
+
+    /// Returns the form of `doc` in the rows of a list, if `include_docs` asks for it.
+    pub(crate) fn of_included_documents(query: &Query) -> Result<Option<Self>, CouchError> {
+        let is_included = query.flag("include_docs")?;
+        // A malformed option is refused in either case.
+        let options = Self::of(query)?;
+        Ok(is_included.then_some(options))
+    }
+}
+
+fn attachments_since(query: &Query) -> Result<Option<Vec<RevisionId>>, CouchError> {
+    let known = query.revisions("atts_since")?;
+    if query.flag("attachments")? {
+        return Ok(Some(known.unwrap_or_default()));
+    }
+    Ok(known)
+}
+
+/// The body of an answer, or of one of its parts.
+pub(crate) struct TypedBody {
+    pub(crate) content_type: String,
+    pub(crate) bytes: Vec<u8>,
+}
+
+impl TypedBody {
+    pub(crate) fn json(bytes: Vec<u8>) -> Self {
+        Self { content_type: JSON.to_owned(), bytes }
     }
 }
 
@@ -54,13 +82,15 @@ pub(crate) struct Document<'a> {
     pub(crate) body: &'a RevisionBody,
 }
 
-/// The place of the attachments' bytes.
-#[derive(Clone, Copy)]
+/// The way in which the attachments' bytes are sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Carrier {
+    /// Inside the JSON.
     Base64,
+    /// As parts after the JSON.
     Parts,
     /// Base64 for the bytes that the body holds, and stubs for the others.
-    Held,
+    Base64IfStored,
 }
 
 impl<'a> Document<'a> {
@@ -70,29 +100,30 @@ impl<'a> Document<'a> {
         tree: &'a RevisionsState,
         rev: Option<&'a RevisionId>,
     ) -> Result<Self, CouchError> {
-        let (rev, body) = match (rev, tree.winner()) {
-            (Some(rev), _) => (rev, tree.body(rev).ok_or_else(CouchError::missing)?),
-            (None, Some(leaf)) if leaf.body.is_deleted => {
-                return Err(CouchError::not_found("deleted"));
-            }
-            (None, Some(leaf)) => (&leaf.id, &leaf.body),
-            (None, None) => return Err(CouchError::missing()),
-        };
-        Ok(Self { id, tree, rev, body })
+        if let Some(rev) = rev {
+            let body = tree.body(rev).ok_or_else(CouchError::missing)?;
+            return Ok(Self { id, tree, rev, body });
+        }
+        let winner = tree.winner().ok_or_else(CouchError::missing)?;
+        if winner.body.is_deleted {
+            return Err(CouchError::not_found("deleted"));
+        }
+        Ok(Self { id, tree, rev: &winner.id, body: &winner.body })
     }
 
     pub(crate) fn json(&self, out: &mut Vec<u8>, options: &Options) -> Result<(), CouchError> {
         self.write(out, options, Carrier::Base64)
     }
 
-    /// Returns a content type and a body: `multipart/related` if the bytes of an attachment are due, or else JSON.
-    pub(crate) fn related(&self, options: &Options) -> Result<(String, Vec<u8>), CouchError> {
+    /// Returns `multipart/related` if the client needs the bytes of an attachment, or else JSON.
+    pub(crate) fn related(&self, options: &Options) -> Result<TypedBody, CouchError> {
         let mut json = Vec::new();
         self.write(&mut json, options, Carrier::Parts)?;
         let known = self.known_generation(options);
-        let mut due = self.body.attachments.iter().filter(|(_, it)| it.revpos > known).peekable();
+        let attachments = self.body.attachments.iter();
+        let mut due = attachments.filter(|(_, attachment)| attachment.revpos > known).peekable();
         if due.peek().is_none() {
-            return Ok((JSON.to_owned(), json));
+            return Ok(TypedBody::json(json));
         }
         let writer = Writer::new();
         let mut out = Vec::new();
@@ -107,41 +138,43 @@ impl<'a> Document<'a> {
             writer.part(&mut out, &headers, bytes(attachment)?);
         }
         writer.finish(&mut out);
-        Ok((format!("multipart/related; boundary=\"{}\"", writer.boundary()), out))
+        let content_type = format!("multipart/related; boundary=\"{}\"", writer.boundary());
+        Ok(TypedBody { content_type, bytes: out })
     }
 
     fn write(
         &self,
         out: &mut Vec<u8>,
         options: &Options,
-        carrier: Carrier,
+        encoding: Carrier,
     ) -> Result<(), CouchError> {
         open(out, self.id, &self.rev.to_string(), &self.body.json);
         if self.body.is_deleted {
             member(out, "_deleted", &true);
         }
         self.history(out, options);
-        for (is_wanted, name, is_deleted) in [
-            (options.conflicts, "_conflicts", false),
-            (options.deleted_conflicts, "_deleted_conflicts", true),
-        ] {
-            if is_wanted {
-                let others = self
-                    .tree
-                    .leaves()
-                    .filter(|it| it.id != *self.rev && it.body.is_deleted == is_deleted);
-                let revs: Vec<_> = others.map(|it| it.id.to_string()).collect();
-                if !revs.is_empty() {
-                    member(out, name, &revs);
-                }
-            }
+        if options.conflicts {
+            self.other_leaves(out, "_conflicts", |body| !body.is_deleted);
+        }
+        if options.deleted_conflicts {
+            self.other_leaves(out, "_deleted_conflicts", |body| body.is_deleted);
         }
         if !self.body.attachments.is_empty() {
             name(out, "_attachments");
-            self.attachments(out, self.known_generation(options), carrier)?;
+            self.attachments(out, self.known_generation(options), encoding)?;
         }
         out.push(b'}');
         Ok(())
+    }
+
+    /// Appends the other leaves that are wanted as the member `name`, if there are any.
+    fn other_leaves(&self, out: &mut Vec<u8>, name: &str, is_wanted: fn(&RevisionBody) -> bool) {
+        let others =
+            self.tree.leaves().filter(|leaf| leaf.id != *self.rev && is_wanted(&leaf.body));
+        let revs: Vec<_> = others.map(|leaf| leaf.id.to_string()).collect();
+        if !revs.is_empty() {
+            member(out, name, &revs);
+        }
     }
 
     fn history(&self, out: &mut Vec<u8>, options: &Options) {
@@ -163,7 +196,7 @@ impl<'a> Document<'a> {
                 None => "missing",
             };
             let rows =
-                ancestry.iter().map(|it| json!({"rev": it.to_string(), "status": status(it)}));
+                ancestry.iter().map(|rev| json!({"rev": rev.to_string(), "status": status(rev)}));
             member(out, "_revs_info", &rows.collect::<Vec<_>>());
         }
     }
@@ -172,7 +205,7 @@ impl<'a> Document<'a> {
         &self,
         out: &mut Vec<u8>,
         known: u64,
-        carrier: Carrier,
+        encoding: Carrier,
     ) -> Result<(), CouchError> {
         out.push(b'{');
         for (file, attachment) in &self.body.attachments {
@@ -181,18 +214,18 @@ impl<'a> Document<'a> {
             member(out, "content_type", &attachment.content_type);
             member(out, "revpos", &attachment.revpos);
             member(out, "digest", &attachment.digest);
-            let is_due = match carrier {
+            let is_due = match encoding {
                 Carrier::Base64 | Carrier::Parts => attachment.revpos > known,
-                Carrier::Held => attachment.data.bytes().is_some(),
+                Carrier::Base64IfStored => attachment.data.bytes().is_some(),
             };
-            match (is_due, carrier) {
-                (true, Carrier::Base64 | Carrier::Held) => {
-                    member(out, "data", &STANDARD.encode(bytes(attachment)?));
-                }
-                (is_due, _) => {
-                    member(out, "length", &attachment.data.length());
-                    member(out, if is_due { "follows" } else { "stub" }, &true);
-                }
+            if !is_due {
+                member(out, "length", &attachment.data.length());
+                member(out, "stub", &true);
+            } else if encoding == Carrier::Parts {
+                member(out, "length", &attachment.data.length());
+                member(out, "follows", &true);
+            } else {
+                member(out, "data", &STANDARD.encode(bytes(attachment)?));
             }
             out.push(b'}');
         }
@@ -204,8 +237,10 @@ impl<'a> Document<'a> {
     fn known_generation(&self, options: &Options) -> u64 {
         let Some(known) = &options.attachments_since else { return u64::MAX };
         let ancestry = self.tree.ancestry(self.rev);
-        let shared =
-            known.iter().filter(|rev| ancestry.binary_search_by(|it| (*rev).cmp(it)).is_ok());
+        // The ancestry is sorted with the newest revision first.
+        let is_ancestor =
+            |rev: &RevisionId| ancestry.binary_search_by(|ancestor| rev.cmp(ancestor)).is_ok();
+        let shared = known.iter().filter(|rev| is_ancestor(rev));
         shared.map(RevisionId::generation).max().unwrap_or(0)
     }
 }
@@ -217,7 +252,7 @@ pub(crate) fn winner(
     tree: &RevisionsState,
     options: &Options,
 ) -> Result<(), CouchError> {
-    Document::find(id, tree, tree.winner().map(|it| &it.id))?.json(out, options)
+    Document::find(id, tree, tree.winner().map(|leaf| &leaf.id))?.json(out, options)
 }
 
 /// Renders a revision as a replicator sends it: with its ancestry in `tree`, and the attachments that `body` holds.
@@ -229,7 +264,8 @@ pub fn replicated_revision(
 ) -> io::Result<Vec<u8>> {
     let mut out = Vec::new();
     let options = Options { revs: true, ..Options::default() };
-    let written = Document { id, tree, rev, body }.write(&mut out, &options, Carrier::Held);
+    let written =
+        Document { id, tree, rev, body }.write(&mut out, &options, Carrier::Base64IfStored);
     written.map_err(io::Error::other)?;
     Ok(out)
 }
@@ -244,7 +280,7 @@ pub(crate) fn local(id: &str, checkpoint: &Checkpoint) -> Vec<u8> {
 /// Returns the leaves that descend from `rev`, best first. An unknown revision stands for itself.
 pub(crate) fn latest(tree: &RevisionsState, rev: RevisionId) -> Vec<RevisionId> {
     let leaves = tree.leaves_from(&rev);
-    if leaves.is_empty() { vec![rev] } else { leaves.iter().map(|it| it.id.clone()).collect() }
+    if leaves.is_empty() { vec![rev] } else { leaves.iter().map(|leaf| leaf.id.clone()).collect() }
 }
 
 pub(crate) fn bytes(attachment: &Attachment) -> Result<&Arc<[u8]>, CouchError> {

@@ -1,4 +1,6 @@
-//! An answer is written at once if it is short, and otherwise in chunks as the client reads it.
+//! An answer can be larger than memory, for example a `_bulk_get` of many attachments.
+//!
+//! So only a short answer is written at once. A long one is produced in chunks, as the client reads it.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -18,6 +20,13 @@ pub(crate) const CHUNK_BYTES: usize = 256 << 10;
 
 /// A chunk ends after this many pieces, so that short or empty ones do not hold up the worker.
 const CHUNK_PIECES: usize = 512;
+
+/// What is left of an answer after a piece of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Remaining {
+    More,
+    Nothing,
+}
 
 pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> HttpResponse {
     let mut out = Vec::new();
@@ -61,6 +70,7 @@ pub(crate) fn member(out: &mut Vec<u8>, key: &str, value: &(impl Serialize + ?Si
 
 /// The punctuation of a list that may span chunks.
 pub(crate) struct List {
+    /// The text before the first element, until it is written.
     opening: Option<&'static str>,
     closing: &'static str,
 }
@@ -76,45 +86,50 @@ impl List {
     }
 
     pub(crate) fn close(&self, out: &mut Vec<u8>) {
-        out.extend(self.opening.unwrap_or_default().bytes().chain(self.closing.bytes()));
+        if let Some(opening) = self.opening {
+            out.extend(opening.bytes());
+        }
+        out.extend(self.closing.bytes());
     }
 }
 
-/// Answers with the pieces that `produce` appends, one for each call, until it returns false.
+/// Answers with the pieces that `produce` appends, one for each call, until nothing remains.
 ///
 /// An error in the first chunk is returned. A later one breaks the answer off, which the client notices.
 pub(crate) fn chunked(
     content_type: &str,
-    mut produce: impl FnMut(&mut Vec<u8>) -> Result<bool, CouchError> + 'static,
+    mut produce: impl FnMut(&mut Vec<u8>) -> Result<Remaining, CouchError> + 'static,
 ) -> Result<HttpResponse, CouchError> {
     let mut response = HttpResponse::Ok();
     response.content_type(content_type);
-    let (first, has_more) = fill(&mut produce)?;
-    if !has_more {
+    let (first, remaining) = next_chunk(&mut produce)?;
+    if remaining == Remaining::Nothing {
         return Ok(response.body(first));
     }
-    let rest = stream::try_unfold((produce, has_more), |(mut produce, has_more)| async move {
-        if !has_more {
+    let rest = stream::try_unfold((produce, remaining), |(mut produce, remaining)| async move {
+        if remaining == Remaining::Nothing {
             return Ok(None);
         }
         yield_now().await;
-        let (chunk, has_more) = fill(&mut produce)?;
-        Ok::<_, CouchError>(Some((chunk, (produce, has_more))))
+        let (chunk, remaining) = next_chunk(&mut produce)?;
+        Ok::<_, CouchError>(Some((chunk, (produce, remaining))))
     });
     Ok(response.streaming(stream::iter([Ok(first)]).chain(rest)))
 }
 
-fn fill(
-    produce: &mut dyn FnMut(&mut Vec<u8>) -> Result<bool, CouchError>,
-) -> Result<(Bytes, bool), CouchError> {
+fn next_chunk(
+    produce: &mut dyn FnMut(&mut Vec<u8>) -> Result<Remaining, CouchError>,
+) -> Result<(Bytes, Remaining), CouchError> {
     let mut out = Vec::new();
-    let mut has_more = true;
-    let mut pieces = 0;
-    while has_more && out.len() < CHUNK_BYTES && pieces < CHUNK_PIECES {
-        has_more = produce(&mut out)?;
-        pieces += 1;
+    for _ in 0..CHUNK_PIECES {
+        if produce(&mut out)? == Remaining::Nothing {
+            return Ok((out.into(), Remaining::Nothing));
+        }
+        if out.len() >= CHUNK_BYTES {
+            break;
+        }
     }
-    Ok((out.into(), has_more))
+    Ok((out.into(), Remaining::More))
 }
 
 #[cfg(test)]
@@ -133,7 +148,7 @@ mod tests {
         let response = chunked(JSON, move |out| {
             out.extend(vec![b' '; CHUNK_BYTES / 2]);
             count.set(count.get() + 1);
-            Ok(count.get() < 10)
+            Ok(if count.get() < 10 { Remaining::More } else { Remaining::Nothing })
         });
         assert_eq!(produced.get(), 2);
         assert_eq!(to_bytes(response.unwrap().into_body()).await.unwrap().len(), 5 * CHUNK_BYTES);
@@ -142,8 +157,10 @@ mod tests {
     #[tokio::test]
     async fn a_late_error_breaks_the_answer_off() {
         let mut pieces = 0..3 * CHUNK_PIECES;
-        let response =
-            chunked(JSON, move |_| pieces.next().map(|_| true).ok_or_else(CouchError::no_database));
+        let response = chunked(JSON, move |_| match pieces.next() {
+            Some(_) => Ok(Remaining::More),
+            None => Err(CouchError::no_database()),
+        });
         assert!(to_bytes(response.unwrap().into_body()).await.is_err());
     }
 }

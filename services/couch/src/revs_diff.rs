@@ -1,4 +1,6 @@
-//! `_revs_diff` tells a replicator which of its revisions the database lacks.
+//! A replicator should push only what the database lacks. So it first offers its revisions to `_revs_diff`.
+//!
+//! For `{"a":["1-x","2-y"]}` the answer may be `{"a":{"missing":["2-y"],"possible_ancestors":["1-x"]}}`.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +14,7 @@ use crate::body;
 use crate::database::Database;
 use crate::error::CouchError;
 use crate::query::revisions;
-use crate::reply::{self, JSON, List};
+use crate::reply::{self, JSON, List, Remaining};
 
 #[derive(Deserialize)]
 #[serde(try_from = "Vec<String>")]
@@ -22,7 +24,7 @@ impl TryFrom<Vec<String>> for Offered {
     type Error = String;
 
     fn try_from(texts: Vec<String>) -> Result<Self, String> {
-        revisions(&texts).map(Self).map_err(|it| it.reason)
+        revisions(&texts).map(Self).map_err(|error| error.reason)
     }
 }
 
@@ -38,7 +40,7 @@ pub(crate) async fn answer(
     db: Database,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.view().await?;
+    db.meet_read_level().await?;
     let offered: BTreeMap<String, Offered> = body::json(request).await?;
     request.admit_entries(offered.len())?;
     db.fetch(&mut offered.keys().map(String::as_str)).await?;
@@ -47,10 +49,10 @@ pub(crate) async fn answer(
     reply::chunked(JSON, move |out| {
         let Some((id, Offered(revs))) = offered.next() else {
             list.close(out);
-            return Ok(false);
+            return Ok(Remaining::Nothing);
         };
         let tree = match db.tree(&db.latest_view(Scope::Read)?, &id) {
-            // This reveals nothing of a foreign document, and the client learns the cause when it writes.
+            // A foreign or invalid id counts as missing, which reveals nothing. The client learns the cause when it writes.
             Err(error) if error.status.is_client_error() => RevisionsState::default(),
             found => found?,
         };
@@ -60,16 +62,17 @@ pub(crate) async fn answer(
             out.push(b':');
             reply::push(out, &difference);
         }
-        Ok(true)
+        Ok(Remaining::More)
     })
 }
 
+/// Returns `None` if `tree` has all of `revs`.
 fn difference(tree: &RevisionsState, mut revs: Vec<RevisionId>) -> Option<Difference> {
-    revs.retain(|it| !tree.contains(it));
+    revs.retain(|rev| !tree.contains(rev));
     let newest = revs.iter().map(RevisionId::generation).max()?;
-    let older = tree.leaves().filter(|it| it.id.generation() < newest);
+    let older = tree.leaves().filter(|leaf| leaf.id.generation() < newest);
     Some(Difference {
         missing: revs.iter().map(RevisionId::to_string).collect(),
-        possible_ancestors: older.map(|it| it.id.to_string()).collect(),
+        possible_ancestors: older.map(|leaf| leaf.id.to_string()).collect(),
     })
 }

@@ -1,4 +1,6 @@
-//! A route is what a path names. The path is split before it is decoded, so `%2F` is part of a name.
+//! An id may hold a slash: `/db/a%2Fb` is the document `a/b`, but `/db/a/b` is the attachment `b` of `a`.
+//!
+//! So a path is split before it is decoded. A route is what it then names.
 
 use std::borrow::Cow;
 
@@ -40,9 +42,9 @@ pub(crate) enum Resource {
 impl Route {
     /// Parses the raw path after the prefix.
     pub(crate) fn parse(path: &str) -> Result<Self, CouchError> {
-        let segments = path.split('/').filter(|it| !it.is_empty());
+        let segments = path.split('/').filter(|segment| !segment.is_empty());
         let decoded: Result<Vec<_>, _> =
-            segments.map(|it| percent_decode_str(it).decode_utf8()).collect();
+            segments.map(|segment| percent_decode_str(segment).decode_utf8()).collect();
         let decoded = decoded.map_err(|_| CouchError::bad_request("The path is not UTF-8"))?;
         let segments: Vec<&str> = decoded.iter().map(Cow::as_ref).collect();
         Ok(match segments[..] {
@@ -58,28 +60,29 @@ impl Route {
 
     /// Returns the value of the `Allow` header.
     pub(crate) fn methods(&self) -> &'static str {
-        use Resource as R;
         match self {
-            Self::Server(ServerCall::Session) | Self::Database(_, R::AllDocs | R::Changes) => {
-                "GET,HEAD,POST"
-            }
+            Self::Server(ServerCall::Session) => "GET,HEAD,POST",
             Self::Server(_) => "GET,HEAD",
-            Self::Database(_, R::Root) => "DELETE,GET,HEAD,POST,PUT",
-            Self::Database(_, R::Document(_) | R::Attachment { .. }) => "DELETE,GET,HEAD,PUT",
-            Self::Database(
-                _,
-                R::BulkDocs
-                | R::BulkGet
-                | R::Compact
-                | R::EnsureFullCommit
-                | R::RevsDiff
-                | R::ViewCleanup,
-            ) => "POST",
+            Self::Database(_, resource) => resource.methods(),
         }
     }
 }
 
 impl Resource {
+    fn methods(&self) -> &'static str {
+        match self {
+            Self::Root => "DELETE,GET,HEAD,POST,PUT",
+            Self::AllDocs | Self::Changes => "GET,HEAD,POST",
+            Self::Document(_) | Self::Attachment { .. } => "DELETE,GET,HEAD,PUT",
+            Self::BulkDocs
+            | Self::BulkGet
+            | Self::Compact
+            | Self::EnsureFullCommit
+            | Self::RevsDiff
+            | Self::ViewCleanup => "POST",
+        }
+    }
+
     fn parse(segments: &[&str]) -> Result<Self, CouchError> {
         Ok(match *segments {
             [] => Self::Root,

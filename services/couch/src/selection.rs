@@ -1,7 +1,8 @@
-//! A selection is the part of a database that one request lists. It is read in slices, off the HTTP workers.
+//! Listing a million documents takes long. It must neither block an HTTP worker, nor keep an old view alive for a
+//! slow client.
 //!
-//! Each slice takes the latest view, so a slow client keeps no old state alive. No slice shows a key outside the
-//! caller's prefix, or a local document.
+//! So a *selection*, the part of a database that one request lists, is read in short *slices* on other threads. Each
+//! slice takes the latest view. No slice lists a local document.
 
 use core::iter::from_fn;
 use core::ops::Bound::{Excluded, Unbounded};
@@ -20,15 +21,15 @@ use tombolo_replication::access::Scope;
 use crate::checkpoints;
 use crate::database::Database;
 use crate::error::CouchError;
-use crate::reply::JSON;
+use crate::reply::{JSON, Remaining};
 use crate::sequence::{Entry, JournalPart, STEP_ENTRIES, Source};
 
 /// The most documents of a small selection. Scanning them costs about as much as one read of the journal.
 pub(crate) const SMALL_DOCUMENTS: u64 = 8_192;
-/// The journal that costs as much to read as one document does to scan.
+/// The bytes of the journal that cost as much to read as one document does to scan.
 const JOURNAL_BYTES_PER_DOCUMENT: u64 = 512;
 /// The local documents in a row after which a scan jumps over the rest. Passing a few is cheaper.
-const LOCAL_RUN: usize = 16;
+const LOCALS_BEFORE_JUMP: usize = 16;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Selection {
@@ -37,6 +38,7 @@ pub(crate) struct Selection {
     prefix: String,
     /// The only ids, if the request names some.
     ids: Option<Arc<BTreeSet<Key>>>,
+    /// An estimate of the number of documents.
     size: Option<u64>,
 }
 
@@ -49,8 +51,8 @@ pub(crate) struct Slice<'a> {
 
 /// An answer that is written in slices.
 pub(crate) trait Listing: Send + 'static {
-    /// Appends the next rows, if a short search finds some. Returns false at the end.
-    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<bool, CouchError>;
+    /// Appends the next rows, if a short search finds some.
+    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<Remaining, CouchError>;
 }
 
 impl Selection {
@@ -75,11 +77,16 @@ impl Selection {
         self.ids.is_some()
     }
 
-    pub(crate) fn with_prefix(mut self, prefix: &str) -> Self {
+    /// Keeps the ids that begin with `prefix`.
+    pub(crate) fn with_prefix(self, prefix: &str) -> Self {
         if prefix.starts_with(&self.prefix) {
-            prefix.clone_into(&mut self.prefix);
+            Self { prefix: prefix.to_owned(), ..self }
+        } else if self.prefix.starts_with(prefix) {
+            self
+        } else {
+            // No id has both prefixes.
+            self.with_ids(&[])
         }
-        if self.prefix.starts_with(prefix) { self } else { self.with_ids(&[]) }
     }
 
     /// Runs `work` on a blocking thread. It fails if the database was dropped.
@@ -115,21 +122,34 @@ impl Selection {
         Ok(response.streaming(stream::iter([Ok(first)]).chain(rest)))
     }
 
+    /// Reads slices until one gives bytes. Returns them, and the listing unless it has ended.
     async fn next_chunk(
         &self,
         mut listing: Box<dyn Listing>,
     ) -> Result<(Bytes, Option<Box<dyn Listing>>), CouchError> {
         loop {
-            let mut out = Vec::new();
-            let read = self
-                .read(move |slice| Ok((listing.fill(slice, &mut out)?.then_some(listing), out)));
-            let (rest, out) = read.await?;
+            let read = self.read(move |slice| {
+                let mut out = Vec::new();
+                let remaining = listing.fill(slice, &mut out)?;
+                Ok((listing, out, remaining))
+            });
+            let (rest, out, remaining) = read.await?;
             self.db.caller.check_running()?;
-            match rest {
-                Some(rest) if out.is_empty() => listing = rest,
-                _ => return Ok((out.into(), rest)),
+            match remaining {
+                Remaining::More if out.is_empty() => listing = rest,
+                Remaining::More => return Ok((out.into(), Some(rest))),
+                Remaining::Nothing => return Ok((out.into(), None)),
             }
         }
+    }
+
+    /// Returns the bytes of the journal that cost as much as a scan, if the selection is known to be small.
+    fn scan_cost_bytes(&self) -> Option<u64> {
+        let size = self.size?;
+        if size > SMALL_DOCUMENTS {
+            return None;
+        }
+        Some(size.max(STEP_ENTRIES as u64) * JOURNAL_BYTES_PER_DOCUMENT)
     }
 
     fn contains(&self, key: &Key) -> bool {
@@ -160,7 +180,7 @@ impl Slice<'_> {
                 db.metrics.scanned.inc();
                 if let Some(prefix) = checkpoints::local_prefix(key.as_str()) {
                     locals += 1;
-                    if locals % LOCAL_RUN == 0 {
+                    if locals % LOCALS_BEFORE_JUMP == 0 {
                         rows = self.view.scan(&db.table, &range.clone().after_prefix(prefix))?;
                     }
                 } else if let Some(entry) = entry(key, &state) {
@@ -194,9 +214,7 @@ impl Source for Slice<'_> {
         goal: &VersionVector,
     ) -> Result<Option<JournalPart>, CouchError> {
         let Selection { db, prefix, .. } = self.selection;
-        let small = self.size().filter(|size| *size <= SMALL_DOCUMENTS);
-        let scan_bytes =
-            small.map(|size| size.max(STEP_ENTRIES as u64) * JOURNAL_BYTES_PER_DOCUMENT);
+        let scan_bytes = self.selection.scan_cost_bytes();
         let range = FeedRange {
             prefix,
             since,
@@ -205,14 +223,15 @@ impl Source for Slice<'_> {
             bytes_max: scan_bytes.unwrap_or(u64::MAX),
         };
         let Ok(batch) = self.view.changes(self.feed, &db.table, range)? else { return Ok(None) };
-        let touched = batch.changes.into_iter().flat_map(|change| {
-            change
-                .changed
-                .into_iter()
-                .filter_map(move |it| Some((change.written.dot, it.item?.key)))
-        });
-        let touched: Vec<_> = touched.filter(|(_, key)| self.selection.contains(key)).collect();
-        // Other users' changes may be few but large. They have cost as much as a scan, and more of them follow.
+        let mut touched = Vec::new();
+        for change in batch.changes {
+            for item in change.changed.into_iter().filter_map(|changed| changed.item) {
+                if self.selection.contains(&item.key) {
+                    touched.push((change.written.dot, item.key));
+                }
+            }
+        }
+        // Other users' changes may be few but large. If they alone have cost as much as a scan, the scan wins.
         if scan_bytes.is_some() && touched.is_empty() && !batch.next.descends(goal) {
             return Ok(None);
         }
@@ -226,7 +245,7 @@ impl Source for Slice<'_> {
             return ids.filter_map(|key| self.get(key).transpose()).take(count).collect();
         }
         let range = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key.clone()));
-        self.documents(range)?.take(count).map(|row| Ok(row?.0)).collect()
+        self.documents(range)?.take(count).map(|row| row.map(|(entry, _)| entry)).collect()
     }
 
     fn get(&self, key: &Key) -> Result<Option<Entry>, CouchError> {

@@ -1,4 +1,5 @@
-//! A selector filters documents with Mango's operators, in bounded time.
+//! A client filters its feed with a Mango selector, such as `{"age": {"$gt": 17}}`. It can also send one that would run
+//! for minutes, so each document gets a bounded number of steps.
 //!
 //! As in CouchDB, a missing field fails every test but `$exists`, and its negation too. Strings compare by code point.
 
@@ -24,8 +25,10 @@ pub(crate) enum Selector {
     And(Vec<Self>),
     Or(Vec<Self>),
     Not(Box<Self>),
+    /// The value at this path meets the condition.
     Field(Vec<String>, Box<Self>),
     Exists(bool),
+    /// The function accepts the order of the value and this operand.
     Compare(fn(Ordering) -> bool, Value),
     /// The value or one of its elements is among these, which are sorted.
     In(Vec<Value>),
@@ -39,6 +42,7 @@ pub(crate) enum Selector {
     BeginsWith(String),
     Regex {
         regex: Regex,
+        /// The steps that it may take for each byte.
         size: usize,
     },
     AnyElement(Box<Self>),
@@ -55,27 +59,35 @@ enum Truth {
 }
 
 /// The steps that one document has taken.
-struct Meter(usize);
+#[derive(Default)]
+struct Meter {
+    steps: usize,
+}
 
 impl Meter {
     /// Returns false once the limit is passed.
     fn spend(&mut self, steps: usize) -> bool {
-        self.0 = self.0.saturating_add(steps);
-        self.0 <= SELECTOR_STEPS_MAX
+        self.steps = self.steps.saturating_add(steps);
+        !self.is_exceeded()
+    }
+
+    fn is_exceeded(&self) -> bool {
+        self.steps > SELECTOR_STEPS_MAX
     }
 }
 
 impl Selector {
     /// Tests a document. It fails if that takes too many steps.
     pub(crate) fn matches(&self, document: &Value) -> Result<bool, CouchError> {
-        let mut meter = Meter(0);
+        let mut meter = Meter::default();
         let holds = self.holds(document, &mut meter);
-        meter.spend(0).then_some(holds).ok_or_else(|| {
+        if meter.is_exceeded() {
             let id = &document["_id"];
-            CouchError::bad_request(format!(
-                "The selector exceeds {SELECTOR_STEPS_MAX} steps on document {id}"
-            ))
-        })
+            let reason =
+                format!("The selector exceeds {SELECTOR_STEPS_MAX} steps on document {id}");
+            return Err(CouchError::bad_request(reason));
+        }
+        Ok(holds)
     }
 
     fn holds(&self, value: &Value, meter: &mut Meter) -> bool {
@@ -88,10 +100,10 @@ impl Selector {
         }
         match (self, value) {
             (Self::And(all), _) => {
-                all.iter().map(|it| it.evaluate(value, meter)).min().unwrap_or(Truth::Yes)
+                all.iter().map(|term| term.evaluate(value, meter)).min().unwrap_or(Truth::Yes)
             }
             (Self::Or(any), _) => {
-                any.iter().map(|it| it.evaluate(value, meter)).max().unwrap_or(Truth::Yes)
+                any.iter().map(|term| term.evaluate(value, meter)).max().unwrap_or(Truth::Yes)
             }
             (Self::Not(inner), _) => match inner.evaluate(value, meter) {
                 Truth::No => Truth::Yes,
@@ -99,7 +111,7 @@ impl Selector {
                 Truth::Yes => Truth::No,
             },
             (Self::Field(path, inner), _) => {
-                inner.evaluate(value.and_then(|it| field(it, path)), meter)
+                inner.evaluate(value.and_then(|parent| field(parent, path)), meter)
             }
             (Self::Exists(wanted), _) if *wanted == value.is_some() => Truth::Yes,
             (Self::Exists(_), _) => Truth::No,
@@ -115,30 +127,29 @@ impl Selector {
             (Self::Compare(accepts, operand), _) => accepts(collate(value, operand)),
             (Self::In(list), _) => {
                 let values = value.as_array().map_or(core::slice::from_ref(value), Vec::as_slice);
-                meter.spend(values.len())
-                    && values
-                        .iter()
-                        .any(|value| list.binary_search_by(|it| collate(it, value)).is_ok())
+                let is_listed =
+                    |value| list.binary_search_by(|listed| collate(listed, value)).is_ok();
+                meter.spend(values.len()) && values.iter().any(is_listed)
             }
             (Self::All(list), Value::Array(values)) => {
-                !list.is_empty()
-                    && meter.spend(list.len().saturating_mul(values.len()))
-                    && list.iter().all(|it| values.iter().any(|value| collate(it, value).is_eq()))
+                let is_present = |listed| values.iter().any(|value| collate(listed, value).is_eq());
+                let comparisons = list.len().saturating_mul(values.len());
+                !list.is_empty() && meter.spend(comparisons) && list.iter().all(is_present)
             }
             (Self::Type(name), _) => name == TYPES[type_rank(value)],
             (Self::Size(size), Value::Array(values)) => values.len() as u64 == *size,
             (Self::Mod { divisor, remainder }, _) => {
-                value.as_i64().is_some_and(|it| it.wrapping_rem(*divisor) == *remainder)
+                value.as_i64().is_some_and(|number| number.wrapping_rem(*divisor) == *remainder)
             }
             (Self::BeginsWith(prefix), Value::String(text)) => text.starts_with(prefix),
             (Self::Regex { regex, size }, Value::String(text)) => {
                 meter.spend(size.saturating_mul(text.len() + 1)) && regex.is_match(text)
             }
             (Self::AnyElement(inner), Value::Array(values)) => {
-                values.iter().any(|it| inner.holds(it, meter))
+                values.iter().any(|element| inner.holds(element, meter))
             }
             (Self::EveryElement(inner), Value::Array(values)) => {
-                !values.is_empty() && values.iter().all(|it| inner.holds(it, meter))
+                !values.is_empty() && values.iter().all(|element| inner.holds(element, meter))
             }
             (Self::AnyKey(inner), Value::Object(members)) => {
                 members.keys().any(|key| inner.holds(&key.as_str().into(), meter))

@@ -1,8 +1,9 @@
-//! A sequence says which changes of a database a client has received. It holds in every region.
+//! A device may read half of the feed in one region, and the rest in another. Regions journal changes in different
+//! orders and release old ones, so its place cannot be an offset.
 //!
-//! Regions journal changes in different orders and release old ones, so it cannot be an offset. It is a version
-//! vector, the *base*: the client has received each document with at least the changes within it. A *pass* raises the
-//! base to a target, by listing the documents that changed between the two. A sequence inside a pass also has a cursor.
+//! A *sequence* holds in every region. It is a version vector, the *base*: the client has received each document with at
+//! least the changes within it. A *pass* raises the base to a target, by listing the documents that changed between
+//! the two. A sequence inside a pass also has a cursor.
 //!
 //! This module does no I/O, and never waits for a peer. docs/design/couch-sequences.md gives the reasons.
 
@@ -49,8 +50,15 @@ enum Order {
 /// A document's place in the order of a pass.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
+    /// The time of its last update, or 0 in key order.
     rank: u64,
     pub(crate) key: Key,
+}
+
+impl Place {
+    fn by_key(key: Key) -> Self {
+        Self { rank: 0, key }
+    }
 }
 
 impl Sequence {
@@ -72,14 +80,15 @@ impl Sequence {
         self.pass.is_none() && self.base.descends(vector)
     }
 
-    /// Passes the changes of `vector`. None outside the sequence may concern the client's documents.
+    /// Skips the changes of `vector`. Those that the sequence lacks must not concern the client's documents.
     pub(crate) fn skip(&mut self, vector: &VersionVector) {
         self.base.join(vector);
     }
 
     /// Returns true if it costs little to read again from here to `later`.
     ///
-    /// A client that got no row keeps such a sequence. Otherwise each checkpoint would cause the next one.
+    /// A client that got no row keeps such a sequence. Otherwise it would write a checkpoint, which is a change
+    /// and so gives it a new sequence, without end.
     pub(crate) fn is_near(&self, later: &Self) -> bool {
         self.pass.is_none()
             && !self.base.is_empty()

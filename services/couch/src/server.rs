@@ -1,4 +1,4 @@
-//! These calls describe the server.
+//! Clients ask about the server before they sync: PouchDB reads its `uuid` from `GET /`. These calls name no database.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -41,21 +41,23 @@ pub(crate) fn answer(
                 reason,
             ));
         }
-        ServerCall::AllDatabases => {
-            caller.check_scope(Scope::Read)?;
-            let view = caller.latest_view(Scope::Read)?;
-            let tables = view.tables().filter(|it| it.shape.data_type == DataType::Revisions);
-            let mut names: Vec<_> = tables.map(|it| it.name.as_str()).collect();
-            names.sort_unstable();
-            json!(names)
-        }
+        ServerCall::AllDatabases => json!(database_names(caller)?),
         ServerCall::Session => {
-            let role = caller.is_administrator().then_some("_admin");
-            json!({"ok": true, "userCtx": {"name": null, "roles": role.as_slice()}})
+            let roles: &[&str] = if caller.is_administrator() { &["_admin"] } else { &[] };
+            json!({"ok": true, "userCtx": {"name": null, "roles": roles}})
         }
         ServerCall::Uuids => json!({"uuids": uuids(query.number("count")?.unwrap_or(1))?}),
     };
     Ok(reply::json(StatusCode::OK, &value))
+}
+
+fn database_names(caller: &Caller) -> Result<Vec<String>, CouchError> {
+    caller.check_scope(Scope::Read)?;
+    let view = caller.latest_view(Scope::Read)?;
+    let databases = view.tables().filter(|table| table.shape.data_type == DataType::Revisions);
+    let mut names: Vec<_> = databases.map(|table| table.name.as_str().to_owned()).collect();
+    names.sort_unstable();
+    Ok(names)
 }
 
 fn uuids(count: u64) -> Result<Vec<String>, CouchError> {

@@ -1,4 +1,7 @@
-//! A submission is a document as a client sends it, split into CouchDB's special members and the body.
+//! A client mixes CouchDB's special members with its own, as in `{"_id":"a","_rev":"1-x","n":1}`. Only `{"n":1}` is
+//! the body.
+//!
+//! A *submission* is such a document, split into both and checked against the limits.
 
 mod attachment;
 mod gzip;
@@ -63,9 +66,42 @@ pub(crate) struct Limits {
 /// The parser of one request's body.
 pub(crate) struct Parser {
     limits: Limits,
+    /// The ancestors and attachments so far.
     references: usize,
     /// The attachments that follow the document.
     parts: VecDeque<Part>,
+}
+
+/// The special members of a document.
+#[derive(Default)]
+struct SpecialMembers<'a> {
+    id: Option<String>,
+    rev: Option<String>,
+    is_deleted: Option<bool>,
+    revisions: Option<&'a RawValue>,
+    attachments: Option<&'a RawValue>,
+}
+
+impl<'a> SpecialMembers<'a> {
+    fn set(&mut self, name: &str, value: &'a RawValue) -> Result<(), CouchError> {
+        match name {
+            "_id" => self.id = typed(value, "illegal_docid", "Document id must be a string")?,
+            "_rev" => self.rev = typed(value, "bad_request", "Invalid rev format")?,
+            "_deleted" => {
+                self.is_deleted = typed(value, "doc_validation", "_deleted must be true or false")?;
+            }
+            "_revisions" => self.revisions = Some(value),
+            "_attachments" if value.get() == "null" => self.attachments = None,
+            "_attachments" => self.attachments = Some(value),
+            // A read adds these, and clients send them back.
+            "_conflicts" | "_deleted_conflicts" | "_revs_info" | "_local_seq" => {}
+            _ => {
+                let reason = format!("Bad special document member: {name}");
+                return Err(CouchError::invalid("doc_validation", reason));
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Parser {
@@ -84,10 +120,9 @@ impl Parser {
         boundary: &str,
     ) -> Result<Submission, CouchError> {
         self.parts = multipart::parse(body, boundary)?.into();
-        let first = self
-            .parts
-            .pop_front()
-            .ok_or_else(|| CouchError::bad_request("The body has no parts"))?;
+        let Some(first) = self.parts.pop_front() else {
+            return Err(CouchError::bad_request("The body has no parts"));
+        };
         let submission = self.single(&first.body)?;
         if !self.parts.is_empty() {
             return Err(CouchError::bad_request("A part belongs to no attachment with `follows`"));
@@ -121,47 +156,30 @@ impl Parser {
     }
 
     fn document(&mut self, document: &RawValue) -> Result<Submission, CouchError> {
-        let mut id = None::<String>;
-        let mut rev = None;
-        let mut revisions = None;
-        let mut attachments = None;
-        let mut json = vec![b'{'];
-        let mut is_deleted = None;
+        let mut special = SpecialMembers::default();
+        let mut body = vec![b'{'];
         raw::members(document, "Document", |name, value| {
-            match name.as_str() {
-                "_id" => id = typed(value, "illegal_docid", "Document id must be a string")?,
-                "_rev" => rev = typed(value, "bad_request", "Invalid rev format")?,
-                "_deleted" => {
-                    is_deleted = typed(value, "doc_validation", "_deleted must be true or false")?;
-                }
-                "_revisions" => revisions = Some(value),
-                "_attachments" => attachments = Some(value).filter(|it| it.get() != "null"),
-                // A read adds these, and clients send them back.
-                "_conflicts" | "_deleted_conflicts" | "_revs_info" | "_local_seq" => {}
-                _ if name.starts_with('_') => {
-                    return Err(CouchError::invalid(
-                        "doc_validation",
-                        format!("Bad special document member: {name}"),
-                    ));
-                }
-                _ => {
-                    reply::member(&mut json, &name, value);
-                }
+            if name.starts_with('_') {
+                return special.set(&name, value);
             }
+            reply::member(&mut body, &name, value);
             Ok(())
         })?;
-        json.push(b'}');
+        body.push(b'}');
+
+        let SpecialMembers { id, rev, is_deleted, revisions, attachments } = special;
         let named = |error: CouchError| error.in_document(id.as_deref());
-        let draft = RevisionDraft {
-            is_deleted: is_deleted.unwrap_or(false),
-            json: self.body(&json).map_err(named)?,
-            attachments: attachments
-                .map_or(Ok(BTreeMap::new()), |it| self.attachments(it))
-                .map_err(named)?,
+        let json = self.body(&body).map_err(named)?;
+        let attachments = match attachments {
+            Some(object) => self.attachments(object).map_err(named)?,
+            None => BTreeMap::new(),
         };
-        let revisions =
-            revisions.filter(|_| !id.as_ref().is_some_and(|it| it.starts_with("_local/")));
-        let ancestry = revisions.map_or(Ok(Vec::new()), |it| self.ancestry(it)).map_err(named)?;
+        let is_local = id.as_ref().is_some_and(|id| id.starts_with("_local/"));
+        let ancestry = match revisions {
+            Some(revisions) if !is_local => self.ancestry(revisions).map_err(named)?,
+            _ => Vec::new(),
+        };
+        let draft = RevisionDraft { is_deleted: is_deleted.unwrap_or(false), json, attachments };
         Ok(Submission { id, rev, ancestry, draft })
     }
 
@@ -212,6 +230,7 @@ impl Parser {
     }
 }
 
+/// Parses `value`, or fails with CouchDB's fixed `error` and `reason`.
 fn typed<'a, T: Deserialize<'a>>(
     value: &'a RawValue,
     error: &'static str,

@@ -25,6 +25,11 @@ struct Db {
     token: String,
 }
 
+struct JsonAnswer {
+    status: u16,
+    body: Value,
+}
+
 /// The work of a region's readers.
 #[derive(Debug, PartialEq, Eq)]
 struct Work {
@@ -41,7 +46,8 @@ async fn with_database(test: impl AsyncFnOnce(&Db)) {
     settings.security.tokens = true;
     settings.security.first_token_hash = Some(FirstToken::new(&secret, 1, settings.region.name));
     let tls = Tls::load(&settings).unwrap();
-    let [api, admin] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let api = TcpListener::bind("127.0.0.1:0").unwrap();
+    let admin = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = api.local_addr().unwrap();
     let gate = tombolo_api::open(&settings, &tls, Listeners { api, admin, redis: None }).unwrap();
     let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
@@ -49,7 +55,7 @@ async fn with_database(test: impl AsyncFnOnce(&Db)) {
     let metrics = Arc::clone(&couch.metrics);
     let servers = gate.serve(region.clone(), vec![Box::new(couch)], None).unwrap();
     let db = Db { address, region, metrics, token: secret.reveal() };
-    assert_eq!(db.send("PUT /", 0, "").await.0, 201);
+    assert_eq!(db.send("PUT /", 0, "").await.status, 201);
     test(&db).await;
     servers.stop().await.unwrap();
     db.region.stop().await;
@@ -59,7 +65,7 @@ impl Db {
     /// Writes `count` documents with the key prefix, and returns the database as its user sees it.
     async fn add_user(&self, prefix: &str, count: usize) -> Self {
         let docs: Vec<_> = (0..count).map(|nth| json!({"_id": format!("{prefix}{nth}")})).collect();
-        assert_eq!(self.call("POST /_bulk_docs", json!({"docs": docs})).await.0, 201);
+        assert_eq!(self.call("POST /_bulk_docs", json!({"docs": docs})).await.status, 201);
         let token = NewToken {
             name: "user".to_owned(),
             grant: Grant { key_prefix: prefix.to_owned(), ..Grant::ALL },
@@ -76,7 +82,7 @@ impl Db {
         let lines: Vec<_> = ids.map(|id| format!("PUT /{id}")).collect();
         for lines in lines.chunks(20) {
             let puts = lines.iter().map(|line| self.call(line, json!({"last_seq": 1})));
-            assert!(join_all(puts).await.iter().all(|(status, _)| *status == 201));
+            assert!(join_all(puts).await.iter().all(|answer| answer.status == 201));
         }
     }
 
@@ -98,16 +104,16 @@ impl Db {
         }
     }
 
-    async fn call(&self, line: &str, body: Value) -> (u16, Value) {
+    async fn call(&self, line: &str, body: Value) -> JsonAnswer {
         let body = body.to_string();
         self.send(line, body.len(), &body).await
     }
 
     async fn get(&self, path: &str) -> Value {
-        self.send(&format!("GET {path}"), 0, "").await.1
+        self.send(&format!("GET {path}"), 0, "").await.body
     }
 
-    async fn send(&self, line: &str, length: usize, body: &str) -> (u16, Value) {
+    async fn send(&self, line: &str, length: usize, body: &str) -> JsonAnswer {
         let line = line.replacen(' ', " /couch/db", 1);
         let headers = "Host: localhost\r\nConnection: close\r\nContent-Type: application/json";
         let headers = format!("{headers}\r\nAuthorization: Bearer {}", self.token);
@@ -118,10 +124,14 @@ impl Db {
         stream.write_all(request.as_bytes()).await.unwrap();
         stream.read_to_string(&mut answer).await.unwrap();
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        // Chunks alternate with their sizes.
-        let body: String =
-            body.split("\r\n").skip(head.contains("chunked").into()).step_by(2).collect();
-        (head[9..12].parse().unwrap(), serde_json::from_str(&body).unwrap())
+        let status = head.split(' ').nth(1).unwrap().parse().unwrap();
+        let body: String = if head.contains("chunked") {
+            // Each chunk follows a line with its size.
+            body.split("\r\n").skip(1).step_by(2).collect()
+        } else {
+            body.to_owned()
+        };
+        JsonAnswer { status, body: serde_json::from_str(&body).unwrap() }
     }
 }
 
@@ -130,23 +140,23 @@ async fn a_bulk_beyond_one_batch_keeps_its_order_and_is_counted() {
     with_database(async |db| {
         let ids = || (0..1_100).map(|n| n.to_string());
         let docs: Vec<_> = ids().chain(["7".into()]).map(|id| json!({"_id": id})).collect();
-        let (_, rows) = db.call("POST /_bulk_docs", json!({"docs": docs})).await;
+        let rows = db.call("POST /_bulk_docs", json!({"docs": docs})).await.body;
         let (last, written) = rows.as_array().unwrap().split_last().unwrap();
         assert_eq!(
             *last,
             json!({"id": "7", "error": "conflict", "reason": "Document update conflict."})
         );
 
-        let (_, read) = db.call("POST /_bulk_get", json!({"docs": written})).await;
+        let read = db.call("POST /_bulk_get", json!({"docs": written})).await.body;
         for (place, id) in ids().enumerate() {
             assert_eq!(
                 read["results"][place]["docs"],
                 json!([{"ok": {"_id": id, "_rev": written[place]["rev"]}}])
             );
         }
-        let metrics = &db.metrics;
-        let counts = [metrics.written.get(), metrics.refused.get(), metrics.read.get()];
-        assert_eq!(counts, [1_100, 1, 1_100]);
+        assert_eq!(db.metrics.written.get(), 1_100);
+        assert_eq!(db.metrics.refused.get(), 1);
+        assert_eq!(db.metrics.read.get(), 1_100);
     })
     .await;
 }
@@ -162,8 +172,8 @@ async fn a_malformed_document_keeps_its_whole_bulk_out() {
         ] {
             let bulk = json!({"new_edits": false, "docs": [{"_id": "a", "_rev": "1-a"}, bad]});
             let refusal = db.call("POST /_bulk_docs", bulk).await;
-            assert_eq!(refusal.0, status, "{bad}");
-            assert!(refusal.1["reason"].as_str().unwrap().len() <= 300);
+            assert_eq!(refusal.status, status, "{bad}");
+            assert!(refusal.body["reason"].as_str().unwrap().len() <= 300);
         }
         assert_eq!(db.get("/").await["doc_count"], 0);
     })
@@ -173,15 +183,14 @@ async fn a_malformed_document_keeps_its_whole_bulk_out() {
 #[actix_rt::test]
 async fn a_bulk_whose_stubs_fill_a_plan_continues_in_the_next() {
     with_database(async |db| {
-        let (_, first) = db.call("PUT /a/f", json!("x".repeat(1 << 20))).await;
+        let first = db.call("PUT /a/f", json!("x".repeat(1 << 20))).await.body;
         let edit = json!({"_id": "a", "_rev": first["rev"], "_attachments": {"f": {"stub": true}}});
         let mut docs = vec![edit; 130];
         docs.push(json!({"_id": "b"}));
-        let (_, rows) = db.call("POST /_bulk_docs", json!({"docs": docs})).await;
-        assert_eq!(
-            json!([rows[0]["ok"], rows[129]["error"], rows[130]["ok"]]),
-            json!([true, "conflict", true])
-        );
+        let rows = db.call("POST /_bulk_docs", json!({"docs": docs})).await.body;
+        assert_eq!(rows[0]["ok"], true);
+        assert_eq!(rows[129]["error"], "conflict");
+        assert_eq!(rows[130]["ok"], true);
     })
     .await;
 }
@@ -194,8 +203,9 @@ async fn a_long_body_is_refused_before_it_is_sent() {
             ("POST /_revs_diff", 4, "too_large"),
             ("PUT /a/f", 16, "attachment_too_large"),
         ] {
-            let (status, refusal) = db.send(line, (mebibytes << 20) + 1, "").await;
-            assert_eq!((status, refusal["error"].as_str()), (413, Some(error)));
+            let refusal = db.send(line, (mebibytes << 20) + 1, "").await;
+            assert_eq!(refusal.status, 413);
+            assert_eq!(refusal.body["error"], error);
         }
     })
     .await;
@@ -204,11 +214,11 @@ async fn a_long_body_is_refused_before_it_is_sent() {
 #[actix_rt::test]
 async fn compaction_drops_replaced_bodies_and_keeps_the_history() {
     with_database(async |db| {
-        let (_, first) = db.call("PUT /a", json!({"n": 1})).await;
+        let first = db.call("PUT /a", json!({"n": 1})).await.body;
         db.call("PUT /a", json!({"n": 2, "_rev": first["rev"]})).await;
         let mut expected = db.get("/a?revs_info=true").await;
         assert_eq!(expected["_revs_info"][1], json!({"rev": first["rev"], "status": "available"}));
-        assert_eq!(db.send("POST /_compact", 0, "").await.0, 202);
+        assert_eq!(db.send("POST /_compact", 0, "").await.status, 202);
         expected["_revs_info"][1]["status"] = json!("missing");
         assert_eq!(db.get("/a?revs_info=true").await, expected);
     })
@@ -218,7 +228,7 @@ async fn compaction_drops_replaced_bodies_and_keeps_the_history() {
 #[actix_rt::test]
 async fn a_deletion_without_its_document_s_id_spares_the_database() {
     with_database(async |db| {
-        assert_eq!(db.send("DELETE /?rev=1-a", 0, "").await.0, 400);
+        assert_eq!(db.send("DELETE /?rev=1-a", 0, "").await.status, 400);
         assert_eq!(db.get("/").await["db_name"], "db");
     })
     .await;

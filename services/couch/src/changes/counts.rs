@@ -1,7 +1,9 @@
-//! A tally counts the documents of one table and key prefix. PouchDB asks for the count after each batch.
+//! PouchDB asks for `doc_count` after each batch that it replicates. A scan for each answer would cost too much.
 //!
-//! It follows the feed like a client, and keeps a hash of each id. So only its first count reads the whole table.
-//! The cache cannot hold every user's tally. A dropped one is counted again from that user's documents alone.
+//! So a *tally* counts the documents of one table and key prefix. It follows the feed like a client, and keeps a hash
+//! of each id, so only its first count reads the whole table.
+//!
+//! The cache cannot hold every user's tally. An evicted one is counted again from that user's documents alone.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, HashSet};
@@ -17,11 +19,11 @@ use super::Subject;
 use crate::database::Database;
 use crate::error::CouchError;
 use crate::selection::{SMALL_DOCUMENTS, Selection, Slice};
-use crate::sequence::{Codec, STEP_ENTRIES, Sequence};
+use crate::sequence::{STEP_ENTRIES, Sequence};
 
 /// The most hashes of one tally. Beyond it the tally keeps a sample, and estimates.
 const TALLY_IDS_MAX: usize = 500_000;
-/// The most hashes of all tallies. The tally of the lowest [`Rank`] gives way.
+/// The most hashes of all tallies. The tally of the lowest [`Rank`] is evicted.
 const TALLIES_IDS_MAX: usize = 1_000_000;
 /// The memory of an empty tally, in hashes.
 const TALLY_WEIGHT: usize = 250;
@@ -45,10 +47,11 @@ struct Slots {
     by_rank: BTreeMap<Rank, Subject>,
     /// The memory of all tallies, in hashes.
     weight: usize,
+    /// The number of uses so far, which orders the tallies by recency.
     uses: u64,
 }
 
-/// Small tallies give way first, so that many users never force a large database to be counted again.
+/// Small tallies are evicted first, so that many users never force a large database to be counted again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     is_large: bool,
@@ -66,6 +69,7 @@ struct Slot {
 
 #[derive(Debug, Default)]
 struct Tally {
+    /// The place in the feed up to which documents are counted.
     counted: Sequence,
     /// The `update_seq`. It stays behind while only a few checkpoints or other tables change.
     shown: Sequence,
@@ -78,7 +82,9 @@ struct Tally {
 impl Counts {
     /// Returns the number of documents at the last count, if the cache has it.
     pub(super) fn last_size(&self, db: &Database) -> Option<u64> {
-        self.slots().by_subject.get(&subject(db))?.1.size
+        let slots = self.slots();
+        let (_, slot) = slots.by_subject.get(&Subject::of(db))?;
+        slot.size
     }
 
     /// Returns a recent number of documents, unless counting them costs more than reading `backlog` changes.
@@ -88,24 +94,23 @@ impl Counts {
         db: &Database,
         backlog: u64,
     ) -> Result<Option<u64>, CouchError> {
-        let slot = self.slots().open(&subject(db));
+        let slot = self.slots().open(&Subject::of(db));
         let is_recent = slot.counted_at.is_some_and(|at| at.elapsed() < SIZE_LIFETIME);
         // Another call may take long to count a large database.
-        if is_recent || slot.is_large() && slot.tally.try_lock().is_err() {
+        if is_recent || (slot.is_large() && slot.is_being_counted()) {
             return Ok(slot.size);
         }
         let goal = Arc::clone(db.latest_view(Scope::Read)?.vector());
         let steps_max = backlog.max(SMALL_DOCUMENTS) / STEP_ENTRIES as u64 + 1;
         let tally = self.count(db, &goal, steps_max).await?;
-        Ok(tally.counted.covers(&goal).then(|| tally.counts().iter().sum()))
+        Ok(tally.counted.covers(&goal).then(|| tally.size()))
     }
 
     pub(super) async fn summary(&self, db: &Database) -> Result<Summary, CouchError> {
         let goal = Arc::clone(db.view().await?.vector());
         let tally = self.count(db, &goal, u64::MAX).await?;
-        let [live, deleted] = tally.counts();
-        let update_seq = Codec::new(db.table_id(), db.key_prefix()).encode(&tally.shown)?;
-        Ok(Summary { live, deleted, update_seq })
+        let update_seq = db.codec().encode(&tally.shown)?;
+        Ok(Summary { live: tally.live_count(), deleted: tally.deleted_count(), update_seq })
     }
 
     /// Brings the caller's tally to `goal`, or `steps_max` steps nearer.
@@ -115,23 +120,27 @@ impl Counts {
         goal: &Arc<VersionVector>,
         steps_max: u64,
     ) -> Result<OwnedMutexGuard<Tally>, CouchError> {
-        let subject = subject(db);
+        let subject = Subject::of(db);
         let mut slot = self.slots().open(&subject);
         let mut tally = Arc::clone(&slot.tally).lock_owned().await;
         for _ in 0..steps_max {
             if tally.counted.covers(goal) {
                 break;
             }
-            let size = (!tally.counted.is_first()).then(|| tally.counts().iter().sum());
+            let size = if tally.counted.is_first() { None } else { Some(tally.size()) };
             let goal = Arc::clone(goal);
             let selection = Selection::of(db, size);
-            tally = selection.read(move |slice| tally.step(slice, &goal).map(|()| tally)).await?;
+            let stepped = selection.read(move |slice| {
+                tally.step(slice, &goal)?;
+                Ok(tally)
+            });
+            tally = stepped.await?;
             slot.hashes = tally.hashes();
             self.slots().store(&subject, slot.clone());
         }
         if tally.counted.covers(goal) {
             slot.hashes = tally.hashes();
-            slot.size = Some(tally.counts().iter().sum());
+            slot.size = Some(tally.size());
             slot.counted_at = Some(Instant::now());
             self.slots().store(&subject, slot);
         }
@@ -142,10 +151,6 @@ impl Counts {
     fn slots(&self) -> MutexGuard<'_, Slots> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-fn subject(db: &Database) -> Subject {
-    (db.table_id(), db.key_prefix().to_owned())
 }
 
 impl Slots {
@@ -180,6 +185,10 @@ impl Slots {
 }
 
 impl Slot {
+    fn is_being_counted(&self) -> bool {
+        self.tally.try_lock().is_err()
+    }
+
     fn is_large(&self) -> bool {
         self.hashes as u64 > SMALL_DOCUMENTS
     }
@@ -191,7 +200,11 @@ impl Tally {
         let mut step = self.counted.clone().step(slice, goal, usize::MAX)?;
         let mut has_changed = false;
         for entry in step.by_ref() {
-            self.record(&entry.key, entry.is_deleted);
+            if entry.is_deleted {
+                self.record_deleted(&entry.key);
+            } else {
+                self.record_live(&entry.key);
+            }
             has_changed = true;
         }
         self.counted.clone_from(step.sequence());
@@ -201,21 +214,30 @@ impl Tally {
         Ok(())
     }
 
-    fn record(&mut self, id: impl Hash, is_deleted: bool) {
+    fn record_live(&mut self, id: impl Hash) {
+        let Some(hash) = self.sampled_hash(id) else { return };
+        self.deleted.remove(&hash);
+        self.live.insert(hash);
+        self.halve_sample_if_full();
+    }
+
+    fn record_deleted(&mut self, id: impl Hash) {
+        let Some(hash) = self.sampled_hash(id) else { return };
+        self.live.remove(&hash);
+        self.deleted.insert(hash);
+        self.halve_sample_if_full();
+    }
+
+    /// Returns the hash of `id`, if the sample includes it.
+    fn sampled_hash(&self, id: impl Hash) -> Option<u64> {
         // The hasher has fixed keys, so that all regions take the same sample.
         let mut hasher = DefaultHasher::new();
         id.hash(&mut hasher);
         let hash = hasher.finish();
-        if hash.trailing_zeros() < self.sample_bits {
-            return;
-        }
-        let (from, to) = if is_deleted {
-            (&mut self.live, &mut self.deleted)
-        } else {
-            (&mut self.deleted, &mut self.live)
-        };
-        from.remove(&hash);
-        to.insert(hash);
+        (hash.trailing_zeros() >= self.sample_bits).then_some(hash)
+    }
+
+    fn halve_sample_if_full(&mut self) {
         if self.hashes() > TALLY_IDS_MAX {
             self.sample_bits += 1;
             for hashes in [&mut self.live, &mut self.deleted] {
@@ -228,9 +250,16 @@ impl Tally {
         self.live.len() + self.deleted.len()
     }
 
-    /// Returns the numbers of live and of deleted documents.
-    fn counts(&self) -> [u64; 2] {
-        [&self.live, &self.deleted].map(|hashes| (hashes.len() as u64) << self.sample_bits)
+    fn live_count(&self) -> u64 {
+        (self.live.len() as u64) << self.sample_bits
+    }
+
+    fn deleted_count(&self) -> u64 {
+        (self.deleted.len() as u64) << self.sample_bits
+    }
+
+    fn size(&self) -> u64 {
+        self.live_count() + self.deleted_count()
     }
 }
 
@@ -244,16 +273,20 @@ mod tests {
     #[test]
     fn a_tally_is_exact_up_to_its_limit_and_then_estimates() {
         let mut tally = Tally::default();
-        (0..500_000).for_each(|id| tally.record(id, id < 3));
-        tally.record(0, false);
-        assert_eq!(tally.counts(), [499_998, 2]);
-        (500_000..600_000).for_each(|id| tally.record(id, false));
-        assert!(tally.hashes() < TALLY_IDS_MAX && tally.counts()[0].abs_diff(600_000) < 6_000);
+        (0..3).for_each(|id| tally.record_deleted(id));
+        (3..500_000).for_each(|id| tally.record_live(id));
+        tally.record_live(0);
+        assert_eq!(tally.live_count(), 499_998);
+        assert_eq!(tally.deleted_count(), 2);
+
+        (500_000..600_000).for_each(|id| tally.record_live(id));
+        assert!(tally.hashes() < TALLY_IDS_MAX);
+        assert!(tally.live_count().abs_diff(600_000) < 6_000);
     }
 
     fn store(slots: &mut Slots, prefix: &str, hashes: usize) {
         let table = TableId(Dot::new("a:0000000000000001:0".parse().unwrap(), 1));
-        slots.store(&(table, prefix.into()), Slot { hashes, ..Slot::default() });
+        slots.store(&Subject { table, prefix: prefix.into() }, Slot { hashes, ..Slot::default() });
     }
 
     #[test]
@@ -262,7 +295,7 @@ mod tests {
         for prefix in ["b", "a", "b", "c"] {
             store(&mut slots, prefix, 400_000);
         }
-        assert!(slots.by_subject.keys().map(|(_, prefix)| prefix).eq(["b", "c"]));
+        assert!(slots.by_subject.keys().map(|subject| &subject.prefix).eq(["b", "c"]));
     }
 
     #[test]
@@ -272,7 +305,7 @@ mod tests {
         for user in 0..100_000 {
             store(&mut slots, &format!("{user}:"), 250);
         }
-        assert_eq!(slots.by_subject.keys().next().unwrap().1, "");
+        assert_eq!(slots.by_subject.keys().next().unwrap().prefix, "");
         assert_eq!(slots.by_subject.len(), 1_001);
         assert_eq!(slots.by_rank.len(), 1_001);
         assert_eq!(slots.weight, TALLIES_IDS_MAX);

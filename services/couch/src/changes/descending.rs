@@ -1,4 +1,6 @@
-//! A descending feed lists the latest updates first. It reads all documents, and ignores `since` as CouchDB does.
+//! `_changes?descending=true&limit=10` asks for the ten latest updates, but no index has that order.
+//!
+//! So this feed scans all documents and keeps the latest ones. It ignores `since`, as CouchDB does.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -9,11 +11,11 @@ use tombolo_replication::Key;
 use super::page::SLICE_TIME;
 use super::rows::Rows;
 use crate::error::CouchError;
-use crate::reply::CHUNK_BYTES;
+use crate::reply::{CHUNK_BYTES, Remaining};
 use crate::selection::{Listing, Slice};
 use crate::sequence::{Place, STEP_ENTRIES, Sequence, Source};
 
-/// The rows are sorted in memory.
+/// The most rows. They are sorted in memory.
 const DESCENDING_ROWS_MAX: usize = 10_000;
 
 pub(super) struct Descending {
@@ -24,9 +26,11 @@ pub(super) struct Descending {
     /// The last key that was read.
     after: Option<Key>,
     is_scanning: bool,
+    /// The latest documents so far, at most `limit`.
     latest: BTreeSet<Place>,
     /// The number of documents that the limit leaves out.
     older: u64,
+    /// The sequence of the last row. That of the first is the present.
     last: Sequence,
 }
 
@@ -49,10 +53,11 @@ impl Descending {
         let entries = slice.scan(self.after.as_ref(), STEP_ENTRIES)?;
         let began = Instant::now();
         self.is_scanning = !entries.is_empty();
-        for entry in entries.into_iter().take_while(|_| began.elapsed() < SLICE_TIME) {
-            if let Some(tree) = slice.item(&entry.key)?.as_ref().and_then(|item| item.revisions())
-                && !self.rows.revisions(&entry.key, tree)?.is_empty()
-            {
+        for entry in entries {
+            if began.elapsed() >= SLICE_TIME {
+                break;
+            }
+            if self.rows.has_row(slice, &entry.key)? {
                 self.latest.insert(entry.place_by_update(&self.now));
             }
             if self.latest.len() > self.limit {
@@ -71,15 +76,16 @@ impl Descending {
 }
 
 impl Listing for Descending {
-    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<bool, CouchError> {
+    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<Remaining, CouchError> {
         if self.is_scanning {
-            return self.scan(slice).map(|()| true);
+            self.scan(slice)?;
+            return Ok(Remaining::More);
         }
         let began = Instant::now();
         while out.len() < CHUNK_BYTES && began.elapsed() < SLICE_TIME {
             let Some(place) = self.latest.pop_last() else {
                 out.extend(self.rows.ending(&self.last, self.older)?.bytes());
-                return Ok(false);
+                return Ok(Remaining::Nothing);
             };
             if self.rows.begin_row(out, slice, &place.key)? {
                 if self.rows.count > 1 {
@@ -89,6 +95,6 @@ impl Listing for Descending {
                 self.rows.end_row(out, &self.last)?;
             }
         }
-        Ok(true)
+        Ok(Remaining::More)
     }
 }

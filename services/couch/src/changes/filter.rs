@@ -1,4 +1,6 @@
-//! A filter narrows the feed to some ids, to design documents, or to a selector's matches.
+//! A device may want only a part of a database, such as the documents with `{"type": "note"}`.
+//!
+//! A filter narrows the feed to some ids, to design documents, or to a selector's matches. JavaScript filters are refused.
 
 use actix_web::http::Method;
 use serde::Deserialize;
@@ -13,7 +15,7 @@ use crate::query::Query;
 use crate::selection::Selection;
 use crate::selector::Selector;
 
-/// A feed holds its filter for as long as it waits.
+/// The longest body. A feed holds its filter for as long as it waits.
 const FILTER_BYTES_MAX: usize = 1 << 20;
 const SELECTOR_BYTES_MAX: usize = 64 << 10;
 
@@ -30,13 +32,7 @@ pub(super) async fn apply(
     query: &Query,
     request: &mut MountRequest<'_>,
 ) -> Result<(Selection, Option<Selector>), CouchError> {
-    let mut posted = Posted::default();
-    if request.method() == Method::POST {
-        posted = body::read(request, FILTER_BYTES_MAX, |bytes| {
-            if bytes.is_empty() { Ok(posted) } else { Ok(serde_json::from_slice(bytes)?) }
-        })
-        .await?;
-    }
+    let posted = read_body(request).await?;
     match query.text("filter").unwrap_or_default() {
         "" => Ok((all, None)),
         "_design" => Ok((all.with_prefix("_design/"), None)),
@@ -50,9 +46,22 @@ pub(super) async fn apply(
             Some(json) => Ok((all, Some(selector(json.get())?))),
             None => Err(CouchError::bad_request("Selector must be specified in POST payload")),
         },
-        "_view" => Err(refusal(db, "view", query.text("view").unwrap_or_default())?),
-        name => Err(refusal(db, "filter", name)?),
+        "_view" => Err(refusal(db, "view", query.text("view").unwrap_or_default())),
+        name => Err(refusal(db, "filter", name)),
     }
+}
+
+async fn read_body(request: &mut MountRequest<'_>) -> Result<Posted, CouchError> {
+    if request.method() != Method::POST {
+        return Ok(Posted::default());
+    }
+    let posted = body::read(request, FILTER_BYTES_MAX, |bytes| {
+        if bytes.is_empty() {
+            return Ok(Posted::default());
+        }
+        Ok(serde_json::from_slice(bytes)?)
+    });
+    posted.await
 }
 
 fn selector(json: &str) -> Result<Selector, CouchError> {
@@ -65,25 +74,32 @@ fn selector(json: &str) -> Result<Selector, CouchError> {
     Selector::parse(&serde_json::from_slice(json.as_bytes())?)
 }
 
-/// Words the refusal of a JavaScript function. One that does not exist gets CouchDB's answer.
-fn refusal(db: &Database, kind: &str, path: &str) -> Result<CouchError, CouchError> {
+/// Returns the error for a JavaScript function. `kind` is `view` or `filter`.
+fn refusal(db: &Database, kind: &str, path: &str) -> CouchError {
+    if let Err(error) = check_function_exists(db, kind, path) {
+        return error;
+    }
+    CouchError::not_implemented(format!(
+        "JavaScript {kind}s are not run; use a selector or doc_ids"
+    ))
+}
+
+/// Fails as CouchDB does, unless a design document has the function at `path`.
+fn check_function_exists(db: &Database, kind: &str, path: &str) -> Result<(), CouchError> {
     let Some((design, name)) = path.split_once('/').filter(|(_, name)| !name.contains('/')) else {
-        return Ok(CouchError::bad_request(format!(
+        return Err(CouchError::bad_request(format!(
             "`{kind}` must be of the form `designname/{kind}name`"
         )));
     };
     let item = db.item(&format!("_design/{design}"))?;
     let Some(leaf) = item.as_ref().and_then(|item| item.revisions()?.winner()) else {
-        return Ok(CouchError::missing());
+        return Err(CouchError::missing());
     };
     let document: Value = serde_json::from_slice(leaf.body.json.as_str().as_bytes())?;
-    Ok(if document[format!("{kind}s")][name].is_null() {
-        CouchError::not_found(format!("missing json key: {name}"))
-    } else {
-        CouchError::not_implemented(format!(
-            "JavaScript {kind}s are not run; use a selector or doc_ids"
-        ))
-    })
+    if document[format!("{kind}s")][name].is_null() {
+        return Err(CouchError::not_found(format!("missing json key: {name}")));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

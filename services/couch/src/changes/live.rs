@@ -1,9 +1,12 @@
-//! A live feed waits for changes: a long poll until it has a row, a continuous feed until its limit or timeout.
+//! A device that is up to date wants the next change at once, and asks with `feed=longpoll` or `feed=continuous`.
 //!
+//! Such a *live feed* waits for changes: a long poll until it has a row, a continuous feed until its limit or timeout.
 //! A feed that cannot go on ends with its last sequence. The client's next request then gets the error.
 
 use core::cell::RefCell;
 use core::convert::Infallible;
+use core::future::ready;
+use core::mem::take;
 use core::time::Duration;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -20,10 +23,10 @@ use super::watcher::{Watch, Watcher};
 use crate::database::Database;
 use crate::error::CouchError;
 use crate::query::Query;
-use crate::reply::JSON;
+use crate::reply::{JSON, Remaining};
 use crate::selection::Selection;
 
-/// The longest `timeout` and `heartbeat`, as in CouchDB. Only a write shows that a client has vanished.
+/// The longest `timeout` and `heartbeat`, as in CouchDB. Only a write to its socket shows that a client has vanished.
 const FEED_SILENCE_MAX: Duration = Duration::from_mins(1);
 const HEARTBEAT_FLOOR: Duration = Duration::from_millis(10);
 
@@ -42,8 +45,11 @@ pub(super) struct Live {
     _permit: ConsumerPermit,
 }
 
-/// A chunk, and the page unless that chunk is the last.
-type Progress = (Vec<u8>, Option<Box<Page>>);
+struct FeedChunk {
+    bytes: Vec<u8>,
+    /// The page that continues the feed, or `None` if this chunk is the last.
+    rest: Option<Box<Page>>,
+}
 
 impl Live {
     pub(super) fn new(
@@ -52,20 +58,15 @@ impl Live {
         query: &Query,
         watcher: &Arc<Watcher>,
     ) -> Result<Self, CouchError> {
-        let heartbeat = match query.text("heartbeat") {
-            Some("true") => Some(FEED_SILENCE_MAX),
-            Some("false") => None,
-            _ => {
-                query.number("heartbeat")?.map(|ms| Duration::from_millis(ms).max(HEARTBEAT_FLOOR))
-            }
-        };
-        let silence = heartbeat.or(query.number("timeout")?.map(Duration::from_millis));
+        let heartbeat = heartbeat(query)?;
+        let timeout = query.number("timeout")?.map(Duration::from_millis);
+        let silence = heartbeat.or(timeout).unwrap_or(FEED_SILENCE_MAX);
         Ok(Self {
             _permit: db.caller.region().consumer_permit()?,
             watch: watcher.watch(&db),
             db,
             selection,
-            silence: silence.map_or(FEED_SILENCE_MAX, |it| it.min(FEED_SILENCE_MAX)),
+            silence: silence.min(FEED_SILENCE_MAX),
             has_heartbeat: heartbeat.is_some(),
             sent_at: Instant::now(),
             is_waiting: false,
@@ -74,25 +75,22 @@ impl Live {
     }
 
     pub(super) async fn answer(mut self, page: Box<Page>) -> Result<HttpResponse, CouchError> {
-        let (first, page) = self.read(page).await?;
+        let first = self.read(page).await?;
         let mut response = HttpResponse::Ok();
         response.content_type(JSON);
-        if page.is_none() {
-            return Ok(response.body(first));
+        if first.rest.is_none() {
+            return Ok(response.body(first.bytes));
         }
-        // The farewell lags behind `ending`, because the chunk that it replaces is never sent.
+        // If the credential ends, the farewell replaces the next chunk. So it holds the ending from before that chunk.
         let farewell = Rc::new(RefCell::new(None));
-        let state = (self, page, Rc::clone(&farewell));
-        let rest = stream::unfold(state, async |(mut live, page, farewell)| {
-            farewell.replace(Some(Bytes::from(live.ending.clone())));
-            let (chunk, page) = live.advance(page?).await.unwrap_or_else(|error| {
-                tracing::debug!(%error, "a CouchDB feed has ended early");
-                (core::mem::take(&mut live.ending).into_bytes(), None)
-            });
-            Some((chunk, (live, page, farewell)))
+        let state = (self, first.rest, Rc::clone(&farewell));
+        let rest = stream::unfold(state, async |(mut feed, page, farewell)| {
+            farewell.replace(Some(Bytes::from(feed.ending.clone())));
+            let chunk = feed.next_chunk(page?).await;
+            Some((chunk.bytes, (feed, chunk.rest, farewell)))
         });
         let chunks =
-            stream::iter([first]).chain(rest).filter(|it| core::future::ready(!it.is_empty()));
+            stream::iter([first.bytes]).chain(rest).filter(|bytes| ready(!bytes.is_empty()));
         // The header keeps nginx from holding rows back.
         response.insert_header(("x-accel-buffering", "no"));
         let mut response =
@@ -101,7 +99,16 @@ impl Live {
         Ok(response)
     }
 
-    async fn advance(&mut self, mut page: Box<Page>) -> Result<Progress, CouchError> {
+    /// Returns the next chunk. After an error, that is the ending.
+    async fn next_chunk(&mut self, page: Box<Page>) -> FeedChunk {
+        self.advance(page).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "a CouchDB feed has ended early");
+            FeedChunk { bytes: take(&mut self.ending).into_bytes(), rest: None }
+        })
+    }
+
+    /// Waits for rows, for the time of a heartbeat, or for the timeout.
+    async fn advance(&mut self, mut page: Box<Page>) -> Result<FeedChunk, CouchError> {
         let due = self.sent_at + self.silence;
         if self.is_waiting && Instant::now() < due {
             tokio::select! {
@@ -109,7 +116,7 @@ impl Live {
                 () = self.watch.woken() => {
                     page.extend(&self.watch.reset());
                     self.is_waiting = false;
-                    // The database may have grown, and the watcher has left little journal to read.
+                    // The estimate may be outdated, and is needless: little of the journal is left to read.
                     self.selection.estimate(None);
                 }
                 () = sleep_until(due) => {}
@@ -117,29 +124,44 @@ impl Live {
         }
         if self.has_heartbeat && Instant::now() >= due {
             self.sent_at = Instant::now();
-            return Ok((b"\n".into(), Some(page)));
+            return Ok(FeedChunk { bytes: b"\n".into(), rest: Some(page) });
         }
         if self.is_waiting {
             page.extend(&self.watch.reset());
-            return Ok((page.ending()?.into_bytes(), None));
+            return Ok(FeedChunk { bytes: page.ending()?.into_bytes(), rest: None });
         }
         self.read(page).await
     }
 
-    async fn read(&mut self, mut page: Box<Page>) -> Result<Progress, CouchError> {
-        let mut out = Vec::new();
-        let read =
-            self.selection.read(move |slice| Ok((page.add_rows(slice, &mut out)?, out, page)));
-        let (has_more, mut out, page) = read.await?;
+    async fn read(&mut self, mut page: Box<Page>) -> Result<FeedChunk, CouchError> {
+        let read = self.selection.read(move |slice| {
+            let mut bytes = Vec::new();
+            let remaining = page.add_rows(slice, &mut bytes)?;
+            Ok((page, bytes, remaining))
+        });
+        let (page, mut bytes, remaining) = read.await?;
         self.db.caller.check_running()?;
-        (self.is_waiting, self.ending) = (!has_more, page.ending()?);
-        if !out.is_empty() {
+        self.ending = page.ending()?;
+        self.is_waiting = remaining == Remaining::Nothing;
+        if !bytes.is_empty() {
             self.sent_at = Instant::now();
         }
-        if has_more || page.wants_more() {
-            return Ok((out, Some(page)));
+        if remaining == Remaining::More || page.wants_more() {
+            return Ok(FeedChunk { bytes, rest: Some(page) });
         }
-        out.extend(self.ending.bytes());
-        Ok((out, None))
+        bytes.extend(self.ending.bytes());
+        Ok(FeedChunk { bytes, rest: None })
+    }
+}
+
+/// Returns the interval of heartbeats, if the client wants them.
+fn heartbeat(query: &Query) -> Result<Option<Duration>, CouchError> {
+    match query.text("heartbeat") {
+        Some("true") => Ok(Some(FEED_SILENCE_MAX)),
+        Some("false") => Ok(None),
+        _ => {
+            let interval = query.number("heartbeat")?.map(Duration::from_millis);
+            Ok(interval.map(|interval| interval.max(HEARTBEAT_FLOOR)))
+        }
     }
 }

@@ -1,5 +1,6 @@
-//! A page lists the documents between a sequence and its *goal*: the changes that the region had when it began.
+//! An answer of `_changes` must end, even while other clients write faster than it is read.
 //!
+//! So a page lists the documents between a sequence and its *goal*: the changes that the region had when it began.
 //! Each row shows its document as of the goal or later, so the page needs no second row for it.
 
 use core::time::Duration;
@@ -11,7 +12,7 @@ use tombolo_replication::Key;
 
 use super::rows::{Mode, Rows};
 use crate::error::CouchError;
-use crate::reply::CHUNK_BYTES;
+use crate::reply::{CHUNK_BYTES, Remaining};
 use crate::selection::{Listing, Slice};
 use crate::sequence::{Sequence, Source, Step};
 
@@ -25,11 +26,13 @@ pub(super) struct Page {
     rows: Rows,
     limit: usize,
     step: Step,
-    /// The first slice sets it.
+    /// The vector of the first slice, or `None` before that.
     goal: Option<VersionVector>,
+    /// The documents that have a row already.
     listed: HashSet<Key>,
     /// The latest sequence that the client knows.
     told: Sequence,
+    /// An estimate of the documents that are left.
     pending: u64,
 }
 
@@ -39,21 +42,19 @@ impl Page {
         Self { rows, limit, step, goal: None, listed: HashSet::new(), told: since, pending: 0 }
     }
 
-    /// Appends the next rows. Returns false at the goal or the limit.
+    /// Appends the next rows. Nothing remains at the goal or the limit.
     pub(super) fn add_rows(
         &mut self,
         slice: &Slice<'_>,
         out: &mut Vec<u8>,
-    ) -> Result<bool, CouchError> {
+    ) -> Result<Remaining, CouchError> {
         let began = Instant::now();
         if self.goal.is_none() {
             self.next_step(slice, slice.vector())?;
         }
         let goal = self.goal.get_or_insert_with(|| slice.vector().clone()).clone();
-        let has_more =
-            |page: &Self| page.rows.count < page.limit && !page.step.sequence().covers(&goal);
         let mut last_sequence_at = None;
-        while has_more(self) && out.len() < CHUNK_BYTES && began.elapsed() < SLICE_TIME {
+        while self.has_more(&goal) && out.len() < CHUNK_BYTES && began.elapsed() < SLICE_TIME {
             let Some(entry) = self.step.next() else {
                 self.next_step(slice, &goal)?;
                 continue;
@@ -66,18 +67,23 @@ impl Page {
                 }
             }
         }
-        if let Some(at) = last_sequence_at {
-            // PouchDB resumes from the last row, so that row also passes what was left out after it.
+        if let Some(offset) = last_sequence_at {
+            // PouchDB resumes from the last row, so its sequence must also pass the documents left out after it.
             self.told.clone_from(self.step.sequence());
-            out.truncate(at);
+            out.truncate(offset);
             self.rows.end_row(out, &self.told)?;
         }
         self.pending = self.step.pending(&goal, slice.size());
-        Ok(has_more(self))
+        Ok(if self.has_more(&goal) { Remaining::More } else { Remaining::Nothing })
+    }
+
+    fn has_more(&self, goal: &VersionVector) -> bool {
+        self.rows.count < self.limit && !self.step.sequence().covers(goal)
     }
 
     fn next_step(&mut self, slice: &Slice<'_>, goal: &VersionVector) -> Result<(), CouchError> {
-        self.step = self.step.sequence().clone().step(slice, goal, self.limit - self.rows.count)?;
+        let wanted = self.limit - self.rows.count;
+        self.step = self.step.sequence().clone().step(slice, goal, wanted)?;
         Ok(())
     }
 
@@ -86,27 +92,29 @@ impl Page {
         self.rows.count < self.limit && (self.rows.mode == Mode::Continuous || self.rows.count == 0)
     }
 
-    /// Aims at a new goal. No change between the old one and `quiet` may concern the client.
+    /// Lets the next slice set a new goal. No change between the old one and `quiet` may concern the client.
     pub(super) fn extend(&mut self, quiet: &VersionVector) {
         let mut sequence = self.step.sequence().clone();
         sequence.skip(quiet);
-        (self.step, self.goal, self.listed) = (Step::empty(sequence), None, HashSet::new());
+        self.step = Step::empty(sequence);
+        self.goal = None;
+        self.listed = HashSet::new();
     }
 
     /// Returns the text that would end the answer now.
     pub(super) fn ending(&self) -> Result<String, CouchError> {
         let reached = self.step.sequence();
-        self.rows
-            .ending(if self.told.is_near(reached) { &self.told } else { reached }, self.pending)
+        let last = if self.told.is_near(reached) { &self.told } else { reached };
+        self.rows.ending(last, self.pending)
     }
 }
 
 impl Listing for Page {
-    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<bool, CouchError> {
-        let has_more = self.add_rows(slice, out)?;
-        if !has_more {
+    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<Remaining, CouchError> {
+        let remaining = self.add_rows(slice, out)?;
+        if remaining == Remaining::Nothing {
             out.extend(self.ending()?.bytes());
         }
-        Ok(has_more)
+        Ok(remaining)
     }
 }

@@ -1,13 +1,16 @@
-//! This module writes the feed's JSON: one object with all rows, or a line for each.
+//! A feed's JSON is sent before its end is known, so it is written row by row.
+//!
+//! A row looks like `{"id":"a","changes":[{"rev":"1-x"}],"seq":"…"}`. A continuous feed has a line for each. The others
+//! put all rows into one object.
 
 use serde_json::Value;
-use tombolo_datatypes::RevisionsState;
+use tombolo_datatypes::{RevisionId, RevisionsState};
 use tombolo_replication::Key;
 
 use crate::error::CouchError;
 use crate::query::Query;
 use crate::render;
-use crate::reply::push;
+use crate::reply::{List, push};
 use crate::selection::Slice;
 use crate::selector::Selector;
 use crate::sequence::{Codec, Sequence};
@@ -61,35 +64,45 @@ impl Rows {
                 return Err(CouchError::bad_request("`style` must be main_only or all_docs"));
             }
         };
-        let document = query.flag("include_docs")?.then_some(render::Options::of(query)?);
+        let document = render::Options::of_included_documents(query)?;
         Ok(Self { mode, count: 0, codec, selector, shows_all_leaves, document })
     }
 
+    pub(super) fn has_row(&self, slice: &Slice<'_>, key: &Key) -> Result<bool, CouchError> {
+        let item = slice.item(key)?;
+        let Some(tree) = item.as_ref().and_then(|item| item.revisions()) else { return Ok(false) };
+        Ok(!self.revisions(key, tree)?.is_empty())
+    }
+
     /// Returns the revisions that the document's row names. It has no row if the selector matches none.
-    pub(super) fn revisions(
+    fn revisions(&self, key: &Key, tree: &RevisionsState) -> Result<Vec<String>, CouchError> {
+        let mut revisions = Vec::new();
+        let leaves_max = if self.shows_all_leaves { usize::MAX } else { 1 };
+        for (rank, leaf) in tree.leaves().take(leaves_max).enumerate() {
+            // The selector sees `_conflicts` only in the winner.
+            let options = render::Options { conflicts: rank == 0, ..render::Options::default() };
+            if self.is_selected(key, tree, &leaf.id, &options)? {
+                revisions.push(leaf.id.to_string());
+            }
+        }
+        Ok(revisions)
+    }
+
+    fn is_selected(
         &self,
         key: &Key,
         tree: &RevisionsState,
-    ) -> Result<Vec<String>, CouchError> {
-        let mut revisions = Vec::new();
-        for (nth, leaf) in
-            tree.leaves().take(if self.shows_all_leaves { usize::MAX } else { 1 }).enumerate()
-        {
-            if let Some(selector) = &self.selector {
-                let options = render::Options { conflicts: nth == 0, ..render::Options::default() };
-                let mut json = Vec::new();
-                render::Document::find(key.as_str(), tree, Some(&leaf.id))?
-                    .json(&mut json, &options)?;
-                // A document that cannot be tested, such as one with the number 1e999, is listed.
-                if !serde_json::from_slice::<Value>(&json)
-                    .map_or(Ok(true), |it| selector.matches(&it))?
-                {
-                    continue;
-                }
-            }
-            revisions.push(leaf.id.to_string());
+        rev: &RevisionId,
+        options: &render::Options,
+    ) -> Result<bool, CouchError> {
+        let Some(selector) = &self.selector else { return Ok(true) };
+        let mut json = Vec::new();
+        render::Document::find(key.as_str(), tree, Some(rev))?.json(&mut json, options)?;
+        match serde_json::from_slice::<Value>(&json) {
+            Ok(document) => selector.matches(&document),
+            // A document that cannot be tested, such as one with the number 1e999, is listed.
+            Err(_) => Ok(true),
         }
-        Ok(revisions)
     }
 
     /// Appends a document's row up to its sequence, which [`Self::end_row`] adds. Returns false if it has no row.
@@ -106,16 +119,20 @@ impl Rows {
             return Ok(false);
         }
         if self.mode != Mode::Continuous {
-            out.extend(if self.count == 0 { OPENING } else { ",\n" }.as_bytes());
+            let separator = if self.count == 0 { OPENING } else { ",\n" };
+            out.extend(separator.as_bytes());
         }
         self.count += 1;
         out.extend(b"{\"id\":");
         push(out, key.as_str());
-        for (nth, revision) in revisions.iter().enumerate() {
-            out.extend(if nth == 0 { r#","changes":[{"rev":"# } else { r#"},{"rev":"# }.as_bytes());
+        let mut changes = List::new(r#","changes":["#, "]");
+        for revision in &revisions {
+            changes.separate(out);
+            out.extend(br#"{"rev":"#);
             push(out, revision);
+            out.push(b'}');
         }
-        out.extend(b"}]");
+        changes.close(out);
         if tree.winner().is_some_and(|leaf| leaf.body.is_deleted) {
             out.extend(b",\"deleted\":true");
         }
@@ -129,18 +146,23 @@ impl Rows {
     pub(super) fn end_row(&self, out: &mut Vec<u8>, sequence: &Sequence) -> Result<(), CouchError> {
         out.extend(b",\"seq\":");
         push(out, &self.codec.encode(sequence)?);
-        out.extend(if self.mode == Mode::Continuous { "}\n" } else { "}" }.as_bytes());
+        out.push(b'}');
+        if self.mode == Mode::Continuous {
+            out.push(b'\n');
+        }
         Ok(())
     }
 
     /// Returns the text that would end the answer now.
     pub(super) fn ending(&self, last: &Sequence, pending: u64) -> Result<String, CouchError> {
-        let (opening, closing) = match (self.mode, self.count) {
-            (Mode::Continuous, _) => ("{", ""),
-            (_, 0) => (OPENING, "],\n"),
-            _ => ("", "\n],\n"),
+        let start = if self.mode == Mode::Continuous {
+            "{".to_owned()
+        } else if self.count == 0 {
+            format!("{OPENING}],\n")
+        } else {
+            "\n],\n".to_owned()
         };
         let last = self.codec.encode(last)?;
-        Ok(format!("{opening}{closing}\"last_seq\":\"{last}\",\"pending\":{pending}}}\n"))
+        Ok(format!("{start}\"last_seq\":\"{last}\",\"pending\":{pending}}}\n"))
     }
 }

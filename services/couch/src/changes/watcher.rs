@@ -1,8 +1,9 @@
-//! The watcher reads new changes once for all live feeds, and wakes only those whose table and key prefix they touch.
+//! A thousand devices may wait on live feeds, and a write concerns one of them. They must not all read the journal.
 //!
-//! It also tells a feed how far the journal holds nothing for it, so an idle feed never reads other tables' changes.
-//! Its task runs only while there are feeds.
+//! So the watcher reads new changes once, and wakes only the feeds whose table and key prefix they touch. It also tells
+//! a feed how far the journal holds nothing for it. Its task runs only while there are feeds.
 
+use core::ops::ControlFlow;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,12 +12,12 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 use tombolo_actors::{ChangedKeys, RestrictedRegion};
 use tombolo_causality::VersionVector;
-use tombolo_replication::TableId;
 
 use super::Subject;
 use crate::database::Database;
 
-const BATCH_ENTRIES: usize = 4_096;
+/// The entries in one read of the journal.
+const READ_ENTRIES: usize = 4_096;
 /// The pause between two reads, in which changes gather.
 const PAUSE: Duration = Duration::from_millis(2);
 
@@ -34,8 +35,7 @@ struct State {
 
 #[derive(Debug)]
 struct Waiter {
-    table: TableId,
-    prefix: String,
+    subject: Subject,
     wake: Arc<Notify>,
     /// The watcher's position before the first change that concerned it.
     woken_at: Option<VersionVector>,
@@ -54,29 +54,27 @@ impl Watcher {
         let mut state = self.state();
         let region = db.caller.region();
         if !state.is_running {
-            (state.is_running, state.position) =
-                (true, VersionVector::clone(region.view().vector()));
+            state.is_running = true;
+            state.position = VersionVector::clone(region.view().vector());
             tokio::task::spawn_local(Arc::clone(self).run(region.clone()));
         }
         state.last_id += 1;
-        let watch = Watch { watcher: Arc::clone(self), id: state.last_id, wake: Arc::default() };
-        let prefix = db.key_prefix().to_owned();
-        let wake = Arc::clone(&watch.wake);
-        state
-            .waiters
-            .insert(watch.id, Waiter { table: db.table_id(), prefix, wake, woken_at: None });
-        watch
+        let id = state.last_id;
+        let wake = Arc::default();
+        let waiter = Waiter { subject: Subject::of(db), wake: Arc::clone(&wake), woken_at: None };
+        state.waiters.insert(id, waiter);
+        Watch { watcher: Arc::clone(self), id, wake }
     }
 
     pub(super) fn subjects(&self) -> BTreeSet<Subject> {
-        self.state().waiters.values().map(|waiter| (waiter.table, waiter.prefix.clone())).collect()
+        self.state().waiters.values().map(|waiter| waiter.subject.clone()).collect()
     }
 
     async fn run(self: Arc<Self>, region: RestrictedRegion) {
         let mut position = self.state().position.clone();
         while region.await_changes(&position).await.is_ok() {
-            let changed = region.changed_keys(position, BATCH_ENTRIES).await;
-            if !self.state().advance(&changed) {
+            let changed = region.changed_keys(position, READ_ENTRIES).await;
+            if self.state().advance(&changed).is_break() {
                 return;
             }
             position = changed.next;
@@ -91,17 +89,21 @@ impl Watcher {
 }
 
 impl State {
-    /// Wakes the feeds that `changed` may concern. Returns false if the task must end.
-    fn advance(&mut self, changed: &ChangedKeys) -> bool {
-        for waiter in self.waiters.values_mut().filter(|it| it.woken_at.is_none()) {
-            if changed.may_touch(waiter.table, &waiter.prefix) {
+    /// Wakes the feeds that `changed` may concern. Ends the task if no feed is left.
+    fn advance(&mut self, changed: &ChangedKeys) -> ControlFlow<()> {
+        for waiter in self.waiters.values_mut() {
+            let Subject { table, prefix } = &waiter.subject;
+            if waiter.woken_at.is_none() && changed.may_touch(*table, prefix) {
                 waiter.woken_at = Some(self.position.clone());
                 waiter.wake.notify_one();
             }
         }
         self.position.clone_from(&changed.next);
-        self.is_running = !self.waiters.is_empty();
-        self.is_running
+        if self.waiters.is_empty() {
+            self.is_running = false;
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
     }
 }
 
@@ -112,7 +114,7 @@ impl Watch {
     }
 
     /// Returns a position up to which no change has concerned the feed since the last call.
-    /// The feed must read up to the present before the next.
+    /// The feed must read up to the present before it calls again.
     pub(super) fn reset(&self) -> VersionVector {
         let mut state = self.watcher.state();
         let woken_at = state.waiters.get_mut(&self.id).and_then(|waiter| waiter.woken_at.take());

@@ -1,4 +1,5 @@
-//! Checkpoints expire once their devices no longer use them. A device that returns compares all documents again.
+//! Every device leaves checkpoints, even a private browser window that never returns. So unused checkpoints expire.
+//! A device that does return compares all documents again.
 //!
 //! A device with nothing new reads its checkpoint and writes none. Writing it again would change its revision and its
 //! author, which decides who may show its sessions. So a read leaves a *receipt*: a local document beside the checkpoint.
@@ -22,7 +23,7 @@ use tombolo_datatypes::{Checkpoint, Crdt, DataType, ItemState, JsonText, Revisio
 use tombolo_replication::{Key, TableId};
 
 use super::{CHECKPOINT_WAIT_MAX, Members};
-use crate::changes::Feeds;
+use crate::changes::{Feeds, Subject};
 use crate::database::Database;
 use crate::error::CouchError;
 use crate::metrics::CouchMetrics;
@@ -53,6 +54,7 @@ pub(crate) struct Expiry(JoinHandle<()>);
 /// A stored local document.
 struct Local {
     key: Key,
+    /// The number of its revision, as in `0-7`.
     number: u64,
     written_ms: u64,
     kind: Kind,
@@ -138,10 +140,11 @@ async fn keep_live_regularly(region: &RestrictedRegion, feeds: &Feeds) {
     loop {
         sleep(receipt_interval(region).min(LOOK_INTERVAL)).await;
         let mut kept = Ok(());
-        for (table, prefix) in feeds.live_subjects() {
-            kept = kept.and(
-                keep_live(region.local_documents(table), &prefix, receipts_due_ms(region)).await,
-            );
+        for Subject { table, prefix } in feeds.live_subjects() {
+            let documents = region.local_documents(table);
+            let renewed = keep_live(documents, &prefix, receipts_due_ms(region)).await;
+            // A failure does not end the round, and only the first is reported.
+            kept = kept.and(renewed);
         }
         report(
             region,
@@ -152,7 +155,7 @@ async fn keep_live_regularly(region: &RestrictedRegion, feeds: &Feeds) {
 }
 
 fn report(region: &RestrictedRegion, result: Result<(), CouchError>, message: &str) {
-    // A stop closes the state before it ends the task.
+    // Errors are expected during a stop, which closes the state before it ends this task.
     if let Err(error) = result
         && region.impairment() != Some(Impairment::Stopping)
     {
@@ -176,8 +179,8 @@ async fn sweep(
     }
     let mut rest = Some(KeyRange::all());
     while let Some(range) = rest {
-        let locals;
-        (locals, rest) = documents.page(range, PAGE_ITEMS, Local::of_state).await?;
+        let (locals, unread) = documents.page(range, PAGE_ITEMS, Local::of_state).await?;
+        rest = unread;
         let expiring = locals.iter().filter(|local| local.kind != Kind::Permanent);
         let deleted =
             join_all(expiring.map(|local| delete_if_idle(documents, local, before_ms))).await;
@@ -211,16 +214,14 @@ async fn keep_live(
     let mut latest = Vec::new();
     let mut rest = Some(KeyRange::all().with_prefix(Checkpoint::key(prefix, "")));
     while let Some(range) = rest {
-        let locals;
-        (locals, rest) = documents.page(range, PAGE_ITEMS, Local::of_state).await?;
+        let (locals, unread) = documents.page(range, PAGE_ITEMS, Local::of_state).await?;
+        rest = unread;
         latest.extend(locals.into_iter().filter(|local| local.kind == Kind::Checkpoint));
         latest.sort_by_key(|local| Reverse(local.written_ms));
         latest.truncate(LIVE_CHECKPOINTS_MAX);
     }
-    join_all(latest.iter().map(|local| renew(documents, local, before_ms)))
-        .await
-        .into_iter()
-        .collect()
+    let renewals = latest.iter().map(|local| renew(documents, local, before_ms));
+    join_all(renewals).await.into_iter().collect()
 }
 
 /// Writes the receipt of a checkpoint whose last use was before `before_ms`.
@@ -242,22 +243,24 @@ async fn write_receipt(documents: LocalDocuments<'_>, key: Key) -> Result<(), Co
     Ok(())
 }
 
+impl Kind {
+    fn of(key: &Key, json: &JsonText) -> Self {
+        if key.as_str().ends_with(RECEIPT) {
+            return Self::Receipt;
+        }
+        let members: Members<'_> = serde_json::from_str(json.as_str()).unwrap_or_default();
+        let has_sequence = SEQUENCES.iter().any(|name| members.contains_key(*name));
+        if has_sequence { Self::Checkpoint } else { Self::Permanent }
+    }
+}
+
 impl Local {
     /// Returns `None` for a document with revisions, and for a deleted one.
     fn of(key: Key, tree: &RevisionsState) -> Option<Self> {
         let (root, _) = tree.cells();
         let written_ms = root.latest()?.written().stamp.millis();
         let Checkpoint { number, json } = tree.checkpoint()?;
-        let members = serde_json::from_str::<Members<'_>>(json.as_str());
-        let kind = if key.as_str().ends_with(RECEIPT) {
-            Kind::Receipt
-        } else if members
-            .is_ok_and(|members| SEQUENCES.iter().any(|name| members.contains_key(*name)))
-        {
-            Kind::Checkpoint
-        } else {
-            Kind::Permanent
-        };
+        let kind = Kind::of(&key, json);
         Some(Self { key, number: *number, written_ms, kind })
     }
 

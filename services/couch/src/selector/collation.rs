@@ -1,4 +1,4 @@
-//! Collation orders JSON values: first by type, then by content.
+//! A selector may compare any two JSON values, such as `7` and `"a"`. They are ordered by type, and then by content.
 
 use core::cmp::Ordering;
 
@@ -28,12 +28,14 @@ pub(super) fn collate(a: &Value, b: &Value) -> Ordering {
         (Value::String(a), Value::String(b)) => a.cmp(b),
         (Value::Array(a), Value::Array(b)) => {
             let mut pairs = a.iter().zip(b).map(|(a, b)| collate(a, b));
-            pairs.find(|it| it.is_ne()).unwrap_or(a.len().cmp(&b.len()))
+            pairs.find(|order| order.is_ne()).unwrap_or(a.len().cmp(&b.len()))
         }
         (Value::Object(a), Value::Object(b)) => {
-            let mut pairs =
-                a.iter().zip(b).map(|(a, b)| a.0.cmp(b.0).then_with(|| collate(a.1, b.1)));
-            pairs.find(|it| it.is_ne()).unwrap_or(a.len().cmp(&b.len()))
+            let mut pairs = a
+                .iter()
+                .zip(b)
+                .map(|((a_name, a), (b_name, b))| a_name.cmp(b_name).then_with(|| collate(a, b)));
+            pairs.find(|order| order.is_ne()).unwrap_or(a.len().cmp(&b.len()))
         }
         _ => type_rank(a).cmp(&type_rank(b)),
     }

@@ -1,4 +1,6 @@
-//! The parser checks a selector's operators, arguments and size.
+//! A selector comes from a client, and may be malformed or huge, such as a thousand nested `$not`.
+//!
+//! The parser checks its operators, their arguments and its size, before any document is tested.
 
 use core::cmp::Ordering;
 
@@ -37,8 +39,9 @@ impl Selector {
 impl Parser {
     /// Parses an object of fields and operators. Any other value stands for equality.
     fn condition(&mut self, json: &Value, depth: usize) -> Result<Selector, CouchError> {
-        let Some(members) = json.as_object().filter(|members| !members.is_empty()) else {
-            return Ok(Selector::Compare(Ordering::is_eq, json.clone()));
+        let members = match json {
+            Value::Object(members) if !members.is_empty() => members,
+            _ => return Ok(Selector::Compare(Ordering::is_eq, json.clone())),
         };
         self.terms += members.len();
         at_most(depth, SELECTOR_DEPTH_MAX, "levels")?;
@@ -47,24 +50,23 @@ impl Parser {
         terms.collect::<Result<_, _>>().map(Selector::And)
     }
 
+    /// Parses one field or operator.
     fn term(&mut self, name: &str, argument: &Value, depth: usize) -> Result<Selector, CouchError> {
-        let bad = || invalid(&format!("bad argument for operator {name}"));
+        let bad = || bad_argument(name);
         let compare = |accepts| Selector::Compare(accepts, argument.clone());
         let text = || argument.as_str().ok_or_else(bad);
         let list = || argument.as_array().ok_or_else(bad);
-        let mut nested =
-            |json: &Value| if json.is_object() { self.condition(json, depth) } else { Err(bad()) };
-        let not = |inner| Selector::Not(Box::new(inner));
         Ok(match name {
-            "$and" => Selector::And(list()?.iter().map(nested).collect::<Result<_, _>>()?),
-            "$or" => Selector::Or(list()?.iter().map(nested).collect::<Result<_, _>>()?),
-            "$nor" => Selector::And(
-                list()?.iter().map(|it| nested(it).map(not)).collect::<Result<_, _>>()?,
-            ),
-            "$not" => not(nested(argument)?),
-            "$elemMatch" => Selector::AnyElement(nested(argument)?.into()),
-            "$allMatch" => Selector::EveryElement(nested(argument)?.into()),
-            "$keyMapMatch" => Selector::AnyKey(nested(argument)?.into()),
+            "$and" => Selector::And(self.operands(name, list()?, depth)?),
+            "$or" => Selector::Or(self.operands(name, list()?, depth)?),
+            "$nor" => {
+                let operands = self.operands(name, list()?, depth)?;
+                Selector::And(operands.into_iter().map(not).collect())
+            }
+            "$not" => not(self.operand(name, argument, depth)?),
+            "$elemMatch" => Selector::AnyElement(self.operand(name, argument, depth)?.into()),
+            "$allMatch" => Selector::EveryElement(self.operand(name, argument, depth)?.into()),
+            "$keyMapMatch" => Selector::AnyKey(self.operand(name, argument, depth)?.into()),
             "$eq" => compare(Ordering::is_eq),
             "$ne" => compare(Ordering::is_ne),
             "$lt" => compare(Ordering::is_lt),
@@ -77,17 +79,34 @@ impl Parser {
             "$exists" => Selector::Exists(argument.as_bool().ok_or_else(bad)?),
             "$type" => Selector::Type(text()?.to_owned()),
             "$size" => Selector::Size(argument.as_u64().ok_or_else(bad)?),
-            "$mod" => match (list()?.len(), argument[0].as_i64(), argument[1].as_i64()) {
-                (2, Some(divisor), Some(remainder)) if divisor != 0 => {
-                    Selector::Mod { divisor, remainder }
-                }
-                _ => return Err(bad()),
-            },
+            "$mod" => modulo(list()?).ok_or_else(bad)?,
             "$beginsWith" => Selector::BeginsWith(text()?.to_owned()),
             "$regex" => self.pattern(text()?)?,
             _ if name.starts_with('$') => return Err(invalid(&format!("invalid operator {name}"))),
             _ => Selector::Field(path(name), self.condition(argument, depth)?.into()),
         })
+    }
+
+    /// Parses a condition that `operator` takes. It must be an object.
+    fn operand(
+        &mut self,
+        operator: &str,
+        json: &Value,
+        depth: usize,
+    ) -> Result<Selector, CouchError> {
+        if !json.is_object() {
+            return Err(bad_argument(operator));
+        }
+        self.condition(json, depth)
+    }
+
+    fn operands(
+        &mut self,
+        operator: &str,
+        list: &[Value],
+        depth: usize,
+    ) -> Result<Vec<Selector>, CouchError> {
+        list.iter().map(|json| self.operand(operator, json, depth)).collect()
     }
 
     fn pattern(&mut self, pattern: &str) -> Result<Selector, CouchError> {
@@ -103,6 +122,19 @@ impl Parser {
     }
 }
 
+fn not(inner: Selector) -> Selector {
+    Selector::Not(Box::new(inner))
+}
+
+fn modulo(arguments: &[Value]) -> Option<Selector> {
+    let [divisor, remainder] = arguments else { return None };
+    let divisor = divisor.as_i64()?;
+    if divisor == 0 {
+        return None;
+    }
+    Some(Selector::Mod { divisor, remainder: remainder.as_i64()? })
+}
+
 fn among(mut list: Vec<Value>) -> Selector {
     list.sort_by(collate);
     Selector::In(list)
@@ -116,7 +148,10 @@ fn path(name: &str) -> Vec<String> {
     while let Some(next) = chars.next() {
         match next {
             '.' => path.push(core::mem::take(&mut segment)),
-            '\\' => segment.push(chars.next_if(|it| matches!(it, '.' | '$')).unwrap_or(next)),
+            '\\' => {
+                let escaped = chars.next_if(|following| matches!(following, '.' | '$'));
+                segment.push(escaped.unwrap_or(next));
+            }
             _ => segment.push(next),
         }
     }
@@ -126,6 +161,10 @@ fn path(name: &str) -> Vec<String> {
 
 fn at_most(count: usize, max: usize, what: &str) -> Result<(), CouchError> {
     if count > max { Err(invalid(&format!("more than {max} {what}"))) } else { Ok(()) }
+}
+
+fn bad_argument(operator: &str) -> CouchError {
+    invalid(&format!("bad argument for operator {operator}"))
 }
 
 fn invalid(cause: &str) -> CouchError {

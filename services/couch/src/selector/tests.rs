@@ -7,6 +7,7 @@ use super::*;
 #[test]
 fn each_operator_accepts_and_rejects() {
     let document = json!({"n": 7, "s": "pear", "list": [1, 2], "map": {"a.b": null}, "$": {}});
+    let matches = |selector: &Value| Selector::parse(selector).unwrap().matches(&document);
     for (accepting, rejecting) in [
         (json!({}), json!({"n": 7, "s": "plum"})),
         (json!({"n": 7.0, "\\$": {}}), json!({"map": {}})),
@@ -30,16 +31,8 @@ fn each_operator_accepts_and_rejects() {
             json!({"map": {"$keyMapMatch": {"$eq": "a"}}}),
         ),
     ] {
-        assert_eq!(
-            Selector::parse(&accepting).unwrap().matches(&document),
-            Ok(true),
-            "{accepting}"
-        );
-        assert_eq!(
-            Selector::parse(&rejecting).unwrap().matches(&document),
-            Ok(false),
-            "{rejecting}"
-        );
+        assert_eq!(matches(&accepting), Ok(true), "{accepting}");
+        assert_eq!(matches(&rejecting), Ok(false), "{rejecting}");
     }
 }
 

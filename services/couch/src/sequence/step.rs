@@ -1,4 +1,7 @@
-//! A step finds the next documents after a sequence, with a bounded number of reads.
+//! A client may be one change behind, or a million, and the journal may no longer have them.
+//!
+//! A *step* finds the next documents after a sequence, with a bounded number of reads. It takes their keys from the
+//! journal if that is cheaper, and otherwise scans the table.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +10,14 @@ use tombolo_replication::Key;
 
 use super::{Order, Pass, Place, Sequence};
 
-/// The entries in one read of the journal or the table. A pass of no more documents is in update order.
+/// The entries in one read of the journal or the table. A pass with at most so many documents is in update order.
 pub(crate) const STEP_ENTRIES: usize = 256;
 
 /// The reads of the journal in which a step must find its pass again. After them it scans the table.
 const RESUMING_READS: usize = 8;
+
+/// A step takes at least this fraction of a read's entries, and from the journal at most this multiple.
+const STEP_SIZE_FACTOR: usize = 4;
 
 /// One region's view of the documents that a client may read.
 pub(crate) trait Source {
@@ -96,6 +102,7 @@ impl Sequence {
         wanted: usize,
     ) -> Result<Step, S::Error> {
         if self.is_doubtful && !source.has_quarantine() {
+            // The client may lack a change that was quarantined, so it starts again.
             self = Self::default();
         }
         self.is_doubtful = source.has_quarantine();
@@ -105,9 +112,9 @@ impl Sequence {
             None => self.begin(source, goal)?,
         };
         pass.is_from_journal = keys.is_some();
-        // Each step decodes a bulk write anew, so it takes more of that than of a scan.
-        let most = if pass.is_from_journal { 4 * S::ENTRIES } else { S::ENTRIES };
-        let count = wanted.clamp(S::ENTRIES.div_ceil(4), most);
+        // Each step decodes a bulk write in the journal anew, so such steps are larger.
+        let most = if pass.is_from_journal { STEP_SIZE_FACTOR * S::ENTRIES } else { S::ENTRIES };
+        let count = wanted.clamp(S::ENTRIES.div_ceil(STEP_SIZE_FACTOR), most);
         let Found { mut entries, unfinished } = match keys {
             Some(keys) => pass.look_up(source, keys, count)?,
             None => pass.scan(source, count)?,
@@ -119,8 +126,7 @@ impl Sequence {
         match unfinished {
             Some(key) => {
                 let passed = pass.passed.saturating_add(count as u64);
-                end.pass =
-                    Some(Pass { cursor: Some(Place { rank: 0, key }), passed, ..pass.clone() });
+                end.pass = Some(Pass { cursor: Some(Place::by_key(key)), passed, ..pass.clone() });
             }
             None => end.base.join(&pass.target),
         }
@@ -133,14 +139,17 @@ impl Sequence {
         source: &S,
         goal: &VersionVector,
     ) -> Result<(Pass, Option<BTreeSet<Key>>), S::Error> {
-        let is_shorter = |size: u64| size.max(S::ENTRIES as u64) < self.backlog(goal);
-        let prefers_table = self.base.is_empty() || source.size().is_some_and(is_shorter);
-        let part = if prefers_table { None } else { source.journal(&self.base, goal)? };
+        let is_table_shorter =
+            source.size().is_some_and(|size| size.max(S::ENTRIES as u64) < self.backlog(goal));
         let mut target = goal.clone();
-        let keys = part.map(|part| {
+        let mut keys = None;
+        if !self.is_first()
+            && !is_table_shorter
+            && let Some(part) = source.journal(&self.base, goal)?
+        {
             target.meet(&part.next);
-            part.touched.into_iter().map(|(_, key)| key).collect()
-        });
+            keys = Some(part.touched.into_iter().map(|(_, key)| key).collect());
+        }
         let order = Order::Update { seen: VersionVector::new() };
         Ok((Pass { target, is_from_journal: keys.is_some(), order, cursor: None, passed: 0 }, keys))
     }
@@ -154,33 +163,50 @@ impl Sequence {
     ) -> Result<(Pass, Option<BTreeSet<Key>>), S::Error> {
         // The rest of the pass comes from this region, so it can promise no more than this region has.
         pass.target.meet(goal);
-        if matches!(&pass.order, Order::Update { seen } if !source.vector().descends(seen)) {
+        if let Order::Update { seen } = &pass.order
+            && !source.vector().descends(seen)
+        {
             pass.restart_by_key();
         }
-        if pass.is_from_journal {
-            let mut position = self.base.clone();
-            let mut keys = BTreeSet::new();
-            for _ in 0..RESUMING_READS {
-                let Some(JournalPart { touched, next }) = source.journal(&position, goal)? else {
-                    break;
-                };
-                let within = touched.into_iter().filter(|(dot, _)| pass.target.contains(dot));
-                keys.extend(within.map(|(_, key)| key));
-                if next.descends(&pass.target) {
-                    return Ok((pass, Some(keys)));
-                }
-                position = next;
-            }
+        if !pass.is_from_journal {
+            return Ok((pass, None));
         }
-        Ok((pass, None))
+        let keys = self.journal_keys(&pass.target, source, goal)?;
+        Ok((pass, keys))
+    }
+
+    /// Returns the keys that changed between the base and `target`, if a few reads of the journal find them all.
+    fn journal_keys<S: Source>(
+        &self,
+        target: &VersionVector,
+        source: &S,
+        goal: &VersionVector,
+    ) -> Result<Option<BTreeSet<Key>>, S::Error> {
+        let mut position = self.base.clone();
+        let mut keys = BTreeSet::new();
+        for _ in 0..RESUMING_READS {
+            let Some(JournalPart { touched, next }) = source.journal(&position, goal)? else {
+                break;
+            };
+            let within = touched.into_iter().filter(|(dot, _)| target.contains(dot));
+            keys.extend(within.map(|(_, key)| key));
+            if next.descends(target) {
+                return Ok(Some(keys));
+            }
+            position = next;
+        }
+        Ok(None)
     }
 }
 
 impl Pass {
     fn restart_by_key(&mut self) {
-        (self.order, self.cursor, self.passed) = (Order::Key, None, 0);
+        self.order = Order::Key;
+        self.cursor = None;
+        self.passed = 0;
     }
 
+    /// Reads the documents of `keys`: all of them in update order, or else the next `count`.
     fn look_up<S: Source>(
         &mut self,
         source: &S,
@@ -192,7 +218,9 @@ impl Pass {
         }
         let mut unfinished = None;
         if self.order == Order::Key {
-            keys.retain(|key| self.cursor.as_ref().is_none_or(|cursor| *key > cursor.key));
+            if let Some(cursor) = &self.cursor {
+                keys.retain(|key| *key > cursor.key);
+            }
             if keys.len() > count {
                 keys = keys.into_iter().take(count).collect();
                 unfinished = keys.last().cloned();
@@ -202,6 +230,7 @@ impl Pass {
         Ok(Found { entries: entries.collect::<Result<_, _>>()?, unfinished })
     }
 
+    /// Scans the table: all of it in update order, or else the next `count` documents.
     fn scan<S: Source>(&mut self, source: &S, count: usize) -> Result<Found, S::Error> {
         let mut entries = if self.order == Order::Key {
             source.scan(self.cursor.as_ref().map(|cursor| &cursor.key), count + 1)?
@@ -213,8 +242,11 @@ impl Pass {
             self.restart_by_key();
             entries
         };
-        let unfinished = (entries.len() > count).then(|| entries[count - 1].key.clone());
+        if entries.len() <= count {
+            return Ok(Found { entries, unfinished: None });
+        }
         entries.truncate(count);
+        let unfinished = entries.last().map(|entry| entry.key.clone());
         Ok(Found { entries, unfinished })
     }
 
@@ -224,14 +256,16 @@ impl Pass {
             for entry in &*entries {
                 seen.join(&entry.context);
             }
-            entries.retain(|entry| Some(self.place(entry)) > self.cursor);
+            if let Some(cursor) = &self.cursor {
+                entries.retain(|entry| self.place(entry) > *cursor);
+            }
             entries.sort_by_cached_key(|entry| self.place(entry));
         }
     }
 
     fn place(&self, entry: &Entry) -> Place {
         match self.order {
-            Order::Key => Place { rank: 0, key: entry.key.clone() },
+            Order::Key => Place::by_key(entry.key.clone()),
             Order::Update { .. } => entry.place_by_update(&self.target),
         }
     }
@@ -250,14 +284,15 @@ impl Step {
 
     /// Estimates how many of `size` documents are left before `goal`. It is 0 only if none is.
     pub(crate) fn pending(&self, goal: &VersionVector, size: Option<u64>) -> u64 {
+        let in_step = self.entries.len() as u64;
+        if self.end.covers(goal) {
+            return in_step;
+        }
         let later = match (&self.end.pass, size) {
-            _ if self.end.covers(goal) => 0,
-            (Some(pass), Some(size)) if !pass.is_from_journal => {
-                size.saturating_sub(pass.passed).max(1)
-            }
-            _ => self.end.backlog(goal).max(1),
+            (Some(pass), Some(size)) if !pass.is_from_journal => size.saturating_sub(pass.passed),
+            _ => self.end.backlog(goal),
         };
-        self.entries.len() as u64 + later
+        in_step + later.max(1)
     }
 }
 
@@ -267,7 +302,8 @@ impl Iterator for Step {
     fn next(&mut self) -> Option<Entry> {
         let entry = self.entries.next()?;
         let pass = self.at.pass.as_mut()?;
-        (pass.cursor, pass.passed) = (Some(pass.place(&entry)), pass.passed.saturating_add(1));
+        pass.cursor = Some(pass.place(&entry));
+        pass.passed = pass.passed.saturating_add(1);
         Some(entry)
     }
 }

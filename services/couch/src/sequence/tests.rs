@@ -51,6 +51,14 @@ impl Region {
         self.apply(Change { dot, stamp, keys });
     }
 
+    /// Applies the first `count` of the changes that the region lacks.
+    fn receive(&mut self, mut offered: Vec<Change>, count: usize) {
+        offered.retain(|change| !self.vector.contains(&change.dot));
+        for change in offered.into_iter().take(count) {
+            self.apply(change);
+        }
+    }
+
     fn apply(&mut self, change: Change) {
         self.vector.learn(change.dot);
         self.changes.push(change);
@@ -86,14 +94,16 @@ impl Source for Region {
     ) -> Result<Option<JournalPart>, Infallible> {
         let (released, kept) = self.changes.split_at(self.released);
         let mut part = JournalPart { touched: Vec::new(), next: since.clone() };
-        for change in kept.iter().filter(|it| !since.contains(&it.dot) && goal.contains(&it.dot)) {
+        let is_wanted = |dot| !since.contains(dot) && goal.contains(dot);
+        for change in kept.iter().filter(|change| is_wanted(&change.dot)) {
             if part.touched.len() >= Self::ENTRIES {
                 break;
             }
             part.touched.extend(change.keys.iter().map(|key| (change.dot, key.clone())));
             part.next.learn(change.dot);
         }
-        Ok(released.iter().all(|change| since.contains(&change.dot)).then_some(part))
+        let has_gap = released.iter().any(|change| !since.contains(&change.dot));
+        Ok(if has_gap { None } else { Some(part) })
     }
 
     fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<Entry>, Infallible> {
@@ -103,7 +113,7 @@ impl Source for Region {
     }
 
     fn get(&self, key: &Key) -> Result<Option<Entry>, Infallible> {
-        let writes = self.writes().filter(|(_, it)| *it == key);
+        let writes = self.writes().filter(|(_, written)| *written == key);
         let writes: BTreeMap<_, _> = writes.map(|(change, _)| (change.dot, change.stamp)).collect();
         let context = writes.keys().map(|dot| (dot.replica, dot.seq)).collect();
         // The rule must not rely on stamps that grow.
@@ -129,16 +139,12 @@ impl Client {
                 self.received.extend(writes.map(|(change, key)| (change.dot, key.clone())));
                 page.push_str(entry.key.as_str());
             }
-            self.since =
-                codec(1, "").decode(&codec(1, "").encode(step.sequence()).unwrap()).unwrap();
+            let text = codec(1, "").encode(step.sequence()).unwrap();
+            self.since = codec(1, "").decode(&text).unwrap();
             assert_eq!(&self.since, step.sequence());
             if self.since.covers(&region.vector) {
-                for (change, key) in region.writes().filter(|_| !region.has_quarantine()) {
-                    assert!(
-                        self.received.contains(&(change.dot, key.clone())),
-                        "{key:?} lacks {}",
-                        change.dot
-                    );
+                if !region.has_quarantine() {
+                    self.assert_has_all_of(region);
                 }
                 return page;
             }
@@ -147,6 +153,12 @@ impl Client {
             }
         }
         panic!("the page does not end");
+    }
+
+    fn assert_has_all_of(&self, region: &Region) {
+        for (Change { dot, .. }, key) in region.writes() {
+            assert!(self.received.contains(&(*dot, key.clone())), "{key:?} lacks {dot}");
+        }
     }
 }
 
@@ -193,15 +205,13 @@ proptest! {
             match event {
                 Event::Write { stamp, keys } => regions[at].write(at, stamp, keys.iter().map(|key| key % documents)),
                 Event::Receive { from, count } => {
-                    let new = regions[from].changes.iter().filter(|it| !regions[at].vector.contains(&it.dot));
-                    for change in new.take(count).cloned().collect::<Vec<_>>() {
-                        regions[at].apply(change);
-                    }
+                    let offered = regions[from].changes.clone();
+                    regions[at].receive(offered, count);
                 }
                 Event::Read { limit } => drop(client.read(&regions[at], limit)),
                 Event::Release => regions[at].released = regions[at].changes.len(),
                 Event::Estimate(size) => regions[at].size = size,
-                Event::Quarantine => regions[at].quarantined = regions[at].changes.last().map(|it| it.dot),
+                Event::Quarantine => regions[at].quarantined = regions[at].changes.last().map(|change| change.dot),
                 Event::Repair => regions[at].quarantined = None,
             }
         }

@@ -1,7 +1,8 @@
-//! A sequence travels as `NUMBER-BASE64`. shared/protocol/FORMAT.md gives the bytes.
+//! A client may bring the sequence of a dropped database, of another user or of another server. Trusting it would
+//! skip documents.
 //!
-//! Its checksum also covers the table's id and the client's key prefix. So a sequence of a dropped database, of
-//! another user or of another server fails it, and the client starts from the beginning.
+//! So a sequence's checksum also covers the table's id and the client's key prefix. If it fails, the client starts from
+//! the beginning. A sequence travels as `NUMBER-BASE64`, and shared/protocol/FORMAT.md gives the bytes.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -17,16 +18,26 @@ const CHECKSUM_BYTES: usize = 6;
 
 /// The encoder and decoder for one table and key prefix.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Codec([u8; blake3::KEY_LEN]);
+pub(crate) struct Codec {
+    checksum_key: [u8; blake3::KEY_LEN],
+}
 
 #[derive(Serialize, Deserialize)]
 struct SequenceV1<'a> {
     format: u8,
-    /// Each replica's entry in `base`, `target` and `seen`.
-    vectors: Vec<(ReplicaId, [u64; 3])>,
+    vectors: Vec<ReplicaV1>,
     is_doubtful: bool,
     #[serde(borrow)]
     pass: Option<PassV1<'a>>,
+}
+
+/// One replica's entry in each vector.
+#[derive(Serialize, Deserialize)]
+struct ReplicaV1 {
+    replica: ReplicaId,
+    base: u64,
+    target: u64,
+    seen: u64,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -40,14 +51,17 @@ struct PassV1<'a> {
 
 impl Codec {
     pub(crate) fn new(TableId(dot): TableId, key_prefix: &str) -> Self {
-        Self(blake3::hash(format!("{} {} {key_prefix}", dot.replica, dot.seq).as_bytes()).into())
+        let subject = format!("{} {} {key_prefix}", dot.replica, dot.seq);
+        Self { checksum_key: blake3::hash(subject.as_bytes()).into() }
     }
 
     /// Returns text that needs no escaping in JSON or in a URL. Clients show its number as progress.
     pub(crate) fn encode(&self, sequence: &Sequence) -> Result<String, CouchError> {
         let mut bytes = to_bytes(sequence).map_err(CouchError::internal)?;
-        bytes.extend_from_slice(&blake3::keyed_hash(&self.0, &bytes).as_bytes()[..CHECKSUM_BYTES]);
-        let mut text = format!("{}-", Sequence::default().backlog(&sequence.base));
+        let hash = blake3::keyed_hash(&self.checksum_key, &bytes);
+        bytes.extend_from_slice(&hash.as_bytes()[..CHECKSUM_BYTES]);
+        let progress = Sequence::default().backlog(&sequence.base);
+        let mut text = format!("{progress}-");
         URL_SAFE_NO_PAD.encode_string(bytes, &mut text);
         Ok(text)
     }
@@ -68,7 +82,7 @@ impl Codec {
         let (_, encoded) = text.split_once('-')?;
         let bytes = URL_SAFE_NO_PAD.decode(encoded).ok()?;
         let (bytes, sum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
-        if !blake3::keyed_hash(&self.0, bytes).as_bytes().starts_with(sum) {
+        if !blake3::keyed_hash(&self.checksum_key, bytes).as_bytes().starts_with(sum) {
             return None;
         }
         from_bytes(bytes)
@@ -77,21 +91,23 @@ impl Codec {
 
 fn to_bytes(Sequence { base, pass, is_doubtful }: &Sequence) -> postcard::Result<Vec<u8>> {
     let none = &VersionVector::new();
-    let columns = match pass {
-        None => [base, none, none],
-        Some(Pass { target, order: Order::Key, .. }) => [base, target, none],
-        Some(Pass { target, order: Order::Update { seen }, .. }) => [base, target, seen],
+    let target = pass.as_ref().map_or(none, |pass| &pass.target);
+    let seen = match pass {
+        Some(Pass { order: Order::Update { seen }, .. }) => seen,
+        _ => none,
     };
-    let mut all = VersionVector::new();
-    for column in columns {
-        all.join(column);
-    }
+    let mut all = base.clone();
+    all.join(target);
+    all.join(seen);
+    let vectors = all.iter().map(|(replica, _)| ReplicaV1 {
+        replica,
+        base: base.get(&replica),
+        target: target.get(&replica),
+        seen: seen.get(&replica),
+    });
     postcard::to_stdvec(&SequenceV1 {
         format: FORMAT,
-        vectors: all
-            .iter()
-            .map(|(replica, _)| (replica, columns.map(|it| it.get(&replica))))
-            .collect(),
+        vectors: vectors.collect(),
         is_doubtful: *is_doubtful,
         pass: pass.as_ref().map(|pass| PassV1 {
             is_from_journal: pass.is_from_journal,
@@ -107,23 +123,25 @@ fn from_bytes(bytes: &[u8]) -> Option<Sequence> {
     if format != FORMAT || vectors.len() > tombolo_replication::Streams::REPLICAS_MAX {
         return None;
     }
-    let column = |nth: usize| vectors.iter().map(|(replica, seqs)| (*replica, seqs[nth])).collect();
+    let base = vectors.iter().map(|row| (row.replica, row.base)).collect();
+    let target = vectors.iter().map(|row| (row.replica, row.target)).collect();
+    let seen = vectors.iter().map(|row| (row.replica, row.seen)).collect();
     let pass = pass.map(|pass| Pass {
-        target: column(1),
+        target,
         is_from_journal: pass.is_from_journal,
-        order: if pass.is_by_key { Order::Key } else { Order::Update { seen: column(2) } },
+        order: if pass.is_by_key { Order::Key } else { Order::Update { seen } },
         cursor: pass.cursor.and_then(|(rank, key)| Some(Place { rank, key: Key::new(key).ok()? })),
         passed: pass.passed,
     });
-    Some(Sequence { base: column(0), pass, is_doubtful })
+    Some(Sequence { base, pass, is_doubtful })
 }
 
 /// Decodes `bytes` as text and as the content of a forged sequence. Panics unless the result round-trips.
 pub(crate) fn fuzz(bytes: &[u8]) {
-    let codec = Codec([0; blake3::KEY_LEN]);
-    for sequence in
-        codec.decode(&String::from_utf8_lossy(bytes)).into_iter().chain(from_bytes(bytes))
-    {
+    let codec = Codec { checksum_key: [0; blake3::KEY_LEN] };
+    let decoded = codec.decode(&String::from_utf8_lossy(bytes)).ok();
+    let forged = from_bytes(bytes);
+    for sequence in [decoded, forged].into_iter().flatten() {
         assert_eq!(codec.encode(&sequence).and_then(|text| codec.decode(&text)), Ok(sequence));
     }
 }

@@ -1,4 +1,6 @@
-//! An attachment arrives as base64, as a part after the document, or as a stub that names stored bytes.
+//! An attachment arrives in one of three forms, which this module reads and checks against its digest.
+//!
+//! `{"data":"YQ=="}` holds base64, `{"follows":true}` names a part after the document, and `{"stub":true}` names stored bytes.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -51,22 +53,24 @@ impl Parser {
         object: &RawValue,
     ) -> Result<BTreeMap<String, DraftAttachment>, CouchError> {
         let mut attachments = BTreeMap::new();
+        let bytes_max = self.limits.attachments_bytes_max;
         let mut bytes_total = 0;
         raw::members(object, "_attachments", |name, value| {
             self.count_reference()?;
             check_name(&name)?;
             let sent = Sent::deserialize(value)?;
             // The digest of a compressed attachment is not that of the stored bytes.
-            let digest = sent.digest.clone().filter(|_| sent.encoding == Encoding::Identity);
+            let digest = match sent.encoding {
+                Encoding::Identity => sent.digest.clone(),
+                Encoding::Gzip => None,
+            };
             let attachment = if sent.stub {
                 DraftAttachment::Stub { digest }
             } else {
                 let bytes = self.bytes(&name, &sent)?;
                 bytes_total += bytes.len();
-                if bytes_total > self.limits.attachments_bytes_max {
-                    return Err(CouchError::attachments_too_large(
-                        self.limits.attachments_bytes_max,
-                    ));
+                if bytes_total > bytes_max {
+                    return Err(CouchError::attachments_too_large(bytes_max));
                 }
                 let attachment = inline(&name, sent.content_type, &bytes, digest.as_deref())?;
                 DraftAttachment::Inline(Attachment { revpos: sent.revpos, ..attachment })
@@ -82,21 +86,21 @@ impl Parser {
     fn bytes(&mut self, name: &str, sent: &Sent<'_>) -> Result<Bytes, CouchError> {
         let invalid = |fault| CouchError::bad_request(format!("Attachment {name:?} {fault}"));
         if !sent.follows {
-            let Base64(text) =
-                sent.data.as_ref().ok_or_else(|| invalid("needs `data`, `stub` or `follows`"))?;
-            return Ok(STANDARD
-                .decode(text.as_bytes())
-                .map_err(|_| invalid("is not valid base64"))?
-                .into());
+            let Some(Base64(text)) = &sent.data else {
+                return Err(invalid("needs `data`, `stub` or `follows`"));
+            };
+            let decoded = STANDARD.decode(text.as_bytes());
+            return decoded.map(Bytes::from).map_err(|_| invalid("is not valid base64"));
         }
-        let named = self.parts.iter().position(|it| it.filename.as_deref() == Some(name));
+        // If no part has the attachment's name, parts follow in the order of the document.
+        let named = self.parts.iter().position(|part| part.filename.as_deref() == Some(name));
         let part = self.parts.remove(named.unwrap_or(0)).ok_or_else(|| invalid("has no part"))?;
         if sent.encoding == Encoding::Gzip {
             checked_digest(name, &part.body, sent.digest.as_deref())?;
             return gzip::decompress(name, &part.body, self.limits.attachments_bytes_max)
                 .map(Bytes::from);
         }
-        if sent.length.is_some_and(|it| it != part.body.len()) {
+        if sent.length.is_some_and(|length| length != part.body.len()) {
             return Err(invalid("does not have its `length`"));
         }
         Ok(part.body)
@@ -131,7 +135,7 @@ pub(crate) fn inline(
 
 fn checked_digest(name: &str, bytes: &[u8], expected: Option<&str>) -> Result<String, CouchError> {
     let digest = format!("md5-{}", STANDARD.encode(Md5::digest(bytes)));
-    if expected.is_some_and(|it| it.starts_with("md5-") && it != digest) {
+    if expected.is_some_and(|expected| expected.starts_with("md5-") && expected != digest) {
         return Err(CouchError::invalid(
             "content_md5_mismatch",
             format!("Attachment {name:?} does not match its digest"),

@@ -6,6 +6,14 @@ use miniz_oxide::inflate::{TINFLStatus, decompress_to_vec_with_limit};
 
 use crate::error::CouchError;
 
+/// The two bytes that identify gzip, and the number of the method "deflate".
+const MAGIC: [u8; 3] = [0x1f, 0x8b, 8];
+/// The time, the extra flags and the operating system, which follow the flags.
+const IGNORED_HEADER_BYTES: usize = 6;
+const HEADER_CRC_BYTES: usize = 2;
+const CRC_BYTES: usize = 4;
+
+// The flags that announce optional fields of the header.
 const HAS_HEADER_CRC: u8 = 2;
 const HAS_EXTRA: u8 = 4;
 const HAS_NAME: u8 = 8;
@@ -18,38 +26,42 @@ pub(super) fn decompress(
 ) -> Result<Vec<u8>, CouchError> {
     let invalid = || CouchError::bad_request(format!("Attachment {name:?} is not one gzip stream"));
     let (deflated, length) = unframe(bytes).ok_or_else(invalid)?;
-    match decompress_to_vec_with_limit(deflated, bytes_max) {
-        // A stream that also ends one byte earlier has another after it.
-        Ok(plain)
-            if u32::try_from(plain.len()) == Ok(length)
-                && decompress_to_vec_with_limit(&deflated[..deflated.len() - 1], bytes_max)
-                    .is_err() =>
-        {
-            Ok(plain)
-        }
+    let plain = match decompress_to_vec_with_limit(deflated, bytes_max) {
+        Ok(plain) => plain,
         Err(error) if error.status == TINFLStatus::HasMoreOutput => {
-            Err(CouchError::attachments_too_large(bytes_max))
+            return Err(CouchError::attachments_too_large(bytes_max));
         }
-        _ => Err(invalid()),
+        Err(_) => return Err(invalid()),
+    };
+    if u32::try_from(plain.len()) != Ok(length) {
+        return Err(invalid());
     }
+    // If the stream is whole without the last byte, other bytes follow it.
+    if decompress_to_vec_with_limit(&deflated[..deflated.len() - 1], bytes_max).is_ok() {
+        return Err(invalid());
+    }
+    Ok(plain)
 }
 
 /// Returns the bytes between header and trailer, and the length that the trailer declares.
 fn unframe(bytes: &[u8]) -> Option<(&[u8], u32)> {
-    let ([0x1f, 0x8b, 8, flags, ..], mut rest) = bytes.split_first_chunk::<10>()? else {
-        return None;
-    };
+    let (flags, rest) = bytes.strip_prefix(&MAGIC)?.split_first()?;
+    let mut rest = rest.get(IGNORED_HEADER_BYTES..)?;
     if flags & HAS_EXTRA != 0 {
         let (length, extra) = rest.split_first_chunk()?;
         rest = extra.get(usize::from(u16::from_le_bytes(*length))..)?;
     }
-    for _ in 0..(flags & (HAS_NAME | HAS_COMMENT)).count_ones() {
-        rest = &rest[memchr::memchr(0, rest)? + 1..];
+    for text_field in [HAS_NAME, HAS_COMMENT] {
+        if flags & text_field != 0 {
+            let terminator = memchr::memchr(0, rest)?;
+            rest = &rest[terminator + 1..];
+        }
     }
     if flags & HAS_HEADER_CRC != 0 {
-        rest = rest.get(2..)?;
+        rest = rest.get(HEADER_CRC_BYTES..)?;
     }
-    let (deflated, [_, _, _, _, length @ ..]) = rest.split_last_chunk::<8>()?;
+    let (rest, length) = rest.split_last_chunk()?;
+    let (deflated, _crc) = rest.split_last_chunk::<CRC_BYTES>()?;
     Some((deflated, u32::from_le_bytes(*length)))
 }
 

@@ -10,7 +10,7 @@ fn parser() -> Parser {
 }
 
 fn refusal(document: &serde_json::Value) -> Option<&'static str> {
-    parser().single(document.to_string().as_bytes()).err().map(|it| it.error)
+    parser().single(document.to_string().as_bytes()).err().map(|refusal| refusal.error)
 }
 
 #[test]
@@ -20,7 +20,8 @@ fn a_body_keeps_its_numbers_and_order_and_loses_its_special_members() {
         "_revisions":{"start":5,"ids":["e","d"]},"_deleted":true}"#;
     let Submission { id, ancestry, draft, .. } = parser().single(text).unwrap();
     assert_eq!(draft.json.as_str(), r#"{"z":1.10,"a":{"_b":[1e999,12345678901234567890123]}}"#);
-    assert_eq!((id.as_deref(), draft.is_deleted), (Some("a"), true));
+    assert_eq!(id.as_deref(), Some("a"));
+    assert!(draft.is_deleted);
     assert_eq!(ancestry, ["5-e".parse().unwrap(), "4-d".parse().unwrap()]);
 }
 
@@ -49,12 +50,15 @@ fn a_malformed_document_gets_couchdb_s_error() {
 #[test]
 fn a_revision_s_body_and_attachments_are_limited() {
     let body = |length| refusal(&json!({"a": "x".repeat(length)}));
-    assert_eq!((body(92), body(93)), (None, Some("document_too_large")));
+    assert_eq!(body(92), None);
+    assert_eq!(body(93), Some("document_too_large"));
     let pair =
         |data| refusal(&json!({"_attachments": {"a": {"data": "AAAA"}, "b": {"data": data}}}));
-    assert_eq!((pair("AAAA"), pair("AAAAAA==")), (None, Some("attachment_too_large")));
+    assert_eq!(pair("AAAA"), None);
+    assert_eq!(pair("AAAAAA=="), Some("attachment_too_large"));
     let name = |length| refusal(&json!({"_attachments": {"x".repeat(length): {"data": ""}}}));
-    assert_eq!((name(1_024), name(1_025)), (None, Some("bad_request")));
+    assert_eq!(name(1_024), None);
+    assert_eq!(name(1_025), Some("bad_request"));
 }
 
 #[test]
@@ -62,7 +66,8 @@ fn a_bulk_is_limited_in_documents_and_references() {
     let bulk = |count| {
         parser().bulk(format!(r#"{{"docs":[{}]}}"#, vec!["{}"; count].join(",")).as_bytes())
     };
-    assert_eq!(bulk(BULK_DOCUMENTS_MAX).unwrap().0.len(), BULK_DOCUMENTS_MAX);
+    let (submissions, _) = bulk(BULK_DOCUMENTS_MAX).unwrap();
+    assert_eq!(submissions.len(), BULK_DOCUMENTS_MAX);
     assert_eq!(bulk(BULK_DOCUMENTS_MAX + 1).unwrap_err().error, "too_large");
 
     let mut parser = Parser { references: REFERENCES_MAX - 1, ..parser() };
