@@ -14,29 +14,30 @@ use tombolo_datatypes::{ItemState, RevisionsState};
 use tombolo_replication::Key;
 use tombolo_replication::index::Direction;
 
-use crate::changes::{Feeds, Summary};
-use crate::database::Database;
+use crate::body;
+use crate::changes::{DatabaseSummary, Feeds};
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::query::Query;
+use crate::render::{self, RenderOptions};
 use crate::reply::{CHUNK_BYTES, Remaining, push};
-use crate::selection::{Listing, Selection, Slice};
-use crate::{body, render};
+use crate::selection::{DocumentSelection, SelectionSlice, SlicedAnswer};
 
 /// The documents that one slice reads, deleted and skipped ones included.
 const SLICE_DOCUMENTS: usize = 1_024;
 
 struct AllDocs {
-    wanted: Wanted,
-    rows: Rows,
+    wanted: WantedIds,
+    rows: AllDocsRows,
 }
 
 /// The documents that are left to read.
-enum Wanted {
+enum WantedIds {
     Range(KeyRange),
     Keys(std::vec::IntoIter<Box<RawValue>>),
 }
 
-struct Rows {
+struct AllDocsRows {
     /// The text before the first row, until it is written.
     opening: Option<String>,
     /// The rows that are still to be left out.
@@ -44,11 +45,11 @@ struct Rows {
     /// The most rows that may still be written.
     limit: u64,
     /// The form of `doc`, if rows have one.
-    document: Option<render::Options>,
+    document: Option<RenderOptions>,
 }
 
 pub(crate) async fn answer(
-    db: Database,
+    db: CouchDatabase,
     mut query: Query,
     request: &mut MountRequest<'_>,
     feeds: &Feeds,
@@ -57,22 +58,22 @@ pub(crate) async fn answer(
         let posted: BTreeMap<String, Box<RawValue>> = body::json(request).await?;
         query.extend(posted.into_iter().map(|(name, json)| (name, json.get().to_owned())));
     }
-    let wanted = Wanted::of(&query)?;
+    let wanted = WantedIds::of(&query)?;
     let skip = query.number("skip")?.unwrap_or(0);
     let limit = query.number("limit")?.unwrap_or(u64::MAX);
-    let document = render::Options::of_included_documents(&query)?;
-    let Summary { live, update_seq, .. } = feeds.summary(&db).await?;
+    let document = RenderOptions::of_included_documents(&query)?;
+    let DatabaseSummary { live, update_seq, .. } = feeds.summary(&db).await?;
     let sequence = if query.flag("update_seq")? {
         format!(r#""update_seq":"{update_seq}","#)
     } else {
         String::new()
     };
     let opening = Some(format!(r#"{{"total_rows":{live},"offset":{skip},{sequence}"rows":["#));
-    let listing = AllDocs { wanted, rows: Rows { opening, skip, limit, document } };
-    Selection::of(&db, None).answer(Box::new(listing)).await
+    let listing = AllDocs { wanted, rows: AllDocsRows { opening, skip, limit, document } };
+    DocumentSelection::of(&db, None).answer(Box::new(listing)).await
 }
 
-impl Wanted {
+impl WantedIds {
     fn of(query: &Query) -> Result<Self, CouchError> {
         let start = bound(query, ["startkey", "start_key", "key"])?;
         let end = bound(query, ["endkey", "end_key", "key"])?;
@@ -125,12 +126,16 @@ fn bound(query: &Query, names: [&str; 3]) -> Result<Option<String>, CouchError> 
     }))
 }
 
-impl Listing for AllDocs {
-    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<Remaining, CouchError> {
+impl SlicedAnswer for AllDocs {
+    fn fill(
+        &mut self,
+        slice: &SelectionSlice<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<Remaining, CouchError> {
         let Self { wanted, rows } = self;
         let remaining = match wanted {
-            Wanted::Range(range) => rows.add_range(slice, range, out)?,
-            Wanted::Keys(keys) => rows.add_keys(slice, keys, out)?,
+            WantedIds::Range(range) => rows.add_range(slice, range, out)?,
+            WantedIds::Keys(keys) => rows.add_keys(slice, keys, out)?,
         };
         if remaining == Remaining::More && rows.limit > 0 {
             return Ok(Remaining::More);
@@ -141,11 +146,11 @@ impl Listing for AllDocs {
     }
 }
 
-impl Rows {
+impl AllDocsRows {
     /// Appends the rows at the start of `range`, and leaves the rest in it.
     fn add_range(
         &mut self,
-        slice: &Slice<'_>,
+        slice: &SelectionSlice<'_>,
         range: &mut KeyRange,
         out: &mut Vec<u8>,
     ) -> Result<Remaining, CouchError> {
@@ -167,7 +172,7 @@ impl Rows {
     /// Appends the rows of the next `keys`. A key that is no valid id gets the row of a missing document.
     fn add_keys(
         &mut self,
-        slice: &Slice<'_>,
+        slice: &SelectionSlice<'_>,
         keys: impl Iterator<Item = Box<RawValue>>,
         out: &mut Vec<u8>,
     ) -> Result<Remaining, CouchError> {

@@ -17,17 +17,17 @@ use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{Attachment, DraftAttachment, RevisionDraft};
 use tombolo_replication::access::Scope;
 
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::plan::Plan;
+use crate::plan::WritePlan;
 use crate::query::Query;
-use crate::render::{self, Document};
+use crate::render::{self, StoredRevision};
 use crate::reply::BINARY;
-use crate::submission::{self, Mode, Submission};
+use crate::submission::{self, Submission, WriteMode};
 use crate::{body, documents};
 
 pub(crate) async fn get(
-    db: &Database,
+    db: &CouchDatabase,
     id: &str,
     name: &str,
     query: &Query,
@@ -36,7 +36,7 @@ pub(crate) async fn get(
     db.fetch_one(id).await?;
     let tree = db.tree(&db.view().await?, id)?;
     let rev = query.revision("rev")?;
-    let document = Document::find(id, &tree, rev.as_ref())?;
+    let document = StoredRevision::find(id, &tree, rev.as_ref())?;
     let attachment = document.body.attachments.get(name).ok_or_else(missing)?;
     serve(attachment, request.headers())
 }
@@ -85,7 +85,7 @@ fn satisfiable(range: &ByteRangeSpec, length: usize) -> Result<RangeInclusive<us
 
 /// Adds, replaces or deletes an attachment, in a new revision of its document.
 pub(crate) async fn write(
-    db: Database,
+    db: CouchDatabase,
     id: String,
     name: String,
     query: &Query,
@@ -100,7 +100,7 @@ pub(crate) async fn write(
         if draft.attachments.remove(&name).is_none() {
             return Err(if rev.is_some() { missing() } else { CouchError::conflict() });
         }
-        let plan = Plan::single(db, Submission::new(id, rev, draft), Mode::Edit)?;
+        let plan = WritePlan::single(db, Submission::new(id, rev, draft), WriteMode::Edit)?;
         return documents::write(plan, StatusCode::OK).await;
     }
     let content_type = body::content_type(request).map(str::to_owned);
@@ -109,7 +109,7 @@ pub(crate) async fn write(
     let plan = body::read(request, bytes_max, move |bytes| {
         let attachment = submission::inline(&name, content_type, bytes, digest.as_deref())?;
         draft.attachments.insert(name, DraftAttachment::Inline(attachment));
-        Plan::single(db, Submission::new(id, rev, draft), Mode::Edit)
+        WritePlan::single(db, Submission::new(id, rev, draft), WriteMode::Edit)
     });
     let plan = plan.await.map_err(|error| match error.status {
         StatusCode::PAYLOAD_TOO_LARGE => CouchError::attachments_too_large(bytes_max),
@@ -119,7 +119,7 @@ pub(crate) async fn write(
 }
 
 /// Returns a live copy of the leaf `rev`, or an empty document.
-fn draft(db: &Database, id: &str, rev: Option<&str>) -> Result<RevisionDraft, CouchError> {
+fn draft(db: &CouchDatabase, id: &str, rev: Option<&str>) -> Result<RevisionDraft, CouchError> {
     let tree = db.tree(&db.latest_view(Scope::Write)?, id)?;
     let draft = match rev {
         Some(rev) => tree.leaf(&rev.parse()?).ok_or_else(CouchError::conflict)?.body.to_draft(),

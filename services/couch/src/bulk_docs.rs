@@ -10,14 +10,14 @@ use tombolo_api::mount::{MountRequest, Shortage};
 use tombolo_replication::access::Scope;
 
 use crate::body::{self, DOCUMENTS_BYTES_MAX};
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::plan::{Outcome, Plan};
+use crate::plan::{SubmissionResult, WritePlan};
 use crate::reply;
-use crate::submission::{Mode, Parser, Submission};
+use crate::submission::{Submission, SubmissionParser, WriteMode};
 
 #[derive(Serialize)]
-struct Row<'a> {
+struct ResultRow<'a> {
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     ok: bool,
     id: &'a str,
@@ -28,23 +28,23 @@ struct Row<'a> {
 }
 
 pub(crate) async fn answer(
-    db: Database,
+    db: CouchDatabase,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.caller.check_scope(Scope::Write)?;
     body::require_json(request)?;
-    let parser = Parser::new(db.limits());
+    let parser = SubmissionParser::new(db.limits());
     let (submissions, mode) =
         body::read(request, DOCUMENTS_BYTES_MAX, |bytes| parser.bulk(bytes)).await?;
     request.admit_entries(submissions.len())?;
     let mut outcomes = write(&db, submissions, mode).await?;
-    if mode == Mode::Replicate {
+    if mode == WriteMode::Replicate {
         outcomes.retain(|outcome| outcome.error.is_some());
     }
     if let Some(fault) = fault_of_request(&outcomes) {
         return Err(fault.clone());
     }
-    let rows = outcomes.iter().map(|Outcome { id, rev, error, .. }| Row {
+    let rows = outcomes.iter().map(|SubmissionResult { id, rev, error, .. }| ResultRow {
         ok: error.is_none(),
         id,
         rev: rev.as_deref(),
@@ -60,7 +60,7 @@ pub(crate) async fn answer(
 ///
 /// A replicator never repeats a refused document. So a fault of the server must fail the request, unless that
 /// would hide a new revision.
-fn fault_of_request(outcomes: &[Outcome]) -> Option<&CouchError> {
+fn fault_of_request(outcomes: &[SubmissionResult]) -> Option<&CouchError> {
     if outcomes.iter().any(|outcome| outcome.error.is_none()) {
         return None;
     }
@@ -70,10 +70,10 @@ fn fault_of_request(outcomes: &[Outcome]) -> Option<&CouchError> {
 
 /// Writes the submissions in as many plans as they need, which is nearly always one.
 async fn write(
-    db: &Database,
+    db: &CouchDatabase,
     submissions: Vec<Submission>,
-    mode: Mode,
-) -> Result<Vec<Outcome>, CouchError> {
+    mode: WriteMode,
+) -> Result<Vec<SubmissionResult>, CouchError> {
     let ids: Vec<_> =
         submissions.iter().map(|submission| submission.id.clone().unwrap_or_default()).collect();
     db.fetch(&mut ids.iter().map(String::as_str)).await?;
@@ -81,16 +81,17 @@ async fn write(
     let mut outcomes = Vec::new();
     while outcomes.len() < ids.len() {
         let db = db.clone();
-        let planned = blocking(move || (Plan::new(db, &mut rest, mode), rest));
+        let planned = blocking(move || (WritePlan::new(db, &mut rest, mode), rest));
         let (plan, unplanned) = planned.await.map_err(CouchError::internal)?;
         rest = unplanned;
         match plan {
             Ok(plan) => outcomes.extend(plan.execute().await),
-            Err(error) if outcomes.is_empty() || mode == Mode::Replicate => return Err(error),
+            Err(error) if outcomes.is_empty() || mode == WriteMode::Replicate => return Err(error),
             // The client must still learn the revisions that earlier plans have made.
             Err(error) => {
                 let skipped = ids[outcomes.len()..].iter();
-                outcomes.extend(skipped.map(|id| Outcome::skipped(id.clone(), error.clone())));
+                outcomes
+                    .extend(skipped.map(|id| SubmissionResult::skipped(id.clone(), error.clone())));
             }
         }
     }

@@ -12,73 +12,73 @@ use tombolo_datatypes::{RevisionId, RevisionsState};
 use tombolo_replication::access::Scope;
 
 use crate::body;
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::query::{Query, revisions};
-use crate::render::{self, Document, Options};
-use crate::reply::{self, JSON, List, Remaining};
+use crate::render::{self, RenderOptions, StoredRevision};
+use crate::reply::{self, JSON, JsonList, Remaining};
 
 #[derive(Deserialize)]
 #[serde(expecting = "an object with `docs`")]
-struct Body {
-    docs: Vec<Wanted>,
+struct BulkGetBody {
+    docs: Vec<WantedDocument>,
 }
 
 #[derive(Deserialize)]
 #[serde(expecting = "an object with `id`")]
-struct Wanted {
+struct WantedDocument {
     id: String,
     rev: Option<String>,
     atts_since: Option<Vec<String>>,
 }
 
-struct Results {
-    db: Database,
-    options: Options,
+struct BulkGetAnswer {
+    db: CouchDatabase,
+    options: RenderOptions,
     /// True if each named revision stands for the leaves that descend from it.
     is_latest: bool,
-    wanted: IntoIter<Wanted>,
-    list: List,
+    wanted: IntoIter<WantedDocument>,
+    list: JsonList,
     /// The last entry that was found. The next one often names the same document.
-    entry: Option<Entry>,
+    entry: Option<FoundRevisions>,
 }
 
-struct Entry {
+struct FoundRevisions {
     id: String,
     tree: RevisionsState,
-    options: Options,
+    options: RenderOptions,
     /// The revisions that are still to be written.
     revs: IntoIter<RevisionId>,
 }
 
 pub(crate) async fn answer(
-    db: Database,
+    db: CouchDatabase,
     query: &Query,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.meet_read_level().await?;
-    let Body { docs } = body::json(request).await?;
+    let BulkGetBody { docs } = body::json(request).await?;
     request.admit_entries(docs.len())?;
     db.fetch(&mut docs.iter().map(|wanted| wanted.id.as_str())).await?;
-    let mut results = Results {
+    let mut results = BulkGetAnswer {
         db,
-        options: Options::of(query)?,
+        options: RenderOptions::of(query)?,
         is_latest: query.flag("latest")?,
         wanted: docs.into_iter(),
-        list: List::new(r#"{"results":["#, "]}\n"),
+        list: JsonList::new(r#"{"results":["#, "]}\n"),
         entry: None,
     };
     reply::chunked(JSON, move |out| results.write_next(out))
 }
 
-impl Results {
+impl BulkGetAnswer {
     /// Appends the next revision of the current entry, or else begins the next entry.
     fn write_next(&mut self, out: &mut Vec<u8>) -> Result<Remaining, CouchError> {
-        if let Some(Entry { id, tree, options, revs }) = &mut self.entry
+        if let Some(FoundRevisions { id, tree, options, revs }) = &mut self.entry
             && let Some(rev) = revs.next()
         {
             out.extend_from_slice(br#"{"ok":"#);
-            Document::find(id, tree, Some(&rev))?.json(out, options)?;
+            StoredRevision::find(id, tree, Some(&rev))?.json(out, options)?;
             out.extend_from_slice(if revs.len() > 0 { b"}," } else { b"}]}" });
             self.db.metrics.read.inc();
             return Ok(Remaining::More);
@@ -107,7 +107,10 @@ impl Results {
     }
 
     /// Returns an entry with at least one revision.
-    fn find(&mut self, Wanted { id, rev, atts_since }: &Wanted) -> Result<Entry, CouchError> {
+    fn find(
+        &mut self,
+        WantedDocument { id, rev, atts_since }: &WantedDocument,
+    ) -> Result<FoundRevisions, CouchError> {
         let tree = match self.entry.take() {
             Some(last) if last.id == *id => last.tree,
             _ => self.db.tree(&self.db.latest_view(Scope::Read)?, id)?,
@@ -126,6 +129,6 @@ impl Results {
         {
             *known = revisions(sent)?;
         }
-        Ok(Entry { id: id.clone(), tree, options, revs: revs.into_iter() })
+        Ok(FoundRevisions { id: id.clone(), tree, options, revs: revs.into_iter() })
     }
 }

@@ -19,28 +19,28 @@ use tombolo_api::mount::MountRequest;
 use tombolo_causality::VersionVector;
 use tombolo_replication::TableId;
 
-use self::counts::Counts;
-pub(crate) use self::counts::Summary;
-use self::descending::Descending;
-use self::live::Live;
-use self::page::Page;
-use self::rows::{Mode, Rows};
+pub(crate) use self::counts::DatabaseSummary;
+use self::counts::DocumentCounts;
+use self::descending::DescendingFeed;
+use self::live::LiveFeed;
+use self::page::ChangesPage;
+use self::rows::{FeedMode, FeedRows};
 use self::watcher::Watcher;
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::query::Query;
-use crate::selection::Selection;
+use crate::selection::DocumentSelection;
 use crate::sequence::Sequence;
 
 /// The documents of one table whose ids have one prefix. Their callers share one count.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Subject {
+pub(crate) struct TablePrefix {
     pub(crate) table: TableId,
     pub(crate) prefix: String,
 }
 
-impl Subject {
-    fn of(db: &Database) -> Self {
+impl TablePrefix {
+    fn of(db: &CouchDatabase) -> Self {
         Self { table: db.table_id(), prefix: db.key_prefix().to_owned() }
     }
 }
@@ -48,38 +48,38 @@ impl Subject {
 /// The state that the feeds of all databases share.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Feeds {
-    counts: Arc<Counts>,
+    counts: Arc<DocumentCounts>,
     watcher: Arc<Watcher>,
 }
 
 impl Feeds {
     /// Counts the documents that the caller may read.
-    pub(crate) async fn summary(&self, db: &Database) -> Result<Summary, CouchError> {
+    pub(crate) async fn summary(&self, db: &CouchDatabase) -> Result<DatabaseSummary, CouchError> {
         self.counts.summary(db).await
     }
 
-    /// Returns the subjects that have a live feed.
-    pub(crate) fn live_subjects(&self) -> BTreeSet<Subject> {
-        self.watcher.subjects()
+    /// Returns the prefixes that have a live feed.
+    pub(crate) fn live_prefixes(&self) -> BTreeSet<TablePrefix> {
+        self.watcher.prefixes()
     }
 }
 
 pub(crate) async fn answer(
-    db: Database,
+    db: CouchDatabase,
     query: Query,
     request: &mut MountRequest<'_>,
     feeds: &Feeds,
 ) -> Result<HttpResponse, CouchError> {
     let now = VersionVector::clone(db.view().await?.vector());
-    let all = Selection::of(&db, feeds.counts.last_size(&db));
+    let all = DocumentSelection::of(&db, feeds.counts.last_size(&db));
     let (mut selection, selector) = filter::apply(all, &db, &query, request).await?;
-    let mode = Mode::of(&query)?;
+    let mode = FeedMode::of(&query)?;
     let codec = db.codec();
-    let rows = Rows::new(&query, mode, codec, selector)?;
+    let rows = FeedRows::new(&query, mode, codec, selector)?;
     let limit = query.number("limit")?.unwrap_or(u64::MAX);
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     if query.flag("descending")? {
-        return selection.answer(Box::new(Descending::new(rows, now, limit))).await;
+        return selection.answer(Box::new(DescendingFeed::new(rows, now, limit))).await;
     }
     let since = match query.text("since").map(|text| text.trim_matches('"')) {
         None | Some("") => Sequence::default(),
@@ -91,11 +91,11 @@ pub(crate) async fn answer(
         // The size tells which costs less: a scan of the caller's documents, or a read of all users' changes.
         selection.estimate(feeds.counts.size(&db, backlog).await?);
     }
-    let page = Box::new(Page::new(rows, since, limit));
+    let page = Box::new(ChangesPage::new(rows, since, limit));
     match mode {
-        Mode::Normal => selection.answer(page).await,
-        Mode::LongPoll | Mode::Continuous => {
-            Live::new(db, selection, &query, &feeds.watcher)?.answer(page).await
+        FeedMode::Normal => selection.answer(page).await,
+        FeedMode::LongPoll | FeedMode::Continuous => {
+            LiveFeed::new(db, selection, &query, &feeds.watcher)?.answer(page).await
         }
     }
 }

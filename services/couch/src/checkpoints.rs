@@ -19,7 +19,7 @@ use tombolo_datatypes::{Cell, Checkpoint, Crdt, JsonText, Presence, RevisionsSta
 use tombolo_replication::access::Scope;
 
 pub(crate) use self::expiry::Expiry;
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 
 /// The longest wait for the region that wrote a checkpoint.
@@ -28,7 +28,7 @@ const CHECKPOINT_WAIT_MAX: Duration = Duration::from_secs(2);
 const SESSION: &str = "session_id";
 const HISTORY: &str = "history";
 
-type Members<'a> = BTreeMap<String, &'a RawValue>;
+type JsonMembers<'a> = BTreeMap<String, &'a RawValue>;
 
 /// Returns the start that `key` shares with all local documents of its key prefix, or `None` for a document's key.
 pub(crate) fn local_prefix(key: &str) -> Option<&str> {
@@ -38,7 +38,7 @@ pub(crate) fn local_prefix(key: &str) -> Option<&str> {
 }
 
 /// Returns the local document `id` as this region may show it.
-pub(crate) async fn read(db: &Database, id: &str) -> Result<Option<Checkpoint>, CouchError> {
+pub(crate) async fn read(db: &CouchDatabase, id: &str) -> Result<Option<Checkpoint>, CouchError> {
     let region = db.caller.region();
     let mut tree = db.tree(&db.view().await?, id)?;
     // This region has all that was pushed to the trusted replica.
@@ -64,7 +64,7 @@ pub(crate) async fn read(db: &Database, id: &str) -> Result<Option<Checkpoint>, 
 
 /// Returns what to store for the local document `json`, which replaces the one in `tree`.
 pub(crate) fn to_store(
-    db: &Database,
+    db: &CouchDatabase,
     tree: &RevisionsState,
     json: JsonText,
 ) -> Result<JsonText, CouchError> {
@@ -85,15 +85,15 @@ fn author(tree: &RevisionsState) -> Option<ReplicaId> {
 
 /// The checkpoint of a push by PouchDB or by CouchDB's replicator.
 struct Push<'a> {
-    members: Members<'a>,
+    members: JsonMembers<'a>,
     /// An entry for each session, the newest first.
     history: Vec<&'a RawValue>,
 }
 
 impl<'a> Push<'a> {
     /// Returns `None` for the checkpoint of a pull, and for an application's own local document.
-    fn parse(db: &Database, json: &'a JsonText) -> Option<Self> {
-        let members: Members<'a> = serde_json::from_str(json.as_str()).ok()?;
+    fn parse(db: &CouchDatabase, json: &'a JsonText) -> Option<Self> {
+        let members: JsonMembers<'a> = serde_json::from_str(json.as_str()).ok()?;
         let sequence = members.get("last_seq").or(members.get("source_last_seq"))?;
         let codec = db.codec();
         let is_pull = serde_json::from_str::<String>(sequence.get())
@@ -105,7 +105,8 @@ impl<'a> Push<'a> {
         Some(Self { history: serde_json::from_str(history.get()).ok()?, members })
     }
 
-    /// Removes the sessions. The sequence stays: it holds for this region, and serves a client that keeps no checkpoint itself.
+    /// Removes the sessions. The sequence stays: it holds for this region, and serves a client that keeps no
+    /// checkpoint itself.
     fn without_sessions(mut self) -> Result<JsonText, CouchError> {
         self.members.remove(SESSION);
         self.history.clear();
@@ -119,7 +120,7 @@ impl<'a> Push<'a> {
 
     fn into_json(self) -> Result<JsonText, CouchError> {
         let history = to_raw_value(&self.history).map_err(CouchError::internal)?;
-        let mut members: Members<'_> = self.members;
+        let mut members: JsonMembers<'_> = self.members;
         members.insert(HISTORY.to_owned(), &history);
         let text = serde_json::to_vec(&members).map_err(CouchError::internal)?;
         JsonText::parse(&text).map_err(CouchError::internal)

@@ -10,12 +10,12 @@ use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::ENTRIES_MAX;
 
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 
 /// Compacts one batch of documents after the other, and returns when all are done.
 pub(crate) async fn run(
-    mut db: Database,
+    mut db: CouchDatabase,
     request: &mut MountRequest<'_>,
 ) -> Result<(), CouchError> {
     db.caller.check_scope(Scope::Write)?;
@@ -35,7 +35,7 @@ pub(crate) async fn run(
 }
 
 /// Returns the keys to compact at the start of `range`, and the rest of the range.
-fn page(db: &Database, range: KeyRange) -> Result<(Vec<Key>, Option<KeyRange>), CouchError> {
+fn page(db: &CouchDatabase, range: KeyRange) -> Result<(Vec<Key>, Option<KeyRange>), CouchError> {
     let view = db.latest_view(Scope::Write)?;
     let mut keys = Vec::new();
     let mut last = None;

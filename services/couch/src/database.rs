@@ -14,18 +14,18 @@ use tombolo_replication::{Key, TableDefinition, TableId};
 
 use crate::error::CouchError;
 use crate::metrics::CouchMetrics;
-use crate::sequence::Codec;
-use crate::submission::Limits;
+use crate::sequence::SequenceCodec;
+use crate::submission::RevisionLimits;
 
 /// A handle on a database. It holds no view, so a stream may keep it.
 #[derive(Clone, Debug)]
-pub(crate) struct Database {
+pub(crate) struct CouchDatabase {
     pub(crate) caller: Caller,
     pub(crate) metrics: Arc<CouchMetrics>,
     pub(crate) table: Arc<TableDefinition>,
 }
 
-impl Database {
+impl CouchDatabase {
     pub(crate) fn open(
         mut caller: Caller,
         name: &str,
@@ -54,8 +54,8 @@ impl Database {
     }
 
     /// Returns the codec of the caller's sequences.
-    pub(crate) fn codec(&self) -> Codec {
-        Codec::new(self.table_id(), self.key_prefix())
+    pub(crate) fn codec(&self) -> SequenceCodec {
+        SequenceCodec::new(self.table_id(), self.key_prefix())
     }
 
     /// Waits until later views meet the table's read level. It fails if the caller may not read.
@@ -104,9 +104,9 @@ impl Database {
         }
     }
 
-    pub(crate) fn limits(&self) -> Limits {
+    pub(crate) fn limits(&self) -> RevisionLimits {
         let limits = self.caller.region().settings().item_limits();
-        Limits {
+        RevisionLimits {
             json_bytes_max: limits.value_bytes_max,
             attachments_bytes_max: RevisionsState::attachment_bytes_max(&limits),
         }

@@ -14,17 +14,17 @@ use tombolo_replication::access::Scope;
 
 use crate::body::{self, DOCUMENTS_BYTES_MAX};
 use crate::checkpoints;
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::multipart::{self, Writer};
-use crate::plan::{Outcome, Plan};
+use crate::multipart::{self, MultipartWriter};
+use crate::plan::{SubmissionResult, WritePlan};
 use crate::query::Query;
-use crate::render::{self, Document, Options, TypedBody};
-use crate::reply::{self, JSON, List, Remaining};
-use crate::submission::{Mode, Parser, Submission};
+use crate::render::{self, RenderOptions, StoredRevision, TypedBody};
+use crate::reply::{self, JSON, JsonList, Remaining};
+use crate::submission::{Submission, SubmissionParser, WriteMode};
 
 pub(crate) async fn get(
-    db: Database,
+    db: CouchDatabase,
     id: String,
     query: &Query,
     request: &MountRequest<'_>,
@@ -35,7 +35,7 @@ pub(crate) async fn get(
         return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, &checkpoint)));
     }
     let tree = db.tree(&db.view().await?, &id)?;
-    let options = Options::of(query)?;
+    let options = RenderOptions::of(query)?;
     let metrics = &db.metrics;
     if let Some(revs) = open_revisions(&tree, query)? {
         let stored = revs.iter().filter(|rev| tree.body(rev).is_some());
@@ -49,7 +49,7 @@ pub(crate) async fn get(
     if query.flag("latest")? {
         rev = rev.and_then(|rev| render::latest(&tree, rev).into_iter().next());
     }
-    let document = Document::find(&id, &tree, rev.as_ref())?;
+    let document = StoredRevision::find(&id, &tree, rev.as_ref())?;
     let TypedBody { content_type, bytes } = if accepts(request, "multipart/related") {
         document.related(&options)?
     } else {
@@ -87,17 +87,17 @@ fn as_array(
     id: String,
     tree: RevisionsState,
     revs: Vec<RevisionId>,
-    options: Options,
+    options: RenderOptions,
 ) -> Result<HttpResponse, CouchError> {
     let mut revs = revs.into_iter();
-    let mut list = List::new("[", "]\n");
+    let mut list = JsonList::new("[", "]\n");
     reply::chunked(JSON, move |out| {
         let Some(rev) = revs.next() else {
             list.close(out);
             return Ok(Remaining::Nothing);
         };
         list.separate(out);
-        if let Ok(document) = Document::find(&id, &tree, Some(&rev)) {
+        if let Ok(document) = StoredRevision::find(&id, &tree, Some(&rev)) {
             out.extend_from_slice(br#"{"ok":"#);
             document.json(out, &options)?;
             out.push(b'}');
@@ -112,18 +112,18 @@ fn as_parts(
     id: String,
     tree: RevisionsState,
     revs: Vec<RevisionId>,
-    mut options: Options,
+    mut options: RenderOptions,
 ) -> Result<HttpResponse, CouchError> {
     // CouchDB's replicator expects the attachments without asking.
     options.attachments_since.get_or_insert_default();
     let mut revs = revs.into_iter();
-    let writer = Writer::new();
+    let writer = MultipartWriter::new();
     reply::chunked(&format!("multipart/mixed; boundary=\"{}\"", writer.boundary()), move |out| {
         let Some(rev) = revs.next() else {
             writer.finish(out);
             return Ok(Remaining::Nothing);
         };
-        let TypedBody { content_type, bytes } = match Document::find(&id, &tree, Some(&rev)) {
+        let TypedBody { content_type, bytes } = match StoredRevision::find(&id, &tree, Some(&rev)) {
             Ok(document) => document.related(&options)?,
             Err(_) => TypedBody {
                 content_type: format!("{JSON}; error=\"true\""),
@@ -137,7 +137,7 @@ fn as_parts(
 
 /// Writes a document. Without `id`, it is posted to the database.
 pub(crate) async fn put(
-    db: Database,
+    db: CouchDatabase,
     id: Option<String>,
     query: &Query,
     request: &mut MountRequest<'_>,
@@ -146,7 +146,7 @@ pub(crate) async fn put(
     if id.is_none() {
         body::require_json(request)?;
     }
-    let mode = Mode::from_new_edits(query.flag_or("new_edits", true)?);
+    let mode = WriteMode::from_new_edits(query.flag_or("new_edits", true)?);
     let rev = named_revision(query, request)?;
     let boundary = match body::content_type(request) {
         Some(header) if body::has_type(request, "multipart/related") => {
@@ -155,20 +155,20 @@ pub(crate) async fn put(
         _ => None,
     };
     let plan = body::read(request, DOCUMENTS_BYTES_MAX, move |bytes| {
-        let mut parser = Parser::new(db.limits());
+        let mut parser = SubmissionParser::new(db.limits());
         let sent = match boundary {
             Some(boundary) => parser.related(bytes, &boundary)?,
             None => parser.single(bytes)?,
         };
         let id = id.or(sent.id);
         let rev = agreed(rev, sent.rev)?;
-        Plan::single(db, Submission { id, rev, ..sent }, mode)
+        WritePlan::single(db, Submission { id, rev, ..sent }, mode)
     });
     write(plan.await?, StatusCode::CREATED).await
 }
 
 pub(crate) async fn delete(
-    db: Database,
+    db: CouchDatabase,
     id: String,
     query: &Query,
     request: &MountRequest<'_>,
@@ -178,17 +178,17 @@ pub(crate) async fn delete(
     let tree = db.tree(&db.latest_view(Scope::Write)?, &id)?;
     if tree.checkpoint().is_none() && (rev.is_none() || tree.winner().is_none()) {
         // A document that is missing or deleted gets 404, and no conflict.
-        Document::find(&id, &tree, None)?;
+        StoredRevision::find(&id, &tree, None)?;
     }
     let deletion = Submission::new(id, rev, RevisionDraft::deletion());
-    write(Plan::single(db, deletion, Mode::Edit)?, StatusCode::OK).await
+    write(WritePlan::single(db, deletion, WriteMode::Edit)?, StatusCode::OK).await
 }
 
 /// Executes a plan for one document, and answers with its revision.
-pub(crate) async fn write(plan: Plan, status: StatusCode) -> Result<HttpResponse, CouchError> {
+pub(crate) async fn write(plan: WritePlan, status: StatusCode) -> Result<HttpResponse, CouchError> {
     match plan.execute().await.pop() {
-        Some(Outcome { error: Some(error), .. }) => Err(error),
-        Some(Outcome { id, rev: Some(rev), .. }) => {
+        Some(SubmissionResult { error: Some(error), .. }) => Err(error),
+        Some(SubmissionResult { id, rev: Some(rev), .. }) => {
             let response = reply::json(status, &json!({"ok": true, "id": id, "rev": rev}));
             Ok(reply::tagged(response, &rev))
         }

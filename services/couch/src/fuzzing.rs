@@ -4,9 +4,9 @@ use actix_web::web::Bytes;
 use tombolo_datatypes::{JsonText, RevisionsState};
 
 use crate::query::Query;
-use crate::render::Options;
-use crate::route::Route;
-use crate::submission::{Limits, Parser, Submission};
+use crate::render::RenderOptions;
+use crate::route::CouchRoute;
+use crate::submission::{RevisionLimits, Submission, SubmissionParser};
 use crate::{multipart, selector, sequence};
 
 /// Gives `bytes` to every parser, and returns the reasons of the refusals.
@@ -20,11 +20,11 @@ pub fn parse_all(bytes: &[u8]) -> Vec<String> {
     sequence::fuzz(bytes);
     let text = String::from_utf8_lossy(bytes);
     let results = [
-        Options::of(&Query::parse(&text)).map(drop),
+        RenderOptions::of(&Query::parse(&text)).map(drop),
         parser().single(bytes).map(check),
         parser().related(&Bytes::copy_from_slice(bytes), "b").map(check),
         parser().bulk(bytes).map(|(submissions, _)| submissions.into_iter().for_each(check)),
-        Route::parse(&text).map(drop),
+        CouchRoute::parse(&text).map(drop),
     ];
     let mut reasons = Vec::new();
     for error in results.into_iter().filter_map(Result::err) {
@@ -34,8 +34,11 @@ pub fn parse_all(bytes: &[u8]) -> Vec<String> {
     reasons
 }
 
-fn parser() -> Parser {
-    Parser::new(Limits { json_bytes_max: 1 << 20, attachments_bytes_max: 1 << 16 })
+fn parser() -> SubmissionParser {
+    SubmissionParser::new(RevisionLimits {
+        json_bytes_max: 1 << 20,
+        attachments_bytes_max: 1 << 16,
+    })
 }
 
 /// Panics unless the body parses to itself again, and can be a first revision.

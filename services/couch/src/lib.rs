@@ -51,12 +51,12 @@ use tombolo_datatypes::DataType;
 
 use self::changes::Feeds;
 use self::checkpoints::Expiry;
-use self::database::Database;
+use self::database::CouchDatabase;
 use self::error::CouchError;
 pub use self::metrics::CouchMetrics;
 use self::query::Query;
 pub use self::render::replicated_revision;
-use self::route::{Resource, Route, ServerCall};
+use self::route::{CouchRoute, DatabaseResource, ServerCall};
 
 /// A replicator starts anew when this changes. No restart or change of region requires that.
 const INSTANCE_START_TIME: &str = "0";
@@ -84,8 +84,8 @@ impl Couch {
 
     async fn dispatch(&self, request: &mut MountRequest<'_>) -> Result<HttpResponse, CouchError> {
         let method = request.method();
-        let route = Route::parse(request.path());
-        if route == Ok(Route::Server(ServerCall::Session)) && method == Method::POST {
+        let route = CouchRoute::parse(request.path());
+        if route == Ok(CouchRoute::Server(ServerCall::Session)) && method == Method::POST {
             // On this status, CouchDB's replicator falls back to basic authentication.
             return Err(CouchError::not_found(
                 "Cookies are not supported; send a token as the password",
@@ -99,12 +99,12 @@ impl Couch {
             return Ok(method_not_allowed(route.methods()));
         }
         match route {
-            Route::Server(call) => server::answer(call, &self.uuid, &caller, &query),
-            Route::Database(name, Resource::Root) if method == Method::PUT => {
+            CouchRoute::Server(call) => server::answer(call, &self.uuid, &caller, &query),
+            CouchRoute::Database(name, DatabaseResource::Root) if method == Method::PUT => {
                 create(&name, &query, request).await
             }
-            Route::Database(name, resource) => {
-                let db = Database::open(caller, &name, Arc::clone(&self.metrics))?;
+            CouchRoute::Database(name, resource) => {
+                let db = CouchDatabase::open(caller, &name, Arc::clone(&self.metrics))?;
                 self.serve(db, resource, query, request).await
             }
         }
@@ -112,43 +112,51 @@ impl Couch {
 
     async fn serve(
         &self,
-        db: Database,
-        resource: Resource,
+        db: CouchDatabase,
+        resource: DatabaseResource,
         query: Query,
         request: &mut MountRequest<'_>,
     ) -> Result<HttpResponse, CouchError> {
         match (resource, request.method().as_str()) {
-            (Resource::Root, "POST") => documents::put(db, None, &query, request).await,
-            (Resource::Root, "DELETE") => delete(&db, &query, request).await,
-            (Resource::Root, _) => self.describe(&db).await,
-            (Resource::Document(id), "PUT") => documents::put(db, Some(id), &query, request).await,
-            (Resource::Document(id), "DELETE") => documents::delete(db, id, &query, request).await,
-            (Resource::Document(id), _) => documents::get(db, id, &query, request).await,
-            (Resource::Attachment { id, name }, "PUT" | "DELETE") => {
+            (DatabaseResource::Root, "POST") => documents::put(db, None, &query, request).await,
+            (DatabaseResource::Root, "DELETE") => delete(&db, &query, request).await,
+            (DatabaseResource::Root, _) => self.describe(&db).await,
+            (DatabaseResource::Document(id), "PUT") => {
+                documents::put(db, Some(id), &query, request).await
+            }
+            (DatabaseResource::Document(id), "DELETE") => {
+                documents::delete(db, id, &query, request).await
+            }
+            (DatabaseResource::Document(id), _) => documents::get(db, id, &query, request).await,
+            (DatabaseResource::Attachment { id, name }, "PUT" | "DELETE") => {
                 attachments::write(db, id, name, &query, request).await
             }
-            (Resource::Attachment { id, name }, _) => {
+            (DatabaseResource::Attachment { id, name }, _) => {
                 attachments::get(&db, &id, &name, &query, request).await
             }
-            (Resource::AllDocs, _) => all_docs::answer(db, query, request, &self.feeds).await,
-            (Resource::Changes, _) => changes::answer(db, query, request, &self.feeds).await,
-            (Resource::BulkDocs, _) => bulk_docs::answer(db, request).await,
-            (Resource::BulkGet, _) => bulk_get::answer(db, &query, request).await,
-            (Resource::RevsDiff, _) => revs_diff::answer(db, request).await,
-            (Resource::Compact, _) => {
+            (DatabaseResource::AllDocs, _) => {
+                all_docs::answer(db, query, request, &self.feeds).await
+            }
+            (DatabaseResource::Changes, _) => {
+                changes::answer(db, query, request, &self.feeds).await
+            }
+            (DatabaseResource::BulkDocs, _) => bulk_docs::answer(db, request).await,
+            (DatabaseResource::BulkGet, _) => bulk_get::answer(db, &query, request).await,
+            (DatabaseResource::RevsDiff, _) => revs_diff::answer(db, request).await,
+            (DatabaseResource::Compact, _) => {
                 compaction::run(db, request).await?;
                 Ok(reply::ok(StatusCode::ACCEPTED))
             }
-            (Resource::ViewCleanup, _) => Ok(reply::ok(StatusCode::ACCEPTED)),
+            (DatabaseResource::ViewCleanup, _) => Ok(reply::ok(StatusCode::ACCEPTED)),
             // Every write is durable before its answer.
-            (Resource::EnsureFullCommit, _) => {
+            (DatabaseResource::EnsureFullCommit, _) => {
                 let done = json!({"ok": true, "instance_start_time": INSTANCE_START_TIME});
                 Ok(reply::json(StatusCode::CREATED, &done))
             }
         }
     }
 
-    async fn describe(&self, db: &Database) -> Result<HttpResponse, CouchError> {
+    async fn describe(&self, db: &CouchDatabase) -> Result<HttpResponse, CouchError> {
         let summary = self.feeds.summary(db).await?;
         let description = json!({
             "db_name": db.name(),
@@ -211,7 +219,7 @@ async fn create(
 }
 
 async fn delete(
-    db: &Database,
+    db: &CouchDatabase,
     query: &Query,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {

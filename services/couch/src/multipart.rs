@@ -17,14 +17,14 @@ const CRLF: &[u8] = b"\r\n";
 
 /// One part of a request's body.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Part {
+pub(crate) struct MimePart {
     pub(crate) filename: Option<String>,
     pub(crate) body: Bytes,
 }
 
 /// The writer of one multipart body.
 #[derive(Debug)]
-pub(crate) struct Writer {
+pub(crate) struct MultipartWriter {
     boundary: String,
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn boundary(content_type: &str) -> Result<&str, CouchError> {
 }
 
 /// Splits `body` into its parts, without copying them.
-pub(crate) fn parse(body: &Bytes, boundary: &str) -> Result<Vec<Part>, CouchError> {
+pub(crate) fn parse(body: &Bytes, boundary: &str) -> Result<Vec<MimePart>, CouchError> {
     let delimiter = format!("\r\n--{boundary}").into_bytes();
     let finder = Finder::new(&delimiter);
     let find = |bytes| finder.find(bytes).ok_or_else(|| malformed("a boundary is missing"));
@@ -70,14 +70,14 @@ fn skip_line_end(bytes: &[u8]) -> Result<&[u8], CouchError> {
 }
 
 /// Parses a part of `body`. `bytes` includes the next delimiter's line break, which may end an empty part's headers.
-fn parse_part(body: &Bytes, bytes: &[u8]) -> Result<Part, CouchError> {
+fn parse_part(body: &Bytes, bytes: &[u8]) -> Result<MimePart, CouchError> {
     let mut headers = [httparse::EMPTY_HEADER; PART_HEADERS_MAX];
     let parsed = httparse::parse_headers(bytes, &mut headers);
     let Ok(httparse::Status::Complete((start, headers))) = parsed else {
         return Err(malformed("a part has invalid or too many headers"));
     };
     let end = bytes.len() - CRLF.len();
-    Ok(Part { filename: filename(headers), body: body.slice_ref(&bytes[start.min(end)..end]) })
+    Ok(MimePart { filename: filename(headers), body: body.slice_ref(&bytes[start.min(end)..end]) })
 }
 
 fn filename(headers: &[httparse::Header<'_>]) -> Option<String> {
@@ -92,7 +92,7 @@ fn malformed(cause: &str) -> CouchError {
     CouchError::bad_request(format!("Invalid multipart body: {cause}"))
 }
 
-impl Writer {
+impl MultipartWriter {
     /// Picks a boundary that no attachment's author can predict.
     pub(crate) fn new() -> Self {
         let random = RandomState::new();
@@ -122,7 +122,7 @@ impl Writer {
 /// Reads `bytes` as a body with the boundary `b`. Panics unless its parts round-trip.
 pub(crate) fn fuzz(bytes: &[u8]) {
     let Ok(mut parts) = parse(&Bytes::copy_from_slice(bytes), "b") else { return };
-    let writer = Writer::new();
+    let writer = MultipartWriter::new();
     let mut out = Vec::new();
     for part in &mut parts {
         writer.part(&mut out, &[("Name", &part.filename.take().unwrap_or_default())], &part.body);
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn a_header_s_value_cannot_end_its_line() {
-        let writer = Writer { boundary: "b".into() };
+        let writer = MultipartWriter { boundary: "b".into() };
         let mut out = Vec::new();
         writer.part(&mut out, &[("A", "x\r\nB: y")], b"body");
         writer.finish(&mut out);

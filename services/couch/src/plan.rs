@@ -14,10 +14,10 @@ use tombolo_replication::access::Scope;
 use tombolo_replication::request::ENTRIES_MAX;
 
 use crate::checkpoints;
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::server::random_id;
-use crate::submission::{Mode, Submission};
+use crate::submission::{Submission, WriteMode};
 
 /// Replicated revisions of one document share a write up to this size.
 const MERGE_BYTES: usize = 4 << 20;
@@ -27,7 +27,7 @@ const PLAN_BYTES: usize = 128 << 20;
 
 /// The result of one submission.
 #[derive(Debug)]
-pub(crate) struct Outcome {
+pub(crate) struct SubmissionResult {
     pub(crate) id: String,
     /// The revision that the submission has or makes.
     pub(crate) rev: Option<String>,
@@ -36,7 +36,7 @@ pub(crate) struct Outcome {
     write: Option<usize>,
 }
 
-impl Outcome {
+impl SubmissionResult {
     /// Returns the outcome of a submission that no plan has taken.
     pub(crate) fn skipped(id: String, error: CouchError) -> Self {
         Self { id, rev: None, error: Some(error), write: None }
@@ -44,10 +44,10 @@ impl Outcome {
 }
 
 #[derive(Debug)]
-pub(crate) struct Plan {
-    db: Database,
-    mode: Mode,
-    outcomes: Vec<Outcome>,
+pub(crate) struct WritePlan {
+    db: CouchDatabase,
+    mode: WriteMode,
+    outcomes: Vec<SubmissionResult>,
     writes: Vec<(Key, Revise)>,
     /// The size of the revisions in `writes`.
     bytes: usize,
@@ -75,20 +75,20 @@ struct LastRead {
     tree: RevisionsState,
 }
 
-impl Plan {
+impl WritePlan {
     pub(crate) fn single(
-        db: Database,
+        db: CouchDatabase,
         submission: Submission,
-        mode: Mode,
+        mode: WriteMode,
     ) -> Result<Self, CouchError> {
         Self::new(db, &mut once(submission), mode)
     }
 
     /// Takes submissions until the plan is full.
     pub(crate) fn new(
-        db: Database,
+        db: CouchDatabase,
         submissions: &mut dyn Iterator<Item = Submission>,
-        mode: Mode,
+        mode: WriteMode,
     ) -> Result<Self, CouchError> {
         let view = db.latest_view(Scope::Write)?;
         let mut plan = Self {
@@ -110,7 +110,7 @@ impl Plan {
     }
 
     /// Makes the writes, and returns an outcome for each submission, in order.
-    pub(crate) async fn execute(mut self) -> Vec<Outcome> {
+    pub(crate) async fn execute(mut self) -> Vec<SubmissionResult> {
         let mut results = Vec::with_capacity(self.writes.len());
         let mut writes = self.writes.into_iter();
         while writes.len() > 0 {
@@ -122,7 +122,7 @@ impl Plan {
                 && let Err(error) = &results[write]
             {
                 outcome.error = Some(error.clone());
-                if self.mode == Mode::Edit {
+                if self.mode == WriteMode::Edit {
                     outcome.rev = None;
                 }
             }
@@ -144,21 +144,21 @@ impl Plan {
         view: &CheckedView,
         last: &mut Option<LastRead>,
         mut submission: Submission,
-    ) -> Result<Outcome, CouchError> {
+    ) -> Result<SubmissionResult, CouchError> {
         let id = match submission.id.take() {
             Some(id) => id,
             None => self.new_id()?,
         };
         let own_rev = match self.mode {
-            Mode::Edit => None,
-            Mode::Replicate => submission.rev.clone(),
+            WriteMode::Edit => None,
+            WriteMode::Replicate => submission.rev.clone(),
         };
         match self.add(view, last, &id, submission) {
             Ok(PlannedRevision { rev, write }) => {
-                Ok(Outcome { id, rev: Some(rev), error: None, write })
+                Ok(SubmissionResult { id, rev: Some(rev), error: None, write })
             }
             Err(error) if matches!(error.status, StatusCode::CONFLICT | StatusCode::FORBIDDEN) => {
-                Ok(Outcome { id, rev: own_rev, error: Some(error), write: None })
+                Ok(SubmissionResult { id, rev: own_rev, error: Some(error), write: None })
             }
             Err(error) => Err(error),
         }
@@ -166,8 +166,8 @@ impl Plan {
 
     fn new_id(&self) -> Result<String, CouchError> {
         match self.mode {
-            Mode::Edit => Ok(format!("{}{}", self.db.key_prefix(), random_id()?)),
-            Mode::Replicate => Err(CouchError::bad_request("new_edits=false needs _id")),
+            WriteMode::Edit => Ok(format!("{}{}", self.db.key_prefix(), random_id()?)),
+            WriteMode::Replicate => Err(CouchError::bad_request("new_edits=false needs _id")),
         }
     }
 
@@ -195,7 +195,7 @@ impl Plan {
             RevisionError::Conflict => CouchError::conflict(),
             error => CouchError::from(error).in_document(Some(id)),
         };
-        if self.mode == Mode::Edit {
+        if self.mode == WriteMode::Edit {
             let parent = path.first();
             let (rev, revise) = tree.edit(parent, draft).map_err(named)?;
             let write = Some(self.push(key, revise));
@@ -251,18 +251,18 @@ fn path(rev: Option<&str>, ancestry: Vec<RevisionId>) -> Result<Vec<RevisionId>,
 
 /// Returns the next number of a local document, and the write that gives it.
 fn revise_local(
-    db: &Database,
+    db: &CouchDatabase,
     tree: &RevisionsState,
     Submission { rev, draft, .. }: Submission,
-    mode: Mode,
+    mode: WriteMode,
 ) -> Result<(u64, Revise), CouchError> {
     if !draft.attachments.is_empty() {
         return Err(CouchError::bad_request("A local document cannot have attachments"));
     }
     let replaces = match (mode, rev) {
-        (Mode::Edit, Some(rev)) => local_number(&rev).ok_or(RevisionError::InvalidId)?,
-        (Mode::Edit, None) => 0,
-        (Mode::Replicate, _) => tree.checkpoint().map_or(0, |stored| stored.number),
+        (WriteMode::Edit, Some(rev)) => local_number(&rev).ok_or(RevisionError::InvalidId)?,
+        (WriteMode::Edit, None) => 0,
+        (WriteMode::Replicate, _) => tree.checkpoint().map_or(0, |stored| stored.number),
     };
     if draft.is_deleted {
         return Ok((0, Revise::Checkpoint { replaces: Some(replaces), json: None }));

@@ -34,21 +34,21 @@ pub(crate) fn elements<'a>(
     walk(array, &mut |_, element| visit(element))
 }
 
-type Visit<'a, 'v> = &'v mut dyn FnMut(String, &'a RawValue) -> Result<(), CouchError>;
+type VisitMember<'a, 'v> = &'v mut dyn FnMut(String, &'a RawValue) -> Result<(), CouchError>;
 
-fn walk<'a>(value: &'a RawValue, visit: Visit<'a, '_>) -> Result<(), CouchError> {
-    let mut walk = Walk { visit, refusal: None };
+fn walk<'a>(value: &'a RawValue, visit: VisitMember<'a, '_>) -> Result<(), CouchError> {
+    let mut walk = JsonWalk { visit, refusal: None };
     let walked = value.deserialize_any(&mut walk);
     walked.map_err(|error| walk.refusal.unwrap_or_else(|| error.into()))
 }
 
-struct Walk<'a, 'v> {
-    visit: Visit<'a, 'v>,
+struct JsonWalk<'a, 'v> {
+    visit: VisitMember<'a, 'v>,
     /// The error of `visit`, which serde cannot carry.
     refusal: Option<CouchError>,
 }
 
-impl<'a> Walk<'a, '_> {
+impl<'a> JsonWalk<'a, '_> {
     fn step<E: Error>(&mut self, name: String, value: &'a RawValue) -> Result<(), E> {
         let Err(refusal) = (self.visit)(name, value) else { return Ok(()) };
         let error = E::custom(&refusal);
@@ -57,7 +57,7 @@ impl<'a> Walk<'a, '_> {
     }
 }
 
-impl<'a> Visitor<'a> for &mut Walk<'a, '_> {
+impl<'a> Visitor<'a> for &mut JsonWalk<'a, '_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -14,7 +14,7 @@ use tombolo_datatypes::{
 };
 
 use crate::error::CouchError;
-use crate::multipart::Writer;
+use crate::multipart::MultipartWriter;
 use crate::query::Query;
 use crate::reply::{JSON, member, name};
 
@@ -24,7 +24,7 @@ const UNQUOTABLE: &AsciiSet = &CONTROLS.add(b'"').add(b'\\');
 /// The special members that a client asks for.
 #[derive(Clone, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a parameter of CouchDB")]
-pub(crate) struct Options {
+pub(crate) struct RenderOptions {
     pub(crate) revs: bool,
     pub(crate) revs_info: bool,
     pub(crate) conflicts: bool,
@@ -33,7 +33,7 @@ pub(crate) struct Options {
     pub(crate) attachments_since: Option<Vec<RevisionId>>,
 }
 
-impl Options {
+impl RenderOptions {
     pub(crate) fn of(query: &Query) -> Result<Self, CouchError> {
         let meta = query.flag("meta")?;
         Ok(Self {
@@ -75,7 +75,7 @@ impl TypedBody {
 }
 
 /// A revision whose body is stored.
-pub(crate) struct Document<'a> {
+pub(crate) struct StoredRevision<'a> {
     id: &'a str,
     tree: &'a RevisionsState,
     pub(crate) rev: &'a RevisionId,
@@ -84,7 +84,7 @@ pub(crate) struct Document<'a> {
 
 /// The way in which the attachments' bytes are sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Carrier {
+enum AttachmentEncoding {
     /// Inside the JSON.
     Base64,
     /// As parts after the JSON.
@@ -93,7 +93,7 @@ enum Carrier {
     Base64IfStored,
 }
 
-impl<'a> Document<'a> {
+impl<'a> StoredRevision<'a> {
     /// Finds `rev`, or else the winner unless it is deleted.
     pub(crate) fn find(
         id: &'a str,
@@ -111,21 +111,25 @@ impl<'a> Document<'a> {
         Ok(Self { id, tree, rev: &winner.id, body: &winner.body })
     }
 
-    pub(crate) fn json(&self, out: &mut Vec<u8>, options: &Options) -> Result<(), CouchError> {
-        self.write(out, options, Carrier::Base64)
+    pub(crate) fn json(
+        &self,
+        out: &mut Vec<u8>,
+        options: &RenderOptions,
+    ) -> Result<(), CouchError> {
+        self.write(out, options, AttachmentEncoding::Base64)
     }
 
     /// Returns `multipart/related` if the client needs the bytes of an attachment, or else JSON.
-    pub(crate) fn related(&self, options: &Options) -> Result<TypedBody, CouchError> {
+    pub(crate) fn related(&self, options: &RenderOptions) -> Result<TypedBody, CouchError> {
         let mut json = Vec::new();
-        self.write(&mut json, options, Carrier::Parts)?;
+        self.write(&mut json, options, AttachmentEncoding::Parts)?;
         let known = self.known_generation(options);
         let attachments = self.body.attachments.iter();
         let mut due = attachments.filter(|(_, attachment)| attachment.revpos > known).peekable();
         if due.peek().is_none() {
             return Ok(TypedBody::json(json));
         }
-        let writer = Writer::new();
+        let writer = MultipartWriter::new();
         let mut out = Vec::new();
         writer.part(&mut out, &[("Content-Type", JSON)], &json);
         for (name, attachment) in due {
@@ -145,8 +149,8 @@ impl<'a> Document<'a> {
     fn write(
         &self,
         out: &mut Vec<u8>,
-        options: &Options,
-        encoding: Carrier,
+        options: &RenderOptions,
+        encoding: AttachmentEncoding,
     ) -> Result<(), CouchError> {
         open(out, self.id, &self.rev.to_string(), &self.body.json);
         if self.body.is_deleted {
@@ -177,7 +181,7 @@ impl<'a> Document<'a> {
         }
     }
 
-    fn history(&self, out: &mut Vec<u8>, options: &Options) {
+    fn history(&self, out: &mut Vec<u8>, options: &RenderOptions) {
         if !options.revs && !options.revs_info {
             return;
         }
@@ -205,7 +209,7 @@ impl<'a> Document<'a> {
         &self,
         out: &mut Vec<u8>,
         known: u64,
-        encoding: Carrier,
+        encoding: AttachmentEncoding,
     ) -> Result<(), CouchError> {
         out.push(b'{');
         for (file, attachment) in &self.body.attachments {
@@ -215,13 +219,13 @@ impl<'a> Document<'a> {
             member(out, "revpos", &attachment.revpos);
             member(out, "digest", &attachment.digest);
             let is_due = match encoding {
-                Carrier::Base64 | Carrier::Parts => attachment.revpos > known,
-                Carrier::Base64IfStored => attachment.data.bytes().is_some(),
+                AttachmentEncoding::Base64 | AttachmentEncoding::Parts => attachment.revpos > known,
+                AttachmentEncoding::Base64IfStored => attachment.data.bytes().is_some(),
             };
             if !is_due {
                 member(out, "length", &attachment.data.length());
                 member(out, "stub", &true);
-            } else if encoding == Carrier::Parts {
+            } else if encoding == AttachmentEncoding::Parts {
                 member(out, "length", &attachment.data.length());
                 member(out, "follows", &true);
             } else {
@@ -234,7 +238,7 @@ impl<'a> Document<'a> {
     }
 
     /// Returns the generation up to which attachments are stubs.
-    fn known_generation(&self, options: &Options) -> u64 {
+    fn known_generation(&self, options: &RenderOptions) -> u64 {
         let Some(known) = &options.attachments_since else { return u64::MAX };
         let ancestry = self.tree.ancestry(self.rev);
         // The ancestry is sorted with the newest revision first.
@@ -250,9 +254,9 @@ pub(crate) fn winner(
     out: &mut Vec<u8>,
     id: &str,
     tree: &RevisionsState,
-    options: &Options,
+    options: &RenderOptions,
 ) -> Result<(), CouchError> {
-    Document::find(id, tree, tree.winner().map(|leaf| &leaf.id))?.json(out, options)
+    StoredRevision::find(id, tree, tree.winner().map(|leaf| &leaf.id))?.json(out, options)
 }
 
 /// Renders a revision as a replicator sends it: with its ancestry in `tree`, and the attachments that `body` holds.
@@ -263,9 +267,12 @@ pub fn replicated_revision(
     body: &RevisionBody,
 ) -> io::Result<Vec<u8>> {
     let mut out = Vec::new();
-    let options = Options { revs: true, ..Options::default() };
-    let written =
-        Document { id, tree, rev, body }.write(&mut out, &options, Carrier::Base64IfStored);
+    let options = RenderOptions { revs: true, ..RenderOptions::default() };
+    let written = StoredRevision { id, tree, rev, body }.write(
+        &mut out,
+        &options,
+        AttachmentEncoding::Base64IfStored,
+    );
     written.map_err(io::Error::other)?;
     Ok(out)
 }

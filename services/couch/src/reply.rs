@@ -69,13 +69,13 @@ pub(crate) fn member(out: &mut Vec<u8>, key: &str, value: &(impl Serialize + ?Si
 }
 
 /// The punctuation of a list that may span chunks.
-pub(crate) struct List {
+pub(crate) struct JsonList {
     /// The text before the first element, until it is written.
     opening: Option<&'static str>,
     closing: &'static str,
 }
 
-impl List {
+impl JsonList {
     pub(crate) fn new(opening: &'static str, closing: &'static str) -> Self {
         Self { opening: Some(opening), closing }
     }

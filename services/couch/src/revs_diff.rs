@@ -11,16 +11,16 @@ use tombolo_datatypes::{RevisionId, RevisionsState};
 use tombolo_replication::access::Scope;
 
 use crate::body;
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::query::revisions;
-use crate::reply::{self, JSON, List, Remaining};
+use crate::reply::{self, JSON, JsonList, Remaining};
 
 #[derive(Deserialize)]
 #[serde(try_from = "Vec<String>")]
-struct Offered(Vec<RevisionId>);
+struct OfferedRevisions(Vec<RevisionId>);
 
-impl TryFrom<Vec<String>> for Offered {
+impl TryFrom<Vec<String>> for OfferedRevisions {
     type Error = String;
 
     fn try_from(texts: Vec<String>) -> Result<Self, String> {
@@ -29,7 +29,7 @@ impl TryFrom<Vec<String>> for Offered {
 }
 
 #[derive(Serialize)]
-struct Difference {
+struct MissingRevisions {
     missing: Vec<String>,
     /// The leaves whose attachments the replicator need not send again.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -37,22 +37,23 @@ struct Difference {
 }
 
 pub(crate) async fn answer(
-    db: Database,
+    db: CouchDatabase,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.meet_read_level().await?;
-    let offered: BTreeMap<String, Offered> = body::json(request).await?;
+    let offered: BTreeMap<String, OfferedRevisions> = body::json(request).await?;
     request.admit_entries(offered.len())?;
     db.fetch(&mut offered.keys().map(String::as_str)).await?;
     let mut offered = offered.into_iter();
-    let mut list = List::new("{", "}\n");
+    let mut list = JsonList::new("{", "}\n");
     reply::chunked(JSON, move |out| {
-        let Some((id, Offered(revs))) = offered.next() else {
+        let Some((id, OfferedRevisions(revs))) = offered.next() else {
             list.close(out);
             return Ok(Remaining::Nothing);
         };
         let tree = match db.tree(&db.latest_view(Scope::Read)?, &id) {
-            // A foreign or invalid id counts as missing, which reveals nothing. The client learns the cause when it writes.
+            // A foreign or invalid id counts as missing, which reveals nothing.
+            // The client learns the cause when it writes.
             Err(error) if error.status.is_client_error() => RevisionsState::default(),
             found => found?,
         };
@@ -67,11 +68,11 @@ pub(crate) async fn answer(
 }
 
 /// Returns `None` if `tree` has all of `revs`.
-fn difference(tree: &RevisionsState, mut revs: Vec<RevisionId>) -> Option<Difference> {
+fn difference(tree: &RevisionsState, mut revs: Vec<RevisionId>) -> Option<MissingRevisions> {
     revs.retain(|rev| !tree.contains(rev));
     let newest = revs.iter().map(RevisionId::generation).max()?;
     let older = tree.leaves().filter(|leaf| leaf.id.generation() < newest);
-    Some(Difference {
+    Some(MissingRevisions {
         missing: revs.iter().map(RevisionId::to_string).collect(),
         possible_ancestors: older.map(|leaf| leaf.id.to_string()).collect(),
     })

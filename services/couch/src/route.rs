@@ -9,9 +9,9 @@ use percent_encoding::percent_decode_str;
 use crate::error::CouchError;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Route {
+pub(crate) enum CouchRoute {
     Server(ServerCall),
-    Database(String, Resource),
+    Database(String, DatabaseResource),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(crate) enum ServerCall {
 
 /// A database, or something in it.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Resource {
+pub(crate) enum DatabaseResource {
     Root,
     AllDocs,
     BulkDocs,
@@ -39,7 +39,7 @@ pub(crate) enum Resource {
     Attachment { id: String, name: String },
 }
 
-impl Route {
+impl CouchRoute {
     /// Parses the raw path after the prefix.
     pub(crate) fn parse(path: &str) -> Result<Self, CouchError> {
         let segments = path.split('/').filter(|segment| !segment.is_empty());
@@ -54,7 +54,9 @@ impl Route {
             ["_session"] => Self::Server(ServerCall::Session),
             ["_uuids"] => Self::Server(ServerCall::Uuids),
             [call, ..] if call.starts_with('_') => return Err(unsupported(call)),
-            [name, ref rest @ ..] => Self::Database(name.to_owned(), Resource::parse(rest)?),
+            [name, ref rest @ ..] => {
+                Self::Database(name.to_owned(), DatabaseResource::parse(rest)?)
+            }
         })
     }
 
@@ -68,7 +70,7 @@ impl Route {
     }
 }
 
-impl Resource {
+impl DatabaseResource {
     fn methods(&self) -> &'static str {
         match self {
             Self::Root => "DELETE,GET,HEAD,POST,PUT",
@@ -148,17 +150,19 @@ mod tests {
 
     #[test]
     fn a_slash_separates_names_unless_it_is_escaped() {
-        let attachment =
-            |id: &str, name: &str| Resource::Attachment { id: id.into(), name: name.into() };
+        let attachment = |id: &str, name: &str| DatabaseResource::Attachment {
+            id: id.into(),
+            name: name.into(),
+        };
         for (path, resource) in [
-            ("/db/", Resource::Root),
-            ("/db/a%2Fb+c", Resource::Document("a/b+c".into())),
-            ("/db/_design/a", Resource::Document("_design/a".into())),
-            ("/db/_local%2Fa", Resource::Document("_local/a".into())),
+            ("/db/", DatabaseResource::Root),
+            ("/db/a%2Fb+c", DatabaseResource::Document("a/b+c".into())),
+            ("/db/_design/a", DatabaseResource::Document("_design/a".into())),
+            ("/db/_local%2Fa", DatabaseResource::Document("_local/a".into())),
             ("/db/a/b/c", attachment("a", "b/c")),
             ("/db/_design/a/b", attachment("_design/a", "b")),
         ] {
-            assert_eq!(Route::parse(path), Ok(Route::Database("db".into(), resource)));
+            assert_eq!(CouchRoute::parse(path), Ok(CouchRoute::Database("db".into(), resource)));
         }
     }
 
@@ -166,7 +170,7 @@ mod tests {
     fn views_mango_and_javascript_are_refused() {
         for path in ["/db/_design/a/_view/b", "/db/_find", "/db/_design/a/_update/b", "/_replicate"]
         {
-            assert_eq!(Route::parse(path).unwrap_err().error, "not_implemented", "{path}");
+            assert_eq!(CouchRoute::parse(path).unwrap_err().error, "not_implemented", "{path}");
         }
     }
 }

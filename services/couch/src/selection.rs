@@ -19,10 +19,10 @@ use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 
 use crate::checkpoints;
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::reply::{JSON, Remaining};
-use crate::sequence::{Entry, JournalPart, STEP_ENTRIES, Source};
+use crate::sequence::{DocumentHead, DocumentSource, JournalPart, STEP_ENTRIES};
 
 /// The most documents of a small selection. Scanning them costs about as much as one read of the journal.
 pub(crate) const SMALL_DOCUMENTS: u64 = 8_192;
@@ -32,8 +32,8 @@ const JOURNAL_BYTES_PER_DOCUMENT: u64 = 512;
 const LOCALS_BEFORE_JUMP: usize = 16;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Selection {
-    db: Arc<Database>,
+pub(crate) struct DocumentSelection {
+    db: Arc<CouchDatabase>,
     /// The start of every id.
     prefix: String,
     /// The only ids, if the request names some.
@@ -43,21 +43,25 @@ pub(crate) struct Selection {
 }
 
 /// A selection in one view. Its calls block.
-pub(crate) struct Slice<'a> {
-    selection: &'a Selection,
+pub(crate) struct SelectionSlice<'a> {
+    selection: &'a DocumentSelection,
     view: &'a CheckedView,
     feed: FeedAccess<'a>,
 }
 
 /// An answer that is written in slices.
-pub(crate) trait Listing: Send + 'static {
+pub(crate) trait SlicedAnswer: Send + 'static {
     /// Appends the next rows, if a short search finds some.
-    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<Remaining, CouchError>;
+    fn fill(
+        &mut self,
+        slice: &SelectionSlice<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<Remaining, CouchError>;
 }
 
-impl Selection {
+impl DocumentSelection {
     /// Selects all documents that the caller may read. `size` estimates their number.
-    pub(crate) fn of(db: &Database, size: Option<u64>) -> Self {
+    pub(crate) fn of(db: &CouchDatabase, size: Option<u64>) -> Self {
         Self { db: Arc::new(db.clone()), prefix: db.key_prefix().to_owned(), ids: None, size }
     }
 
@@ -92,12 +96,12 @@ impl Selection {
     /// Runs `work` on a blocking thread. It fails if the database was dropped.
     pub(crate) async fn read<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Slice<'_>) -> Result<T, CouchError> + Send + 'static,
+        work: impl FnOnce(&SelectionSlice<'_>) -> Result<T, CouchError> + Send + 'static,
     ) -> Result<T, CouchError> {
         let selection = self.clone();
         let read = self.db.caller.region().with_feed(move |feed| {
             let view = selection.db.latest_view(Scope::Read)?;
-            work(&Slice { selection: &selection, view: &view, feed })
+            work(&SelectionSlice { selection: &selection, view: &view, feed })
         });
         read.await?
     }
@@ -106,7 +110,7 @@ impl Selection {
     /// because a short list would pass for a whole one.
     pub(crate) async fn answer(
         self,
-        listing: Box<dyn Listing>,
+        listing: Box<dyn SlicedAnswer>,
     ) -> Result<HttpResponse, CouchError> {
         let (first, rest) = self.next_chunk(listing).await?;
         let mut response = HttpResponse::Ok();
@@ -125,8 +129,8 @@ impl Selection {
     /// Reads slices until one gives bytes. Returns them, and the listing unless it has ended.
     async fn next_chunk(
         &self,
-        mut listing: Box<dyn Listing>,
-    ) -> Result<(Bytes, Option<Box<dyn Listing>>), CouchError> {
+        mut listing: Box<dyn SlicedAnswer>,
+    ) -> Result<(Bytes, Option<Box<dyn SlicedAnswer>>), CouchError> {
         loop {
             let read = self.read(move |slice| {
                 let mut out = Vec::new();
@@ -158,7 +162,7 @@ impl Selection {
     }
 }
 
-impl Slice<'_> {
+impl SelectionSlice<'_> {
     pub(crate) fn item(&self, key: &Key) -> Result<Option<Arc<ItemState>>, CouchError> {
         if !self.selection.contains(key) {
             return Ok(None);
@@ -170,11 +174,12 @@ impl Slice<'_> {
     pub(crate) fn documents(
         &self,
         range: KeyRange,
-    ) -> Result<impl Iterator<Item = Result<(Entry, Arc<ItemState>), CouchError>>, CouchError> {
-        let Selection { db, prefix, .. } = self.selection;
+    ) -> Result<impl Iterator<Item = Result<(DocumentHead, Arc<ItemState>), CouchError>>, CouchError>
+    {
+        let DocumentSelection { db, prefix, .. } = self.selection;
         let range = range.with_prefix(prefix);
         let mut rows = self.view.scan(&db.table, &range)?;
-        let mut next = move || -> Result<Option<(Entry, Arc<ItemState>)>, CouchError> {
+        let mut next = move || -> Result<Option<(DocumentHead, Arc<ItemState>)>, CouchError> {
             let mut locals = 0;
             while let Some((key, state)) = rows.next().transpose()? {
                 db.metrics.scanned.inc();
@@ -183,8 +188,8 @@ impl Slice<'_> {
                     if locals % LOCALS_BEFORE_JUMP == 0 {
                         rows = self.view.scan(&db.table, &range.clone().after_prefix(prefix))?;
                     }
-                } else if let Some(entry) = entry(key, &state) {
-                    return Ok(Some((entry, state)));
+                } else if let Some(head) = head_of(key, &state) {
+                    return Ok(Some((head, state)));
                 }
             }
             Ok(None)
@@ -193,7 +198,7 @@ impl Slice<'_> {
     }
 }
 
-impl Source for Slice<'_> {
+impl DocumentSource for SelectionSlice<'_> {
     type Error = CouchError;
 
     fn vector(&self) -> &VersionVector {
@@ -213,7 +218,7 @@ impl Source for Slice<'_> {
         since: &VersionVector,
         goal: &VersionVector,
     ) -> Result<Option<JournalPart>, CouchError> {
-        let Selection { db, prefix, .. } = self.selection;
+        let DocumentSelection { db, prefix, .. } = self.selection;
         let scan_bytes = self.selection.scan_cost_bytes();
         let range = FeedRange {
             prefix,
@@ -239,25 +244,25 @@ impl Source for Slice<'_> {
         Ok(Some(JournalPart { touched, next: batch.next }))
     }
 
-    fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<Entry>, CouchError> {
+    fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<DocumentHead>, CouchError> {
         if let Some(ids) = &self.selection.ids {
             let ids = ids.range::<Key, _>((after.map_or(Unbounded, Excluded), Unbounded));
             return ids.filter_map(|key| self.get(key).transpose()).take(count).collect();
         }
         let range = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key.clone()));
-        self.documents(range)?.take(count).map(|row| row.map(|(entry, _)| entry)).collect()
+        self.documents(range)?.take(count).map(|row| row.map(|(head, _)| head)).collect()
     }
 
-    fn get(&self, key: &Key) -> Result<Option<Entry>, CouchError> {
-        Ok(self.item(key)?.and_then(|state| entry(key.clone(), &state)))
+    fn get(&self, key: &Key) -> Result<Option<DocumentHead>, CouchError> {
+        Ok(self.item(key)?.and_then(|state| head_of(key.clone(), &state)))
     }
 }
 
 /// Returns `None` for a local document, which has no revisions.
-fn entry(key: Key, state: &ItemState) -> Option<Entry> {
+fn head_of(key: Key, state: &ItemState) -> Option<DocumentHead> {
     let tree = state.revisions()?;
     let stamp = tree.leaves().map(|leaf| leaf.written.stamp.to_bits()).max()?;
-    Some(Entry {
+    Some(DocumentHead {
         key,
         context: state.context().clone(),
         stamp,

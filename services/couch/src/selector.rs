@@ -60,11 +60,11 @@ enum Truth {
 
 /// The steps that one document has taken.
 #[derive(Default)]
-struct Meter {
+struct StepMeter {
     steps: usize,
 }
 
-impl Meter {
+impl StepMeter {
     /// Returns false once the limit is passed.
     fn spend(&mut self, steps: usize) -> bool {
         self.steps = self.steps.saturating_add(steps);
@@ -79,7 +79,7 @@ impl Meter {
 impl Selector {
     /// Tests a document. It fails if that takes too many steps.
     pub(crate) fn matches(&self, document: &Value) -> Result<bool, CouchError> {
-        let mut meter = Meter::default();
+        let mut meter = StepMeter::default();
         let holds = self.holds(document, &mut meter);
         if meter.is_exceeded() {
             let id = &document["_id"];
@@ -90,11 +90,11 @@ impl Selector {
         Ok(holds)
     }
 
-    fn holds(&self, value: &Value, meter: &mut Meter) -> bool {
+    fn holds(&self, value: &Value, meter: &mut StepMeter) -> bool {
         self.evaluate(Some(value), meter) == Truth::Yes
     }
 
-    fn evaluate(&self, value: Option<&Value>, meter: &mut Meter) -> Truth {
+    fn evaluate(&self, value: Option<&Value>, meter: &mut StepMeter) -> Truth {
         if !meter.spend(1) {
             return Truth::Unknown;
         }
@@ -122,7 +122,7 @@ impl Selector {
     }
 
     /// Applies an operator that needs a value.
-    fn test(&self, value: &Value, meter: &mut Meter) -> bool {
+    fn test(&self, value: &Value, meter: &mut StepMeter) -> bool {
         match (self, value) {
             (Self::Compare(accepts, operand), _) => accepts(collate(value, operand)),
             (Self::In(list), _) => {

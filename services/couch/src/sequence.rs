@@ -15,26 +15,26 @@ mod text;
 use tombolo_causality::VersionVector;
 use tombolo_replication::Key;
 
-pub(crate) use self::step::{Entry, JournalPart, STEP_ENTRIES, Source, Step};
-pub(crate) use self::text::{Codec, fuzz};
+pub(crate) use self::step::{DocumentHead, DocumentSource, FeedStep, JournalPart, STEP_ENTRIES};
+pub(crate) use self::text::{SequenceCodec, fuzz};
 
 /// A client's place in the feed. The default precedes all documents.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Sequence {
     base: VersionVector,
-    pass: Option<Pass>,
+    pass: Option<FeedPass>,
     /// True if a region with quarantined changes has issued it. Its vectors may then promise too much.
     is_doubtful: bool,
 }
 
 /// The documents up to the cursor have reached the client with at least the changes within `target`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Pass {
+struct FeedPass {
     target: VersionVector,
     /// True if the journal names the documents. Otherwise a scan finds them.
     is_from_journal: bool,
     order: Order,
-    cursor: Option<Place>,
+    cursor: Option<PassPosition>,
     /// The number of documents up to the cursor. It only serves to report progress.
     passed: u64,
 }
@@ -49,13 +49,13 @@ enum Order {
 
 /// A document's place in the order of a pass.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct PassPosition {
     /// The time of its last update, or 0 in key order.
     rank: u64,
     pub(crate) key: Key,
 }
 
-impl Place {
+impl PassPosition {
     fn by_key(key: Key) -> Self {
         Self { rank: 0, key }
     }
@@ -68,10 +68,14 @@ impl Sequence {
     }
 
     /// Returns the sequence after `place` in the update order of all documents.
-    pub(crate) fn after_update(place: Place, target: VersionVector, seen: VersionVector) -> Self {
+    pub(crate) fn after_update(
+        place: PassPosition,
+        target: VersionVector,
+        seen: VersionVector,
+    ) -> Self {
         let order = Order::Update { seen };
         let cursor = Some(place);
-        let pass = Pass { target, is_from_journal: false, order, cursor, passed: 0 };
+        let pass = FeedPass { target, is_from_journal: false, order, cursor, passed: 0 };
         Self { pass: Some(pass), ..Self::default() }
     }
 

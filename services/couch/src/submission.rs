@@ -17,7 +17,7 @@ use tombolo_datatypes::{JsonText, RevisionDraft, RevisionId};
 
 pub(crate) use self::attachment::{check_name, inline};
 use crate::error::CouchError;
-use crate::multipart::{self, Part};
+use crate::multipart::{self, MimePart};
 use crate::{raw, reply};
 
 /// The most documents of one request.
@@ -37,14 +37,14 @@ pub(crate) struct Submission {
 
 /// The meaning of a submission's revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub(crate) enum WriteMode {
     /// It is the parent of a new revision.
     Edit,
     /// It is the submission's own: `new_edits=false`.
     Replicate,
 }
 
-impl Mode {
+impl WriteMode {
     pub(crate) fn from_new_edits(new_edits: bool) -> Self {
         if new_edits { Self::Edit } else { Self::Replicate }
     }
@@ -58,18 +58,18 @@ impl Submission {
 
 /// The limits of one revision.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Limits {
+pub(crate) struct RevisionLimits {
     pub(crate) json_bytes_max: usize,
     pub(crate) attachments_bytes_max: usize,
 }
 
 /// The parser of one request's body.
-pub(crate) struct Parser {
-    limits: Limits,
+pub(crate) struct SubmissionParser {
+    limits: RevisionLimits,
     /// The ancestors and attachments so far.
     references: usize,
     /// The attachments that follow the document.
-    parts: VecDeque<Part>,
+    parts: VecDeque<MimePart>,
 }
 
 /// The special members of a document.
@@ -104,8 +104,8 @@ impl<'a> SpecialMembers<'a> {
     }
 }
 
-impl Parser {
-    pub(crate) fn new(limits: Limits) -> Self {
+impl SubmissionParser {
+    pub(crate) fn new(limits: RevisionLimits) -> Self {
         Self { limits, references: 0, parts: VecDeque::new() }
     }
 
@@ -131,7 +131,7 @@ impl Parser {
     }
 
     /// Parses the body of `_bulk_docs`.
-    pub(crate) fn bulk(mut self, body: &[u8]) -> Result<(Vec<Submission>, Mode), CouchError> {
+    pub(crate) fn bulk(mut self, body: &[u8]) -> Result<(Vec<Submission>, WriteMode), CouchError> {
         #[derive(Deserialize)]
         #[serde(expecting = "an object with `docs`")]
         struct Bulk<'a> {
@@ -152,7 +152,7 @@ impl Parser {
             submissions.push(self.document(document)?);
             Ok(())
         })?;
-        Ok((submissions, Mode::from_new_edits(bulk.new_edits.unwrap_or(true))))
+        Ok((submissions, WriteMode::from_new_edits(bulk.new_edits.unwrap_or(true))))
     }
 
     fn document(&mut self, document: &RawValue) -> Result<Submission, CouchError> {

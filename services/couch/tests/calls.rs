@@ -32,7 +32,7 @@ struct JsonAnswer {
 
 /// The work of a region's readers.
 #[derive(Debug, PartialEq, Eq)]
-struct Work {
+struct ReadCost {
     scanned_items: u64,
     journal_bytes: u64,
 }
@@ -92,13 +92,13 @@ impl Db {
     }
 
     /// Polls without news, then asks for the count, and returns the work of both.
-    async fn poll(&self, since: &str, documents: usize) -> Work {
+    async fn poll(&self, since: &str, documents: usize) -> ReadCost {
         let scanned = &self.metrics.scanned;
         let scanned_before = scanned.get();
         let read_before = self.region.feed_read_bytes();
         assert_eq!(self.get(&format!("/_changes?since={since}")).await["results"], json!([]));
         assert_eq!(self.get("/").await["doc_count"], documents);
-        Work {
+        ReadCost {
             scanned_items: scanned.get() - scanned_before,
             journal_bytes: self.region.feed_read_bytes() - read_before,
         }
@@ -242,7 +242,7 @@ async fn an_empty_poll_costs_the_same_with_any_number_of_users() {
         let bob = db.add_user("bob:", 20).await;
         let since_ann = ann.now().await;
         let since_bob = bob.now().await;
-        let own_documents_twice = Work { scanned_items: 40, journal_bytes: 0 };
+        let own_documents_twice = ReadCost { scanned_items: 40, journal_bytes: 0 };
 
         db.put_each((0..300).map(|user| format!("user{user}:note"))).await;
         assert_eq!(ann.poll(&since_ann, 20).await, own_documents_twice);

@@ -5,7 +5,7 @@
 use prometheus::core::{AtomicU64, GenericGauge};
 use tombolo_api::mount::Resource;
 
-use crate::close::Close;
+use crate::close::CloseCause;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Budget {
@@ -32,7 +32,7 @@ impl Budget {
         Self::new("memory", &GenericGauge::new("test", "test").unwrap(), limit)
     }
 
-    pub(crate) fn reserve(&self, amount: usize) -> Result<Reservation, Close> {
+    pub(crate) fn reserve(&self, amount: usize) -> Result<Reservation, CloseCause> {
         let mut reservation = Reservation { budget: self.clone(), amount: 0 };
         reservation.resize(amount)?;
         Ok(reservation)
@@ -50,7 +50,7 @@ impl Budget {
 
 impl Reservation {
     /// Changes the amount. Only growth can fail, and then nothing changes.
-    pub(crate) fn resize(&mut self, amount: usize) -> Result<(), Close> {
+    pub(crate) fn resize(&mut self, amount: usize) -> Result<(), CloseCause> {
         let Budget { what, used, limit } = &self.budget;
         let amount = amount as u64;
         if amount <= self.amount {
@@ -59,7 +59,7 @@ impl Reservation {
             used.add(amount - self.amount);
             if used.get() > *limit {
                 used.sub(amount - self.amount);
-                return Err(Close::Full(what));
+                return Err(CloseCause::Full(what));
             }
         }
         self.amount = amount;
@@ -82,7 +82,7 @@ mod tests {
         let budget = Budget::of(10);
         let first = budget.reserve(6).unwrap();
         let mut second = budget.reserve(4).unwrap();
-        assert_eq!(second.resize(5), Err(Close::Full("memory")));
+        assert_eq!(second.resize(5), Err(CloseCause::Full("memory")));
         drop(first);
         assert_eq!(second.resize(10), Ok(()));
     }

@@ -19,7 +19,7 @@ const FINAL_CODE_BASE: u16 = 4000;
 
 /// The reason why a socket ends.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Close {
+pub(crate) enum CloseCause {
     #[error("Closed by the editor")]
     Left,
     #[error("Invalid frame: {0}")]
@@ -46,7 +46,7 @@ pub(crate) enum Close {
     Refused(#[from] Refusal),
 }
 
-impl Close {
+impl CloseCause {
     pub(crate) fn reason(&self) -> CloseReason {
         let mut text = self.to_string();
         text.truncate(text.floor_char_boundary(REASON_BYTES));
@@ -99,7 +99,7 @@ fn final_code(status: StatusCode) -> CloseCode {
     (FINAL_CODE_BASE + status.as_u16()).into()
 }
 
-impl From<RequestError> for Close {
+impl From<RequestError> for CloseCause {
     fn from(error: RequestError) -> Self {
         Self::Refused(error.into())
     }

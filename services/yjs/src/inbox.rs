@@ -8,8 +8,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tombolo_api::mount::Caller;
 
 use crate::budget::{Budget, Reservation};
-use crate::close::Close;
-use crate::message::Message;
+use crate::close::CloseCause;
+use crate::message::YjsMessage;
 use crate::outbox::Outbox;
 
 /// The most events that wait for one room. It also bounds the updates that share a write.
@@ -40,60 +40,60 @@ pub(crate) struct Editor {
 }
 
 #[derive(Debug)]
-pub(crate) enum Event {
+pub(crate) enum RoomEvent {
     Joined(EditorId, Box<Editor>),
-    Received(EditorId, Message, Space),
+    Received(EditorId, YjsMessage, InboxPermit),
     Left(EditorId),
     /// The room of the same item in another region has published this.
-    Published(Message, Space),
+    Published(YjsMessage, InboxPermit),
 }
 
 /// A message's part of the inbox and of the region's memory.
 #[derive(Debug)]
-pub(crate) struct Space {
+pub(crate) struct InboxPermit {
     _bytes: OwnedSemaphorePermit,
     pub(crate) memory: Reservation,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Inbox {
-    events: mpsc::Sender<Event>,
+pub(crate) struct RoomInbox {
+    events: mpsc::Sender<RoomEvent>,
     space: Arc<Semaphore>,
     pub(crate) memory: Budget,
 }
 
-impl Inbox {
-    pub(crate) fn new(memory: Budget) -> (Self, mpsc::Receiver<Event>) {
+impl RoomInbox {
+    pub(crate) fn new(memory: Budget) -> (Self, mpsc::Receiver<RoomEvent>) {
         let (events, receiver) = mpsc::channel(ROOM_EVENTS_MAX);
         let space = Arc::new(Semaphore::new(ROOM_EVENTS_BYTES_MAX as usize));
         (Self { events, space, memory }, receiver)
     }
 
     /// Waits for space for a message.
-    pub(crate) async fn reserve(&self, bytes: usize) -> Result<Space, Close> {
+    pub(crate) async fn reserve(&self, bytes: usize) -> Result<InboxPermit, CloseCause> {
         let memory = self.memory.reserve(bytes + EVENT_BYTES)?;
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(ROOM_EVENTS_BYTES_MAX);
         let permit = Arc::clone(&self.space).acquire_many_owned(bytes).await;
-        let permit = permit.map_err(|_| Close::RoomEnded)?;
-        Ok(Space { _bytes: permit, memory })
+        let permit = permit.map_err(|_| CloseCause::RoomEnded)?;
+        Ok(InboxPermit { _bytes: permit, memory })
     }
 
-    pub(crate) async fn send(&self, event: Event) -> Result<(), Close> {
-        self.events.send(event).await.map_err(|_| Close::RoomEnded)
+    pub(crate) async fn send(&self, event: RoomEvent) -> Result<(), CloseCause> {
+        self.events.send(event).await.map_err(|_| CloseCause::RoomEnded)
     }
 
     /// Adds another region's message. Drops it if the inbox or the memory is full.
-    pub(crate) fn offer(&self, message: Message, bytes: usize) {
+    pub(crate) fn offer(&self, message: YjsMessage, bytes: usize) {
         if let Some(space) = self.try_reserve(bytes) {
-            self.events.try_send(Event::Published(message, space)).ok();
+            self.events.try_send(RoomEvent::Published(message, space)).ok();
         }
     }
 
-    fn try_reserve(&self, bytes: usize) -> Option<Space> {
+    fn try_reserve(&self, bytes: usize) -> Option<InboxPermit> {
         let permits = u32::try_from(bytes).ok()?;
         let permit = Arc::clone(&self.space).try_acquire_many_owned(permits).ok()?;
         let memory = self.memory.reserve(bytes + EVENT_BYTES).ok()?;
-        Some(Space { _bytes: permit, memory })
+        Some(InboxPermit { _bytes: permit, memory })
     }
 
     pub(crate) fn is_closed(&self) -> bool {
@@ -103,6 +103,6 @@ impl Inbox {
 
 impl Drop for Editor {
     fn drop(&mut self) {
-        self.outbox.close(Close::RoomEnded);
+        self.outbox.close(CloseCause::RoomEnded);
     }
 }

@@ -21,7 +21,7 @@ const UPDATE: u8 = 2;
 const PERMISSION_DENIED: u8 = 0;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message {
+pub(crate) enum YjsMessage {
     /// Sync step 1, which asks for a difference.
     StateVector(Bytes),
     /// Sync step 2, which holds what the asking side lacks.
@@ -33,7 +33,7 @@ pub(crate) enum Message {
     AwarenessQuery,
 }
 
-impl Message {
+impl YjsMessage {
     /// Takes the first message off `bytes`.
     pub(crate) fn take(bytes: &mut Bytes) -> Result<Self, InvalidUpdate> {
         let mut reader = Reader(bytes);

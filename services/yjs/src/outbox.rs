@@ -13,8 +13,8 @@ use futures_util::{Stream, stream};
 use tokio::sync::{Notify, SetOnce};
 
 use crate::budget::{Budget, Reservation};
-use crate::close::Close;
-use crate::message::Message;
+use crate::close::CloseCause;
+use crate::message::YjsMessage;
 
 /// The most bytes that wait for an editor. The frame being sent and the largest frame do not count.
 const EDITOR_BACKLOG_BYTES_MAX: usize = 8 << 20;
@@ -32,7 +32,7 @@ pub(crate) struct Outbox {
     memory: Budget,
     backlog: Mutex<Backlog>,
     changed: Notify,
-    closed: SetOnce<Close>,
+    closed: SetOnce<CloseCause>,
 }
 
 #[derive(Debug, Default)]
@@ -44,7 +44,7 @@ struct Backlog {
 }
 
 /// An encoded frame, with the reservation of its memory.
-struct Frame {
+struct ReservedFrame {
     bytes: BytesMut,
     _memory: Reservation,
 }
@@ -58,19 +58,19 @@ struct ChunkReader {
     has_ended: bool,
 }
 
-impl AsRef<[u8]> for Frame {
+impl AsRef<[u8]> for ReservedFrame {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
 /// Encodes a frame that counts against `memory` until every editor has read it.
-pub(crate) fn frame(memory: &Budget, code: OpCode, payload: &[u8]) -> Result<Bytes, Close> {
+pub(crate) fn frame(memory: &Budget, code: OpCode, payload: &[u8]) -> Result<Bytes, CloseCause> {
     let reservation = memory.reserve(payload.len() + FRAME_BYTES)?;
     let mut bytes = BytesMut::new();
     let is_last_fragment = true;
     Parser::write_message(&mut bytes, payload, code, is_last_fragment, IS_MASKED);
-    Ok(Bytes::from_owner(Frame { bytes, _memory: reservation }))
+    Ok(Bytes::from_owner(ReservedFrame { bytes, _memory: reservation }))
 }
 
 impl Outbox {
@@ -84,18 +84,18 @@ impl Outbox {
     }
 
     /// Sends a message in a frame of its own: y-websocket reads only the first message of a frame.
-    pub(crate) fn send(&self, message: &Message) {
+    pub(crate) fn send(&self, message: &YjsMessage) {
         self.push(frame(&self.memory, OpCode::Binary, &message.encode()));
     }
 
     /// Queues a frame. An editor must miss none, so any failure closes its socket.
-    pub(crate) fn push(&self, frame: Result<Bytes, Close>) {
+    pub(crate) fn push(&self, frame: Result<Bytes, CloseCause>) {
         if let Err(close) = frame.and_then(|frame| self.try_push(frame)) {
             self.close(close);
         }
     }
 
-    fn try_push(&self, frame: Bytes) -> Result<(), Close> {
+    fn try_push(&self, frame: Bytes) -> Result<(), CloseCause> {
         let mut backlog = self.backlog();
         if self.closed.initialized() {
             return Ok(());
@@ -107,18 +107,18 @@ impl Outbox {
         let is_scarce = self.memory.is_half_used();
         let limit =
             if is_scarce { EDITOR_SCARCE_BACKLOG_BYTES_MAX } else { EDITOR_BACKLOG_BYTES_MAX };
-        if backlog.bytes > limit + backlog.largest_bytes { Err(Close::Slow) } else { Ok(()) }
+        if backlog.bytes > limit + backlog.largest_bytes { Err(CloseCause::Slow) } else { Ok(()) }
     }
 
     /// Replaces the backlog by a close frame. The first reason counts.
-    pub(crate) fn close(&self, close: Close) {
+    pub(crate) fn close(&self, close: CloseCause) {
         if self.closed.set(close).is_ok() {
             *self.backlog() = Backlog::default();
             self.changed.notify_one();
         }
     }
 
-    pub(crate) async fn closed(&self) -> &Close {
+    pub(crate) async fn closed(&self) -> &CloseCause {
         self.closed.wait().await
     }
 
@@ -191,7 +191,7 @@ mod tests {
             let outbox = Outbox::new(memory.clone());
             for _ in 0..frames {
                 assert_eq!(outbox.closed.get(), None);
-                outbox.send(&Message::Update(vec![0; 1 << 20].into()));
+                outbox.send(&YjsMessage::Update(vec![0; 1 << 20].into()));
             }
             assert!(memory.reserve(memory_mib << 20).is_ok());
             let sent: Vec<_> = outbox.chunks(Rc::default()).collect().await;
@@ -203,10 +203,10 @@ mod tests {
     async fn a_close_frame_may_replace_only_the_first_chunk_of_another_frame() {
         let outbox = Outbox::new(Budget::of(1 << 20));
         let may_close = Rc::new(Cell::new(false));
-        outbox.send(&Message::Update(vec![0; CHUNK_BYTES].into()));
+        outbox.send(&YjsMessage::Update(vec![0; CHUNK_BYTES].into()));
         let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));
         let flags = chunks.map(|_| {
-            outbox.close(Close::Left);
+            outbox.close(CloseCause::Left);
             may_close.get()
         });
         assert_eq!(flags.collect::<Vec<_>>().await, [true, false, false]);

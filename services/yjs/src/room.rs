@@ -20,11 +20,11 @@ use tombolo_protocol::Publication;
 use tombolo_replication::TableDefinition;
 
 use self::awareness::Awareness;
-use self::document::Document;
-use self::sync::{Edit, Round};
-use crate::close::Close;
-use crate::inbox::{Editor, EditorId, EditorRole, Event, ROOM_EVENTS_MAX};
-use crate::message::Message;
+use self::document::SharedText;
+use self::sync::{EditorUpdate, RoundRequests};
+use crate::close::CloseCause;
+use crate::inbox::{Editor, EditorId, EditorRole, ROOM_EVENTS_MAX, RoomEvent};
+use crate::message::YjsMessage;
 use crate::outbox::frame;
 use crate::rooms::{CHANNEL_PREFIX, Rooms};
 
@@ -37,7 +37,7 @@ pub(crate) struct Room {
     rooms: Arc<Rooms>,
     /// The channel to the rooms of this item in other regions.
     channel: String,
-    document: Document,
+    document: SharedText,
     awareness: Awareness,
     editors: BTreeMap<EditorId, Box<Editor>>,
     /// The time at which the room opened, or an editor last left.
@@ -49,11 +49,11 @@ impl Room {
         rooms: &Arc<Rooms>,
         table: &Arc<TableDefinition>,
         granted: GrantedKey,
-    ) -> Result<Self, Close> {
+    ) -> Result<Self, CloseCause> {
         Ok(Self {
             rooms: Arc::clone(rooms),
             channel: format!("{CHANNEL_PREFIX}{}/{}", granted.table(), granted.key().as_str()),
-            document: Document::new(rooms, table, granted)?,
+            document: SharedText::new(rooms, table, granted)?,
             awareness: Awareness::new(rooms.memory.reserve(0)?),
             editors: BTreeMap::new(),
             last_left: Instant::now(),
@@ -61,25 +61,28 @@ impl Room {
     }
 
     /// Serves until the room is evicted or fails. Every editor then learns the reason.
-    pub(crate) async fn run(mut self, mut events: mpsc::Receiver<Event>) {
+    pub(crate) async fn run(mut self, mut events: mpsc::Receiver<RoomEvent>) {
         let Err(close) = self.serve(&mut events).await;
         events.close();
         // Editors that are still joining have not seen a deleted document. They get `RoomEnded`, and try again.
-        while close != Close::Deleted
+        while close != CloseCause::Deleted
             && let Ok(event) = events.try_recv()
         {
-            if let Event::Joined(_, editor) = event {
+            if let RoomEvent::Joined(_, editor) = event {
                 editor.outbox.close(close.clone());
             }
         }
         for (id, editor) in core::mem::take(&mut self.editors) {
             editor.outbox.close(close.clone());
-            self.remove(id, Close::RoomEnded);
+            self.remove(id, CloseCause::RoomEnded);
         }
     }
 
-    async fn serve(&mut self, events: &mut mpsc::Receiver<Event>) -> Result<Infallible, Close> {
-        self.publish(&Message::AwarenessQuery);
+    async fn serve(
+        &mut self,
+        events: &mut mpsc::Receiver<RoomEvent>,
+    ) -> Result<Infallible, CloseCause> {
+        self.publish(&YjsMessage::AwarenessQuery);
         self.broadcast_changes(self.document.load().await?).await?;
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -87,7 +90,7 @@ impl Room {
             let mut round = Vec::new();
             tokio::select! {
                 count = events.recv_many(&mut round, ROOM_EVENTS_MAX) => match count {
-                    0 => return Err(Close::RoomEnded),
+                    0 => return Err(CloseCause::RoomEnded),
                     _ => self.handle_round(round).await?,
                 },
                 () = self.document.changed() => self.broadcast_changes(self.document.read()?).await?,
@@ -99,8 +102,8 @@ impl Room {
     fn handle_tick(
         &mut self,
         now: Instant,
-        events: &mut mpsc::Receiver<Event>,
-    ) -> Result<(), Close> {
+        events: &mut mpsc::Receiver<RoomEvent>,
+    ) -> Result<(), CloseCause> {
         self.document.check_available()?;
         let expired = self.awareness.expire(now);
         self.broadcast_states(&expired);
@@ -110,26 +113,26 @@ impl Room {
         Ok(())
     }
 
-    async fn handle_round(&mut self, events: Vec<Event>) -> Result<(), Close> {
-        let mut round = Round::default();
+    async fn handle_round(&mut self, events: Vec<RoomEvent>) -> Result<(), CloseCause> {
+        let mut round = RoundRequests::default();
         let mut left = Vec::new();
         // The messages leave the inbox now, but keep their memory until the round ends.
         let mut memory = Vec::new();
         for event in events {
             match event {
-                Event::Joined(id, editor) => {
+                RoomEvent::Joined(id, editor) => {
                     self.editors.insert(id, editor);
                     self.request_updates(id);
                     self.send_present(id);
                 }
-                Event::Received(id, message, space) => {
+                RoomEvent::Received(id, message, space) => {
                     memory.push(space.memory);
                     if let Err(close) = self.handle_message(id, message, &mut round) {
                         left.push((id, close));
                     }
                 }
-                Event::Left(id) => left.push((id, Close::Left)),
-                Event::Published(message, _space) => self.handle_published(message),
+                RoomEvent::Left(id) => left.push((id, CloseCause::Left)),
+                RoomEvent::Published(message, _space) => self.handle_published(message),
             }
         }
         self.sync(round).await?;
@@ -142,29 +145,29 @@ impl Room {
     fn handle_message(
         &mut self,
         id: EditorId,
-        message: Message,
-        round: &mut Round,
-    ) -> Result<(), Close> {
+        message: YjsMessage,
+        round: &mut RoundRequests,
+    ) -> Result<(), CloseCause> {
         let Some(editor) = self.editors.get_mut(&id) else { return Ok(()) };
         let may_write = editor.role == EditorRole::Writer;
         match message {
-            Message::StateVector(vector) => {
+            YjsMessage::StateVector(vector) => {
                 round.vectors.insert(id, vector);
             }
-            Message::AwarenessQuery => {
+            YjsMessage::AwarenessQuery => {
                 round.queries.insert(id);
             }
-            Message::Update(_) if !may_write => {
-                editor.outbox.send(&Message::Denial("The token may only read this document"));
+            YjsMessage::Update(_) if !may_write => {
+                editor.outbox.send(&YjsMessage::Denial("The token may only read this document"));
             }
-            Message::Update(update) => {
-                round.edits.push(Edit { id, update, is_answer: false });
+            YjsMessage::Update(update) => {
+                round.edits.push(EditorUpdate { id, update, is_answer: false });
             }
-            Message::Difference(update) if may_write => {
+            YjsMessage::Difference(update) if may_write => {
                 editor.is_asked = false;
-                round.edits.push(Edit { id, update, is_answer: true });
+                round.edits.push(EditorUpdate { id, update, is_answer: true });
             }
-            Message::Awareness(states) if may_write => {
+            YjsMessage::Awareness(states) if may_write => {
                 let merged = self.awareness.merge(&states, Some(id), Instant::now())?;
                 if !merged.removed.is_empty() {
                     editor.outbox.send(&self.awareness.message(&merged.removed));
@@ -172,30 +175,31 @@ impl Room {
                 self.broadcast_states(&merged.changed);
                 self.publish_states(&merged.changed);
             }
-            Message::Difference(_) | Message::Awareness(_) | Message::Denial(_) => {}
+            YjsMessage::Difference(_) | YjsMessage::Awareness(_) | YjsMessage::Denial(_) => {}
         }
         Ok(())
     }
 
-    fn handle_published(&mut self, message: Message) {
+    fn handle_published(&mut self, message: YjsMessage) {
         match message {
-            Message::AwarenessQuery => {
+            YjsMessage::AwarenessQuery => {
                 self.publish_states(&self.awareness.present_here());
             }
-            Message::Awareness(states) => match self.awareness.merge(&states, None, Instant::now())
-            {
-                Ok(merged) => {
-                    self.broadcast_states(&merged.changed);
-                    self.publish_states(&merged.removed);
+            YjsMessage::Awareness(states) => {
+                match self.awareness.merge(&states, None, Instant::now()) {
+                    Ok(merged) => {
+                        self.broadcast_states(&merged.changed);
+                        self.publish_states(&merged.removed);
+                    }
+                    Err(error) => tracing::debug!(%error, "dropped another region's awareness"),
                 }
-                Err(error) => tracing::debug!(%error, "dropped another region's awareness"),
-            },
+            }
             _ => {}
         }
     }
 
     /// Closes an editor's socket, and removes its awareness everywhere.
-    fn remove(&mut self, id: EditorId, close: Close) {
+    fn remove(&mut self, id: EditorId, close: CloseCause) {
         if let Some(editor) = self.editors.remove(&id) {
             editor.outbox.close(close);
         }
@@ -222,7 +226,7 @@ impl Room {
         }
     }
 
-    fn broadcast(&self, message: &Message) {
+    fn broadcast(&self, message: &YjsMessage) {
         let frame = frame(&self.rooms.memory, OpCode::Binary, &message.encode());
         for editor in self.editors.values() {
             editor.outbox.push(frame.clone());
@@ -236,7 +240,7 @@ impl Room {
         }
     }
 
-    fn publish(&self, message: &Message) {
+    fn publish(&self, message: &YjsMessage) {
         let channel = self.channel.clone().into_bytes();
         self.rooms.region.pubsub().publish(&Publication { channel, payload: message.encode() });
     }

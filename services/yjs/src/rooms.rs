@@ -15,9 +15,9 @@ use tombolo_protocol::Publication;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 
 use crate::budget::{Budget, Reservation};
-use crate::close::Close;
-use crate::inbox::{EditorId, Event, Inbox};
-use crate::message::Message;
+use crate::close::CloseCause;
+use crate::inbox::{EditorId, RoomEvent, RoomInbox};
+use crate::message::YjsMessage;
 use crate::metrics::YjsMetrics;
 use crate::room::Room;
 
@@ -40,14 +40,14 @@ pub(crate) struct Rooms {
     count: Budget,
     sockets: Budget,
     threads: Semaphore,
-    inboxes: Mutex<BTreeMap<ItemKey, Inbox>>,
+    inboxes: Mutex<BTreeMap<ItemKey, RoomInbox>>,
     next_editor: AtomicU64,
 }
 
 /// An editor's handle on its room. It keeps the room from being evicted.
-pub(crate) struct Seat {
+pub(crate) struct RoomHandle {
     pub(crate) editor: EditorId,
-    pub(crate) inbox: Inbox,
+    pub(crate) inbox: RoomInbox,
     pub(crate) metrics: Arc<YjsMetrics>,
     _socket: Reservation,
 }
@@ -109,34 +109,34 @@ impl Rooms {
         self: &Arc<Self>,
         table: &Arc<TableDefinition>,
         granted: GrantedKey,
-    ) -> Result<Seat, Refusal> {
-        let socket = self.sockets.reserve(1).map_err(Close::overloaded)?;
+    ) -> Result<RoomHandle, Refusal> {
+        let socket = self.sockets.reserve(1).map_err(CloseCause::overloaded)?;
         let editor = EditorId(self.next_editor.fetch_add(1, Ordering::Relaxed));
         let item = ItemKey { table: table.id, key: granted.key().clone() };
         let mut inboxes = self.inboxes();
-        if inboxes.get(&item).is_none_or(Inbox::is_closed) {
-            let inbox = self.open(table, granted).map_err(Close::overloaded)?;
+        if inboxes.get(&item).is_none_or(RoomInbox::is_closed) {
+            let inbox = self.open(table, granted).map_err(CloseCause::overloaded)?;
             inboxes.insert(item.clone(), inbox);
         }
         let metrics = Arc::clone(&self.metrics);
-        Ok(Seat { editor, inbox: inboxes[&item].clone(), metrics, _socket: socket })
+        Ok(RoomHandle { editor, inbox: inboxes[&item].clone(), metrics, _socket: socket })
     }
 
     fn open(
         self: &Arc<Self>,
         table: &Arc<TableDefinition>,
         granted: GrantedKey,
-    ) -> Result<Inbox, Close> {
+    ) -> Result<RoomInbox, CloseCause> {
         let item = ItemKey { table: table.id, key: granted.key().clone() };
         let rooms = Arc::clone(self);
         let counted = self.count.reserve(1)?;
-        let (inbox, events) = Inbox::new(self.memory.clone());
+        let (inbox, events) = RoomInbox::new(self.memory.clone());
         let room = Room::new(self, table, granted)?;
         spawn_local(async move {
             room.run(events).await;
             let mut inboxes = rooms.inboxes();
             // A new room may have taken the place of this one.
-            if inboxes.get(&item).is_some_and(Inbox::is_closed) {
+            if inboxes.get(&item).is_some_and(RoomInbox::is_closed) {
                 inboxes.remove(&item);
             }
             drop(counted);
@@ -145,7 +145,7 @@ impl Rooms {
     }
 
     /// Closes an idle room's inbox, unless an editor has just entered.
-    pub(crate) fn evict(&self, events: &mut mpsc::Receiver<Event>) {
+    pub(crate) fn evict(&self, events: &mut mpsc::Receiver<RoomEvent>) {
         // No editor can enter while the lock is held. The registry itself has one sender.
         let _inboxes = self.inboxes();
         if events.sender_strong_count() == 1 {
@@ -158,7 +158,7 @@ impl Rooms {
         &self,
         bytes: usize,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Close> {
+    ) -> Result<T, CloseCause> {
         if bytes <= INLINE_BYTES {
             return Ok(work());
         }
@@ -169,9 +169,9 @@ impl Rooms {
     pub(crate) async fn in_background<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Close> {
+    ) -> Result<T, CloseCause> {
         let _permit = self.threads.acquire().await;
-        blocking(work).await.map_err(|_| Close::RoomEnded)
+        blocking(work).await.map_err(|_| CloseCause::RoomEnded)
     }
 
     /// Passes another region's message to its room, if that is open and keeps up.
@@ -180,7 +180,7 @@ impl Rooms {
     fn deliver(&self, Publication { channel, payload }: Publication) {
         let Some(item) = self.item_of_channel(&channel) else { return };
         let bytes = payload.len();
-        let Ok(message) = Message::take(&mut payload.into()) else { return };
+        let Ok(message) = YjsMessage::take(&mut payload.into()) else { return };
         if let Some(inbox) = self.inboxes().get(&item) {
             inbox.offer(message, bytes);
         }
@@ -193,7 +193,7 @@ impl Rooms {
         Some(ItemKey { table, key: Key::new(key).ok()? })
     }
 
-    fn inboxes(&self) -> MutexGuard<'_, BTreeMap<ItemKey, Inbox>> {
+    fn inboxes(&self) -> MutexGuard<'_, BTreeMap<ItemKey, RoomInbox>> {
         self.inboxes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

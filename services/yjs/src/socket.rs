@@ -19,12 +19,12 @@ use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 use tombolo_api::mount::{Caller, ClientBytes, set_farewell};
 
-use self::frames::{Frames, Incoming};
-use crate::close::Close;
-use crate::inbox::{Editor, EditorRole, Event};
-use crate::message::Message;
+use self::frames::{FrameDecoder, SocketMessage};
+use crate::close::CloseCause;
+use crate::inbox::{Editor, EditorRole, RoomEvent};
+use crate::message::YjsMessage;
 use crate::outbox::{Outbox, frame};
-use crate::rooms::Seat;
+use crate::rooms::RoomHandle;
 
 /// The time that an editor may send nothing, not even a pong.
 const EDITOR_SILENCE_MAX: Duration = Duration::from_mins(1);
@@ -36,15 +36,15 @@ const LINGER_PAUSE: Duration = Duration::from_millis(100);
 /// The awareness of no client.
 const EMPTY_AWARENESS: &[u8] = &[0];
 
-struct Socket {
-    room: Seat,
+struct EditorSocket {
+    room: RoomHandle,
     caller: Caller,
     outbox: Arc<Outbox>,
 }
 
 /// Starts a socket's task. Returns `response` with the bytes for the editor.
 pub(crate) fn open(
-    room: Seat,
+    room: RoomHandle,
     caller: Caller,
     role: EditorRole,
     mut response: HttpResponseBuilder,
@@ -55,7 +55,7 @@ pub(crate) fn open(
         Editor { caller: caller.clone(), outbox: Arc::clone(&outbox), role, is_asked: false };
     let may_close = Rc::new(Cell::new(true));
     let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));
-    let socket = Socket { room, caller, outbox: Arc::clone(&outbox) };
+    let socket = EditorSocket { room, caller, outbox: Arc::clone(&outbox) };
     let task = spawn_local(socket.run(Box::new(editor), incoming));
     // The body ends only with the task, so that the connection stays open while that lingers.
     let end = stream::once(task).filter_map(async |_| None);
@@ -68,7 +68,7 @@ pub(crate) fn open(
     response
 }
 
-impl Socket {
+impl EditorSocket {
     async fn run(self, editor: Box<Editor>, mut incoming: ClientBytes) {
         let close = tokio::select! {
             biased;
@@ -80,7 +80,7 @@ impl Socket {
         self.outbox.close(close);
         self.outbox.closed().await.record(&self.room.metrics);
         // This fails only if the room has ended, and then it needs no notice.
-        self.room.inbox.send(Event::Left(self.room.editor)).await.ok();
+        self.room.inbox.send(RoomEvent::Left(self.room.editor)).await.ok();
         drop(self);
         let drain = async { while timeout(LINGER_PAUSE, incoming.discard()).await == Ok(true) {} };
         timeout(LINGER, drain).await.ok();
@@ -91,7 +91,7 @@ impl Socket {
             sleep(KEEPALIVE_INTERVAL).await;
             self.outbox.push(frame(&self.room.inbox.memory, OpCode::Ping, &[]));
             // Browsers hide pings from scripts, so an empty message follows.
-            self.outbox.send(&Message::Awareness(Bytes::from_static(EMPTY_AWARENESS)));
+            self.outbox.send(&YjsMessage::Awareness(Bytes::from_static(EMPTY_AWARENESS)));
         }
     }
 
@@ -99,35 +99,35 @@ impl Socket {
         &self,
         editor: Box<Editor>,
         bytes: &mut ClientBytes,
-    ) -> Result<Infallible, Close> {
+    ) -> Result<Infallible, CloseCause> {
         let inbox = &self.room.inbox;
         let bytes_max = self.caller.region().settings().items.item_bytes_max;
-        let mut frames = Frames::new(bytes_max, inbox.memory.reserve(0)?);
-        inbox.send(Event::Joined(self.room.editor, editor)).await?;
+        let mut frames = FrameDecoder::new(bytes_max, inbox.memory.reserve(0)?);
+        inbox.send(RoomEvent::Joined(self.room.editor, editor)).await?;
         loop {
             let Ok(read) = timeout(EDITOR_SILENCE_MAX, bytes.read()).await else {
-                return Err(Close::Silent);
+                return Err(CloseCause::Silent);
             };
-            let Some(chunk) = read? else { return Err(Close::Left) };
+            let Some(chunk) = read? else { return Err(CloseCause::Left) };
             frames.extend(&chunk)?;
             while let Some(incoming) = frames.next()? {
                 match incoming {
-                    Incoming::Ping(bytes) => {
+                    SocketMessage::Ping(bytes) => {
                         self.outbox.push(frame(&inbox.memory, OpCode::Pong, &bytes));
                     }
-                    Incoming::Binary(bytes) => self.pass_on(bytes).await?,
+                    SocketMessage::Binary(bytes) => self.pass_on(bytes).await?,
                 }
             }
         }
     }
 
     /// Sends each Yjs message of one WebSocket message to the room.
-    async fn pass_on(&self, mut bytes: Bytes) -> Result<(), Close> {
+    async fn pass_on(&self, mut bytes: Bytes) -> Result<(), CloseCause> {
         loop {
             let before = bytes.len();
-            let message = Message::take(&mut bytes)?;
+            let message = YjsMessage::take(&mut bytes)?;
             let space = self.room.inbox.reserve(before - bytes.len()).await?;
-            self.room.inbox.send(Event::Received(self.room.editor, message, space)).await?;
+            self.room.inbox.send(RoomEvent::Received(self.room.editor, message, space)).await?;
             if bytes.is_empty() {
                 return Ok(());
             }

@@ -15,15 +15,15 @@ use tokio::sync::OwnedMutexGuard;
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Scope;
 
-use super::Subject;
-use crate::database::Database;
+use super::TablePrefix;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::selection::{SMALL_DOCUMENTS, Selection, Slice};
+use crate::selection::{DocumentSelection, SMALL_DOCUMENTS, SelectionSlice};
 use crate::sequence::{STEP_ENTRIES, Sequence};
 
 /// The most hashes of one tally. Beyond it the tally keeps a sample, and estimates.
 const TALLY_IDS_MAX: usize = 500_000;
-/// The most hashes of all tallies. The tally of the lowest [`Rank`] is evicted.
+/// The most hashes of all tallies. The tally of the lowest [`EvictionRank`] is evicted.
 const TALLIES_IDS_MAX: usize = 1_000_000;
 /// The memory of an empty tally, in hashes.
 const TALLY_WEIGHT: usize = 250;
@@ -32,19 +32,19 @@ const SIZE_LIFETIME: Duration = Duration::from_mins(1);
 
 /// A database's figures for one caller.
 #[derive(Debug)]
-pub(crate) struct Summary {
+pub(crate) struct DatabaseSummary {
     pub(crate) live: u64,
     pub(crate) deleted: u64,
     pub(crate) update_seq: String,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Counts(Mutex<Slots>);
+pub(super) struct DocumentCounts(Mutex<TallyCache>);
 
 #[derive(Debug, Default)]
-struct Slots {
-    by_subject: BTreeMap<Subject, (Rank, Slot)>,
-    by_rank: BTreeMap<Rank, Subject>,
+struct TallyCache {
+    by_prefix: BTreeMap<TablePrefix, (EvictionRank, CachedTally)>,
+    by_rank: BTreeMap<EvictionRank, TablePrefix>,
     /// The memory of all tallies, in hashes.
     weight: usize,
     /// The number of uses so far, which orders the tallies by recency.
@@ -53,14 +53,14 @@ struct Slots {
 
 /// Small tallies are evicted first, so that many users never force a large database to be counted again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
+struct EvictionRank {
     is_large: bool,
     used: u64,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Slot {
-    tally: Arc<tokio::sync::Mutex<Tally>>,
+struct CachedTally {
+    tally: Arc<tokio::sync::Mutex<DocumentTally>>,
     /// The last complete count, deleted documents included.
     size: Option<u64>,
     counted_at: Option<Instant>,
@@ -68,7 +68,7 @@ struct Slot {
 }
 
 #[derive(Debug, Default)]
-struct Tally {
+struct DocumentTally {
     /// The place in the feed up to which documents are counted.
     counted: Sequence,
     /// The `update_seq`. It stays behind while only a few checkpoints or other tables change.
@@ -79,26 +79,26 @@ struct Tally {
     sample_bits: u32,
 }
 
-impl Counts {
+impl DocumentCounts {
     /// Returns the number of documents at the last count, if the cache has it.
-    pub(super) fn last_size(&self, db: &Database) -> Option<u64> {
-        let slots = self.slots();
-        let (_, slot) = slots.by_subject.get(&Subject::of(db))?;
-        slot.size
+    pub(super) fn last_size(&self, db: &CouchDatabase) -> Option<u64> {
+        let cache = self.cache();
+        let (_, cached) = cache.by_prefix.get(&TablePrefix::of(db))?;
+        cached.size
     }
 
     /// Returns a recent number of documents, unless counting them costs more than reading `backlog` changes.
     /// The next call then continues the count.
     pub(super) async fn size(
         &self,
-        db: &Database,
+        db: &CouchDatabase,
         backlog: u64,
     ) -> Result<Option<u64>, CouchError> {
-        let slot = self.slots().open(&Subject::of(db));
-        let is_recent = slot.counted_at.is_some_and(|at| at.elapsed() < SIZE_LIFETIME);
+        let cached = self.cache().open(&TablePrefix::of(db));
+        let is_recent = cached.counted_at.is_some_and(|at| at.elapsed() < SIZE_LIFETIME);
         // Another call may take long to count a large database.
-        if is_recent || (slot.is_large() && slot.is_being_counted()) {
-            return Ok(slot.size);
+        if is_recent || (cached.is_large() && cached.is_being_counted()) {
+            return Ok(cached.size);
         }
         let goal = Arc::clone(db.latest_view(Scope::Read)?.vector());
         let steps_max = backlog.max(SMALL_DOCUMENTS) / STEP_ENTRIES as u64 + 1;
@@ -106,69 +106,70 @@ impl Counts {
         Ok(tally.counted.covers(&goal).then(|| tally.size()))
     }
 
-    pub(super) async fn summary(&self, db: &Database) -> Result<Summary, CouchError> {
+    pub(super) async fn summary(&self, db: &CouchDatabase) -> Result<DatabaseSummary, CouchError> {
         let goal = Arc::clone(db.view().await?.vector());
         let tally = self.count(db, &goal, u64::MAX).await?;
         let update_seq = db.codec().encode(&tally.shown)?;
-        Ok(Summary { live: tally.live_count(), deleted: tally.deleted_count(), update_seq })
+        Ok(DatabaseSummary { live: tally.live_count(), deleted: tally.deleted_count(), update_seq })
     }
 
     /// Brings the caller's tally to `goal`, or `steps_max` steps nearer.
     async fn count(
         &self,
-        db: &Database,
+        db: &CouchDatabase,
         goal: &Arc<VersionVector>,
         steps_max: u64,
-    ) -> Result<OwnedMutexGuard<Tally>, CouchError> {
-        let subject = Subject::of(db);
-        let mut slot = self.slots().open(&subject);
-        let mut tally = Arc::clone(&slot.tally).lock_owned().await;
+    ) -> Result<OwnedMutexGuard<DocumentTally>, CouchError> {
+        let table_prefix = TablePrefix::of(db);
+        let mut cached = self.cache().open(&table_prefix);
+        let mut tally = Arc::clone(&cached.tally).lock_owned().await;
         for _ in 0..steps_max {
             if tally.counted.covers(goal) {
                 break;
             }
             let size = if tally.counted.is_first() { None } else { Some(tally.size()) };
             let goal = Arc::clone(goal);
-            let selection = Selection::of(db, size);
+            let selection = DocumentSelection::of(db, size);
             let stepped = selection.read(move |slice| {
                 tally.step(slice, &goal)?;
                 Ok(tally)
             });
             tally = stepped.await?;
-            slot.hashes = tally.hashes();
-            self.slots().store(&subject, slot.clone());
+            cached.hashes = tally.hashes();
+            self.cache().store(&table_prefix, cached.clone());
         }
         if tally.counted.covers(goal) {
-            slot.hashes = tally.hashes();
-            slot.size = Some(tally.size());
-            slot.counted_at = Some(Instant::now());
-            self.slots().store(&subject, slot);
+            cached.hashes = tally.hashes();
+            cached.size = Some(tally.size());
+            cached.counted_at = Some(Instant::now());
+            self.cache().store(&table_prefix, cached);
         }
         Ok(tally)
     }
 
-    /// Ignores lock poisoning: no change of the slots can panic halfway.
-    fn slots(&self) -> MutexGuard<'_, Slots> {
+    /// Ignores lock poisoning: no change of the cache can panic halfway.
+    fn cache(&self) -> MutexGuard<'_, TallyCache> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Slots {
-    /// Returns the slot of `subject`, which is new if the cache has none.
-    fn open(&mut self, subject: &Subject) -> Slot {
-        let slot = self.by_subject.get(subject).map(|(_, slot)| slot.clone()).unwrap_or_default();
-        self.store(subject, slot.clone());
-        slot
+impl TallyCache {
+    /// Returns the tally of `table_prefix`, which is new if the cache has none.
+    fn open(&mut self, table_prefix: &TablePrefix) -> CachedTally {
+        let cached =
+            self.by_prefix.get(table_prefix).map(|(_, cached)| cached.clone()).unwrap_or_default();
+        self.store(table_prefix, cached.clone());
+        cached
     }
 
-    /// Stores `slot` as the most recently used, and makes room for it.
-    fn store(&mut self, subject: &Subject, slot: Slot) {
-        self.remove(subject);
+    /// Stores `cached` as the most recently used, and makes room for it.
+    fn store(&mut self, table_prefix: &TablePrefix, cached: CachedTally) {
+        self.remove(table_prefix);
         self.uses += 1;
-        let rank = Rank { is_large: slot.is_large(), used: self.uses };
-        self.weight += slot.hashes + TALLY_WEIGHT;
-        self.by_rank.insert(rank, subject.clone());
-        self.by_subject.insert(subject.clone(), (rank, slot));
+        let rank = EvictionRank { is_large: cached.is_large(), used: self.uses };
+        self.weight += cached.hashes + TALLY_WEIGHT;
+        self.by_rank.insert(rank, table_prefix.clone());
+        self.by_prefix.insert(table_prefix.clone(), (rank, cached));
         while self.weight > TALLIES_IDS_MAX
             && let Some((_, lowest)) = self.by_rank.pop_first()
         {
@@ -176,15 +177,15 @@ impl Slots {
         }
     }
 
-    fn remove(&mut self, subject: &Subject) {
-        if let Some((rank, slot)) = self.by_subject.remove(subject) {
+    fn remove(&mut self, table_prefix: &TablePrefix) {
+        if let Some((rank, cached)) = self.by_prefix.remove(table_prefix) {
             self.by_rank.remove(&rank);
-            self.weight -= slot.hashes + TALLY_WEIGHT;
+            self.weight -= cached.hashes + TALLY_WEIGHT;
         }
     }
 }
 
-impl Slot {
+impl CachedTally {
     fn is_being_counted(&self) -> bool {
         self.tally.try_lock().is_err()
     }
@@ -194,16 +195,16 @@ impl Slot {
     }
 }
 
-impl Tally {
+impl DocumentTally {
     /// Counts the next documents on the way to `goal`.
-    fn step(&mut self, slice: &Slice<'_>, goal: &VersionVector) -> Result<(), CouchError> {
+    fn step(&mut self, slice: &SelectionSlice<'_>, goal: &VersionVector) -> Result<(), CouchError> {
         let mut step = self.counted.clone().step(slice, goal, usize::MAX)?;
         let mut has_changed = false;
-        for entry in step.by_ref() {
-            if entry.is_deleted {
-                self.record_deleted(&entry.key);
+        for head in step.by_ref() {
+            if head.is_deleted {
+                self.record_deleted(&head.key);
             } else {
-                self.record_live(&entry.key);
+                self.record_live(&head.key);
             }
             has_changed = true;
         }
@@ -272,7 +273,7 @@ mod tests {
 
     #[test]
     fn a_tally_is_exact_up_to_its_limit_and_then_estimates() {
-        let mut tally = Tally::default();
+        let mut tally = DocumentTally::default();
         (0..3).for_each(|id| tally.record_deleted(id));
         (3..500_000).for_each(|id| tally.record_live(id));
         tally.record_live(0);
@@ -284,30 +285,33 @@ mod tests {
         assert!(tally.live_count().abs_diff(600_000) < 6_000);
     }
 
-    fn store(slots: &mut Slots, prefix: &str, hashes: usize) {
+    fn store(cache: &mut TallyCache, prefix: &str, hashes: usize) {
         let table = TableId(Dot::new("a:0000000000000001:0".parse().unwrap(), 1));
-        slots.store(&Subject { table, prefix: prefix.into() }, Slot { hashes, ..Slot::default() });
+        cache.store(
+            &TablePrefix { table, prefix: prefix.into() },
+            CachedTally { hashes, ..CachedTally::default() },
+        );
     }
 
     #[test]
     fn the_least_recently_used_tally_gives_way() {
-        let mut slots = Slots::default();
+        let mut cache = TallyCache::default();
         for prefix in ["b", "a", "b", "c"] {
-            store(&mut slots, prefix, 400_000);
+            store(&mut cache, prefix, 400_000);
         }
-        assert!(slots.by_subject.keys().map(|subject| &subject.prefix).eq(["b", "c"]));
+        assert!(cache.by_prefix.keys().map(|table_prefix| &table_prefix.prefix).eq(["b", "c"]));
     }
 
     #[test]
     fn many_small_tallies_displace_no_large_one() {
-        let mut slots = Slots::default();
-        store(&mut slots, "", 499_750);
+        let mut cache = TallyCache::default();
+        store(&mut cache, "", 499_750);
         for user in 0..100_000 {
-            store(&mut slots, &format!("{user}:"), 250);
+            store(&mut cache, &format!("{user}:"), 250);
         }
-        assert_eq!(slots.by_subject.keys().next().unwrap().prefix, "");
-        assert_eq!(slots.by_subject.len(), 1_001);
-        assert_eq!(slots.by_rank.len(), 1_001);
-        assert_eq!(slots.weight, TALLIES_IDS_MAX);
+        assert_eq!(cache.by_prefix.keys().next().unwrap().prefix, "");
+        assert_eq!(cache.by_prefix.len(), 1_001);
+        assert_eq!(cache.by_rank.len(), 1_001);
+        assert_eq!(cache.weight, TALLIES_IDS_MAX);
     }
 }

@@ -9,17 +9,17 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::Key;
 
 use super::page::SLICE_TIME;
-use super::rows::Rows;
+use super::rows::FeedRows;
 use crate::error::CouchError;
 use crate::reply::{CHUNK_BYTES, Remaining};
-use crate::selection::{Listing, Slice};
-use crate::sequence::{Place, STEP_ENTRIES, Sequence, Source};
+use crate::selection::{SelectionSlice, SlicedAnswer};
+use crate::sequence::{DocumentSource, PassPosition, STEP_ENTRIES, Sequence};
 
 /// The most rows. They are sorted in memory.
 const DESCENDING_ROWS_MAX: usize = 10_000;
 
-pub(super) struct Descending {
-    rows: Rows,
+pub(super) struct DescendingFeed {
+    rows: FeedRows,
     limit: usize,
     /// The changes that the region had when the request came.
     now: VersionVector,
@@ -27,15 +27,15 @@ pub(super) struct Descending {
     after: Option<Key>,
     is_scanning: bool,
     /// The latest documents so far, at most `limit`.
-    latest: BTreeSet<Place>,
+    latest: BTreeSet<PassPosition>,
     /// The number of documents that the limit leaves out.
     older: u64,
     /// The sequence of the last row. That of the first is the present.
     last: Sequence,
 }
 
-impl Descending {
-    pub(super) fn new(rows: Rows, now: VersionVector, limit: usize) -> Self {
+impl DescendingFeed {
+    pub(super) fn new(rows: FeedRows, now: VersionVector, limit: usize) -> Self {
         let last = Sequence::at(now.clone());
         Self {
             rows,
@@ -49,22 +49,22 @@ impl Descending {
         }
     }
 
-    fn scan(&mut self, slice: &Slice<'_>) -> Result<(), CouchError> {
-        let entries = slice.scan(self.after.as_ref(), STEP_ENTRIES)?;
+    fn scan(&mut self, slice: &SelectionSlice<'_>) -> Result<(), CouchError> {
+        let heads = slice.scan(self.after.as_ref(), STEP_ENTRIES)?;
         let began = Instant::now();
-        self.is_scanning = !entries.is_empty();
-        for entry in entries {
+        self.is_scanning = !heads.is_empty();
+        for head in heads {
             if began.elapsed() >= SLICE_TIME {
                 break;
             }
-            if self.rows.has_row(slice, &entry.key)? {
-                self.latest.insert(entry.place_by_update(&self.now));
+            if self.rows.has_row(slice, &head.key)? {
+                self.latest.insert(head.place_by_update(&self.now));
             }
             if self.latest.len() > self.limit {
                 self.latest.pop_first();
                 self.older += 1;
             }
-            self.after = Some(entry.key);
+            self.after = Some(head.key);
         }
         if self.latest.len() > DESCENDING_ROWS_MAX {
             return Err(CouchError::bad_request(format!(
@@ -75,8 +75,12 @@ impl Descending {
     }
 }
 
-impl Listing for Descending {
-    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<Remaining, CouchError> {
+impl SlicedAnswer for DescendingFeed {
+    fn fill(
+        &mut self,
+        slice: &SelectionSlice<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<Remaining, CouchError> {
         if self.is_scanning {
             self.scan(slice)?;
             return Ok(Remaining::More);

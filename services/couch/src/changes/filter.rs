@@ -1,6 +1,7 @@
 //! A device may want only a part of a database, such as the documents with `{"type": "note"}`.
 //!
-//! A filter narrows the feed to some ids, to design documents, or to a selector's matches. JavaScript filters are refused.
+//! A filter narrows the feed to some ids, to design documents, or to a selector's matches.
+//! JavaScript filters are refused.
 
 use actix_web::http::Method;
 use serde::Deserialize;
@@ -9,10 +10,10 @@ use serde_json::value::RawValue;
 use tombolo_api::mount::MountRequest;
 
 use crate::body;
-use crate::database::Database;
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::query::Query;
-use crate::selection::Selection;
+use crate::selection::DocumentSelection;
 use crate::selector::Selector;
 
 /// The longest body. A feed holds its filter for as long as it waits.
@@ -27,11 +28,11 @@ struct Posted {
 
 /// Returns the documents to read, and the selector that they must match.
 pub(super) async fn apply(
-    all: Selection,
-    db: &Database,
+    all: DocumentSelection,
+    db: &CouchDatabase,
     query: &Query,
     request: &mut MountRequest<'_>,
-) -> Result<(Selection, Option<Selector>), CouchError> {
+) -> Result<(DocumentSelection, Option<Selector>), CouchError> {
     let posted = read_body(request).await?;
     match query.text("filter").unwrap_or_default() {
         "" => Ok((all, None)),
@@ -75,7 +76,7 @@ fn selector(json: &str) -> Result<Selector, CouchError> {
 }
 
 /// Returns the error for a JavaScript function. `kind` is `view` or `filter`.
-fn refusal(db: &Database, kind: &str, path: &str) -> CouchError {
+fn refusal(db: &CouchDatabase, kind: &str, path: &str) -> CouchError {
     if let Err(error) = check_function_exists(db, kind, path) {
         return error;
     }
@@ -85,7 +86,7 @@ fn refusal(db: &Database, kind: &str, path: &str) -> CouchError {
 }
 
 /// Fails as CouchDB does, unless a design document has the function at `path`.
-fn check_function_exists(db: &Database, kind: &str, path: &str) -> Result<(), CouchError> {
+fn check_function_exists(db: &CouchDatabase, kind: &str, path: &str) -> Result<(), CouchError> {
     let Some((design, name)) = path.split_once('/').filter(|(_, name)| !name.contains('/')) else {
         return Err(CouchError::bad_request(format!(
             "`{kind}` must be of the form `designname/{kind}name`"

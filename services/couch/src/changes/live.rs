@@ -18,22 +18,22 @@ use tokio::time::{Instant, sleep_until};
 use tombolo_actors::ConsumerPermit;
 use tombolo_api::mount::set_farewell;
 
-use super::page::Page;
-use super::watcher::{Watch, Watcher};
-use crate::database::Database;
+use super::page::ChangesPage;
+use super::watcher::{FeedWatch, Watcher};
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::query::Query;
 use crate::reply::{JSON, Remaining};
-use crate::selection::Selection;
+use crate::selection::DocumentSelection;
 
 /// The longest `timeout` and `heartbeat`, as in CouchDB. Only a write to its socket shows that a client has vanished.
 const FEED_SILENCE_MAX: Duration = Duration::from_mins(1);
 const HEARTBEAT_FLOOR: Duration = Duration::from_millis(10);
 
-pub(super) struct Live {
-    db: Database,
-    selection: Selection,
-    watch: Watch,
+pub(super) struct LiveFeed {
+    db: CouchDatabase,
+    selection: DocumentSelection,
+    watch: FeedWatch,
     /// The time without a row that causes a heartbeat, or else the end.
     silence: Duration,
     has_heartbeat: bool,
@@ -48,13 +48,13 @@ pub(super) struct Live {
 struct FeedChunk {
     bytes: Vec<u8>,
     /// The page that continues the feed, or `None` if this chunk is the last.
-    rest: Option<Box<Page>>,
+    rest: Option<Box<ChangesPage>>,
 }
 
-impl Live {
+impl LiveFeed {
     pub(super) fn new(
-        db: Database,
-        selection: Selection,
+        db: CouchDatabase,
+        selection: DocumentSelection,
         query: &Query,
         watcher: &Arc<Watcher>,
     ) -> Result<Self, CouchError> {
@@ -74,7 +74,10 @@ impl Live {
         })
     }
 
-    pub(super) async fn answer(mut self, page: Box<Page>) -> Result<HttpResponse, CouchError> {
+    pub(super) async fn answer(
+        mut self,
+        page: Box<ChangesPage>,
+    ) -> Result<HttpResponse, CouchError> {
         let first = self.read(page).await?;
         let mut response = HttpResponse::Ok();
         response.content_type(JSON);
@@ -100,7 +103,7 @@ impl Live {
     }
 
     /// Returns the next chunk. After an error, that is the ending.
-    async fn next_chunk(&mut self, page: Box<Page>) -> FeedChunk {
+    async fn next_chunk(&mut self, page: Box<ChangesPage>) -> FeedChunk {
         self.advance(page).await.unwrap_or_else(|error| {
             tracing::debug!(%error, "a CouchDB feed has ended early");
             FeedChunk { bytes: take(&mut self.ending).into_bytes(), rest: None }
@@ -108,7 +111,7 @@ impl Live {
     }
 
     /// Waits for rows, for the time of a heartbeat, or for the timeout.
-    async fn advance(&mut self, mut page: Box<Page>) -> Result<FeedChunk, CouchError> {
+    async fn advance(&mut self, mut page: Box<ChangesPage>) -> Result<FeedChunk, CouchError> {
         let due = self.sent_at + self.silence;
         if self.is_waiting && Instant::now() < due {
             tokio::select! {
@@ -133,7 +136,7 @@ impl Live {
         self.read(page).await
     }
 
-    async fn read(&mut self, mut page: Box<Page>) -> Result<FeedChunk, CouchError> {
+    async fn read(&mut self, mut page: Box<ChangesPage>) -> Result<FeedChunk, CouchError> {
         let read = self.selection.read(move |slice| {
             let mut bytes = Vec::new();
             let remaining = page.add_rows(slice, &mut bytes)?;

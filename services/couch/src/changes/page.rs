@@ -10,11 +10,11 @@ use std::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_replication::Key;
 
-use super::rows::{Mode, Rows};
+use super::rows::{FeedMode, FeedRows};
 use crate::error::CouchError;
 use crate::reply::{CHUNK_BYTES, Remaining};
-use crate::selection::{Listing, Slice};
-use crate::sequence::{Sequence, Source, Step};
+use crate::selection::{SelectionSlice, SlicedAnswer};
+use crate::sequence::{DocumentSource, FeedStep, Sequence};
 
 /// The most ids that a page remembers. A later document may get a second row.
 const LISTED_IDS_MAX: usize = 10_000;
@@ -22,10 +22,10 @@ const LISTED_IDS_MAX: usize = 10_000;
 /// The time after which a slice gives its thread to the next reader.
 pub(super) const SLICE_TIME: Duration = Duration::from_millis(20);
 
-pub(super) struct Page {
-    rows: Rows,
+pub(super) struct ChangesPage {
+    rows: FeedRows,
     limit: usize,
-    step: Step,
+    step: FeedStep,
     /// The vector of the first slice, or `None` before that.
     goal: Option<VersionVector>,
     /// The documents that have a row already.
@@ -36,16 +36,16 @@ pub(super) struct Page {
     pending: u64,
 }
 
-impl Page {
-    pub(super) fn new(rows: Rows, since: Sequence, limit: usize) -> Self {
-        let step = Step::empty(since.clone());
+impl ChangesPage {
+    pub(super) fn new(rows: FeedRows, since: Sequence, limit: usize) -> Self {
+        let step = FeedStep::empty(since.clone());
         Self { rows, limit, step, goal: None, listed: HashSet::new(), told: since, pending: 0 }
     }
 
     /// Appends the next rows. Nothing remains at the goal or the limit.
     pub(super) fn add_rows(
         &mut self,
-        slice: &Slice<'_>,
+        slice: &SelectionSlice<'_>,
         out: &mut Vec<u8>,
     ) -> Result<Remaining, CouchError> {
         let began = Instant::now();
@@ -55,15 +55,15 @@ impl Page {
         let goal = self.goal.get_or_insert_with(|| slice.vector().clone()).clone();
         let mut last_sequence_at = None;
         while self.has_more(&goal) && out.len() < CHUNK_BYTES && began.elapsed() < SLICE_TIME {
-            let Some(entry) = self.step.next() else {
+            let Some(head) = self.step.next() else {
                 self.next_step(slice, &goal)?;
                 continue;
             };
-            if !self.listed.contains(&entry.key) && self.rows.begin_row(out, slice, &entry.key)? {
+            if !self.listed.contains(&head.key) && self.rows.begin_row(out, slice, &head.key)? {
                 last_sequence_at = Some(out.len());
                 self.rows.end_row(out, self.step.sequence())?;
                 if self.listed.len() < LISTED_IDS_MAX {
-                    self.listed.insert(entry.key);
+                    self.listed.insert(head.key);
                 }
             }
         }
@@ -81,7 +81,11 @@ impl Page {
         self.rows.count < self.limit && !self.step.sequence().covers(goal)
     }
 
-    fn next_step(&mut self, slice: &Slice<'_>, goal: &VersionVector) -> Result<(), CouchError> {
+    fn next_step(
+        &mut self,
+        slice: &SelectionSlice<'_>,
+        goal: &VersionVector,
+    ) -> Result<(), CouchError> {
         let wanted = self.limit - self.rows.count;
         self.step = self.step.sequence().clone().step(slice, goal, wanted)?;
         Ok(())
@@ -89,14 +93,15 @@ impl Page {
 
     /// Returns true if a live feed waits for more once it has reached the goal.
     pub(super) fn wants_more(&self) -> bool {
-        self.rows.count < self.limit && (self.rows.mode == Mode::Continuous || self.rows.count == 0)
+        self.rows.count < self.limit
+            && (self.rows.mode == FeedMode::Continuous || self.rows.count == 0)
     }
 
     /// Lets the next slice set a new goal. No change between the old one and `quiet` may concern the client.
     pub(super) fn extend(&mut self, quiet: &VersionVector) {
         let mut sequence = self.step.sequence().clone();
         sequence.skip(quiet);
-        self.step = Step::empty(sequence);
+        self.step = FeedStep::empty(sequence);
         self.goal = None;
         self.listed = HashSet::new();
     }
@@ -109,8 +114,12 @@ impl Page {
     }
 }
 
-impl Listing for Page {
-    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<Remaining, CouchError> {
+impl SlicedAnswer for ChangesPage {
+    fn fill(
+        &mut self,
+        slice: &SelectionSlice<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<Remaining, CouchError> {
         let remaining = self.add_rows(slice, out)?;
         if remaining == Remaining::Nothing {
             out.extend(self.ending()?.bytes());

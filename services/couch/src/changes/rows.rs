@@ -9,35 +9,35 @@ use tombolo_replication::Key;
 
 use crate::error::CouchError;
 use crate::query::Query;
-use crate::render;
-use crate::reply::{List, push};
-use crate::selection::Slice;
+use crate::render::{self, RenderOptions, StoredRevision};
+use crate::reply::{JsonList, push};
+use crate::selection::SelectionSlice;
 use crate::selector::Selector;
-use crate::sequence::{Codec, Sequence};
+use crate::sequence::{Sequence, SequenceCodec};
 
 const OPENING: &str = "{\"results\":[\n";
 
 /// The value of `feed`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Mode {
+pub(super) enum FeedMode {
     Normal,
     LongPoll,
     Continuous,
 }
 
 /// The writer of one answer.
-pub(super) struct Rows {
-    pub(super) mode: Mode,
+pub(super) struct FeedRows {
+    pub(super) mode: FeedMode,
     /// The number of rows so far.
     pub(super) count: usize,
-    codec: Codec,
+    codec: SequenceCodec,
     selector: Option<Selector>,
     shows_all_leaves: bool,
     /// The form of `doc`, if rows have one.
-    document: Option<render::Options>,
+    document: Option<RenderOptions>,
 }
 
-impl Mode {
+impl FeedMode {
     pub(super) fn of(query: &Query) -> Result<Self, CouchError> {
         match query.text("feed") {
             None | Some("normal") => Ok(Self::Normal),
@@ -50,11 +50,11 @@ impl Mode {
     }
 }
 
-impl Rows {
+impl FeedRows {
     pub(super) fn new(
         query: &Query,
-        mode: Mode,
-        codec: Codec,
+        mode: FeedMode,
+        codec: SequenceCodec,
         selector: Option<Selector>,
     ) -> Result<Self, CouchError> {
         let shows_all_leaves = match query.text("style") {
@@ -64,11 +64,15 @@ impl Rows {
                 return Err(CouchError::bad_request("`style` must be main_only or all_docs"));
             }
         };
-        let document = render::Options::of_included_documents(query)?;
+        let document = RenderOptions::of_included_documents(query)?;
         Ok(Self { mode, count: 0, codec, selector, shows_all_leaves, document })
     }
 
-    pub(super) fn has_row(&self, slice: &Slice<'_>, key: &Key) -> Result<bool, CouchError> {
+    pub(super) fn has_row(
+        &self,
+        slice: &SelectionSlice<'_>,
+        key: &Key,
+    ) -> Result<bool, CouchError> {
         let item = slice.item(key)?;
         let Some(tree) = item.as_ref().and_then(|item| item.revisions()) else { return Ok(false) };
         Ok(!self.revisions(key, tree)?.is_empty())
@@ -80,7 +84,7 @@ impl Rows {
         let leaves_max = if self.shows_all_leaves { usize::MAX } else { 1 };
         for (rank, leaf) in tree.leaves().take(leaves_max).enumerate() {
             // The selector sees `_conflicts` only in the winner.
-            let options = render::Options { conflicts: rank == 0, ..render::Options::default() };
+            let options = RenderOptions { conflicts: rank == 0, ..RenderOptions::default() };
             if self.is_selected(key, tree, &leaf.id, &options)? {
                 revisions.push(leaf.id.to_string());
             }
@@ -93,11 +97,11 @@ impl Rows {
         key: &Key,
         tree: &RevisionsState,
         rev: &RevisionId,
-        options: &render::Options,
+        options: &RenderOptions,
     ) -> Result<bool, CouchError> {
         let Some(selector) = &self.selector else { return Ok(true) };
         let mut json = Vec::new();
-        render::Document::find(key.as_str(), tree, Some(rev))?.json(&mut json, options)?;
+        StoredRevision::find(key.as_str(), tree, Some(rev))?.json(&mut json, options)?;
         match serde_json::from_slice::<Value>(&json) {
             Ok(document) => selector.matches(&document),
             // A document that cannot be tested, such as one with the number 1e999, is listed.
@@ -109,7 +113,7 @@ impl Rows {
     pub(super) fn begin_row(
         &mut self,
         out: &mut Vec<u8>,
-        slice: &Slice<'_>,
+        slice: &SelectionSlice<'_>,
         key: &Key,
     ) -> Result<bool, CouchError> {
         let item = slice.item(key)?;
@@ -118,14 +122,14 @@ impl Rows {
         if revisions.is_empty() {
             return Ok(false);
         }
-        if self.mode != Mode::Continuous {
+        if self.mode != FeedMode::Continuous {
             let separator = if self.count == 0 { OPENING } else { ",\n" };
             out.extend(separator.as_bytes());
         }
         self.count += 1;
         out.extend(b"{\"id\":");
         push(out, key.as_str());
-        let mut changes = List::new(r#","changes":["#, "]");
+        let mut changes = JsonList::new(r#","changes":["#, "]");
         for revision in &revisions {
             changes.separate(out);
             out.extend(br#"{"rev":"#);
@@ -147,7 +151,7 @@ impl Rows {
         out.extend(b",\"seq\":");
         push(out, &self.codec.encode(sequence)?);
         out.push(b'}');
-        if self.mode == Mode::Continuous {
+        if self.mode == FeedMode::Continuous {
             out.push(b'\n');
         }
         Ok(())
@@ -155,7 +159,7 @@ impl Rows {
 
     /// Returns the text that would end the answer now.
     pub(super) fn ending(&self, last: &Sequence, pending: u64) -> Result<String, CouchError> {
-        let start = if self.mode == Mode::Continuous {
+        let start = if self.mode == FeedMode::Continuous {
             "{".to_owned()
         } else if self.count == 0 {
             format!("{OPENING}],\n")

@@ -13,8 +13,8 @@ use tokio::time::sleep;
 use tombolo_actors::{ChangedKeys, RestrictedRegion};
 use tombolo_causality::VersionVector;
 
-use super::Subject;
-use crate::database::Database;
+use super::TablePrefix;
+use crate::database::CouchDatabase;
 
 /// The entries in one read of the journal.
 const READ_ENTRIES: usize = 4_096;
@@ -22,27 +22,27 @@ const READ_ENTRIES: usize = 4_096;
 const PAUSE: Duration = Duration::from_millis(2);
 
 #[derive(Debug, Default)]
-pub(super) struct Watcher(Mutex<State>);
+pub(super) struct Watcher(Mutex<WatcherState>);
 
 #[derive(Debug, Default)]
-struct State {
+struct WatcherState {
     is_running: bool,
     /// The changes that the watcher has read.
     position: VersionVector,
-    waiters: BTreeMap<u64, Waiter>,
+    waiters: BTreeMap<u64, WaitingFeed>,
     last_id: u64,
 }
 
 #[derive(Debug)]
-struct Waiter {
-    subject: Subject,
+struct WaitingFeed {
+    table_prefix: TablePrefix,
     wake: Arc<Notify>,
     /// The watcher's position before the first change that concerned it.
     woken_at: Option<VersionVector>,
 }
 
 /// One feed's registration.
-pub(super) struct Watch {
+pub(super) struct FeedWatch {
     watcher: Arc<Watcher>,
     id: u64,
     wake: Arc<Notify>,
@@ -50,7 +50,7 @@ pub(super) struct Watch {
 
 impl Watcher {
     /// Registers a feed, which must then read up to the present.
-    pub(super) fn watch(self: &Arc<Self>, db: &Database) -> Watch {
+    pub(super) fn watch(self: &Arc<Self>, db: &CouchDatabase) -> FeedWatch {
         let mut state = self.state();
         let region = db.caller.region();
         if !state.is_running {
@@ -61,13 +61,17 @@ impl Watcher {
         state.last_id += 1;
         let id = state.last_id;
         let wake = Arc::default();
-        let waiter = Waiter { subject: Subject::of(db), wake: Arc::clone(&wake), woken_at: None };
+        let waiter = WaitingFeed {
+            table_prefix: TablePrefix::of(db),
+            wake: Arc::clone(&wake),
+            woken_at: None,
+        };
         state.waiters.insert(id, waiter);
-        Watch { watcher: Arc::clone(self), id, wake }
+        FeedWatch { watcher: Arc::clone(self), id, wake }
     }
 
-    pub(super) fn subjects(&self) -> BTreeSet<Subject> {
-        self.state().waiters.values().map(|waiter| waiter.subject.clone()).collect()
+    pub(super) fn prefixes(&self) -> BTreeSet<TablePrefix> {
+        self.state().waiters.values().map(|waiter| waiter.table_prefix.clone()).collect()
     }
 
     async fn run(self: Arc<Self>, region: RestrictedRegion) {
@@ -83,16 +87,16 @@ impl Watcher {
     }
 
     /// Ignores lock poisoning: a feed that wakes in vain does no harm.
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, WatcherState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl WatcherState {
     /// Wakes the feeds that `changed` may concern. Ends the task if no feed is left.
     fn advance(&mut self, changed: &ChangedKeys) -> ControlFlow<()> {
         for waiter in self.waiters.values_mut() {
-            let Subject { table, prefix } = &waiter.subject;
+            let TablePrefix { table, prefix } = &waiter.table_prefix;
             if waiter.woken_at.is_none() && changed.may_touch(*table, prefix) {
                 waiter.woken_at = Some(self.position.clone());
                 waiter.wake.notify_one();
@@ -107,7 +111,7 @@ impl State {
     }
 }
 
-impl Watch {
+impl FeedWatch {
     /// Waits for a change that may concern the feed. Cancel safe.
     pub(super) async fn woken(&self) {
         self.wake.notified().await;
@@ -122,7 +126,7 @@ impl Watch {
     }
 }
 
-impl Drop for Watch {
+impl Drop for FeedWatch {
     fn drop(&mut self) {
         self.watcher.state().waiters.remove(&self.id);
     }

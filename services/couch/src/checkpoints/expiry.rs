@@ -22,9 +22,9 @@ use tombolo_actors::{Impairment, KeyRange, LocalDocuments, RestrictedRegion};
 use tombolo_datatypes::{Checkpoint, Crdt, DataType, ItemState, JsonText, RevisionsState};
 use tombolo_replication::{Key, TableId};
 
-use super::{CHECKPOINT_WAIT_MAX, Members};
-use crate::changes::{Feeds, Subject};
-use crate::database::Database;
+use super::{CHECKPOINT_WAIT_MAX, JsonMembers};
+use crate::changes::{Feeds, TablePrefix};
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::metrics::CouchMetrics;
 
@@ -52,16 +52,16 @@ const PAGE_PAUSE: Duration = Duration::from_millis(5);
 pub(crate) struct Expiry(JoinHandle<()>);
 
 /// A stored local document.
-struct Local {
+struct LocalDocument {
     key: Key,
     /// The number of its revision, as in `0-7`.
     number: u64,
     written_ms: u64,
-    kind: Kind,
+    kind: LocalKind,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum LocalKind {
     Checkpoint,
     Receipt,
     /// An application's own document, or a table's first receipt.
@@ -87,9 +87,9 @@ impl Drop for Expiry {
 }
 
 /// Records that a client has read the local document in `tree`. The read succeeds even if the region cannot write.
-pub(super) async fn record_read(db: &Database, key: Key, tree: &RevisionsState) {
+pub(super) async fn record_read(db: &CouchDatabase, key: Key, tree: &RevisionsState) {
     let region = db.caller.region();
-    let Some(local) = Local::of(key, tree) else { return };
+    let Some(local) = LocalDocument::of(key, tree) else { return };
     let renewal = renew(region.local_documents(db.table_id()), &local, receipts_due_ms(region));
     let renewed = timeout(CHECKPOINT_WAIT_MAX, renewal).await;
     if !matches!(renewed, Ok(Ok(()))) {
@@ -140,7 +140,7 @@ async fn keep_live_regularly(region: &RestrictedRegion, feeds: &Feeds) {
     loop {
         sleep(receipt_interval(region).min(LOOK_INTERVAL)).await;
         let mut kept = Ok(());
-        for Subject { table, prefix } in feeds.live_subjects() {
+        for TablePrefix { table, prefix } in feeds.live_prefixes() {
             let documents = region.local_documents(table);
             let renewed = keep_live(documents, &prefix, receipts_due_ms(region)).await;
             // A failure does not end the round, and only the first is reported.
@@ -172,19 +172,19 @@ async fn sweep(
 ) -> Result<(), CouchError> {
     let documents = region.local_documents(table);
     let first_receipt = Key::new(&Checkpoint::key("", "")).map_err(CouchError::internal)?;
-    match Local::read(documents, first_receipt.clone()).await? {
+    match LocalDocument::read(documents, first_receipt.clone()).await? {
         None => return write_receipt(documents, first_receipt).await,
         Some(first) if first.written_ms >= before_ms => return Ok(()),
         Some(_) => {}
     }
     let mut rest = Some(KeyRange::all());
     while let Some(range) = rest {
-        let (locals, unread) = documents.page(range, PAGE_ITEMS, Local::of_state).await?;
+        let (locals, unread) = documents.page(range, PAGE_ITEMS, LocalDocument::of_state).await?;
         rest = unread;
-        let expiring = locals.iter().filter(|local| local.kind != Kind::Permanent);
+        let expiring = locals.iter().filter(|local| local.kind != LocalKind::Permanent);
         let deleted =
             join_all(expiring.map(|local| delete_if_idle(documents, local, before_ms))).await;
-        let expired = deleted.iter().filter(|kind| **kind == Ok(Some(Kind::Checkpoint)));
+        let expired = deleted.iter().filter(|kind| **kind == Ok(Some(LocalKind::Checkpoint)));
         metrics.checkpoints_expired.inc_by(expired.count() as u64);
         deleted.into_iter().try_for_each(|result| result.map(drop))?;
         sleep(PAGE_PAUSE).await;
@@ -195,9 +195,9 @@ async fn sweep(
 /// Returns the kind of the document, if this call has deleted it.
 async fn delete_if_idle(
     documents: LocalDocuments<'_>,
-    local: &Local,
+    local: &LocalDocument,
     before_ms: u64,
-) -> Result<Option<Kind>, CouchError> {
+) -> Result<Option<LocalKind>, CouchError> {
     if !local.is_idle(documents, before_ms).await? {
         return Ok(None);
     }
@@ -214,9 +214,9 @@ async fn keep_live(
     let mut latest = Vec::new();
     let mut rest = Some(KeyRange::all().with_prefix(Checkpoint::key(prefix, "")));
     while let Some(range) = rest {
-        let (locals, unread) = documents.page(range, PAGE_ITEMS, Local::of_state).await?;
+        let (locals, unread) = documents.page(range, PAGE_ITEMS, LocalDocument::of_state).await?;
         rest = unread;
-        latest.extend(locals.into_iter().filter(|local| local.kind == Kind::Checkpoint));
+        latest.extend(locals.into_iter().filter(|local| local.kind == LocalKind::Checkpoint));
         latest.sort_by_key(|local| Reverse(local.written_ms));
         latest.truncate(LIVE_CHECKPOINTS_MAX);
     }
@@ -227,7 +227,7 @@ async fn keep_live(
 /// Writes the receipt of a checkpoint whose last use was before `before_ms`.
 async fn renew(
     documents: LocalDocuments<'_>,
-    local: &Local,
+    local: &LocalDocument,
     before_ms: u64,
 ) -> Result<(), CouchError> {
     if let Some(receipt) = local.receipt()
@@ -243,24 +243,24 @@ async fn write_receipt(documents: LocalDocuments<'_>, key: Key) -> Result<(), Co
     Ok(())
 }
 
-impl Kind {
+impl LocalKind {
     fn of(key: &Key, json: &JsonText) -> Self {
         if key.as_str().ends_with(RECEIPT) {
             return Self::Receipt;
         }
-        let members: Members<'_> = serde_json::from_str(json.as_str()).unwrap_or_default();
+        let members: JsonMembers<'_> = serde_json::from_str(json.as_str()).unwrap_or_default();
         let has_sequence = SEQUENCES.iter().any(|name| members.contains_key(*name));
         if has_sequence { Self::Checkpoint } else { Self::Permanent }
     }
 }
 
-impl Local {
+impl LocalDocument {
     /// Returns `None` for a document with revisions, and for a deleted one.
     fn of(key: Key, tree: &RevisionsState) -> Option<Self> {
         let (root, _) = tree.cells();
         let written_ms = root.latest()?.written().stamp.millis();
         let Checkpoint { number, json } = tree.checkpoint()?;
-        let kind = Kind::of(&key, json);
+        let kind = LocalKind::of(&key, json);
         Some(Self { key, number: *number, written_ms, kind })
     }
 
@@ -275,7 +275,7 @@ impl Local {
 
     /// Returns the key of a checkpoint's receipt, unless it would be too long.
     fn receipt(&self) -> Option<Key> {
-        if self.kind != Kind::Checkpoint {
+        if self.kind != LocalKind::Checkpoint {
             return None;
         }
         Key::new(&[self.key.as_str(), RECEIPT].concat()).ok()

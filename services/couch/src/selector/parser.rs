@@ -21,7 +21,7 @@ const REGEX_BYTES_MAX: usize = 32 << 10;
 const REGEX_STATE_BYTES: usize = 32;
 
 #[derive(Default)]
-struct Parser {
+struct SelectorParser {
     terms: usize,
     patterns: usize,
 }
@@ -30,13 +30,13 @@ impl Selector {
     pub(crate) fn parse(json: &Value) -> Result<Self, CouchError> {
         match json.as_object() {
             Some(members) if members.is_empty() => Ok(Self::And(Vec::new())),
-            Some(_) => Parser::default().condition(json, 1),
+            Some(_) => SelectorParser::default().condition(json, 1),
             None => Err(invalid("expected a JSON object")),
         }
     }
 }
 
-impl Parser {
+impl SelectorParser {
     /// Parses an object of fields and operators. Any other value stands for equality.
     fn condition(&mut self, json: &Value, depth: usize) -> Result<Selector, CouchError> {
         let members = match json {

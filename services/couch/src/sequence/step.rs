@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_replication::Key;
 
-use super::{Order, Pass, Place, Sequence};
+use super::{FeedPass, Order, PassPosition, Sequence};
 
 /// The entries in one read of the journal or the table. A pass with at most so many documents is in update order.
 pub(crate) const STEP_ENTRIES: usize = 256;
@@ -20,7 +20,7 @@ const RESUMING_READS: usize = 8;
 const STEP_SIZE_FACTOR: usize = 4;
 
 /// One region's view of the documents that a client may read.
-pub(crate) trait Source {
+pub(crate) trait DocumentSource {
     type Error;
 
     /// The entries in one read.
@@ -44,9 +44,9 @@ pub(crate) trait Source {
     ) -> Result<Option<JournalPart>, Self::Error>;
 
     /// Returns the next `count` documents in key order, or all that are left.
-    fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<Entry>, Self::Error>;
+    fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<DocumentHead>, Self::Error>;
 
-    fn get(&self, key: &Key) -> Result<Option<Entry>, Self::Error>;
+    fn get(&self, key: &Key) -> Result<Option<DocumentHead>, Self::Error>;
 }
 
 /// Consecutive changes of a journal.
@@ -58,7 +58,7 @@ pub(crate) struct JournalPart {
 
 /// A document without its revisions.
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
+pub(crate) struct DocumentHead {
     pub(crate) key: Key,
     /// The changes that have touched it.
     pub(crate) context: VersionVector,
@@ -69,38 +69,38 @@ pub(crate) struct Entry {
 
 /// The next documents of a pass.
 #[derive(Debug)]
-pub(crate) struct Step {
-    entries: std::vec::IntoIter<Entry>,
-    /// The sequence before `entries`.
+pub(crate) struct FeedStep {
+    heads: std::vec::IntoIter<DocumentHead>,
+    /// The sequence before `heads`.
     at: Sequence,
     /// The sequence after them, and after the unchanged documents that follow.
     end: Sequence,
 }
 
 /// The documents that a step has read.
-struct Found {
-    entries: Vec<Entry>,
+struct FoundHeads {
+    heads: Vec<DocumentHead>,
     /// The last key that was read, if the pass has more.
     unfinished: Option<Key>,
 }
 
-impl Entry {
+impl DocumentHead {
     /// Returns its place in update order. A change outside `target` moves it to the end, so it never moves back.
-    pub(crate) fn place_by_update(&self, target: &VersionVector) -> Place {
+    pub(crate) fn place_by_update(&self, target: &VersionVector) -> PassPosition {
         let rank = if target.descends(&self.context) { self.stamp } else { u64::MAX };
-        Place { rank, key: self.key.clone() }
+        PassPosition { rank, key: self.key.clone() }
     }
 }
 
 impl Sequence {
     /// Finds the next documents on the way to `goal`, a vector that the source's region has had.
     /// `wanted` is the number that the caller expects to use.
-    pub(crate) fn step<S: Source>(
+    pub(crate) fn step<S: DocumentSource>(
         mut self,
         source: &S,
         goal: &VersionVector,
         wanted: usize,
-    ) -> Result<Step, S::Error> {
+    ) -> Result<FeedStep, S::Error> {
         if self.is_doubtful && !source.has_quarantine() {
             // The client may lack a change that was quarantined, so it starts again.
             self = Self::default();
@@ -108,37 +108,41 @@ impl Sequence {
         self.is_doubtful = source.has_quarantine();
         let (mut pass, keys) = match self.pass.take() {
             Some(pass) => self.resume(pass, source, goal)?,
-            None if self.base.descends(goal) => return Ok(Step::empty(self)),
+            None if self.base.descends(goal) => return Ok(FeedStep::empty(self)),
             None => self.begin(source, goal)?,
         };
         pass.is_from_journal = keys.is_some();
         // Each step decodes a bulk write in the journal anew, so such steps are larger.
         let most = if pass.is_from_journal { STEP_SIZE_FACTOR * S::ENTRIES } else { S::ENTRIES };
         let count = wanted.clamp(S::ENTRIES.div_ceil(STEP_SIZE_FACTOR), most);
-        let Found { mut entries, unfinished } = match keys {
+        let FoundHeads { mut heads, unfinished } = match keys {
             Some(keys) => pass.look_up(source, keys, count)?,
             None => pass.scan(source, count)?,
         };
         // The journal also names repaired documents, whose contexts may be old.
-        entries.retain(|entry| pass.is_from_journal || !self.base.descends(&entry.context));
-        pass.arrange(&mut entries);
+        heads.retain(|head| pass.is_from_journal || !self.base.descends(&head.context));
+        pass.arrange(&mut heads);
         let mut end = self.clone();
         match unfinished {
             Some(key) => {
                 let passed = pass.passed.saturating_add(count as u64);
-                end.pass = Some(Pass { cursor: Some(Place::by_key(key)), passed, ..pass.clone() });
+                end.pass = Some(FeedPass {
+                    cursor: Some(PassPosition::by_key(key)),
+                    passed,
+                    ..pass.clone()
+                });
             }
             None => end.base.join(&pass.target),
         }
-        Ok(Step { entries: entries.into_iter(), at: Self { pass: Some(pass), ..self }, end })
+        Ok(FeedStep { heads: heads.into_iter(), at: Self { pass: Some(pass), ..self }, end })
     }
 
     /// Begins a pass. Returns its keys too if the journal has them, and is shorter than the table.
-    fn begin<S: Source>(
+    fn begin<S: DocumentSource>(
         &self,
         source: &S,
         goal: &VersionVector,
-    ) -> Result<(Pass, Option<BTreeSet<Key>>), S::Error> {
+    ) -> Result<(FeedPass, Option<BTreeSet<Key>>), S::Error> {
         let is_table_shorter =
             source.size().is_some_and(|size| size.max(S::ENTRIES as u64) < self.backlog(goal));
         let mut target = goal.clone();
@@ -151,16 +155,19 @@ impl Sequence {
             keys = Some(part.touched.into_iter().map(|(_, key)| key).collect());
         }
         let order = Order::Update { seen: VersionVector::new() };
-        Ok((Pass { target, is_from_journal: keys.is_some(), order, cursor: None, passed: 0 }, keys))
+        Ok((
+            FeedPass { target, is_from_journal: keys.is_some(), order, cursor: None, passed: 0 },
+            keys,
+        ))
     }
 
     /// Adapts a pass to this region. Returns its keys too if the journal has them.
-    fn resume<S: Source>(
+    fn resume<S: DocumentSource>(
         &self,
-        mut pass: Pass,
+        mut pass: FeedPass,
         source: &S,
         goal: &VersionVector,
-    ) -> Result<(Pass, Option<BTreeSet<Key>>), S::Error> {
+    ) -> Result<(FeedPass, Option<BTreeSet<Key>>), S::Error> {
         // The rest of the pass comes from this region, so it can promise no more than this region has.
         pass.target.meet(goal);
         if let Order::Update { seen } = &pass.order
@@ -176,7 +183,7 @@ impl Sequence {
     }
 
     /// Returns the keys that changed between the base and `target`, if a few reads of the journal find them all.
-    fn journal_keys<S: Source>(
+    fn journal_keys<S: DocumentSource>(
         &self,
         target: &VersionVector,
         source: &S,
@@ -199,7 +206,7 @@ impl Sequence {
     }
 }
 
-impl Pass {
+impl FeedPass {
     fn restart_by_key(&mut self) {
         self.order = Order::Key;
         self.cursor = None;
@@ -207,12 +214,12 @@ impl Pass {
     }
 
     /// Reads the documents of `keys`: all of them in update order, or else the next `count`.
-    fn look_up<S: Source>(
+    fn look_up<S: DocumentSource>(
         &mut self,
         source: &S,
         mut keys: BTreeSet<Key>,
         count: usize,
-    ) -> Result<Found, S::Error> {
+    ) -> Result<FoundHeads, S::Error> {
         if self.order != Order::Key && keys.len() > S::ENTRIES {
             self.restart_by_key();
         }
@@ -226,65 +233,69 @@ impl Pass {
                 unfinished = keys.last().cloned();
             }
         }
-        let entries = keys.iter().filter_map(|key| source.get(key).transpose());
-        Ok(Found { entries: entries.collect::<Result<_, _>>()?, unfinished })
+        let heads = keys.iter().filter_map(|key| source.get(key).transpose());
+        Ok(FoundHeads { heads: heads.collect::<Result<_, _>>()?, unfinished })
     }
 
     /// Scans the table: all of it in update order, or else the next `count` documents.
-    fn scan<S: Source>(&mut self, source: &S, count: usize) -> Result<Found, S::Error> {
-        let mut entries = if self.order == Order::Key {
+    fn scan<S: DocumentSource>(
+        &mut self,
+        source: &S,
+        count: usize,
+    ) -> Result<FoundHeads, S::Error> {
+        let mut heads = if self.order == Order::Key {
             source.scan(self.cursor.as_ref().map(|cursor| &cursor.key), count + 1)?
         } else {
-            let entries = source.scan(None, S::ENTRIES + 1)?;
-            if entries.len() <= S::ENTRIES {
-                return Ok(Found { entries, unfinished: None });
+            let heads = source.scan(None, S::ENTRIES + 1)?;
+            if heads.len() <= S::ENTRIES {
+                return Ok(FoundHeads { heads, unfinished: None });
             }
             self.restart_by_key();
-            entries
+            heads
         };
-        if entries.len() <= count {
-            return Ok(Found { entries, unfinished: None });
+        if heads.len() <= count {
+            return Ok(FoundHeads { heads, unfinished: None });
         }
-        entries.truncate(count);
-        let unfinished = entries.last().map(|entry| entry.key.clone());
-        Ok(Found { entries, unfinished })
+        heads.truncate(count);
+        let unfinished = heads.last().map(|head| head.key.clone());
+        Ok(FoundHeads { heads, unfinished })
     }
 
-    /// Sorts `entries`, and removes those up to the cursor.
-    fn arrange(&mut self, entries: &mut Vec<Entry>) {
+    /// Sorts `heads`, and removes those up to the cursor.
+    fn arrange(&mut self, heads: &mut Vec<DocumentHead>) {
         if let Order::Update { seen } = &mut self.order {
-            for entry in &*entries {
-                seen.join(&entry.context);
+            for head in &*heads {
+                seen.join(&head.context);
             }
             if let Some(cursor) = &self.cursor {
-                entries.retain(|entry| self.place(entry) > *cursor);
+                heads.retain(|head| self.place(head) > *cursor);
             }
-            entries.sort_by_cached_key(|entry| self.place(entry));
+            heads.sort_by_cached_key(|head| self.place(head));
         }
     }
 
-    fn place(&self, entry: &Entry) -> Place {
+    fn place(&self, head: &DocumentHead) -> PassPosition {
         match self.order {
-            Order::Key => Place::by_key(entry.key.clone()),
-            Order::Update { .. } => entry.place_by_update(&self.target),
+            Order::Key => PassPosition::by_key(head.key.clone()),
+            Order::Update { .. } => head.place_by_update(&self.target),
         }
     }
 }
 
-impl Step {
+impl FeedStep {
     /// Returns the step that has ended at `sequence`.
     pub(crate) fn empty(sequence: Sequence) -> Self {
-        Self { entries: Vec::new().into_iter(), at: sequence.clone(), end: sequence }
+        Self { heads: Vec::new().into_iter(), at: sequence.clone(), end: sequence }
     }
 
     /// Returns the sequence after the documents that were taken.
     pub(crate) fn sequence(&self) -> &Sequence {
-        if self.entries.len() == 0 { &self.end } else { &self.at }
+        if self.heads.len() == 0 { &self.end } else { &self.at }
     }
 
     /// Estimates how many of `size` documents are left before `goal`. It is 0 only if none is.
     pub(crate) fn pending(&self, goal: &VersionVector, size: Option<u64>) -> u64 {
-        let in_step = self.entries.len() as u64;
+        let in_step = self.heads.len() as u64;
         if self.end.covers(goal) {
             return in_step;
         }
@@ -296,14 +307,14 @@ impl Step {
     }
 }
 
-impl Iterator for Step {
-    type Item = Entry;
+impl Iterator for FeedStep {
+    type Item = DocumentHead;
 
-    fn next(&mut self) -> Option<Entry> {
-        let entry = self.entries.next()?;
+    fn next(&mut self) -> Option<DocumentHead> {
+        let head = self.heads.next()?;
         let pass = self.at.pass.as_mut()?;
-        pass.cursor = Some(pass.place(&entry));
+        pass.cursor = Some(pass.place(&head));
         pass.passed = pass.passed.saturating_add(1);
-        Some(entry)
+        Some(head)
     }
 }

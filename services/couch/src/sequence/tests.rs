@@ -11,15 +11,15 @@ use tombolo_replication::TableId;
 use super::*;
 
 #[derive(Clone)]
-struct Change {
+struct ModelChange {
     dot: Dot,
     stamp: u64,
     keys: Vec<Key>,
 }
 
 #[derive(Default)]
-struct Region {
-    changes: Vec<Change>,
+struct ModelRegion {
+    changes: Vec<ModelChange>,
     /// The number of changes that have left the journal.
     released: usize,
     vector: VersionVector,
@@ -31,11 +31,11 @@ fn replica(nth: usize) -> ReplicaId {
     ReplicaId::new(RegionId::new(["a", "b", "c"][nth]).unwrap(), Incarnation(1))
 }
 
-fn codec(table: u64, prefix: &str) -> Codec {
-    Codec::new(TableId(Dot::new(replica(0), table)), prefix)
+fn codec(table: u64, prefix: &str) -> SequenceCodec {
+    SequenceCodec::new(TableId(Dot::new(replica(0), table)), prefix)
 }
 
-impl Region {
+impl ModelRegion {
     /// Returns a region that has written one document for each letter.
     fn of(letters: &str) -> Self {
         let mut region = Self::default();
@@ -48,30 +48,30 @@ impl Region {
     fn write(&mut self, author: usize, stamp: u64, keys: impl IntoIterator<Item = impl ToString>) {
         let dot = Dot::new(replica(author), self.vector.get(&replica(author)) + 1);
         let keys = keys.into_iter().map(|key| Key::new(&key.to_string()).unwrap()).collect();
-        self.apply(Change { dot, stamp, keys });
+        self.apply(ModelChange { dot, stamp, keys });
     }
 
     /// Applies the first `count` of the changes that the region lacks.
-    fn receive(&mut self, mut offered: Vec<Change>, count: usize) {
+    fn receive(&mut self, mut offered: Vec<ModelChange>, count: usize) {
         offered.retain(|change| !self.vector.contains(&change.dot));
         for change in offered.into_iter().take(count) {
             self.apply(change);
         }
     }
 
-    fn apply(&mut self, change: Change) {
+    fn apply(&mut self, change: ModelChange) {
         self.vector.learn(change.dot);
         self.changes.push(change);
     }
 
     /// Iterates over the writes that documents show.
-    fn writes(&self) -> impl Iterator<Item = (&Change, &Key)> {
+    fn writes(&self) -> impl Iterator<Item = (&ModelChange, &Key)> {
         let applied = self.changes.iter().filter(|change| Some(change.dot) != self.quarantined);
         applied.flat_map(|change| change.keys.iter().map(move |key| (change, key)))
     }
 }
 
-impl Source for Region {
+impl DocumentSource for ModelRegion {
     type Error = Infallible;
     const ENTRIES: usize = 4;
 
@@ -106,38 +106,38 @@ impl Source for Region {
         Ok(if has_gap { None } else { Some(part) })
     }
 
-    fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<Entry>, Infallible> {
+    fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<DocumentHead>, Infallible> {
         let keys: BTreeSet<_> =
             self.writes().map(|(_, key)| key).filter(|key| Some(*key) > after).collect();
         keys.into_iter().take(count).filter_map(|key| self.get(key).transpose()).collect()
     }
 
-    fn get(&self, key: &Key) -> Result<Option<Entry>, Infallible> {
+    fn get(&self, key: &Key) -> Result<Option<DocumentHead>, Infallible> {
         let writes = self.writes().filter(|(_, written)| *written == key);
         let writes: BTreeMap<_, _> = writes.map(|(change, _)| (change.dot, change.stamp)).collect();
         let context = writes.keys().map(|dot| (dot.replica, dot.seq)).collect();
         // The rule must not rely on stamps that grow.
         let stamp = writes.values().last().copied();
-        Ok(stamp.map(|stamp| Entry { key: key.clone(), context, stamp, is_deleted: false }))
+        Ok(stamp.map(|stamp| DocumentHead { key: key.clone(), context, stamp, is_deleted: false }))
     }
 }
 
 #[derive(Default)]
-struct Client {
+struct ModelClient {
     since: Sequence,
     received: BTreeSet<(Dot, Key)>,
 }
 
-impl Client {
+impl ModelClient {
     /// Reads a page, and returns its keys. After a short one, the client must have all that the region shows.
-    fn read(&mut self, region: &Region, limit: usize) -> String {
+    fn read(&mut self, region: &ModelRegion, limit: usize) -> String {
         let mut page = String::new();
         for _ in 0..1_000 {
             let Ok(mut step) = self.since.clone().step(region, &region.vector, limit);
-            for entry in step.by_ref().take(limit - page.len()) {
-                let writes = region.writes().filter(|(_, key)| **key == entry.key);
+            for head in step.by_ref().take(limit - page.len()) {
+                let writes = region.writes().filter(|(_, key)| **key == head.key);
                 self.received.extend(writes.map(|(change, key)| (change.dot, key.clone())));
-                page.push_str(entry.key.as_str());
+                page.push_str(head.key.as_str());
             }
             let text = codec(1, "").encode(step.sequence()).unwrap();
             self.since = codec(1, "").decode(&text).unwrap();
@@ -155,15 +155,15 @@ impl Client {
         panic!("the page does not end");
     }
 
-    fn assert_has_all_of(&self, region: &Region) {
-        for (Change { dot, .. }, key) in region.writes() {
+    fn assert_has_all_of(&self, region: &ModelRegion) {
+        for (ModelChange { dot, .. }, key) in region.writes() {
             assert!(self.received.contains(&(*dot, key.clone())), "{key:?} lacks {dot}");
         }
     }
 }
 
 #[derive(Clone, Debug)]
-enum Event {
+enum ModelEvent {
     Write {
         stamp: u64,
         keys: BTreeSet<u8>,
@@ -182,15 +182,15 @@ enum Event {
     Repair,
 }
 
-fn event() -> impl Strategy<Value = Event> {
+fn event() -> impl Strategy<Value = ModelEvent> {
     prop_oneof![
-        30 => (0..20u64, btree_set(0..10u8, 0..4)).prop_map(|(stamp, keys)| Event::Write { stamp, keys }),
-        20 => (0..3usize, 1..8usize).prop_map(|(from, count)| Event::Receive { from, count }),
-        30 => (1..4usize).prop_map(|limit| Event::Read { limit }),
-        4 => Just(Event::Release),
-        3 => proptest::option::of(0..10u64).prop_map(Event::Estimate),
-        1 => Just(Event::Quarantine),
-        4 => Just(Event::Repair),
+        30 => (0..20u64, btree_set(0..10u8, 0..4)).prop_map(|(stamp, keys)| ModelEvent::Write { stamp, keys }),
+        20 => (0..3usize, 1..8usize).prop_map(|(from, count)| ModelEvent::Receive { from, count }),
+        30 => (1..4usize).prop_map(|limit| ModelEvent::Read { limit }),
+        4 => Just(ModelEvent::Release),
+        3 => proptest::option::of(0..10u64).prop_map(ModelEvent::Estimate),
+        1 => Just(ModelEvent::Quarantine),
+        4 => Just(ModelEvent::Repair),
     ]
 }
 
@@ -199,20 +199,22 @@ proptest! {
 
     #[test]
     fn a_moving_client_skips_nothing(documents in 2..=10u8, events in vec((0..3usize, event()), 0..80)) {
-        let mut regions = <[Region; 3]>::default();
-        let mut client = Client::default();
+        let mut regions = <[ModelRegion; 3]>::default();
+        let mut client = ModelClient::default();
         for (at, event) in events {
             match event {
-                Event::Write { stamp, keys } => regions[at].write(at, stamp, keys.iter().map(|key| key % documents)),
-                Event::Receive { from, count } => {
+                ModelEvent::Write { stamp, keys } => {
+                    regions[at].write(at, stamp, keys.iter().map(|key| key % documents));
+                }
+                ModelEvent::Receive { from, count } => {
                     let offered = regions[from].changes.clone();
                     regions[at].receive(offered, count);
                 }
-                Event::Read { limit } => drop(client.read(&regions[at], limit)),
-                Event::Release => regions[at].released = regions[at].changes.len(),
-                Event::Estimate(size) => regions[at].size = size,
-                Event::Quarantine => regions[at].quarantined = regions[at].changes.last().map(|change| change.dot),
-                Event::Repair => regions[at].quarantined = None,
+                ModelEvent::Read { limit } => drop(client.read(&regions[at], limit)),
+                ModelEvent::Release => regions[at].released = regions[at].changes.len(),
+                ModelEvent::Estimate(size) => regions[at].size = size,
+                ModelEvent::Quarantine => regions[at].quarantined = regions[at].changes.last().map(|change| change.dot),
+                ModelEvent::Repair => regions[at].quarantined = None,
             }
         }
         for region in &regions {
@@ -224,8 +226,8 @@ proptest! {
 #[test]
 fn a_small_database_is_listed_by_update_and_a_large_one_by_key() {
     for (letters, pages) in [("cabdc", ["ab", "dc", ""]), ("ecabdc", ["ab", "cd", "e"])] {
-        let mut region = Region::of(letters);
-        let mut client = Client::default();
+        let mut region = ModelRegion::of(letters);
+        let mut client = ModelClient::default();
         region.released = letters.len();
         assert_eq!(pages.map(|_| client.read(&region, 2)), pages);
     }
@@ -233,9 +235,9 @@ fn a_small_database_is_listed_by_update_and_a_large_one_by_key() {
 
 #[test]
 fn a_first_listing_continues_in_a_region_that_is_behind() {
-    let ahead = Region::of("abcdefe");
-    let behind = Region::of("abcdef");
-    let mut client = Client::default();
+    let ahead = ModelRegion::of("abcdefe");
+    let behind = ModelRegion::of("abcdef");
+    let mut client = ModelClient::default();
     assert_eq!(client.read(&ahead, 3), "abc");
     assert_eq!(client.read(&behind, 9), "def");
     assert_eq!(client.read(&ahead, 9), "e");
@@ -244,16 +246,16 @@ fn a_first_listing_continues_in_a_region_that_is_behind() {
 
 #[test]
 fn a_sequence_older_than_the_journal_lists_only_what_has_changed() {
-    let mut client = Client::default();
-    client.read(&Region::of("abcdef"), 9);
-    assert_eq!(client.read(&Region { released: 8, ..Region::of("abcdefeb") }, 9), "be");
+    let mut client = ModelClient::default();
+    client.read(&ModelRegion::of("abcdef"), 9);
+    assert_eq!(client.read(&ModelRegion { released: 8, ..ModelRegion::of("abcdefeb") }, 9), "be");
 }
 
 #[test]
 fn a_sequence_keeps_its_text_and_holds_only_for_its_table_and_prefix() {
     const GOLDEN: &str = "0-AQEBYQEAAAMDAAEAAAEBAQFjjvLQCYJs";
-    let mut client = Client::default();
-    client.read(&Region::of("cab"), 1);
+    let mut client = ModelClient::default();
+    client.read(&ModelRegion::of("cab"), 1);
     assert_eq!(codec(1, "").encode(&client.since).unwrap(), GOLDEN);
     for (codec, text) in [
         (codec(2, ""), GOLDEN),

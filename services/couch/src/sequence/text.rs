@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_replication::{Key, TableId};
 
-use super::{Order, Pass, Place, Sequence};
+use super::{FeedPass, Order, PassPosition, Sequence};
 use crate::error::CouchError;
 
 const FORMAT: u8 = 1;
@@ -18,7 +18,7 @@ const CHECKSUM_BYTES: usize = 6;
 
 /// The encoder and decoder for one table and key prefix.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Codec {
+pub(crate) struct SequenceCodec {
     checksum_key: [u8; blake3::KEY_LEN],
 }
 
@@ -49,10 +49,10 @@ struct PassV1<'a> {
     cursor: Option<(u64, &'a str)>,
 }
 
-impl Codec {
+impl SequenceCodec {
     pub(crate) fn new(TableId(dot): TableId, key_prefix: &str) -> Self {
-        let subject = format!("{} {} {key_prefix}", dot.replica, dot.seq);
-        Self { checksum_key: blake3::hash(subject.as_bytes()).into() }
+        let table_prefix = format!("{} {} {key_prefix}", dot.replica, dot.seq);
+        Self { checksum_key: blake3::hash(table_prefix.as_bytes()).into() }
     }
 
     /// Returns text that needs no escaping in JSON or in a URL. Clients show its number as progress.
@@ -93,7 +93,7 @@ fn to_bytes(Sequence { base, pass, is_doubtful }: &Sequence) -> postcard::Result
     let none = &VersionVector::new();
     let target = pass.as_ref().map_or(none, |pass| &pass.target);
     let seen = match pass {
-        Some(Pass { order: Order::Update { seen }, .. }) => seen,
+        Some(FeedPass { order: Order::Update { seen }, .. }) => seen,
         _ => none,
     };
     let mut all = base.clone();
@@ -126,11 +126,13 @@ fn from_bytes(bytes: &[u8]) -> Option<Sequence> {
     let base = vectors.iter().map(|row| (row.replica, row.base)).collect();
     let target = vectors.iter().map(|row| (row.replica, row.target)).collect();
     let seen = vectors.iter().map(|row| (row.replica, row.seen)).collect();
-    let pass = pass.map(|pass| Pass {
+    let pass = pass.map(|pass| FeedPass {
         target,
         is_from_journal: pass.is_from_journal,
         order: if pass.is_by_key { Order::Key } else { Order::Update { seen } },
-        cursor: pass.cursor.and_then(|(rank, key)| Some(Place { rank, key: Key::new(key).ok()? })),
+        cursor: pass
+            .cursor
+            .and_then(|(rank, key)| Some(PassPosition { rank, key: Key::new(key).ok()? })),
         passed: pass.passed,
     });
     Some(Sequence { base, pass, is_doubtful })
@@ -138,7 +140,7 @@ fn from_bytes(bytes: &[u8]) -> Option<Sequence> {
 
 /// Decodes `bytes` as text and as the content of a forged sequence. Panics unless the result round-trips.
 pub(crate) fn fuzz(bytes: &[u8]) {
-    let codec = Codec { checksum_key: [0; blake3::KEY_LEN] };
+    let codec = SequenceCodec { checksum_key: [0; blake3::KEY_LEN] };
     let decoded = codec.decode(&String::from_utf8_lossy(bytes)).ok();
     let forged = from_bytes(bytes);
     for sequence in [decoded, forged].into_iter().flatten() {

@@ -1,6 +1,7 @@
 //! An attachment arrives in one of three forms, which this module reads and checks against its digest.
 //!
-//! `{"data":"YQ=="}` holds base64, `{"follows":true}` names a part after the document, and `{"stub":true}` names stored bytes.
+//! `{"data":"YQ=="}` holds base64, `{"follows":true}` names a part after the document, and
+//! `{"stub":true}` names stored bytes.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,7 +14,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use tombolo_datatypes::{Attachment, Blob, DraftAttachment};
 
-use super::{Parser, gzip};
+use super::{SubmissionParser, gzip};
 use crate::error::CouchError;
 use crate::raw;
 use crate::reply::BINARY;
@@ -23,7 +24,7 @@ const ATTACHMENT_LABEL_BYTES_MAX: usize = 1 << 10;
 
 #[derive(Default, Deserialize)]
 #[serde(default, expecting = "an attachment")]
-struct Sent<'a> {
+struct SentAttachment<'a> {
     content_type: Option<String>,
     digest: Option<String>,
     encoding: Encoding,
@@ -47,7 +48,7 @@ enum Encoding {
 #[derive(Deserialize)]
 struct Base64<'a>(#[serde(borrow)] Cow<'a, str>);
 
-impl Parser {
+impl SubmissionParser {
     pub(super) fn attachments(
         &mut self,
         object: &RawValue,
@@ -58,7 +59,7 @@ impl Parser {
         raw::members(object, "_attachments", |name, value| {
             self.count_reference()?;
             check_name(&name)?;
-            let sent = Sent::deserialize(value)?;
+            let sent = SentAttachment::deserialize(value)?;
             // The digest of a compressed attachment is not that of the stored bytes.
             let digest = match sent.encoding {
                 Encoding::Identity => sent.digest.clone(),
@@ -83,7 +84,7 @@ impl Parser {
         Ok(attachments)
     }
 
-    fn bytes(&mut self, name: &str, sent: &Sent<'_>) -> Result<Bytes, CouchError> {
+    fn bytes(&mut self, name: &str, sent: &SentAttachment<'_>) -> Result<Bytes, CouchError> {
         let invalid = |fault| CouchError::bad_request(format!("Attachment {name:?} {fault}"));
         if !sent.follows {
             let Some(Base64(text)) = &sent.data else {

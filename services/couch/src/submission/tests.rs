@@ -5,8 +5,8 @@ use tombolo_datatypes::DraftAttachment;
 
 use super::*;
 
-fn parser() -> Parser {
-    Parser::new(Limits { json_bytes_max: 100, attachments_bytes_max: 6 })
+fn parser() -> SubmissionParser {
+    SubmissionParser::new(RevisionLimits { json_bytes_max: 100, attachments_bytes_max: 6 })
 }
 
 fn refusal(document: &serde_json::Value) -> Option<&'static str> {
@@ -70,7 +70,7 @@ fn a_bulk_is_limited_in_documents_and_references() {
     assert_eq!(submissions.len(), BULK_DOCUMENTS_MAX);
     assert_eq!(bulk(BULK_DOCUMENTS_MAX + 1).unwrap_err().error, "too_large");
 
-    let mut parser = Parser { references: REFERENCES_MAX - 1, ..parser() };
+    let mut parser = SubmissionParser { references: REFERENCES_MAX - 1, ..parser() };
     let document = br#"{"_revisions":{"start":1,"ids":["a"]}}"#;
     parser.single(document).unwrap();
     assert_eq!(parser.single(document).unwrap_err().error, "too_large");

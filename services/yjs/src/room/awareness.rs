@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use tombolo_text::AwarenessState;
 
 use crate::budget::Reservation;
-use crate::close::Close;
+use crate::close::CloseCause;
 use crate::inbox::EditorId;
-use crate::message::Message;
+use crate::message::YjsMessage;
 
 /// The largest state of one client.
 const AWARENESS_STATE_BYTES_MAX: usize = 60 << 10;
@@ -27,12 +27,12 @@ const ENTRY_BYTES: usize = 128;
 
 pub(super) struct Awareness {
     /// The latest state of each Yjs client, by its id.
-    entries: BTreeMap<u64, Entry>,
+    entries: BTreeMap<u64, ClientState>,
     bytes: usize,
     memory: Reservation,
 }
 
-struct Entry {
+struct ClientState {
     clock: u64,
     /// `None` once the client is removed.
     json: Option<Box<str>>,
@@ -44,14 +44,14 @@ struct Entry {
 
 /// The clients that a message has concerned.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Merged {
+pub(super) struct MergedClients {
     pub(super) changed: Vec<u64>,
     /// The removed clients that the sender still takes for present. A client that hears of its own removal raises
     /// its clock, and so reappears at once after a reconnect.
     pub(super) removed: Vec<u64>,
 }
 
-impl Entry {
+impl ClientState {
     fn is_present(&self) -> bool {
         self.json.is_some()
     }
@@ -75,19 +75,19 @@ impl Awareness {
         message: &[u8],
         editor: Option<EditorId>,
         now: Instant,
-    ) -> Result<Merged, Close> {
+    ) -> Result<MergedClients, CloseCause> {
         if message.len() > AWARENESS_BYTES_MAX {
-            return Err(Close::TooLarge { what: "awareness", bytes_max: AWARENESS_BYTES_MAX });
+            return Err(CloseCause::TooLarge { what: "awareness", bytes_max: AWARENESS_BYTES_MAX });
         }
         let states = AwarenessState::decode(message)?;
         let mut texts = states.iter().filter_map(|state| state.json);
         if texts.any(|json| json.len() > AWARENESS_STATE_BYTES_MAX) {
-            return Err(Close::TooLarge {
+            return Err(CloseCause::TooLarge {
                 what: "awareness state",
                 bytes_max: AWARENESS_STATE_BYTES_MAX,
             });
         }
-        let mut merged = Merged::default();
+        let mut merged = MergedClients::default();
         for state in states {
             if let Some(known) = self.entries.get(&state.client)
                 && !known.is_superseded_by(&state)
@@ -122,14 +122,14 @@ impl Awareness {
         }
         self.bytes = total;
         let json = state.json.map(Box::from);
-        let entry = Entry { clock: state.clock, json, editor, changed: now, bytes };
+        let entry = ClientState { clock: state.clock, json, editor, changed: now, bytes };
         self.entries.insert(state.client, entry);
         true
     }
 
     /// Lists the clients of all regions that have a state.
     pub(super) fn present(&self) -> Vec<u64> {
-        self.clients(Entry::is_present)
+        self.clients(ClientState::is_present)
     }
 
     /// Lists the clients of this region that have a state.
@@ -137,7 +137,7 @@ impl Awareness {
         self.clients(|entry| entry.is_present() && entry.editor.is_some())
     }
 
-    fn clients(&self, is_wanted: impl Fn(&Entry) -> bool) -> Vec<u64> {
+    fn clients(&self, is_wanted: impl Fn(&ClientState) -> bool) -> Vec<u64> {
         let wanted = self.entries.iter().filter(|(_, entry)| is_wanted(entry));
         wanted.map(|(client, _)| *client).collect()
     }
@@ -149,12 +149,12 @@ impl Awareness {
 
     /// Removes and returns the clients that were not renewed, such as those of a region that has vanished.
     pub(super) fn expire(&mut self, now: Instant) -> Vec<u64> {
-        let is_old = |entry: &Entry| now >= entry.changed + AWARENESS_AGE_MAX;
+        let is_old = |entry: &ClientState| now >= entry.changed + AWARENESS_AGE_MAX;
         self.entries.retain(|_, entry| entry.is_present() || !is_old(entry));
         self.remove(now, is_old)
     }
 
-    fn remove(&mut self, now: Instant, is_due: impl Fn(&Entry) -> bool) -> Vec<u64> {
+    fn remove(&mut self, now: Instant, is_due: impl Fn(&ClientState) -> bool) -> Vec<u64> {
         let mut removed = Vec::new();
         for (client, entry) in &mut self.entries {
             if is_due(entry) && entry.is_present() {
@@ -170,12 +170,12 @@ impl Awareness {
         removed
     }
 
-    pub(super) fn message(&self, clients: &[u64]) -> Message {
+    pub(super) fn message(&self, clients: &[u64]) -> YjsMessage {
         let states = clients.iter().filter_map(|&client| {
-            let Entry { clock, json, .. } = self.entries.get(&client)?;
+            let ClientState { clock, json, .. } = self.entries.get(&client)?;
             Some(AwarenessState { client, clock: *clock, json: json.as_deref() })
         });
-        Message::Awareness(AwarenessState::encode(&states.collect::<Vec<_>>()).into())
+        YjsMessage::Awareness(AwarenessState::encode(&states.collect::<Vec<_>>()).into())
     }
 }
 
@@ -198,12 +198,12 @@ mod tests {
         let now = Instant::now();
         let state = state(7, "{}");
         assert_eq!(awareness.merge(&state, Some(EditorId(1)), now).unwrap().changed, [7]);
-        assert_eq!(awareness.merge(&state, Some(EditorId(2)), now), Ok(Merged::default()));
+        assert_eq!(awareness.merge(&state, Some(EditorId(2)), now), Ok(MergedClients::default()));
         assert!(awareness.remove_editor(EditorId(2), now).is_empty());
         assert_eq!(awareness.remove_editor(EditorId(1), now), [7]);
         assert_eq!(
             awareness.merge(&state, None, now),
-            Ok(Merged { changed: vec![], removed: vec![7] })
+            Ok(MergedClients { changed: vec![], removed: vec![7] })
         );
     }
 
@@ -225,7 +225,7 @@ mod tests {
         let now = Instant::now();
         let largest = format!("{:?}", "a".repeat(AWARENESS_STATE_BYTES_MAX - 2));
         let refused = awareness.merge(&state(0, &format!("[{largest}]")), None, now);
-        assert!(matches!(refused, Err(Close::TooLarge { .. })));
+        assert!(matches!(refused, Err(CloseCause::TooLarge { .. })));
         for client in 0..20 {
             awareness.merge(&state(client, &largest), None, now).unwrap();
         }

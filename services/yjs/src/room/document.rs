@@ -19,7 +19,7 @@ use tombolo_replication::{ItemKey, TableDefinition};
 use tombolo_text::{Difference, Outline};
 
 use crate::budget::Reservation;
-use crate::close::Close;
+use crate::close::CloseCause;
 use crate::rooms::Rooms;
 
 /// The memory of a room with an empty document.
@@ -27,9 +27,9 @@ const ROOM_BYTES: usize = 16 << 10;
 
 /// One state of the item.
 #[derive(Clone)]
-pub(super) struct Stored(Option<Arc<ItemState>>);
+pub(super) struct StoredText(Option<Arc<ItemState>>);
 
-pub(super) struct Document {
+pub(super) struct SharedText {
     rooms: Arc<Rooms>,
     table: Arc<TableDefinition>,
     /// The first editor's proof of access. Each later editor needs one of its own to enter.
@@ -48,7 +48,7 @@ pub(super) struct Document {
     pending: Vec<Bytes>,
 }
 
-impl Stored {
+impl StoredText {
     /// Returns the text and its version, unless it is absent or deleted.
     fn text(&self) -> Option<(&TextState, &VersionVector)> {
         let state = self.0.as_ref()?;
@@ -62,12 +62,12 @@ impl Stored {
     }
 }
 
-impl Document {
+impl SharedText {
     pub(super) fn new(
         rooms: &Arc<Rooms>,
         table: &Arc<TableDefinition>,
         granted: GrantedKey,
-    ) -> Result<Self, Close> {
+    ) -> Result<Self, CloseCause> {
         let item = ItemKey { table: table.id, key: granted.key().clone() };
         Ok(Self {
             rooms: Arc::clone(rooms),
@@ -90,30 +90,30 @@ impl Document {
     }
 
     /// Fails if the table is dropped or a state transfer runs.
-    pub(super) fn check_available(&self) -> Result<(), Close> {
+    pub(super) fn check_available(&self) -> Result<(), CloseCause> {
         self.view().map(drop)
     }
 
-    fn view(&self) -> Result<CheckedView, Close> {
+    fn view(&self) -> Result<CheckedView, CloseCause> {
         let view = self.rooms.region.complete_view()?;
         if view.catalog().by_id(&self.item.table).is_none() {
-            return Err(Close::Dropped);
+            return Err(CloseCause::Dropped);
         }
         Ok(view)
     }
 
     /// Reads the item just after a change, which has left it in memory.
-    pub(super) fn read(&self) -> Result<Stored, Close> {
-        Ok(Stored(self.view()?.get_granted(&self.table, &self.granted)?))
+    pub(super) fn read(&self) -> Result<StoredText, CloseCause> {
+        Ok(StoredText(self.view()?.get_granted(&self.table, &self.granted)?))
     }
 
     /// Reads the item on another thread, because it may be large and on disk.
-    pub(super) async fn load(&self) -> Result<Stored, Close> {
+    pub(super) async fn load(&self) -> Result<StoredText, CloseCause> {
         let view = self.view()?;
         let table = Arc::clone(&self.table);
         let granted = self.granted.clone();
         let state = self.rooms.in_background(move || view.get_granted(&table, &granted)).await?;
-        Ok(Stored(state?))
+        Ok(StoredText(state?))
     }
 
     pub(super) fn state_vector(&self) -> Bytes {
@@ -121,7 +121,11 @@ impl Document {
     }
 
     /// Returns what an editor with this state vector lacks.
-    pub(super) async fn missing(&self, stored: &Stored, vector: Bytes) -> Result<Bytes, Close> {
+    pub(super) async fn missing(
+        &self,
+        stored: &StoredText,
+        vector: Bytes,
+    ) -> Result<Bytes, CloseCause> {
         let updates = stored.updates();
         let missing = self.rooms.compute(total_bytes(&updates) + vector.len(), move || {
             let known = Outline::from_state_vector(&vector)?;
@@ -131,9 +135,12 @@ impl Document {
     }
 
     /// Adds the item's new updates. Returns what they add for editors.
-    pub(super) async fn advance(&mut self, stored: &Stored) -> Result<Option<Bytes>, Close> {
+    pub(super) async fn advance(
+        &mut self,
+        stored: &StoredText,
+    ) -> Result<Option<Bytes>, CloseCause> {
         let Some((text, version)) = stored.text() else {
-            return if self.exists { Err(Close::Deleted) } else { Ok(None) };
+            return if self.exists { Err(CloseCause::Deleted) } else { Ok(None) };
         };
         let new = text.updates_after(&self.seen_version);
         // A repair can add updates within the version, and a creation replaces those of a deleted document.
@@ -159,18 +166,21 @@ impl Document {
     }
 
     /// Fails if the item has lost insertions: it was deleted and created again between two reads.
-    async fn check_continued(&mut self, updates: Vec<Bytes>) -> Result<(), Close> {
+    async fn check_continued(&mut self, updates: Vec<Bytes>) -> Result<(), CloseCause> {
         if !self.exists {
             return Ok(());
         }
         let is_continued = self.with_outline(total_bytes(&updates), move |outline| {
             difference(&Outline::default(), &updates).covers(outline)
         });
-        if is_continued.await? { Ok(()) } else { Err(Close::Deleted) }
+        if is_continued.await? { Ok(()) } else { Err(CloseCause::Deleted) }
     }
 
     /// Returns what `updates` add to the outline.
-    pub(super) async fn difference(&mut self, updates: Vec<Bytes>) -> Result<Difference, Close> {
+    pub(super) async fn difference(
+        &mut self,
+        updates: Vec<Bytes>,
+    ) -> Result<Difference, CloseCause> {
         self.with_outline(total_bytes(&updates), move |outline| difference(outline, &updates)).await
     }
 
@@ -179,7 +189,7 @@ impl Document {
         &mut self,
         caller: &mut Caller,
         difference: Difference,
-    ) -> Result<Bytes, Close> {
+    ) -> Result<Bytes, CloseCause> {
         // A write names its table, and a new table may have taken that name.
         self.check_available()?;
         self.reserve(&difference)?;
@@ -207,12 +217,12 @@ impl Document {
     }
 
     /// Reserves the memory that the outline will have with `difference`.
-    fn reserve(&mut self, difference: &Difference) -> Result<(), Close> {
+    fn reserve(&mut self, difference: &Difference) -> Result<(), CloseCause> {
         self.memory.resize(ROOM_BYTES + self.outline.bytes() + difference.outline_bytes())
     }
 
     /// Adds `difference` to the outline, and returns its update.
-    async fn apply(&mut self, difference: Difference) -> Result<Bytes, Close> {
+    async fn apply(&mut self, difference: Difference) -> Result<Bytes, CloseCause> {
         self.with_outline(difference.outline_bytes(), |outline| outline.apply(difference).into())
             .await
     }
@@ -222,7 +232,7 @@ impl Document {
         &mut self,
         bytes: usize,
         work: impl FnOnce(&mut Outline) -> T + Send + 'static,
-    ) -> Result<T, Close> {
+    ) -> Result<T, CloseCause> {
         let mut outline = take(&mut self.outline);
         let (result, outline) = self.rooms.compute(bytes, || (work(&mut outline), outline)).await?;
         self.outline = outline;

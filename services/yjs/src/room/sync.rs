@@ -10,22 +10,22 @@ use futures_util::FutureExt;
 use tombolo_text::Difference;
 
 use super::Room;
-use super::document::Stored;
-use crate::close::Close;
+use super::document::StoredText;
+use crate::close::CloseCause;
 use crate::inbox::{EditorId, EditorRole};
-use crate::message::Message;
+use crate::message::YjsMessage;
 
 /// The requests of one round. An editor that repeats a question gets one answer.
 #[derive(Default)]
-pub(super) struct Round {
-    pub(super) edits: Vec<Edit>,
+pub(super) struct RoundRequests {
+    pub(super) edits: Vec<EditorUpdate>,
     /// The state vectors of the editors that ask what they lack.
     pub(super) vectors: BTreeMap<EditorId, Bytes>,
     /// The editors that ask who is present.
     pub(super) queries: BTreeSet<EditorId>,
 }
 
-pub(super) struct Edit {
+pub(super) struct EditorUpdate {
     pub(super) id: EditorId,
     pub(super) update: Bytes,
     /// True if it answers the room's state vector. Asking again would then bring nothing more.
@@ -35,8 +35,8 @@ pub(super) struct Edit {
 impl Room {
     pub(super) async fn sync(
         &mut self,
-        Round { edits, vectors, queries }: Round,
-    ) -> Result<(), Close> {
+        RoundRequests { edits, vectors, queries }: RoundRequests,
+    ) -> Result<(), CloseCause> {
         if !edits.is_empty() {
             let has_item_changed = self.document.changed().now_or_never().is_some();
             if has_item_changed {
@@ -53,13 +53,16 @@ impl Room {
         Ok(())
     }
 
-    async fn answer_vectors(&mut self, vectors: BTreeMap<EditorId, Bytes>) -> Result<(), Close> {
+    async fn answer_vectors(
+        &mut self,
+        vectors: BTreeMap<EditorId, Bytes>,
+    ) -> Result<(), CloseCause> {
         let stored = self.document.load().await?;
         self.broadcast_changes(stored.clone()).await?;
         for (id, vector) in vectors {
             let Some(editor) = self.editors.get(&id) else { continue };
             match self.document.missing(&stored, vector).await {
-                Ok(update) => editor.outbox.send(&Message::Difference(update)),
+                Ok(update) => editor.outbox.send(&YjsMessage::Difference(update)),
                 Err(close) => self.remove(id, close),
             }
         }
@@ -67,11 +70,11 @@ impl Room {
     }
 
     /// Sends the editors what `stored` adds to the document.
-    pub(super) async fn broadcast_changes(&mut self, stored: Stored) -> Result<(), Close> {
+    pub(super) async fn broadcast_changes(&mut self, stored: StoredText) -> Result<(), CloseCause> {
         if let Some(update) = self.document.advance(&stored).await?
             && !self.editors.is_empty()
         {
-            self.broadcast(&Message::Update(update));
+            self.broadcast(&YjsMessage::Update(update));
         }
         Ok(())
     }
@@ -81,12 +84,12 @@ impl Room {
         let Some(editor) = self.editors.get_mut(&id) else { return };
         if editor.role == EditorRole::Writer && !editor.is_asked {
             editor.is_asked = true;
-            editor.outbox.send(&Message::StateVector(self.document.state_vector()));
+            editor.outbox.send(&YjsMessage::StateVector(self.document.state_vector()));
         }
     }
 
     /// Stores all updates in one write, which the first of their editors makes.
-    async fn store(&mut self, mut edits: Vec<Edit>) -> Result<(), Close> {
+    async fn store(&mut self, mut edits: Vec<EditorUpdate>) -> Result<(), CloseCause> {
         self.rooms.metrics.updates.inc_by(edits.len() as u64);
         let mut refused = BTreeMap::new();
         let difference = self.valid_difference(&mut edits, &mut refused).await?;
@@ -96,7 +99,7 @@ impl Room {
             && let Some(author) = edits.first().and_then(|edit| self.editors.get_mut(&edit.id))
         {
             match self.document.write(&mut author.caller, difference).await {
-                Ok(update) => self.broadcast(&Message::Update(update)),
+                Ok(update) => self.broadcast(&YjsMessage::Update(update)),
                 Err(close) => refused.extend(edits.iter().map(|edit| (edit.id, close.clone()))),
             }
         }
@@ -112,9 +115,9 @@ impl Room {
     /// Returns what `edits` add to the document. It removes the invalid ones, and adds their editors to `refused`.
     async fn valid_difference(
         &mut self,
-        edits: &mut Vec<Edit>,
-        refused: &mut BTreeMap<EditorId, Close>,
-    ) -> Result<Difference, Close> {
+        edits: &mut Vec<EditorUpdate>,
+        refused: &mut BTreeMap<EditorId, CloseCause>,
+    ) -> Result<Difference, CloseCause> {
         loop {
             let updates = edits.iter().map(|edit| edit.update.clone()).collect();
             let difference = self.document.difference(updates).await?;

@@ -9,18 +9,18 @@ use actix_web::web::{Bytes, BytesMut};
 use tokio_util::codec::Decoder;
 
 use crate::budget::Reservation;
-use crate::close::Close;
+use crate::close::CloseCause;
 
 /// The second byte of a masked frame whose length follows in 64 bits (RFC 6455, 5.2).
 const MASKED_AND_LONG: u8 = 0xff;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Incoming {
+pub(super) enum SocketMessage {
     Binary(Bytes),
     Ping(Bytes),
 }
 
-pub(super) struct Frames {
+pub(super) struct FrameDecoder {
     codec: Codec,
     bytes_max: usize,
     unread: BytesMut,
@@ -28,20 +28,20 @@ pub(super) struct Frames {
     memory: Reservation,
 }
 
-impl Frames {
+impl FrameDecoder {
     pub(super) fn new(bytes_max: usize, memory: Reservation) -> Self {
         let codec = Codec::new().max_size(bytes_max);
         Self { codec, bytes_max, unread: BytesMut::new(), fragments: BytesMut::new(), memory }
     }
 
-    pub(super) fn extend(&mut self, chunk: &[u8]) -> Result<(), Close> {
+    pub(super) fn extend(&mut self, chunk: &[u8]) -> Result<(), CloseCause> {
         self.memory.resize(self.unread.len() + self.fragments.len() + chunk.len())?;
         self.unread.extend_from_slice(chunk);
         Ok(())
     }
 
     /// Returns the next ping or whole message, or `None` if that needs more bytes.
-    pub(super) fn next(&mut self) -> Result<Option<Incoming>, Close> {
+    pub(super) fn next(&mut self) -> Result<Option<SocketMessage>, CloseCause> {
         let incoming = self.decode()?;
         if self.unread.is_empty() {
             // An idle socket keeps no buffer.
@@ -51,44 +51,44 @@ impl Frames {
         Ok(incoming)
     }
 
-    fn decode(&mut self) -> Result<Option<Incoming>, Close> {
+    fn decode(&mut self) -> Result<Option<SocketMessage>, CloseCause> {
         loop {
             // The codec refuses a long frame only once it has all of it.
             if let Some(length) = long_frame_length(&self.unread) {
                 self.check_size(length)?;
             }
             let frame = self.codec.decode(&mut self.unread);
-            let Some(frame) = frame.map_err(|error| Close::Frame(error.to_string()))? else {
+            let Some(frame) = frame.map_err(|error| CloseCause::Frame(error.to_string()))? else {
                 return Ok(None);
             };
             match frame {
-                Frame::Binary(bytes) => return Ok(Some(Incoming::Binary(bytes))),
-                Frame::Ping(bytes) => return Ok(Some(Incoming::Ping(bytes))),
+                Frame::Binary(bytes) => return Ok(Some(SocketMessage::Binary(bytes))),
+                Frame::Ping(bytes) => return Ok(Some(SocketMessage::Ping(bytes))),
                 Frame::Pong(_) => {}
-                Frame::Close(_) => return Err(Close::Left),
+                Frame::Close(_) => return Err(CloseCause::Left),
                 Frame::Text(_) | Frame::Continuation(Item::FirstText(_)) => {
-                    return Err(Close::Text);
+                    return Err(CloseCause::Text);
                 }
                 Frame::Continuation(Item::FirstBinary(bytes) | Item::Continue(bytes)) => {
                     self.add_fragment(&bytes)?;
                 }
                 Frame::Continuation(Item::Last(bytes)) => {
                     self.add_fragment(&bytes)?;
-                    return Ok(Some(Incoming::Binary(take(&mut self.fragments).freeze())));
+                    return Ok(Some(SocketMessage::Binary(take(&mut self.fragments).freeze())));
                 }
             }
         }
     }
 
-    fn add_fragment(&mut self, bytes: &[u8]) -> Result<(), Close> {
+    fn add_fragment(&mut self, bytes: &[u8]) -> Result<(), CloseCause> {
         self.check_size(bytes.len())?;
         self.fragments.extend_from_slice(bytes);
         Ok(())
     }
 
-    fn check_size(&self, bytes: usize) -> Result<(), Close> {
+    fn check_size(&self, bytes: usize) -> Result<(), CloseCause> {
         if bytes > self.bytes_max - self.fragments.len() {
-            return Err(Close::TooLarge { what: "message", bytes_max: self.bytes_max });
+            return Err(CloseCause::TooLarge { what: "message", bytes_max: self.bytes_max });
         }
         Ok(())
     }
@@ -107,8 +107,8 @@ mod tests {
     use crate::budget::Budget;
 
     /// Decodes messages of up to three bytes, which arrive a byte at a time.
-    fn decode(bytes: &[u8]) -> Result<Vec<Incoming>, Close> {
-        let mut frames = Frames::new(3, Budget::of(20).reserve(0)?);
+    fn decode(bytes: &[u8]) -> Result<Vec<SocketMessage>, CloseCause> {
+        let mut frames = FrameDecoder::new(3, Budget::of(20).reserve(0)?);
         let mut decoded = Vec::new();
         for &byte in bytes {
             frames.extend(&[byte])?;
@@ -120,12 +120,15 @@ mod tests {
     #[test]
     fn fragments_are_joined_around_a_ping() {
         let decoded = decode(b"\x02\x82\0\0\0\0ab\x89\x81\0\0\0\0p\x80\x81\0\0\0\0c");
-        assert_eq!(decoded, Ok(vec![Incoming::Ping("p".into()), Incoming::Binary("abc".into())]));
+        assert_eq!(
+            decoded,
+            Ok(vec![SocketMessage::Ping("p".into()), SocketMessage::Binary("abc".into())])
+        );
     }
 
     #[test]
     fn a_long_message_is_refused_before_it_has_arrived() {
-        let refused = Err(Close::TooLarge { what: "message", bytes_max: 3 });
+        let refused = Err(CloseCause::TooLarge { what: "message", bytes_max: 3 });
         assert_eq!(decode(b"\x82\xff\0\0\0\x01\0\0\0\0"), refused);
         assert_eq!(decode(b"\x02\x82\0\0\0\0ab\x00\x82\0\0\0\0cd"), refused);
     }

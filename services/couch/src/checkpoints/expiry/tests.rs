@@ -12,14 +12,14 @@ use super::*;
 
 const CHECKPOINT: &str = r#"{"last_seq":7}"#;
 
-struct Table {
+struct TestTable {
     region: Region,
     restricted: RestrictedRegion,
     metrics: CouchMetrics,
     id: TableId,
 }
 
-async fn with_table(test: impl AsyncFnOnce(&Table)) {
+async fn with_table(test: impl AsyncFnOnce(&TestTable)) {
     let directory = tempfile::tempdir().unwrap();
     let mut settings = Settings::for_region("a".parse().unwrap(), directory.path());
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
@@ -37,7 +37,7 @@ async fn with_table(test: impl AsyncFnOnce(&Table)) {
     region.call_table(command, ConfirmationScope::Everywhere).await.unwrap();
     let id = region.view().catalog().by_name("db").unwrap().id;
     let table =
-        Table { restricted: region.restricted(), region, metrics: CouchMetrics::default(), id };
+        TestTable { restricted: region.restricted(), region, metrics: CouchMetrics::default(), id };
     test(&table).await;
     table.region.stop().await;
 }
@@ -46,7 +46,7 @@ fn key(prefix: &str, id: &str) -> Key {
     Key::new(&Checkpoint::key(prefix, id)).unwrap()
 }
 
-impl Table {
+impl TestTable {
     fn documents(&self) -> LocalDocuments<'_> {
         self.restricted.local_documents(self.id)
     }
@@ -56,8 +56,8 @@ impl Table {
         assert!(self.documents().write(key(prefix, id), None, json).await.unwrap());
     }
 
-    async fn read(&self, prefix: &str, id: &str) -> Option<Local> {
-        Local::read(self.documents(), key(prefix, id)).await.unwrap()
+    async fn read(&self, prefix: &str, id: &str) -> Option<LocalDocument> {
+        LocalDocument::read(self.documents(), key(prefix, id)).await.unwrap()
     }
 
     /// Returns a time after all writes so far, and not after any later one.
