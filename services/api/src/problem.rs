@@ -25,8 +25,6 @@ use tombolo_storage::StorageError;
 
 pub(crate) use self::access::{AccessRefusal, BadCredential, Limit};
 pub(crate) use self::detail::{Expected, Subject};
-#[cfg(test)]
-pub(crate) use self::reply::ProblemBody;
 pub use self::shortage::Shortage;
 use crate::http::percent::PercentError;
 

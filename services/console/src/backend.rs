@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
 
-use crate::error::{Error, Problem};
+use crate::error::{Error, problem_of};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -86,7 +86,7 @@ impl AdminCall {
         if (200..300).contains(&reply.status) {
             Ok(reply)
         } else {
-            Err(Error::Refused(Problem::of(&reply).into()))
+            Err(Error::Refused(problem_of(&reply).into()))
         }
     }
 }

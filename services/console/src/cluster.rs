@@ -7,11 +7,11 @@ mod latency;
 mod links;
 mod map;
 mod members;
-pub(crate) mod model;
 mod overview;
 mod resources;
 mod settings;
 mod status;
+mod tone;
 
 use tombolo_findings::Finding;
 

@@ -4,10 +4,10 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
+use tombolo_bodies::region::RegionBody;
 use tombolo_replication::access::Principal;
 
 use crate::backend::{AdminCall, AdminReply, Backend};
-use crate::cluster::model::Region;
 use crate::command::Command;
 use crate::console::{Access, Console};
 use crate::data::changes::Tail;
@@ -120,7 +120,7 @@ impl Context {
 
     /// The names of the cluster's members.
     pub(crate) async fn members(&self) -> Result<Vec<String>, Error> {
-        Ok(self.get::<Region>("/v1/region").await?.members)
+        Ok(self.get::<RegionBody>("/v1/region").await?.members)
     }
 
     /// The last known URL of the admin listener of `peer`.

@@ -1,6 +1,6 @@
 //! The reasons why a page or an action fails, and their HTTP statuses.
 
-use serde::Deserialize;
+use tombolo_bodies::problem::ProblemBody;
 
 use crate::backend::AdminReply;
 
@@ -9,7 +9,7 @@ use crate::backend::AdminReply;
 pub(crate) enum Error {
     /// The region refused a call.
     #[error("{}", .0.detail)]
-    Refused(Box<Problem>),
+    Refused(Box<ProblemBody>),
     /// A call got no answer.
     #[error("{0}")]
     Unreachable(String),
@@ -30,33 +30,14 @@ pub(crate) enum Error {
     Render(#[from] askama::Error),
 }
 
-/// A refusal of the REST contract (RFC 9457).
-#[derive(Clone, Debug, Default, Deserialize)]
-pub(crate) struct Problem {
-    pub(crate) status: u16,
-    pub(crate) code: String,
-    pub(crate) title: String,
-    pub(crate) detail: String,
-    /// `not_applied`, `applied_locally` or `unknown`.
-    #[serde(default)]
-    pub(crate) outcome: String,
-    /// The regions that have not confirmed a change.
-    #[serde(default)]
-    pub(crate) regions: Vec<String>,
-    /// The line of a syntax error in a function, from 1.
-    pub(crate) line: Option<usize>,
-}
-
-impl Problem {
-    /// The problem in `reply`, or its bare status if the body holds none.
-    pub(crate) fn of(reply: &AdminReply) -> Self {
-        reply.json().unwrap_or_else(|_| Self {
-            status: reply.status,
-            title: "Refused".to_owned(),
-            detail: format!("The region answered with status {}.", reply.status),
-            ..Self::default()
-        })
-    }
+/// The problem in `reply`, or its bare status if the body holds none.
+pub(crate) fn problem_of(reply: &AdminReply) -> ProblemBody {
+    reply.json().unwrap_or_else(|_| ProblemBody {
+        status: reply.status,
+        title: "Refused".into(),
+        detail: format!("The region answered with status {}.", reply.status),
+        ..ProblemBody::default()
+    })
 }
 
 impl Error {

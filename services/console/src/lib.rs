@@ -32,6 +32,6 @@ use tombolo_findings::{command, format};
 pub use backend::{AdminCall, AdminReply, Backend};
 pub use console::{Access, AlarmSummary, Console};
 pub use data::difference::{Difference, FieldDifference};
-pub use data::rehearsal::{Rehearsal, RehearsedItem};
+pub use data::rehearsal::{RehearsedItem, RehearsedItemExt};
 pub use events::ENDED_EVENT;
 pub use http::{Request, Response, ResponseBody};

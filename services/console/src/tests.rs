@@ -155,7 +155,7 @@ fn resources(region: &str) -> Value {
         json!({
             "peer": peer, "state": "up", "since": SINCE, "breakers": [], "inbound_lag_ms": 120,
             "outbound_pending_changes": 1200, "outbound_pending_bytes": 48_000,
-            "wrong_clock": [], "bytes_sent": 0, "bytes_received": 0,
+            "wrong_clock": [], "bytes_sent": 0, "bytes_received": 0, "batches_sent": 0, "breaker": "",
         })
     });
     let members =
@@ -170,7 +170,7 @@ fn resources(region: &str) -> Value {
     let table = |name: &str, strategy: Value| {
         json!({
             "name": name, "strategy": strategy, "type": "register", "resolver": "last_write_wins",
-            "consistency": "eventual", "regions": REGIONS,
+            "consistency": "eventual", "regions": REGIONS, "id": "", "fields": {},
         })
     };
     let accounts = table("accounts", homed);
@@ -179,16 +179,17 @@ fn resources(region: &str) -> Value {
         "links": {"links": links.collect::<Vec<_>>()},
         "region": {
             "is_member": true, "members": REGIONS, "exceptions": [], "version": "0.1.0",
-            "storage_full": false, "catching_up": false, "version_vector": {},
+            "storage_full": false, "catching_up": false, "version_vector": {}, "region": region,
+            "membership_epoch": 0, "incarnation": "", "pid": 1, "clock": "", "started_at": "",
         },
-        "members": {"epoch": 0, "members": members, "removed": [], "agreement": {
+        "members": {"epoch": 0, "orderer": OWN, "members": members, "removed": [], "agreement": {
             "begun": true, "leader": OWN, "term": 1, "voters": REGIONS, "witnesses": [],
-            "silent": [], "upgrade_needed": [],
+            "silent": [], "upgrade_needed": [], "learners": [],
         }},
         "tables": {"tables": [accounts, users]},
         "tables/accounts": accounts,
         "tables/users": users,
-        "counts": {"tables": [
+        "counts": {"counting": false, "tables": [
             {"table": "accounts", "open_conflicts": 2}, {"table": "users", "open_conflicts": 3},
         ]},
         "tokens": {"tokens": [{

@@ -9,12 +9,13 @@ mod links;
 pub(crate) mod regions;
 pub(crate) mod security;
 
+use tombolo_bodies::tables::TableBody;
+
 use crate::finding::Finding;
-use crate::report::Table;
 use crate::status::ClusterStatus;
 
 /// Returns every fault that `status` shows. [`by_cause`](crate::by_cause) groups them.
-pub fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+pub fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let mut alarms = links::alarms(status, tables);
     alarms.extend(homes::alarms(status, tables));
     alarms.extend(regions::alarms(status, tables));

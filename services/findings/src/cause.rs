@@ -2,8 +2,9 @@
 //!
 //! The cause keeps its id. It takes over the severity, the failing tables and the remedies of its consequences.
 
+use tombolo_bodies::links::{LinkBody, LinkState};
+
 use crate::finding::Finding;
-use crate::report::{Link, State};
 use crate::status::ClusterStatus;
 
 /// The subject of an alarm. A fault can only explain faults of its own kind or of a later one.
@@ -35,17 +36,19 @@ pub(crate) enum Fault {
 
 impl Fault {
     /// The fault of a link that is not up, as `from` reports it.
-    pub(crate) fn of_link(status: &ClusterStatus, from: &str, link: &Link) -> Self {
+    pub(crate) fn of_link(status: &ClusterStatus, from: &str, link: &LinkBody) -> Self {
         let is_remote = from != status.own;
         let from = from.to_owned();
         let peer = link.peer.clone();
         match link.effective_state() {
-            State::Down if is_remote || !status.is_lost(&peer) => Self::Cut([from, peer]),
-            State::Down => Self::Lost(peer),
-            State::Paused if link.is_paused_here() => Self::Paused { is_remote, at: from, peer },
-            State::Paused => Self::Paused { is_remote, at: peer, peer: from },
-            State::NeedsSnapshot => Self::CatchingUp(peer),
-            State::Up | State::Lagging => Self::Lag { region: from, peer },
+            LinkState::Down if is_remote || !status.is_lost(&peer) => Self::Cut([from, peer]),
+            LinkState::Down => Self::Lost(peer),
+            LinkState::Paused if link.is_paused_here() => {
+                Self::Paused { is_remote, at: from, peer }
+            }
+            LinkState::Paused => Self::Paused { is_remote, at: peer, peer: from },
+            LinkState::NeedsSnapshot => Self::CatchingUp(peer),
+            LinkState::Up | LinkState::Lagging => Self::Lag { region: from, peer },
         }
     }
 

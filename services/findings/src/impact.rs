@@ -7,8 +7,10 @@ pub(crate) mod pause;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tombolo_bodies::links::LinkBody;
+use tombolo_bodies::tables::{StrategyBody, TableBody};
+
 use crate::format::abridge;
-use crate::report::{Link, Strategy, Table};
 use crate::status::ClusterStatus;
 
 /// The severity of an effect, worst first.
@@ -57,7 +59,11 @@ impl ImpactLevel {
 }
 
 /// The effects of `link`, which is not up, worst first. Tables with equal effects share one.
-pub(crate) fn effects(status: &ClusterStatus, link: &Link, tables: &[Table]) -> Vec<TableImpact> {
+pub(crate) fn effects(
+    status: &ClusterStatus,
+    link: &LinkBody,
+    tables: &[TableBody],
+) -> Vec<TableImpact> {
     let names = status.reports.iter().map(|report| report.name.as_str());
     let (direct, mut relayed): (Vec<_>, Vec<_>) = names.partition(|name| status.reaches(name));
     relayed.retain(|name| status.is_relayed(name));
@@ -84,23 +90,27 @@ pub(crate) fn failing(effects: &[TableImpact]) -> BTreeSet<String> {
 }
 
 impl Reachability<'_> {
-    fn effect(&self, strategy: &Strategy, deposed: &[String]) -> (ImpactLevel, String) {
+    fn effect(&self, strategy: &StrategyBody, deposed: &[String]) -> (ImpactLevel, String) {
         match strategy {
-            Strategy::MultiLeader => (ImpactLevel::Degraded, self.multi_leader()),
-            Strategy::LeaderFollower { home, failover_after_ms, .. }
+            StrategyBody::MultiLeader => (ImpactLevel::Degraded, self.multi_leader()),
+            StrategyBody::LeaderFollower { home, failover_after_ms, .. }
                 if !self.direct.contains(&home.as_str()) =>
             {
                 (ImpactLevel::Failing, self.lost_home(home, *failover_after_ms))
             }
-            Strategy::LeaderFollower { home, acks, followers, .. } => {
+            StrategyBody::LeaderFollower { home, acks, followers, .. } => {
                 let all = self.members.saturating_sub(1 + deposed.len());
                 let needed = if acks == "sync" { all } else { followers.unwrap_or(0).min(all) };
                 self.reachable_home(home, acks, needed)
             }
-            &Strategy::Quorum { n, w, r, ordered } => {
+            &StrategyBody::Quorum { n, w, r, ordered, .. } => {
                 let read_first = if ordered && w + r > n { n.saturating_sub(w) + 1 } else { 1 };
                 self.quorum(w, r, read_first)
             }
+            StrategyBody::Unknown(_) => (
+                ImpactLevel::Degraded,
+                "The effect on a strategy of a later release is unknown.".into(),
+            ),
         }
     }
 
@@ -173,10 +183,10 @@ mod tests {
     use super::ImpactLevel::{Degraded, Failing, Working};
     use super::*;
 
-    fn home(home: &str, acks: &str, followers: Option<usize>) -> Strategy {
+    fn home(home: &str, acks: &str, followers: Option<usize>) -> StrategyBody {
         let home = home.to_owned();
         let acks = acks.to_owned();
-        Strategy::LeaderFollower { home, acks, followers, failover_after_ms: None }
+        StrategyBody::LeaderFollower { home, acks, followers, failover_after_ms: None, group: None }
     }
 
     #[test]
@@ -186,9 +196,9 @@ mod tests {
         let cut = reach(vec!["a", "b"], vec!["c"]);
         let dead = reach(vec!["a", "b"], vec![]);
         let alone = reach(vec!["a"], vec![]);
-        let quorum = |w, r, ordered| Strategy::Quorum { n: 3, w, r, ordered };
+        let quorum = |w, r, ordered| StrategyBody::Quorum { n: 3, w, r, ordered, preset: None };
         let cases = [
-            (Strategy::MultiLeader, [Degraded; 4]),
+            (StrategyBody::MultiLeader, [Degraded; 4]),
             (home("c", "async", None), [Degraded, Failing, Failing, Failing]),
             (home("a", "async", None), [Working; 4]),
             (home("a", "semi_sync", Some(1)), [Working, Working, Working, Failing]),

@@ -9,12 +9,13 @@
 //! Every rule is a function of the regions' reports. The crate makes no call, reads no clock and stores nothing.
 
 mod alarms;
+mod capacity;
 mod cause;
 pub mod command;
+mod figures;
 mod finding;
 pub mod format;
 mod impact;
-pub mod report;
 mod risks;
 mod status;
 #[cfg(test)]
@@ -25,8 +26,9 @@ pub use alarms::capacity::low_space;
 pub use alarms::regions::{quarantined, removed};
 pub use alarms::security::{RENEW, expiring, unprotected};
 pub use cause::by_cause;
+pub use figures::{CapacityFigures, LinkFigures};
 pub use finding::{Action, Finding, Remedy, Severity};
 pub use impact::pause::PauseImpact;
 pub use impact::{ImpactLevel, TableImpact};
 pub use risks::risks;
-pub use status::{ClusterStatus, Gathered, Report};
+pub use status::{ClusterStatus, Report};

@@ -7,16 +7,17 @@ mod survival;
 
 use std::collections::BTreeMap;
 
+use tombolo_bodies::tables::TableBody;
+
 use crate::finding::Finding;
 use crate::format;
-use crate::report::Table;
 use crate::status::{ClusterStatus, Report};
 
 /// These releases have no `GET /v1/capacity`.
 const RELEASES_WITHOUT_CAPACITY: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
 
 /// Returns every risk that `status` shows. All of them are warnings.
-pub fn risks(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+pub fn risks(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let mut risks = missing_reports(status);
     risks.extend(status.reports.iter().filter_map(missing_capacity));
     risks.extend(status.current().flat_map(|(report, region)| nodes::check(&report.name, region)));

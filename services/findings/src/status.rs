@@ -3,11 +3,16 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use serde::Deserialize;
+use tombolo_bodies::capacity::CapacityBody;
+use tombolo_bodies::cluster::{ClusterBody, RegionReportsBody, UnreachableRegionBody};
+use tombolo_bodies::links::LinkBody;
+use tombolo_bodies::members::{AgreementBody, MembersBody};
+use tombolo_bodies::region::RegionBody;
+use tombolo_bodies::settings::SettingBody;
 use tombolo_settings::places::{PLACES, Place};
 
+use crate::capacity::of_disk_and_memory;
 use crate::command::Command;
-use crate::report::{Agreement, Capacity, Link, Links, Members, Region, Setting, Settings};
 
 /// An allowance for the time that a heartbeat and a report on it spend on the way.
 const TRANSIT: Duration = Duration::from_millis(500);
@@ -27,15 +32,15 @@ pub struct Report {
     /// The region's name.
     pub name: String,
     /// The last known description, however old.
-    pub region: Option<Region>,
+    pub region: Option<RegionBody>,
     /// Empty unless the report is current.
-    pub links: Vec<Link>,
+    pub links: Vec<LinkBody>,
     /// The members and the agreement, as it knows them.
-    pub members: Option<Members>,
+    pub members: Option<MembersBody>,
     /// Its effective settings.
-    pub settings: Vec<Setting>,
+    pub settings: Vec<SettingBody>,
     /// Its use of bounded things. It is absent if the call failed, and for a region before 0.4.0.
-    pub capacity: Option<Capacity>,
+    pub capacity: Option<CapacityBody>,
     /// The URL of its admin listener, for commands.
     pub admin_url: Option<String>,
     /// The reason why the report is not current.
@@ -46,51 +51,12 @@ pub struct Report {
     pub age: Duration,
 }
 
-/// `GET /v1/cluster`.
-#[derive(Debug, Deserialize)]
-pub struct Gathered {
-    /// The regions that answered. The first is the one that was asked.
-    regions: Vec<Answers>,
-    unreachable: Vec<Unreachable>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Answers {
-    region: Region,
-    links: Links,
-    members: Members,
-    settings: Settings,
-    capacity: Option<Capacity>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Unreachable {
-    region: String,
-    reason: String,
-}
-
-impl Gathered {
-    /// Returns the status as the region at `admin_url` has gathered it.
-    pub fn into_status(self, admin_url: String) -> ClusterStatus {
-        let mut reports: Vec<_> = self.regions.into_iter().map(Report::from).collect();
-        let mut own = String::new();
-        if let Some(first) = reports.first_mut() {
-            first.admin_url = Some(admin_url);
-            own.clone_from(&first.name);
-        }
-        for Unreachable { region, reason } in self.unreachable {
-            reports.push(Report { name: region, missing: Some(reason), ..Report::default() });
-        }
-        ClusterStatus { own, reports }
-    }
-}
-
-impl From<Answers> for Report {
-    fn from(answers: Answers) -> Self {
+impl From<RegionReportsBody> for Report {
+    fn from(answers: RegionReportsBody) -> Self {
         let console_url = answers.region.console_url.as_deref();
         let admin_url = console_url.and_then(|url| url.strip_suffix("/console")).map(String::from);
         Self {
-            name: answers.region.name.clone(),
+            name: answers.region.region.clone(),
             region: Some(answers.region),
             links: answers.links.links,
             members: Some(answers.members),
@@ -103,6 +69,20 @@ impl From<Answers> for Report {
 }
 
 impl ClusterStatus {
+    /// Returns the status as the region at `admin_url` has gathered it.
+    pub fn gathered(cluster: ClusterBody, admin_url: String) -> Self {
+        let mut reports: Vec<_> = cluster.regions.into_iter().map(Report::from).collect();
+        let mut own = String::new();
+        if let Some(first) = reports.first_mut() {
+            first.admin_url = Some(admin_url);
+            own.clone_from(&first.name);
+        }
+        for UnreachableRegionBody { region, reason } in cluster.unreachable {
+            reports.push(Report { name: region, missing: Some(reason), ..Report::default() });
+        }
+        Self { own, reports }
+    }
+
     /// Returns true if a region is in a database.
     pub fn has_nodes(&self) -> bool {
         self.current().any(|(_, region)| !region.database_nodes().is_empty())
@@ -113,38 +93,38 @@ impl ClusterStatus {
     }
 
     /// The current reports, each with its region's description.
-    pub fn current(&self) -> impl DoubleEndedIterator<Item = (&Report, &Region)> {
+    pub fn current(&self) -> impl DoubleEndedIterator<Item = (&Report, &RegionBody)> {
         self.reports.iter().filter_map(|report| Some((report, report.current()?)))
     }
 
     /// The agreement as this region sees it.
-    pub fn agreement(&self) -> Option<&Agreement> {
+    pub fn agreement(&self) -> Option<&AgreementBody> {
         Some(&self.reports.first()?.members.as_ref()?.agreement)
     }
 
     /// All current links, each with the region that reports it.
-    pub fn links(&self) -> impl Iterator<Item = (&str, &Link)> {
+    pub fn links(&self) -> impl Iterator<Item = (&str, &LinkBody)> {
         self.reports.iter().flat_map(|it| it.links.iter().map(|link| (it.name.as_str(), link)))
     }
 
     /// The links of this region.
-    pub fn own_links(&self) -> &[Link] {
+    pub fn own_links(&self) -> &[LinkBody] {
         self.reports.first().map_or(&[], |report| &report.links)
     }
 
     /// The link to `to`, as `from` reports it.
-    pub fn link(&self, from: &str, to: &str) -> Option<&Link> {
+    pub fn link(&self, from: &str, to: &str) -> Option<&LinkBody> {
         self.report(from)?.links.iter().find(|link| link.peer == to)
     }
 
     /// Returns true if `region` is this one, or directly connected to it.
     pub fn reaches(&self, region: &str) -> bool {
-        region == self.own || self.link(&self.own, region).is_some_and(Link::is_connected)
+        region == self.own || self.link(&self.own, region).is_some_and(LinkBody::is_connected)
     }
 
     /// The other regions' links to `peer`. Unless `peer` itself has answered, a report from before it fell
     /// silent here is no sign of life, and is left out.
-    pub(crate) fn other_links_to(&self, peer: &str) -> Vec<(&str, &Link)> {
+    pub(crate) fn other_links_to(&self, peer: &str) -> Vec<(&str, &LinkBody)> {
         let own = self.link(&self.own, peer);
         let own = own.filter(|link| link.is_down() && !self.has_answered(peer));
         let silence =
@@ -165,7 +145,7 @@ impl ClusterStatus {
 
     /// Returns true if no region is known to reach `peer`.
     pub(crate) fn is_lost(&self, peer: &str) -> bool {
-        let is_down = self.link(&self.own, peer).is_some_and(Link::is_down);
+        let is_down = self.link(&self.own, peer).is_some_and(LinkBody::is_down);
         is_down && !self.is_relayed(peer) && !self.has_answered(peer)
     }
 
@@ -189,16 +169,16 @@ impl ClusterStatus {
 
 impl Report {
     /// The region's description, if the report is current.
-    pub fn current(&self) -> Option<&Region> {
+    pub fn current(&self) -> Option<&RegionBody> {
         self.region.as_ref().filter(|_| self.missing.is_none())
     }
 
     /// The region's capacity, if the report is current. Without that answer, only disk and memory are known.
-    pub fn current_capacity(&self) -> Option<Cow<'_, Capacity>> {
+    pub fn current_capacity(&self) -> Option<Cow<'_, CapacityBody>> {
         let region = self.current()?;
         match &self.capacity {
             Some(capacity) => Some(Cow::Borrowed(capacity)),
-            None => region.resources.as_ref().map(Capacity::of_disk_and_memory).map(Cow::Owned),
+            None => region.resources.as_ref().map(of_disk_and_memory).map(Cow::Owned),
         }
     }
 

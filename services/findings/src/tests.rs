@@ -4,9 +4,9 @@ mod capacity;
 mod homes;
 
 use serde_json::{Value, json};
+use tombolo_bodies::tables::TableBody;
 
-use crate::report::Table;
-use crate::{Finding, Gathered, alarms, risks};
+use crate::{ClusterStatus, Finding, alarms, risks};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -16,30 +16,41 @@ fn healthy(names: &[&str]) -> Value {
         json!({
             "peer": peer, "state": "up", "since": "", "breaker": "closed", "breakers": [],
             "last_heard_ms": 9, "inbound_lag_ms": 9, "wrong_clock": [], "outbound_pending_changes": 0,
-            "outbound_pending_bytes": 0, "bytes_sent": 0, "bytes_received": 0,
+            "outbound_pending_bytes": 0, "bytes_sent": 0, "bytes_received": 0, "batches_sent": 0,
         })
     };
     let backups = json!({
         "key": "backup.interval_s", "value": "0", "source": "default", "per_region": false, "meaning": "",
     });
-    let members: Vec<_> =
-        names.iter().map(|it| json!({"region": it, "replication": format!("{it}:3")})).collect();
+    let members: Vec<_> = names
+        .iter()
+        .map(|it| json!({"region": it, "replication": format!("{it}:3"), "unconfirmed_by": []}))
+        .collect();
     let report = |name| {
         json!({
             "region": {
                 "region": name, "is_member": true, "members": names, "version": "0.3.0", "exceptions": [],
                 "clock": "2030-01-09T12:00:00.000Z", "started_at": "2030-01-09T00:00:00.000Z",
-                "storage_full": false, "catching_up": false,
+                "storage_full": false, "catching_up": false, "membership_epoch": 0, "incarnation": "",
+                "pid": 1, "version_vector": {},
             },
             "links": {"links": names.iter().filter(|it| *it != name).map(link).collect::<Vec<_>>()},
-            "members": {"members": members, "agreement": {
+            "members": {"epoch": 0, "orderer": "a", "members": members, "removed": [], "agreement": {
                 "begun": true, "leader": "a", "term": 1, "voters": names, "witnesses": [], "silent": [],
-                "upgrade_needed": [],
+                "upgrade_needed": [], "learners": [],
             }},
             "settings": {"settings": [backups]},
         })
     };
     json!({"regions": names.iter().map(report).collect::<Vec<_>>(), "unreachable": []})
+}
+
+fn table_with(name: &str, strategy: &Value) -> TableBody {
+    let table = json!({
+        "name": name, "id": "", "type": "register", "resolver": "last_write_wins",
+        "strategy": strategy, "regions": NAMES, "fields": {}, "consistency": "eventual",
+    });
+    serde_json::from_value(table).unwrap()
 }
 
 /// Changes the reports as the death of `name` would.
@@ -57,13 +68,13 @@ fn lose(cluster: &mut Value, name: &str) {
     }
 }
 
-fn findings(cluster: Value, tables: &[Table]) -> Vec<Finding> {
-    let gathered: Gathered = serde_json::from_value(cluster).unwrap();
-    let status = gathered.into_status("http://a:2".into());
+fn findings(cluster: Value, tables: &[TableBody]) -> Vec<Finding> {
+    let status =
+        ClusterStatus::gathered(serde_json::from_value(cluster).unwrap(), "http://a:2".into());
     alarms(&status, tables).into_iter().chain(risks(&status, tables)).collect()
 }
 
-fn problems(cluster: Value, tables: &[Table]) -> Vec<String> {
+fn problems(cluster: Value, tables: &[TableBody]) -> Vec<String> {
     findings(cluster, tables).into_iter().map(|finding| finding.problem).collect()
 }
 
@@ -91,7 +102,10 @@ fn a_fault_of_one_region_is_named() {
             "the disk of b is full, so it refuses writes",
         ),
         (json!({"impairment": "disk_stalled"}), "b has a disk that does not respond"),
-        (json!({"exceptions": [1]}), "b has set aside 1 change that it could not apply"),
+        (
+            json!({"exceptions": [{"dot": "a:1", "reason": "malformed"}]}),
+            "b has set aside 1 change that it could not apply",
+        ),
         (json!({"resources": {"disk_free_bytes": 100, "disk_total_bytes": 1000}}), ""),
         (
             json!({"resources": {"disk_free_bytes": 99, "disk_total_bytes": 1000}}),
@@ -208,14 +222,14 @@ fn only_tables_that_need_one_particular_region_or_all_are_named() {
         ),
         (3, quorum(1, 3), "table t fails requests if any region is lost: w=1 and r=3 need all 3"),
     ] {
-        let table = serde_json::from_value(json!({"name": "t", "strategy": strategy})).unwrap();
+        let table = table_with("t", &strategy);
         assert_eq!(problems(healthy(&NAMES[..regions]), &[table]).join("\n"), problem);
     }
 }
 
 #[test]
 fn a_fault_of_a_node_is_named() {
-    let node = |version, address, serves_reads| json!({"name": "n", "holds_lease": false, "version": version, "address": address, "serves_reads": serves_reads});
+    let node = |version, address, serves_reads| json!({"name": "n", "pid": 1, "holds_lease": false, "version": version, "address": address, "serves_reads": serves_reads});
     for (second, problem) in [
         (node("1", "y:1", true), ""),
         (node("2", "y:1", true), "node n of b runs 2, but the holder of the lease runs 1"),

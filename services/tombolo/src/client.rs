@@ -16,6 +16,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
+use tombolo_bodies::items::PageBody;
 use ureq::Agent;
 use ureq::http::header::AUTHORIZATION;
 use ureq::http::{HeaderValue, Request, Response};
@@ -117,13 +118,6 @@ pub(crate) struct RestReply {
     url: String,
 }
 
-/// The response to several reads or writes.
-#[derive(Deserialize)]
-struct Entries<T> {
-    #[serde(alias = "results")]
-    items: Vec<T>,
-}
-
 impl RestReply {
     pub(crate) fn read<'a, T: Deserialize<'a>>(&'a self) -> Result<T, CliError> {
         self.parse(&self.body)
@@ -136,7 +130,7 @@ impl RestReply {
 
     /// Returns the entries that answer `count` reads or writes, in their order.
     pub(crate) fn items(&self, count: usize) -> Result<Vec<&RawValue>, CliError> {
-        let Entries { items } = self.read()?;
+        let PageBody { items, .. } = self.read()?;
         if items.len() == count {
             Ok(items)
         } else {

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use futures_util::future::join_all;
-use serde::{Deserialize, Serialize};
 use tombolo_actors::ForwardRequest;
 use tombolo_actors::host::permits::run_blocking;
+use tombolo_bodies::audit::{AuditBody, AuditEntryBody};
 use tombolo_causality::RegionId;
 use tombolo_protocol::DecodeError;
 use tombolo_storage::StorageError;
@@ -24,39 +24,6 @@ use crate::request::context::ApiContext;
 
 /// The time for a peer's page.
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// A page of the audit log.
-#[derive(Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Audit))]
-pub(crate) struct AuditBody {
-    entries: Vec<Entry>,
-    /// The cursor of the next page, or null at the end.
-    #[cfg_attr(test, schema(required))]
-    next: Option<String>,
-    /// The regions whose entries are missing from this page.
-    unreachable: Vec<String>,
-}
-
-/// An operator's action, or the refusal of one.
-#[derive(Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = AuditEntry))]
-struct Entry {
-    /// The entry's id. As a cursor, it leads to the entries before it.
-    id: String,
-    /// The time of the result, by that region's clock.
-    #[cfg_attr(test, schema(format = DateTime))]
-    at: String,
-    /// The region that got the call.
-    region: String,
-    /// The token's name, `jwt:` and a subject, `local operator` or `anonymous`.
-    who: String,
-    /// The method and the route, or `login`, `logout` or `recover`.
-    action: String,
-    /// The path, and details from the body.
-    target: String,
-    /// `ok`, the error's code, or `interrupted` if the client left before the result.
-    outcome: String,
-}
 
 /// Answers `GET /v1/audit?cursor=&limit=&region=`.
 pub(crate) async fn list(
@@ -94,23 +61,19 @@ pub(crate) async fn list(
         }
     }
     entries.sort_by(|one, other| other.id.cmp(&one.id));
-    Ok(cx
-        .responses
-        .serialize(StatusCode::OK, &AuditBody::new(entries, limit, has_more, unreachable)))
+    Ok(cx.responses.serialize(StatusCode::OK, &page_of(entries, limit, has_more, unreachable)))
 }
 
-impl AuditBody {
-    fn new(
-        mut entries: Vec<Entry>,
-        limit: usize,
-        has_more: bool,
-        unreachable: Vec<String>,
-    ) -> Self {
-        let has_more = has_more || entries.len() > limit;
-        entries.truncate(limit);
-        let next = entries.last().filter(|_| has_more).map(|last| last.id.clone());
-        Self { entries, next, unreachable }
-    }
+fn page_of(
+    mut entries: Vec<AuditEntryBody>,
+    limit: usize,
+    has_more: bool,
+    unreachable: Vec<String>,
+) -> AuditBody {
+    let has_more = has_more || entries.len() > limit;
+    entries.truncate(limit);
+    let next = entries.last().filter(|_| has_more).map(|last| last.id.clone());
+    AuditBody { entries, next, unreachable }
 }
 
 type Cursor = (u64, RegionId);
@@ -138,10 +101,10 @@ async fn read(cx: &ApiContext, cursor: Option<Cursor>, limit: usize) -> Result<A
     let entry = |AuditEntry { at_us, who, action, target, outcome }| {
         let id = encode_cursor((at_us, region));
         let at = rfc3339::text(at_us / 1_000);
-        Entry { id, at, region: region.to_string(), who, action, target, outcome }
+        AuditEntryBody { id, at, region: region.to_string(), who, action, target, outcome }
     };
     let entries = entries.map_err(StorageError::Disk)?.into_iter().map(entry).collect();
-    Ok(AuditBody::new(entries, limit, false, Vec::new()))
+    Ok(page_of(entries, limit, false, Vec::new()))
 }
 
 async fn ask_peer(

@@ -2,13 +2,13 @@
 //!
 //! One backup runs at a time. It is answered once it is durable, and continues if the client leaves.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use tombolo_actors::{CompletedBackup, RecordedBy};
+use tombolo_bodies::backups::BackupBody;
 use tombolo_datatypes::JsonText;
 
 use crate::admin::region::vector_object;
@@ -26,35 +26,15 @@ pub(crate) struct BackupRequestBody {
     path: String,
 }
 
-/// A durable backup.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Backup))]
-pub(crate) struct BackupBody {
-    path: String,
-    /// Exactly the changes that were visible when the backup began.
-    vector: BTreeMap<String, u64>,
-    /// Their digest, as `/v1/digests` computes it.
-    digest: String,
-    /// The number of items in the digest.
-    items: u64,
-    /// The length of its state file.
-    bytes: u64,
-    #[cfg_attr(test, schema(format = DateTime))]
-    taken_at: String,
-    duration_ms: u64,
-}
-
-impl From<CompletedBackup> for BackupBody {
-    fn from(CompletedBackup { path, manifest, duration }: CompletedBackup) -> Self {
-        Self {
-            path: path.display().to_string(),
-            vector: vector_object(&manifest.vector),
-            digest: manifest.digest.to_string(),
-            items: manifest.items,
-            bytes: manifest.state_bytes,
-            taken_at: rfc3339::text(manifest.taken_at_ms),
-            duration_ms: u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
-        }
+fn backup_body(CompletedBackup { path, manifest, duration }: CompletedBackup) -> BackupBody {
+    BackupBody {
+        path: path.display().to_string(),
+        vector: vector_object(&manifest.vector),
+        digest: manifest.digest.to_string(),
+        items: manifest.items,
+        bytes: manifest.state_bytes,
+        taken_at: rfc3339::text(manifest.taken_at_ms),
+        duration_ms: u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
     }
 }
 
@@ -65,7 +45,7 @@ pub(crate) async fn write(
 ) -> Result<HttpResponse, Problem> {
     let path = parse(&request.json(cx).await?)?;
     request.note("path", &path.to_string_lossy());
-    let body = BackupBody::from(cx.region.back_up(path, RecordedBy::Region).await?);
+    let body = backup_body(cx.region.back_up(path, RecordedBy::Region).await?);
     Ok(cx.responses.serialize(StatusCode::CREATED, &body))
 }
 

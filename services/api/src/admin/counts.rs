@@ -10,9 +10,9 @@ use core::time::Duration;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use serde::Serialize;
 use tokio::time::timeout;
 use tombolo_actors::Region;
+use tombolo_bodies::tables::{CountsBody, TableCountBody};
 use tombolo_replication::access::Grant;
 
 use self::counter::TableCounter;
@@ -31,33 +31,6 @@ const CONFLICTS_DUTY_DIVISOR: u32 = 4;
 pub(crate) struct Counts {
     items: TableCounter,
     conflicts: TableCounter,
-}
-
-/// The latest counts. They are approximate while tables are written.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Counts))]
-pub(crate) struct CountsBody {
-    /// The time at which the oldest of these counts began.
-    #[cfg_attr(test, schema(required, format = DateTime))]
-    counted_at: Option<String>,
-    /// True if newer counts are under way. Ask again to get them.
-    counting: bool,
-    tables: Vec<TableCount>,
-}
-
-/// The counts of one table. They are null before the first count and during a catch-up.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct TableCount {
-    table: String,
-    #[cfg_attr(test, schema(required))]
-    items: Option<u64>,
-    /// The size of its keys and encoded rows, with versions, conflicts and deletions that are still kept. Indexes
-    /// and the state file's free space do not count.
-    #[cfg_attr(test, schema(required))]
-    bytes: Option<u64>,
-    #[cfg_attr(test, schema(required))]
-    open_conflicts: Option<u64>,
 }
 
 impl Counts {
@@ -88,7 +61,7 @@ impl Counts {
         let [items, conflicts] = [&self.items, &self.conflicts]
             .map(|counter| counter.latest().filter(|_| is_consistent));
         let tables = view.catalog().iter().filter(|table| grant.covers_table(table.name.as_str()));
-        let tables = tables.map(|table| TableCount {
+        let tables = tables.map(|table| TableCountBody {
             table: table.name.as_str().to_owned(),
             items: items.as_ref().and_then(|count| count.for_table(&table.id)).map(|it| it.number),
             bytes: items.as_ref().and_then(|count| count.for_table(&table.id)).map(|it| it.bytes),

@@ -2,32 +2,18 @@
 //!
 //! A digest reads all that it covers. One runs at a time, on a blocking thread, and the others wait.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use serde::Serialize;
 use tombolo_actors::find_table;
 use tombolo_actors::host::permits::run_blocking;
+use tombolo_bodies::convergence::DigestBody;
 
-use crate::admin::region::{ExceptionBody, exceptions, vector_object};
+use crate::admin::region::{exceptions, vector_object};
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
-
-/// A hash of all visible data.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Digest))]
-pub(crate) struct DigestBody {
-    version_vector: BTreeMap<String, u64>,
-    /// The quarantined (set aside) changes.
-    #[cfg_attr(test, schema(max_items = 1000))]
-    exceptions: Vec<ExceptionBody>,
-    digest: String,
-    /// The number of items that it covers.
-    items: u64,
-}
 
 /// Answers `GET /v1/digests?table=`.
 pub(crate) async fn get(

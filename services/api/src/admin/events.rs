@@ -11,14 +11,14 @@ use core::time::Duration;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use futures_util::future::join_all;
-use serde::{Deserialize, Serialize};
+use tombolo_bodies::cluster::UnreachableRegionBody;
+use tombolo_bodies::events::EventsBody;
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, Backend};
 
 pub(crate) use self::log::EventLog;
-use self::log::{Entry, Kind};
+use self::log::Kind;
 use super::audit::parse_cursor;
-use super::cluster::Unreachable;
 use crate::data::scan;
 use crate::problem::{Problem, excerpt};
 use crate::request::context::ApiContext;
@@ -26,18 +26,6 @@ use crate::request::query::Query;
 
 /// The time for a peer's page.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// A page of events.
-#[derive(Default, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Events))]
-pub(crate) struct EventsBody {
-    events: Vec<Entry>,
-    /// The cursor of the next page, or null at the end.
-    #[cfg_attr(test, schema(required))]
-    next: Option<String>,
-    /// The regions whose events are missing from this page.
-    unreachable: Vec<Unreachable>,
-}
 
 /// Answers `GET /v1/events?cursor=&limit=&region=&kind=`.
 pub(crate) async fn list(
@@ -81,7 +69,7 @@ pub(crate) async fn list(
                 body.events.extend(page.events);
             }
             Err(reason) => {
-                body.unreachable.push(Unreachable { region: region.to_string(), reason });
+                body.unreachable.push(UnreachableRegionBody { region: region.to_string(), reason });
             }
         }
     }

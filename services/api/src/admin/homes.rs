@@ -2,10 +2,11 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tombolo_actors::{HomeReport, MovePreview, StrandedWrite, find_table};
+use tombolo_bodies::homes::{FailoverBody, HomeBody, MoveResultBody, StrandedWriteBody};
 use tombolo_causality::RegionId;
 use tombolo_protocol::encode_version;
 use tombolo_replication::access::Grant;
@@ -57,14 +58,6 @@ pub(crate) struct FailoverRequestBody {
     force: bool,
 }
 
-/// The tables of a move.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Failover))]
-pub(crate) struct FailoverBody {
-    dry_run: bool,
-    tables: Vec<HomeBody>,
-}
-
 /// A planned move needs the former home and loses no write.
 #[derive(Default, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -86,84 +79,6 @@ impl Kind {
     }
 }
 
-/// The home of a table.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Home))]
-pub(crate) struct HomeBody {
-    table: String,
-    /// The group that it moves with.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    group: Option<String>,
-    /// The tables of that group, as far as the token covers them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    group_tables: Vec<String>,
-    home: String,
-    epoch: u32,
-    /// `serving`, `taking_over`, or `unavailable` if writes through this region cannot be confirmed.
-    state: &'static str,
-    /// The cause of an outage.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<String>,
-    /// Former homes and followers that are unavailable. Writes do not wait for them.
-    deposed: Vec<String>,
-    /// The result of the move, in a dry run.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    result: Option<MoveResult>,
-    dry_run: bool,
-    stranded: Vec<Stranded>,
-    /// True if `stranded` lists all stranded writes.
-    stranded_complete: bool,
-    /// The reason why the list may be incomplete.
-    note: Option<String>,
-}
-
-/// The home of a table after a move.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct MoveResult {
-    home: String,
-    epoch: u32,
-    deposed: Vec<String>,
-    /// The reason why this region would refuse the move.
-    refusal: Option<String>,
-}
-
-/// A stranded write: a former home made it, and had not replicated it before the failover.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = StrandedWrite))]
-struct Stranded {
-    key: String,
-    change: String,
-    written_in: String,
-    #[cfg_attr(test, schema(format = DateTime))]
-    written_at: String,
-    /// True if the write has no effect. Otherwise it merges as a concurrent one.
-    void: bool,
-    /// The method of a request to the item that has the write's effect: `PUT`, `PATCH` or `DELETE`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    method: Option<&'static str>,
-    /// The body of that request.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schema(value_type = Option<Value>))]
-    value: Option<Box<RawValue>>,
-    /// The `ttl_ms` of that request, if it needs one: a number or `none`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schema(value_type = Option<Value>))]
-    ttl_ms: Option<serde_json::Value>,
-    /// The `If-Match` of that request, if it needs one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    if_match: Option<String>,
-    /// The `If-None-Match` of that request, if it needs one: `*`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    if_none_match: Option<&'static str>,
-    /// The reason why a void write to a Redis key cannot be restored. It then has no `method`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    refusal: Option<&'static str>,
-    /// The number of void writes of its change in all tables, if there are several. Reports may list fewer.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    change_writes: Option<usize>,
-}
-
 /// Answers `GET /v1/tables/{table}/home`.
 pub(crate) async fn get(
     cx: &ApiContext,
@@ -171,7 +86,7 @@ pub(crate) async fn get(
 ) -> Result<HttpResponse, Problem> {
     let table = find_table(&cx.region.view(), &request.name()?)?.clone();
     let report = cx.region.homes().report(table).await?;
-    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, request.context.grant(), report)?))
+    Ok(cx.responses.serialize(StatusCode::OK, &home_body(cx, request.context.grant(), report)?))
 }
 
 /// Answers `POST /v1/tables/{table}/home`.
@@ -193,7 +108,7 @@ pub(crate) async fn fail_over(
     } else {
         homes.move_home(&table, to, takeover).await?
     };
-    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, request.context.grant(), report)?))
+    Ok(cx.responses.serialize(StatusCode::OK, &home_body(cx, request.context.grant(), report)?))
 }
 
 /// Answers `POST /v1/failover`.
@@ -227,7 +142,7 @@ pub(crate) async fn fail_over_all(
     };
     let tables = reports
         .into_iter()
-        .map(|report| HomeBody::new(cx, request.context.grant(), report))
+        .map(|report| home_body(cx, request.context.grant(), report))
         .collect::<Result<_, _>>()?;
     Ok(cx.responses.serialize(StatusCode::OK, &FailoverBody { dry_run, tables }))
 }
@@ -253,76 +168,71 @@ fn names(regions: impl IntoIterator<Item = RegionId>) -> Vec<String> {
     regions.into_iter().map(|region| region.to_string()).collect()
 }
 
-impl HomeBody {
-    fn new(cx: &ApiContext, grant: &Grant, report: HomeReport) -> Result<Self, Problem> {
-        let HomeReport { table, home, mut stranded, mut incomplete, preview } = report;
-        let count = stranded.len();
-        stranded.retain(|write| grant.may_read(table.name.as_str(), write.key.as_str()));
-        if stranded.len() < count {
-            let hidden =
-                format!("the token may not read {} of the stranded writes", count - stranded.len());
-            incomplete =
-                Some(incomplete.map_or(hidden.clone(), |cause| format!("{cause}; {hidden}")));
-        }
-        let reason = cx.region.homes().outage(&table);
-        let view = cx.region.view();
-        let members = table.group().into_iter().flat_map(|group| view.catalog().tables_of(group));
-        let members = members.map(|member| member.name.to_string());
-        let stranded = stranded.into_iter().map(|write| Stranded::new(write, &table));
-        Ok(Self {
-            table: table.name.to_string(),
-            group: table.group().map(|group| group.to_string()),
-            group_tables: members.filter(|name| grant.covers_table(name)).collect(),
-            home: home.to_string(),
-            epoch: table.reign.epoch,
-            state: match (table.reign.takeover, &reason) {
-                (Some(_), _) => "taking_over",
-                (None, Some(_)) => "unavailable",
-                (None, None) => "serving",
-            },
-            reason,
-            deposed: names(table.reign.deposed.iter().copied()),
-            dry_run: preview.is_some(),
-            result: preview.map(MoveResult::from),
-            stranded: stranded.collect::<Result<_, _>>()?,
-            stranded_complete: incomplete.is_none(),
-            note: incomplete,
-        })
+fn home_body(cx: &ApiContext, grant: &Grant, report: HomeReport) -> Result<HomeBody, Problem> {
+    let HomeReport { table, home, mut stranded, mut incomplete, preview } = report;
+    let count = stranded.len();
+    stranded.retain(|write| grant.may_read(table.name.as_str(), write.key.as_str()));
+    if stranded.len() < count {
+        let hidden =
+            format!("the token may not read {} of the stranded writes", count - stranded.len());
+        incomplete = Some(incomplete.map_or(hidden.clone(), |cause| format!("{cause}; {hidden}")));
     }
+    let reason = cx.region.homes().outage(&table);
+    let view = cx.region.view();
+    let members = table.group().into_iter().flat_map(|group| view.catalog().tables_of(group));
+    let members = members.map(|member| member.name.to_string());
+    let stranded = stranded.into_iter().map(|write| stranded_write_body(write, &table));
+    let state = match (table.reign.takeover, &reason) {
+        (Some(_), _) => "taking_over",
+        (None, Some(_)) => "unavailable",
+        (None, None) => "serving",
+    };
+    Ok(HomeBody {
+        table: table.name.to_string(),
+        group: table.group().map(|group| group.to_string()),
+        group_tables: members.filter(|name| grant.covers_table(name)).collect(),
+        home: home.to_string(),
+        epoch: table.reign.epoch,
+        state: state.to_owned(),
+        reason,
+        deposed: names(table.reign.deposed.iter().copied()),
+        dry_run: preview.is_some(),
+        result: preview.map(move_result_body),
+        stranded: stranded.collect::<Result<_, _>>()?,
+        stranded_complete: incomplete.is_none(),
+        note: incomplete,
+    })
 }
 
-impl From<MovePreview> for MoveResult {
-    fn from(MovePreview { home, epoch, deposed, obstacle }: MovePreview) -> Self {
-        let refusal = obstacle.map(|obstacle| obstacle.to_string());
-        Self { home: home.to_string(), epoch, deposed: names(deposed), refusal }
-    }
+fn move_result_body(MovePreview { home, epoch, deposed, obstacle }: MovePreview) -> MoveResultBody {
+    let refusal = obstacle.map(|obstacle| obstacle.to_string());
+    MoveResultBody { home: home.to_string(), epoch, deposed: names(deposed), refusal }
 }
 
-impl Stranded {
-    fn new(write: StrandedWrite, table: &TableDefinition) -> Result<Self, Problem> {
-        let (method, body) = write.operation.and_then(request_for).unzip();
-        let ttl_ms = match write.expires_at_ms {
-            _ if !matches!(body, Some(Some(_))) => None,
-            Some(at_ms) => Some(at_ms.saturating_sub(write.written_at_ms).max(1).into()),
-            // A `PATCH` would keep the item's deadline, and a new item would get the table's.
-            None => {
-                (write.item_expires || table.shape.schema.ttl_ms.is_some()).then(|| "none".into())
-            }
-        };
-        let version = write.condition.as_ref().and_then(Condition::named);
-        Ok(Self {
-            key: write.key.as_str().to_owned(),
-            change: write.change.to_string(),
-            written_in: write.change.replica.region.to_string(),
-            written_at: rfc3339::text(write.written_at_ms),
-            void: write.is_void,
-            method: method.filter(|_| write.refusal.is_none()),
-            value: body.flatten().and_then(|body| RawValue::from_string(body).ok()),
-            ttl_ms,
-            if_match: version.as_ref().map(encode_version).transpose()?,
-            if_none_match: matches!(write.condition, Some(Condition::Absent)).then_some("*"),
-            refusal: write.refusal.filter(|_| write.is_void),
-            change_writes: Some(write.change_writes).filter(|count| *count > 1),
-        })
-    }
+fn stranded_write_body(
+    write: StrandedWrite,
+    table: &TableDefinition,
+) -> Result<StrandedWriteBody, Problem> {
+    let (method, body) = write.operation.and_then(request_for).unzip();
+    let ttl_ms = match write.expires_at_ms {
+        _ if !matches!(body, Some(Some(_))) => None,
+        Some(at_ms) => Some(at_ms.saturating_sub(write.written_at_ms).max(1).into()),
+        // A `PATCH` would keep the item's deadline, and a new item would get the table's.
+        None => (write.item_expires || table.shape.schema.ttl_ms.is_some()).then(|| "none".into()),
+    };
+    let version = write.condition.as_ref().and_then(Condition::named);
+    Ok(StrandedWriteBody {
+        key: write.key.as_str().to_owned(),
+        change: write.change.to_string(),
+        written_in: write.change.replica.region.to_string(),
+        written_at: rfc3339::text(write.written_at_ms),
+        void: write.is_void,
+        method: method.filter(|_| write.refusal.is_none()).map(str::to_owned),
+        value: body.flatten().and_then(|body| RawValue::from_string(body).ok()),
+        ttl_ms,
+        if_match: version.as_ref().map(encode_version).transpose()?,
+        if_none_match: matches!(write.condition, Some(Condition::Absent)).then(|| "*".to_owned()),
+        refusal: write.refusal.filter(|_| write.is_void).map(str::to_owned),
+        change_writes: Some(write.change_writes).filter(|count| *count > 1),
+    })
 }

@@ -1,19 +1,17 @@
 //! These handlers list, add and remove the cluster's members.
 
-use std::collections::BTreeMap;
-
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
-use serde::Serialize;
 use serde_json::{Map, Value};
 use tombolo_actors::{MemberAnswer, MembershipReport};
+use tombolo_bodies::members::{MemberBody, MembersBody, RemovedMemberBody, TransferBody};
 use tombolo_causality::RegionId;
 use tombolo_replication::state_transfer::TransferProgress;
 use tombolo_replication::{MemberAddress, MemberCommand};
 use tombolo_settings::PeerAddress;
 
-use crate::admin::agreement::{Agreement, names};
+use crate::admin::agreement::{agreement_body, names};
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -22,80 +20,10 @@ use crate::request::guarantees::WARNING;
 /// The most tables that a warning names. It must fit a header.
 const NAMED_TABLES_MAX: usize = 50;
 
-/// The members, in their order.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Members))]
-pub(crate) struct MembersBody {
-    /// The number of changes to the list since the cluster began.
-    epoch: u64,
-    /// The first member. It coordinates table and member changes until the Raft group has formed.
-    orderer: String,
-    members: Vec<Member>,
-    /// Regions that were members, and were not added again.
-    removed: Vec<RemovedMember>,
-    agreement: Agreement,
-    /// The protocol that the catalog has recorded; null before the first record. Earlier releases are refused.
-    #[cfg_attr(test, schema(required))]
-    protocol: Option<u8>,
-    /// Names the tables whose fixed quorum fails if one region is down.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-}
-
-/// A member of the cluster.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct Member {
-    region: String,
-    /// The address that the others dial.
-    replication: String,
-    /// Members that have not confirmed that it was added.
-    unconfirmed_by: Vec<String>,
-    /// True until it has caught up. It counts for no acknowledgement, quorum, bound or failover meanwhile.
-    joining: bool,
-    /// The state transfer that it receives, if it is reachable.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    transfer: Option<Transfer>,
-    /// After an addition: no region answers at the address, or a table's quorum needs every region.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-}
-
-/// The progress of a state transfer.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct Transfer {
-    /// The region whose state is copied.
-    donor: String,
-    /// `copying` the items and idempotency records, then `replaying` the changes that were made meanwhile.
-    phase: &'static str,
-    /// The items and records, or the changes, that this phase has finished.
-    done: u64,
-    /// Their estimated total. It is null until the donor has counted, and with a donor of an earlier release.
-    #[cfg_attr(test, schema(required))]
-    total: Option<u64>,
-    /// The estimated time until this phase ends. It is null unless the remaining work shrinks.
-    #[cfg_attr(test, schema(required))]
-    left_ms: Option<u64>,
-}
-
-impl From<TransferProgress> for Transfer {
-    fn from(TransferProgress { donor, phase, done, total, left_ms }: TransferProgress) -> Self {
-        Self { donor: donor.to_string(), phase: phase.name(), done, total, left_ms }
-    }
-}
-
-/// A former member.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct RemovedMember {
-    region: String,
-    /// Members that have not confirmed that it was removed.
-    unconfirmed_by: Vec<String>,
-    /// Its last changes: the highest sequence that any member has, per replica.
-    last: BTreeMap<String, u64>,
-    /// Members that have not applied those changes yet.
-    behind: Vec<String>,
+fn transfer_body(
+    TransferProgress { donor, phase, done, total, left_ms }: TransferProgress,
+) -> TransferBody {
+    TransferBody { donor: donor.to_string(), phase: phase.name().to_owned(), done, total, left_ms }
 }
 
 /// Answers `GET /v1/members`.
@@ -105,28 +33,29 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     let removed =
         members.removed().iter().zip(left).map(|(removed, (unconfirmed, convergence))| {
             let ends = convergence.last_seqs.into_iter();
-            RemovedMember {
+            RemovedMemberBody {
                 region: removed.region.to_string(),
                 unconfirmed_by: names(&unconfirmed),
                 last: ends.map(|(replica, seq)| (replica.to_string(), seq)).collect(),
                 behind: names(&convergence.behind),
             }
         });
-    let listed = members.listed().iter().zip(&unconfirmed).map(|(member, unconfirmed)| Member {
-        region: member.region.to_string(),
-        replication: member.address.as_str().to_owned(),
-        transfer: cx.region.transfer_progress(member.region).map(Transfer::from),
-        unconfirmed_by: names(unconfirmed),
-        joining: members.is_joining(member.region),
-        warnings: Vec::new(),
-    });
+    let listed =
+        members.listed().iter().zip(&unconfirmed).map(|(member, unconfirmed)| MemberBody {
+            region: member.region.to_string(),
+            replication: member.address.as_str().to_owned(),
+            transfer: cx.region.transfer_progress(member.region).map(transfer_body),
+            unconfirmed_by: names(unconfirmed),
+            joining: members.is_joining(member.region),
+            warnings: Vec::new(),
+        });
     let protocol = cx.region.view().catalog().protocol();
     let body = MembersBody {
         epoch: members.epoch(),
         orderer: orderer.to_string(),
         members: listed.collect(),
         removed: removed.collect(),
-        agreement: cx.region.agreement().into(),
+        agreement: agreement_body(&cx.region.agreement()),
         protocol: (protocol > 0).then_some(protocol),
         warnings: fragile_tables(cx).into_iter().collect(),
     };
@@ -157,10 +86,10 @@ pub(crate) async fn add(
     let remedy = if joining { "repeat the call with the right address" } else { "remove it" };
     let unanswered = unanswered.map(|cause| format!("{cause}; start {region} there, or {remedy}"));
     let warnings: Vec<_> = unanswered.into_iter().chain(fragile_tables(cx)).collect();
-    let transfer = cx.region.transfer_progress(region).map(Transfer::from);
+    let transfer = cx.region.transfer_progress(region).map(transfer_body);
     let region = region.to_string();
     let member =
-        Member { region, replication, unconfirmed_by: Vec::new(), joining, transfer, warnings };
+        MemberBody { region, replication, unconfirmed_by: Vec::new(), joining, transfer, warnings };
     Ok(with_warnings(cx.responses.serialize(status, &member), &member.warnings))
 }
 

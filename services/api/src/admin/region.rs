@@ -1,194 +1,58 @@
 //! These handlers report the region's identity, progress and health.
 
-mod feed;
 mod nodes;
-mod resources;
 
 use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use serde::Serialize;
-use tombolo_actors::{Deficit, Deficits, Impairment};
+use tombolo_actors::{Deficit, Deficits, Impairment, Region};
+use tombolo_bodies::region::{
+    CertificateBody, DeficitBody, DeficitsBody, ExceptionBody, FeedBody, HealthBody, RegionBody,
+    ResourcesBody, SecurityBody,
+};
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Grant;
-use tombolo_settings::{AdminUrl, Listener};
+use tombolo_settings::AdminUrl;
 use tombolo_storage::View;
 use tombolo_tls::CertificateExpiry;
 
-use self::feed::FeedBody;
-use self::nodes::NodeBody;
-use self::resources::Resources;
-use crate::admin::resolvers::{self, ResolverFailureBody};
+use crate::admin::resolvers;
 use crate::http::reply::ResponseHeaders;
 use crate::http::rfc3339;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
+use crate::telemetry::capacity::FileSystem;
+use crate::telemetry::memory::resident_bytes;
 use crate::telemetry::series::Load;
 
-/// A region and its progress.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Region))]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent members of a report")]
-pub(crate) struct RegionBody<'a> {
-    region: &'a str,
-    /// False if the region was removed. It then accepts no writes.
-    is_member: bool,
-    /// The members in their order, as far as this region knows.
-    members: Vec<String>,
-    /// The number of membership changes since the cluster began.
-    membership_epoch: u64,
-    /// The random id of its data directory. It changes if the directory may have lost writes.
-    incarnation: String,
-    /// The name of the node that was called.
-    node: String,
-    /// The id of that node's process.
-    pid: u32,
-    /// True if that node holds the lease, as it always does without a database. The rest is the holder's report.
-    holds_lease: bool,
-    /// The live nodes. The first one holds the lease, unless that has lapsed.
-    nodes: Vec<NodeBody>,
-    /// The highest visible sequence of each replica.
-    version_vector: BTreeMap<String, u64>,
-    /// The quarantined (set aside) changes.
-    #[cfg_attr(test, schema(max_items = 1000))]
-    exceptions: Vec<ExceptionBody>,
-    deficits: DeficitsBody,
-    /// The time of its hybrid clock.
-    #[cfg_attr(test, schema(format = DateTime))]
-    clock: String,
-    #[cfg_attr(test, schema(format = DateTime))]
-    started_at: String,
-    /// The release that it runs.
-    version: &'static str,
-    /// Degrees north: from `admin.coordinates`, or of the place that the region is named after.
-    #[cfg_attr(test, schema(required))]
-    latitude: Option<f64>,
-    /// Degrees east.
-    #[cfg_attr(test, schema(required))]
-    longitude: Option<f64>,
-    /// True if it refuses writes because its disk is full.
-    storage_full: bool,
-    /// True while it copies a peer's state. It serves no items meanwhile.
-    catching_up: bool,
-    /// Why it cannot be a home region: `disk_full`, `disk_stalled`, `out_of_descriptors` or `stopping`.
-    #[cfg_attr(test, schema(required))]
-    impairment: Option<&'static str>,
-    security: Security,
-    /// The URL of its console, below `admin.url`. It is null if other machines cannot reach the admin listener.
-    #[cfg_attr(test, schema(required))]
-    console_url: Option<String>,
-    /// The time of its latest successful backup.
-    #[cfg_attr(test, schema(required, format = DateTime))]
-    last_backup_at: Option<String>,
-    resources: Resources,
-    feed: FeedBody,
-    /// The items that were read and have no merged value, because their function fails. The list is confined to
-    /// the token's tables and keys.
-    #[cfg_attr(test, schema(max_items = 100))]
-    resolver_failures: Vec<ResolverFailureBody>,
+fn deficits_body(Deficits { count, listed }: &Deficits, grant: &Grant) -> DeficitsBody {
+    let readable = listed.iter().filter(|it| grant.may_read(it.table.as_str(), it.key.as_str()));
+    let items = readable.map(|Deficit { table, key, amount }| DeficitBody {
+        table: table.to_string(),
+        key: key.as_str().to_owned(),
+        amount: *amount,
+    });
+    DeficitsBody { count: *count, items: items.collect() }
 }
 
-/// The bounded counters that are below their floors, because a share was spent twice.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Deficits))]
-struct DeficitsBody {
-    /// Their number, in all tables.
-    count: usize,
-    /// The first of them, as far as the token may read them.
-    items: Vec<DeficitBody>,
-}
-
-/// A bounded counter that is below its floor.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Deficit))]
-struct DeficitBody {
-    table: String,
-    key: String,
-    /// The increment that would bring it back to its floor.
-    amount: u64,
-}
-
-impl DeficitsBody {
-    fn new(Deficits { count, listed }: &Deficits, grant: &Grant) -> Self {
-        let readable =
-            listed.iter().filter(|it| grant.may_read(it.table.as_str(), it.key.as_str()));
-        let items = readable.map(|Deficit { table, key, amount }| DeficitBody {
-            table: table.to_string(),
-            key: key.as_str().to_owned(),
-            amount: *amount,
-        });
-        Self { count: *count, items: items.collect() }
+fn certificate_body(expiry: CertificateExpiry) -> CertificateBody {
+    CertificateBody {
+        name: expiry.certificate.to_owned(),
+        days_left: expiry.days_left(),
+        notice_days: expiry.notice_days(),
     }
-}
-
-/// The protection of a region's listeners.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct Security {
-    /// True if requests need a token.
-    tokens: bool,
-    /// The listeners beyond loopback that accept plain text, or clients without a token.
-    unprotected: Vec<&'static str>,
-    /// The days until the first certificate in use expires. They are negative afterwards.
-    #[cfg_attr(test, schema(required))]
-    certificate_days_left: Option<f64>,
-    /// The certificates in use.
-    #[cfg_attr(test, schema(max_items = 3))]
-    certificates: Vec<Certificate>,
-    /// The open connections with other regions that use no TLS.
-    plain_peer_connections: usize,
-}
-
-/// The end of a certificate in use.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct Certificate {
-    /// `region`, `authority` or `https`.
-    name: &'static str,
-    /// The days until it expires. They are negative afterwards.
-    days_left: f64,
-    /// The warnings begin when fewer days are left: 60, or less for a short-lived certificate.
-    notice_days: f64,
-}
-
-impl From<CertificateExpiry> for Certificate {
-    fn from(expiry: CertificateExpiry) -> Self {
-        Self {
-            name: expiry.certificate,
-            days_left: expiry.days_left(),
-            notice_days: expiry.notice_days(),
-        }
-    }
-}
-
-/// A passed health check.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct Health {
-    status: &'static str,
-    /// For a ready node of a region in a database: true if it holds the lease.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    holds_lease: Option<bool>,
-}
-
-/// A change that the region has and could not apply.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Exception))]
-pub(crate) struct ExceptionBody {
-    /// The replica that made the change, and its sequence.
-    dot: String,
-    /// The reason why it could not be applied.
-    #[cfg_attr(test, schema(value_type = String, pattern = "^[a-z_]+$"))]
-    reason: &'static str,
 }
 
 /// Lists the quarantined changes: the vector of `view` covers them, but they are not visible.
 pub(crate) fn exceptions(view: &View) -> Vec<ExceptionBody> {
     let exceptions = view.exceptions().iter();
     exceptions
-        .map(|(dot, reason)| ExceptionBody { dot: dot.to_string(), reason: reason.name() })
+        .map(|(dot, reason)| ExceptionBody {
+            dot: dot.to_string(),
+            reason: reason.name().to_owned(),
+        })
         .collect()
 }
 
@@ -213,9 +77,10 @@ pub(crate) fn get(
     let view = region.view();
     let members = region.members();
     let tls = region.tls();
+    let unprotected = tls.unprotected().into_iter().map(|listener| listener.name().to_owned());
     let (latitude, longitude) = region.settings().coordinates().unzip();
     let body = RegionBody {
-        region: name.as_str(),
+        region: name.as_str().to_owned(),
         is_member: region.is_member(),
         members: members.listed().iter().map(|member| member.region.to_string()).collect(),
         membership_epoch: members.epoch(),
@@ -226,41 +91,70 @@ pub(crate) fn get(
         nodes,
         version_vector: vector_object(view.vector()),
         exceptions: exceptions(&view),
-        deficits: DeficitsBody::new(&region.deficits(), grant),
+        deficits: deficits_body(&region.deficits(), grant),
         clock: rfc3339::text(region.hybrid_clock_ms()),
         started_at: rfc3339::text(region.started_at_ms()),
-        version: env!("CARGO_PKG_VERSION"),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
         latitude,
         longitude,
         storage_full: region.is_storage_full(),
         catching_up: region.is_catching_up(),
-        impairment: region.impairment().map(Impairment::name),
+        impairment: region.impairment().map(Impairment::name).map(str::to_owned),
         resolver_failures: resolvers::failures(region, grant),
         console_url: admin_url.map(|url| format!("{url}/console")),
         last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
-        resources: Resources::read(region, load),
-        feed: FeedBody::read(region),
-        security: Security {
+        resources: Some(resources_body(region, load)),
+        feed: feed_body(region),
+        security: SecurityBody {
             tokens: region.settings().security.tokens,
-            unprotected: tls.unprotected().into_iter().map(Listener::name).collect(),
+            unprotected: unprotected.collect(),
             certificate_days_left: tls.expiries().iter().map(|it| it.days_left()).reduce(f64::min),
-            certificates: tls.expiries().into_iter().map(Certificate::from).collect(),
+            certificates: tls.expiries().into_iter().map(certificate_body).collect(),
             plain_peer_connections: tls.plain_peer_connections(),
         },
     };
     cx.responses.serialize(StatusCode::OK, &body)
 }
 
+fn resources_body(region: &Region, load: Option<Load>) -> ResourcesBody {
+    let settings = region.settings();
+    let disk = FileSystem::of(&settings.region.data_dir);
+    ResourcesBody {
+        disk_free_bytes: disk.map(|disk| disk.free_bytes),
+        disk_total_bytes: disk.map(|disk| disk.total_bytes),
+        journal_bytes: region.journal_kept_bytes(),
+        journal_bytes_max: settings.journal.journal_bytes_max,
+        memory_bytes: resident_bytes(),
+        memory_bytes_max: settings.memory_bytes_max(),
+        cpu_cores: load.map(|load| load.cpu_cores),
+        requests_per_s: load.map(|load| load.requests_per_s),
+        errors_per_s: load.map(|load| load.errors_per_s),
+    }
+}
+
+fn feed_body(region: &Region) -> FeedBody {
+    let extent = region.feed_extent();
+    FeedBody {
+        reach_s: extent.reach.as_secs(),
+        retention_s: region.settings().changes.retention.as_secs(),
+        bytes: extent.bytes,
+        bytes_max: extent.bytes_max,
+        is_cut_short: extent.is_cut_short,
+    }
+}
+
 /// Answers `GET /livez`.
 pub(crate) fn live(responses: &ResponseHeaders) -> HttpResponse {
-    responses.serialize(StatusCode::OK, &Health { status: "live", holds_lease: None })
+    let body = HealthBody { status: "live".to_owned(), holds_lease: None };
+    responses.serialize(StatusCode::OK, &body)
 }
 
 /// Answers `GET /readyz` with 200 if the region accepts commands. Peers do not affect it.
 pub(crate) fn ready(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
     if cx.region.is_ready() {
         let holds_lease = cx.nodes.as_ref().map(|_| request.relayed().is_none());
-        Ok(cx.responses.serialize(StatusCode::OK, &Health { status: "ready", holds_lease }))
+        let body = HealthBody { status: "ready".to_owned(), holds_lease };
+        Ok(cx.responses.serialize(StatusCode::OK, &body))
     } else {
         Err(Problem::NotReady { region: cx.region.name(), cause: cx.region.impairment() })
     }
@@ -284,7 +178,7 @@ mod tests {
                 }
             });
         let deficits = Deficits { count: 3, listed: listed.into() };
-        let shown = |grant| serde_json::to_string(&DeficitsBody::new(&deficits, &grant)).unwrap();
+        let shown = |grant| serde_json::to_string(&deficits_body(&deficits, &grant)).unwrap();
         let tables = Some(vec!["stock".parse().unwrap()]);
         assert_eq!(
             shown(Grant { tables, key_prefix: "eu:".to_owned(), ..Grant::ALL }),

@@ -2,8 +2,8 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
-use serde::Serialize;
 use tombolo_actors::{Region, SubmitError, TableError};
+use tombolo_bodies::resolvers::{ResolverBody, ResolverFailureBody, ResolversBody};
 use tombolo_replication::access::{Grant, Scope};
 use tombolo_replication::leader::{FunctionRefusal, WriteRefusal};
 use tombolo_replication::{Catalog, Function, FunctionName, TableName};
@@ -11,42 +11,6 @@ use tombolo_replication::{Catalog, Function, FunctionName, TableName};
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
-
-/// The latest version of a custom resolver.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Resolver))]
-struct ResolverBody<'a> {
-    name: &'a str,
-    /// It starts at 1, and rises with each new source.
-    version: u64,
-    /// The JavaScript. A list leaves it out.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    source: Option<&'a str>,
-    /// The tables that use it.
-    tables: Vec<&'a str>,
-}
-
-/// All custom resolvers, by name.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Resolvers))]
-pub(crate) struct ResolversBody<'a> {
-    resolvers: Vec<ResolverBody<'a>>,
-}
-
-/// An item whose function throws or passes a limit.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ResolverFailure))]
-pub(crate) struct ResolverFailureBody {
-    table: String,
-    function: String,
-    /// The function's version.
-    version: u64,
-    key: String,
-    /// Without the scope `read`, it lacks what the function has said.
-    error: String,
-    /// The number of reads that have met the failure.
-    count: u64,
-}
 
 /// Lists the failures within `grant`.
 pub(crate) fn failures(region: &Region, grant: &Grant) -> Vec<ResolverFailureBody> {
@@ -65,22 +29,24 @@ pub(crate) fn failures(region: &Region, grant: &Grant) -> Vec<ResolverFailureBod
     bodies.collect()
 }
 
-impl<'a> ResolverBody<'a> {
-    fn new(catalog: &'a Catalog, function: &'a Function) -> Self {
-        Self {
-            name: function.name.as_str(),
-            version: function.version,
-            source: Some(&function.source),
-            tables: catalog.users_of(&function.name).map(TableName::as_str).collect(),
-        }
+fn without_source(catalog: &Catalog, function: &Function) -> ResolverBody {
+    ResolverBody {
+        name: function.name.as_str().to_owned(),
+        version: function.version,
+        source: None,
+        tables: catalog.users_of(&function.name).map(TableName::to_string).collect(),
     }
+}
+
+fn with_source(catalog: &Catalog, function: &Function) -> ResolverBody {
+    ResolverBody { source: Some(function.source.to_string()), ..without_source(catalog, function) }
 }
 
 /// Answers `GET /v1/resolvers`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     let view = cx.region.view();
-    let all = view.catalog().functions().map(|it| ResolverBody::new(view.catalog(), it));
-    let resolvers = all.map(|it| ResolverBody { source: None, ..it }).collect();
+    let catalog = view.catalog();
+    let resolvers = catalog.functions().map(|function| without_source(catalog, function)).collect();
     cx.responses.serialize(StatusCode::OK, &ResolversBody { resolvers })
 }
 
@@ -89,7 +55,7 @@ pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpRespo
     let view = cx.region.view();
     let name = request.name()?;
     let function = view.catalog().function(&name).ok_or_else(|| unknown(&name))?;
-    Ok(cx.responses.serialize(StatusCode::OK, &ResolverBody::new(view.catalog(), function)))
+    Ok(cx.responses.serialize(StatusCode::OK, &with_source(view.catalog(), function)))
 }
 
 /// Answers `PUT /v1/resolvers/{name}`.
@@ -105,7 +71,7 @@ pub(crate) async fn install(
     let (function, is_new) = cx.region.install_function(name, source).await?;
     request.note("version", &function.version.to_string());
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok(cx.responses.serialize(status, &ResolverBody::new(cx.region.view().catalog(), &function)))
+    Ok(cx.responses.serialize(status, &with_source(cx.region.view().catalog(), &function)))
 }
 
 /// Answers `DELETE /v1/resolvers/{name}`.

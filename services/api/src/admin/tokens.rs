@@ -6,8 +6,9 @@ use core::time::Duration;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CACHE_CONTROL, HeaderValue};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use tombolo_actors::NewToken;
+use tombolo_bodies::tokens::{NewTokenBody, TokenBody, TokensBody};
 use tombolo_replication::Key;
 use tombolo_replication::access::{
     Grant, Principal, RequestLimits, Scope, TablePattern, Token, TokenId,
@@ -49,53 +50,11 @@ pub(crate) struct TokenRequestBody {
     connections_max: Option<NonZeroU32>,
 }
 
-/// A new token.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NewToken))]
-pub(crate) struct NewTokenBody {
-    id: String,
-    /// The secret for `Authorization: Bearer`. It is never shown again.
-    token: String,
-}
-
-/// The tokens that are not revoked, the oldest first.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Tokens))]
-pub(crate) struct TokensBody<'a> {
-    tokens: Vec<TokenBody<'a>>,
-}
-
-/// A token without its secret.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Token))]
-struct TokenBody<'a> {
-    id: String,
-    name: &'a str,
-    scopes: Vec<&'static str>,
-    /// Null for all tables.
-    #[cfg_attr(test, schema(required))]
-    tables: Option<Vec<&'a str>>,
-    /// Null for all keys.
-    #[cfg_attr(test, schema(required))]
-    key_prefix: Option<&'a str>,
-    #[cfg_attr(test, schema(format = DateTime))]
-    created_at: String,
-    /// The region that issued it.
-    created_in: &'a str,
-    #[cfg_attr(test, schema(required, format = DateTime))]
-    expires_at: Option<String>,
-    expired: bool,
-    #[cfg_attr(test, schema(required))]
-    requests_per_s_max: Option<u32>,
-    #[cfg_attr(test, schema(required))]
-    connections_max: Option<u32>,
-}
-
 /// Answers `GET /v1/tokens`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     let all = cx.region.tokens().all();
     let now_ms = cx.region.now_ms();
-    let mut tokens: Vec<_> = all.iter().filter_map(|token| TokenBody::new(token, now_ms)).collect();
+    let mut tokens: Vec<_> = all.iter().filter_map(|token| token_body(token, now_ms)).collect();
     tokens.sort_by(|one, other| one.created_at.cmp(&other.created_at));
     cx.responses.serialize(StatusCode::OK, &TokensBody { tokens })
 }
@@ -173,24 +132,25 @@ fn parse_all<T: core::str::FromStr<Err: core::fmt::Display>>(
         .collect()
 }
 
-impl<'a> TokenBody<'a> {
-    fn new(token: &'a Token, now_ms: u64) -> Option<Self> {
-        let issued = token.issued.as_ref()?;
-        let Principal { name, grant, limits, .. } = &*issued.principal;
-        Some(Self {
-            id: token.id.to_string(),
-            name,
-            scopes: grant.scopes.iter().map(Scope::name).collect(),
-            tables: grant.tables.as_ref().map(|all| all.iter().map(TablePattern::as_str).collect()),
-            key_prefix: Some(&*grant.key_prefix).filter(|prefix| !prefix.is_empty()),
-            created_at: rfc3339::text(issued.at_ms),
-            created_in: issued.region.as_str(),
-            expires_at: token.expires_at_ms.map(rfc3339::text),
-            expired: token.has_expired(now_ms),
-            requests_per_s_max: limits.requests_per_s.map(NonZeroU32::get),
-            connections_max: limits.connections.map(NonZeroU32::get),
-        })
-    }
+fn token_body(token: &Token, now_ms: u64) -> Option<TokenBody> {
+    let issued = token.issued.as_ref()?;
+    let Principal { name, grant, limits, .. } = &*issued.principal;
+    Some(TokenBody {
+        id: token.id.to_string(),
+        name: name.clone(),
+        scopes: grant.scopes.iter().map(|scope| scope.name().to_owned()).collect(),
+        tables: grant
+            .tables
+            .as_ref()
+            .map(|all| all.iter().map(|pattern| pattern.as_str().to_owned()).collect()),
+        key_prefix: Some(grant.key_prefix.clone()).filter(|prefix| !prefix.is_empty()),
+        created_at: rfc3339::text(issued.at_ms),
+        created_in: issued.region.as_str().to_owned(),
+        expires_at: token.expires_at_ms.map(rfc3339::text),
+        expired: token.has_expired(now_ms),
+        requests_per_s_max: limits.requests_per_s.map(NonZeroU32::get),
+        connections_max: limits.connections.map(NonZeroU32::get),
+    })
 }
 
 #[cfg(test)]

@@ -8,9 +8,9 @@ mod settlement;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use serde::Serialize;
 use tombolo_actors::host::permits::run_blocking;
 use tombolo_actors::{RequestError, find_table};
+use tombolo_bodies::conflicts::ConflictsBody;
 use tombolo_datatypes::Outcome;
 use tombolo_protocol::{decode_conflict_cursor, encode_conflict_cursor};
 use tombolo_replication::Key;
@@ -19,7 +19,7 @@ use tombolo_storage::View;
 
 pub(crate) use self::page::records;
 use self::page::{ConflictQuery, FoundConflict};
-pub(crate) use self::record::{ConflictBody, ConflictSideBody, raw};
+pub(crate) use self::record::{conflict_body, raw};
 pub(crate) use self::settlement::settle;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
@@ -31,12 +31,6 @@ const LIMIT_DEFAULT: u64 = 100;
 const LIMIT_MAX: u64 = 1_000;
 
 pub(crate) const STATES: [Outcome; 3] = [Outcome::Open, Outcome::Restored, Outcome::Dismissed];
-
-#[derive(Serialize)]
-struct List<'a> {
-    conflicts: Vec<ConflictBody<'a>>,
-    next: Option<String>,
-}
 
 /// Answers `GET /v1/conflicts?table=&key=&state=&cursor=&limit=`.
 pub(crate) async fn list(
@@ -56,7 +50,7 @@ pub(crate) async fn list(
     let page = run_blocking(permit, move || page::page(&view, &selection)).await??;
     let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
     let conflicts = page.found.iter().map(FoundConflict::record).collect();
-    Ok(cx.responses.serialize(StatusCode::OK, &List { conflicts, next }))
+    Ok(cx.responses.serialize(StatusCode::OK, &ConflictsBody { conflicts, next }))
 }
 
 fn page_query(

@@ -3,7 +3,7 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use tombolo_actors::Region;
 use tombolo_datatypes::JsonText;
@@ -21,14 +21,12 @@ pub(crate) enum Form {
 }
 
 /// The members that show one value.
-#[derive(Debug, Deserialize, Serialize)]
-pub(crate) struct ValueBody<'a> {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    r#type: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    encoding: Option<&'a str>,
+#[derive(Clone, Copy, Debug, Deserialize)]
+pub(crate) struct ShownValue<'a> {
+    pub(crate) r#type: Option<&'a str>,
+    pub(crate) encoding: Option<&'a str>,
     #[serde(borrow)]
-    value: &'a RawValue,
+    pub(crate) value: &'a RawValue,
 }
 
 impl Form {
@@ -50,9 +48,9 @@ impl Form {
         (*bytes != *key.as_bytes()).then(|| BASE64_STANDARD.encode(bytes))
     }
 
-    pub(crate) fn value(self, text: &JsonText) -> Option<ValueBody<'_>> {
+    pub(crate) fn value(self, text: &JsonText) -> Option<ShownValue<'_>> {
         match self {
-            Self::Plain => Some(ValueBody { r#type: None, encoding: None, value: raw(text)? }),
+            Self::Plain => Some(ShownValue { r#type: None, encoding: None, value: raw(text)? }),
             Self::Typed => serde_json::from_str(text.as_str()).ok(),
         }
     }

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use serde::Serialize;
 use serde_json::value::RawValue;
 use tombolo_actors::{Fold, Folded};
+use tombolo_bodies::conflicts::{
+    HistoryBody, HistoryWriteBody, ReplacedWriteBody, ResolutionBody, StoredTextBody,
+};
 use tombolo_datatypes::{ItemState, Outcome};
 use tombolo_protocol::encode_version;
 use tombolo_replication::request::{Bounds, Item};
@@ -15,8 +17,8 @@ use tombolo_replication::{
     history,
 };
 
-use crate::data::conflicts::{ConflictBody, ConflictSideBody, raw};
-use crate::data::form::{Form, ValueBody};
+use crate::data::conflicts::{conflict_body, raw};
+use crate::data::form::Form;
 use crate::http::reply::with_etag;
 use crate::http::rfc3339;
 use crate::problem::Problem;
@@ -25,73 +27,6 @@ use crate::request::context::ApiContext;
 
 /// The most writes in a history, and the most conflicts.
 const WRITES_MAX: usize = 1_000;
-
-#[derive(Serialize)]
-struct Body<'a> {
-    key: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    key_base64: Option<String>,
-    version: &'a str,
-    writes: Vec<Write<'a>>,
-    /// Each replica's contribution to a counter since a deletion last covered it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    totals: Option<BTreeMap<String, String>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    floor: Option<i64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    shares: Option<BTreeMap<&'a str, i64>>,
-    conflicts: Vec<ConflictBody<'a>>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    replaced: Vec<Replaced<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    resolution: Option<Resolution<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    stored: Option<StoredText>,
-}
-
-/// The Yjs updates that a text holds.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct StoredText {
-    /// Their number, which is 1 after a compaction.
-    updates: usize,
-    /// Their size, which `items.item_bytes_max` limits.
-    bytes: usize,
-}
-
-/// What a custom resolver has made of the writes. It has neither a value nor an error if it left them to people.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct Resolution<'a> {
-    function: &'a str,
-    version: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schema(value_type = Value, required = false))]
-    value: Option<&'a RawValue>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schema(nullable = false))]
-    error: Option<&'a str>,
-}
-
-#[derive(Serialize)]
-struct Replaced<'a> {
-    conflict: String,
-    #[serde(flatten)]
-    write: ConflictSideBody<'a>,
-}
-
-#[derive(Serialize)]
-struct Write<'a> {
-    path: &'a str,
-    #[serde(flatten)]
-    value: Option<ValueBody<'a>>,
-    #[serde(skip_serializing_if = "core::ops::Not::not")]
-    deleted: bool,
-    change: String,
-    region: &'a str,
-    written_at: String,
-    stands: bool,
-}
 
 /// Answers `GET /v1/tables/{table}/items/{key}/history`. A deleted item has one until it is collected,
 /// and an expired item has none.
@@ -128,57 +63,59 @@ pub(crate) async fn get(
     let key = item.key.as_str();
     let version = encode_version(state.context())?;
     let replaced = replaced(&state, &records);
-    let replaced = replaced.iter().map(|(id, write)| Replaced {
+    let replaced = replaced.iter().map(|(id, write)| ReplacedWriteBody {
         conflict: id.to_string(),
-        write: ConflictSideBody::new(write, form),
+        value: write.value.as_ref().and_then(raw),
+        deleted: write.value.is_none(),
+        region: write.written.dot.replica.region.to_string(),
+        written_at: rfc3339::text(write.written.stamp.millis()),
     });
     let bounds = state.stock().map(Bounds::new);
-    let body = Body {
-        key,
+    let body = HistoryBody {
+        key: key.to_owned(),
         key_base64: form.key_base64(key),
-        version: &version,
-        writes: writes.iter().map(|write| Write::new(write, form)).collect(),
+        version: version.clone(),
+        writes: writes.iter().map(|write| write_body(write, form)).collect(),
         totals: totals(&state),
         floor: bounds.as_ref().map(|it| it.floor),
-        shares: (bounds.as_ref())
-            .map(|it| it.shares.iter().map(|(region, share)| (region.as_str(), *share)).collect()),
-        conflicts: records.iter().map(|record| ConflictBody::new(table, key, record)).collect(),
+        shares: bounds.map(|bounds| {
+            bounds.shares.iter().map(|(region, share)| (region.to_string(), *share)).collect()
+        }),
+        conflicts: records.iter().map(|record| conflict_body(table, key, record)).collect(),
         replaced: replaced.collect(),
         stored: state
             .text()
-            .map(|it| StoredText { updates: it.updates.count(), bytes: it.updates.bytes() }),
-        resolution: folded.as_ref().map(|(folded, fold)| Resolution::new(fold, folded)),
+            .map(|it| StoredTextBody { updates: it.updates.count(), bytes: it.updates.bytes() }),
+        resolution: folded.as_ref().map(|(folded, fold)| resolution_body(fold, folded)),
     };
     Ok(with_etag(cx.responses.serialize(StatusCode::OK, &body), &version))
 }
 
-impl<'a> Resolution<'a> {
-    fn new(fold: &'a Fold, folded: &'a Folded) -> Self {
-        Self {
-            function: fold.function().name.as_str(),
-            version: fold.function().version,
-            value: folded.as_ref().ok().and_then(Option::as_ref).and_then(raw),
-            error: folded.as_ref().err().map(|error| error.0.as_str()),
-        }
+fn resolution_body<'a>(fold: &Fold, folded: &'a Folded) -> ResolutionBody<&'a RawValue> {
+    ResolutionBody {
+        function: fold.function().name.as_str().to_owned(),
+        version: fold.function().version,
+        value: folded.as_ref().ok().and_then(Option::as_ref).and_then(raw),
+        error: folded.as_ref().err().map(|error| error.0.clone()),
     }
 }
 
-impl<'a> Write<'a> {
-    fn new(write: &'a HistoryWrite, form: Form) -> Self {
-        let (value, deleted) = match &write.effect {
-            WriteEffect::Value(value) => (form.value(value), false),
-            WriteEffect::Removal => (None, true),
-            WriteEffect::Part => (None, false),
-        };
-        Self {
-            path: &write.path,
-            value,
-            deleted,
-            change: write.written.dot.to_string(),
-            region: write.written.dot.replica.region.as_str(),
-            written_at: rfc3339::text(write.written.stamp.millis()),
-            stands: write.wins,
-        }
+fn write_body(write: &HistoryWrite, form: Form) -> HistoryWriteBody<&RawValue> {
+    let (shown, deleted) = match &write.effect {
+        WriteEffect::Value(value) => (form.value(value), false),
+        WriteEffect::Removal => (None, true),
+        WriteEffect::Part => (None, false),
+    };
+    HistoryWriteBody {
+        path: write.path.clone(),
+        r#type: shown.and_then(|shown| shown.r#type).map(str::to_owned),
+        encoding: shown.and_then(|shown| shown.encoding).map(str::to_owned),
+        value: shown.map(|shown| shown.value),
+        deleted,
+        change: write.written.dot.to_string(),
+        region: write.written.dot.replica.region.as_str().to_owned(),
+        written_at: rfc3339::text(write.written.stamp.millis()),
+        stands: write.wins,
     }
 }
 

@@ -3,15 +3,13 @@
 mod tag;
 mod update;
 
-use std::collections::BTreeMap;
-
 use actix_web::HttpResponse;
 use actix_web::http::{Method, StatusCode};
-use serde::Serialize;
 use serde_json::value::RawValue;
 use tombolo_actors::{
     ConfirmationScope, Guarantees, RequestError, SubmitError, TableError, find_table,
 };
+use tombolo_bodies::tables::{FieldsBody, IndexBody, TableBody, TablesBody};
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
@@ -26,98 +24,36 @@ use crate::request::ApiRequest;
 use crate::request::conditions;
 use crate::request::context::ApiContext;
 use crate::request::definition;
-use crate::request::definition::strategy::{StrategyBody, check_group};
+use crate::request::definition::strategy::{check_group, strategy_body};
 use crate::request::guarantees;
 use crate::request::idempotency::IDEMPOTENCY_KEY;
 
-/// A table's definition with its defaults filled in.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Table))]
-struct Definition<'a> {
-    name: &'a str,
-    /// The change that defined it.
-    id: String,
-    r#type: &'a str,
-    resolver: &'a str,
-    /// The function of a `custom` table.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    function: Option<&'a str>,
-    strategy: StrategyBody,
-    regions: &'a [&'a str],
-    fields: FieldsBody,
-    /// The lifetime of an item whose write names none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    ttl_ms: Option<u64>,
-    /// The time for which conflicts are kept, if the table has its own.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    conflict_retention_s: Option<u64>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    indexes: BTreeMap<String, IndexBody>,
-    consistency: &'a str,
-    /// The term of its home region. It rises with each takeover.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    epoch: Option<u32>,
-    /// Former homes that are unavailable. Writes do not wait for them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    deposed: Vec<String>,
-    /// A warning if its read and write quorums do not overlap.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    warning: Option<String>,
-}
-
-/// The declared fields of a document, by JSON pointer.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TableFields, value_type = Object))]
-struct FieldsBody(Option<Box<RawValue>>);
-
-/// An index orders a table's items by some of their fields.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = IndexDefinition))]
-pub(crate) struct IndexBody {
-    /// JSON pointers, the most significant first.
-    fields: Vec<String>,
-}
-
-/// All tables.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Tables))]
-pub(crate) struct TablesBody<'a> {
-    tables: Vec<Definition<'a>>,
-}
-
-impl<'a> Definition<'a> {
-    fn new(table: &'a TableDefinition, regions: &'a [&'a str]) -> Self {
-        let schema = &table.shape.schema;
-        let indexes = schema.indexes.iter().map(|(name, index)| {
-            (
-                name.clone(),
-                IndexBody { fields: index.fields.iter().map(ToString::to_string).collect() },
-            )
-        });
-        Self {
-            name: table.name.as_str(),
-            id: table.id.to_string(),
-            r#type: table.shape.data_type.name(),
-            resolver: table.shape.resolver.name(),
-            function: schema.function.as_ref().map(FunctionName::as_str),
-            strategy: StrategyBody::new(table.shape.strategy, regions.len()),
-            epoch: table.shape.strategy.home().map(|_| table.reign.epoch),
-            deposed: table.reign.deposed.iter().map(ToString::to_string).collect(),
-            warning: match table.shape.strategy {
-                Strategy::Quorum(quorum) => Some(quorum.among(regions.len()))
-                    .filter(|it| !it.overlaps())
-                    .map(guarantees::warning),
-                _ => None,
-            },
-            regions,
-            fields: FieldsBody(
-                RawValue::from_string(schema.fields.to_json().as_str().to_owned()).ok(),
-            ),
-            ttl_ms: schema.ttl_ms,
-            conflict_retention_s: schema.conflict_retention_s,
-            indexes: indexes.collect(),
-            consistency: table.shape.consistency.name(),
-        }
+fn table_body(table: &TableDefinition, regions: &[&str]) -> TableBody {
+    let schema = &table.shape.schema;
+    let indexes = schema.indexes.iter().map(|(name, index)| {
+        (name.clone(), IndexBody { fields: index.fields.iter().map(ToString::to_string).collect() })
+    });
+    TableBody {
+        name: table.name.as_str().to_owned(),
+        id: table.id.to_string(),
+        r#type: table.shape.data_type.name().to_owned(),
+        resolver: table.shape.resolver.name().to_owned(),
+        function: schema.function.as_ref().map(FunctionName::to_string),
+        strategy: strategy_body(table.shape.strategy, regions.len()),
+        epoch: table.shape.strategy.home().map(|_| table.reign.epoch),
+        deposed: table.reign.deposed.iter().map(ToString::to_string).collect(),
+        warning: match table.shape.strategy {
+            Strategy::Quorum(quorum) => Some(quorum.among(regions.len()))
+                .filter(|it| !it.overlaps())
+                .map(guarantees::warning),
+            _ => None,
+        },
+        regions: regions.iter().map(ToString::to_string).collect(),
+        fields: FieldsBody(RawValue::from_string(schema.fields.to_json().as_str().to_owned()).ok()),
+        ttl_ms: schema.ttl_ms,
+        conflict_retention_s: schema.conflict_retention_s,
+        indexes: indexes.collect(),
+        consistency: table.shape.consistency.name().to_owned(),
     }
 }
 
@@ -131,7 +67,7 @@ pub(crate) async fn list(
 
     let regions = cx.regions();
     let regions = names(&regions);
-    let tables = view.tables().map(|table| Definition::new(table, &regions)).collect();
+    let tables = view.tables().map(|table| table_body(table, &regions)).collect();
     Ok(cx.responses.serialize(StatusCode::OK, &TablesBody { tables }))
 }
 
@@ -295,7 +231,7 @@ fn respond(
     let regions = cx.regions();
     let regions = names(&regions);
     let tag = RegionsTag::new(&regions).tag(&table.version())?;
-    let response = cx.responses.serialize(status, &Definition::new(table, &regions));
+    let response = cx.responses.serialize(status, &table_body(table, &regions));
     Ok(with_etag(response, &tag))
 }
 

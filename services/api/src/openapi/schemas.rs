@@ -8,6 +8,21 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde_json::Value as Json;
+use tombolo_bodies::audit::AuditBody;
+use tombolo_bodies::backups::BackupBody;
+use tombolo_bodies::capacity::CapacityBody;
+use tombolo_bodies::convergence::{DigestBody, VerificationBody, VerificationsBody};
+use tombolo_bodies::events::EventsBody;
+use tombolo_bodies::homes::{FailoverBody, HomeBody};
+use tombolo_bodies::links::LinksBody;
+use tombolo_bodies::members::{MemberBody, MembersBody, PromotionBody};
+use tombolo_bodies::problem::ProblemBody;
+use tombolo_bodies::region::{HealthBody, RegionBody};
+use tombolo_bodies::resolvers::{RehearsalBody, ResolversBody};
+use tombolo_bodies::series::SeriesBody;
+use tombolo_bodies::settings::SettingsBody;
+use tombolo_bodies::tables::{CountsBody, IndexBody, IndexesBody, TablesBody};
+use tombolo_bodies::tokens::{NewTokenBody, TokensBody};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 use utoipa::openapi::RefOr;
@@ -15,24 +30,11 @@ use utoipa::openapi::schema::Schema;
 use utoipa::{PartialSchema, ToSchema};
 
 use super::parameters;
-use crate::admin::audit;
 use crate::admin::backups;
 use crate::admin::cluster;
-use crate::admin::counts;
-use crate::admin::digests;
-use crate::admin::events;
 use crate::admin::homes;
-use crate::admin::links;
-use crate::admin::members;
-use crate::admin::region;
-use crate::admin::settings;
 use crate::admin::tokens;
-use crate::admin::verify;
-use crate::data::indexes;
-use crate::data::tables;
 use crate::http::vocabulary;
-use crate::problem;
-use crate::telemetry::series;
 
 /// Any JSON value, nested at most 64 deep. Numbers keep their digits.
 #[derive(Serialize, ToSchema)]
@@ -72,7 +74,7 @@ struct TableDefinition {
     conflict_retention_s: Option<u64>,
     /// The indexes of a register, document or revisions table, by name.
     #[schema(required = false)]
-    indexes: BTreeMap<String, tables::IndexBody>,
+    indexes: BTreeMap<String, IndexBody>,
     /// The default read level.
     #[schema(required = false, schema_with = parameters::consistency)]
     consistency: String,
@@ -183,42 +185,42 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<entries::BatchResults>(&mut all);
     add::<entries::Reads>(&mut all);
     add::<entries::ReadResults>(&mut all);
-    add::<indexes::IndexesBody<'_>>(&mut all);
+    add::<IndexesBody>(&mut all);
     add::<super::changes::Changes>(&mut all);
     add::<conflicts::History>(&mut all);
     add::<conflicts::Conflicts>(&mut all);
     add::<TableDefinition>(&mut all);
     add::<TableAlteration>(&mut all);
-    add::<region::RegionBody<'_>>(&mut all);
-    add::<region::Health>(&mut all);
-    add::<tables::TablesBody<'_>>(&mut all);
-    add::<cluster::ClusterBody>(&mut all);
-    add::<digests::DigestBody>(&mut all);
-    add::<verify::VerificationBody>(&mut all);
-    add::<verify::VerificationsBody>(&mut all);
-    add::<settings::SettingsBody>(&mut all);
-    add::<counts::CountsBody>(&mut all);
-    add::<series::SeriesBody>(&mut all);
-    add::<crate::telemetry::capacity::CapacityReport>(&mut all);
-    add::<events::EventsBody>(&mut all);
+    add::<RegionBody>(&mut all);
+    add::<HealthBody>(&mut all);
+    add::<TablesBody>(&mut all);
+    add::<cluster::RelayedCluster>(&mut all);
+    add::<DigestBody>(&mut all);
+    add::<VerificationBody>(&mut all);
+    add::<VerificationsBody>(&mut all);
+    add::<SettingsBody>(&mut all);
+    add::<CountsBody>(&mut all);
+    add::<SeriesBody>(&mut all);
+    add::<CapacityBody>(&mut all);
+    add::<EventsBody>(&mut all);
     add::<homes::HomeRequestBody>(&mut all);
-    add::<homes::HomeBody>(&mut all);
+    add::<HomeBody>(&mut all);
     add::<homes::FailoverRequestBody>(&mut all);
-    add::<homes::FailoverBody>(&mut all);
+    add::<FailoverBody>(&mut all);
     add::<backups::BackupRequestBody>(&mut all);
-    add::<backups::BackupBody>(&mut all);
-    add::<links::LinksBody>(&mut all);
-    add::<members::MembersBody>(&mut all);
-    add::<members::Member>(&mut all);
-    add::<crate::admin::agreement::Promotion>(&mut all);
+    add::<BackupBody>(&mut all);
+    add::<LinksBody>(&mut all);
+    add::<MembersBody>(&mut all);
+    add::<MemberBody>(&mut all);
+    add::<PromotionBody>(&mut all);
     add::<tokens::TokenRequestBody>(&mut all);
-    add::<tokens::NewTokenBody>(&mut all);
-    add::<tokens::TokensBody<'_>>(&mut all);
-    add::<audit::AuditBody>(&mut all);
-    add::<crate::admin::resolvers::ResolversBody<'_>>(&mut all);
-    add::<crate::admin::rehearsal::RehearsalBody<'_>>(&mut all);
+    add::<NewTokenBody>(&mut all);
+    add::<TokensBody>(&mut all);
+    add::<AuditBody>(&mut all);
+    add::<ResolversBody>(&mut all);
+    add::<RehearsalBody>(&mut all);
     add::<NewMember>(&mut all);
-    add::<problem::ProblemBody<'_>>(&mut all);
+    add::<ProblemBody>(&mut all);
     all
 }
 

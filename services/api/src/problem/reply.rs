@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use actix_web::HttpResponse;
 use actix_web::http::ConnectionType;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
-use serde::Serialize;
 use tombolo_actors::{MemberError, TokenError};
+use tombolo_bodies::problem::ProblemBody;
 use tombolo_causality::RegionId;
 use tombolo_replication::request::{ErrorCode, Failure};
 
@@ -16,47 +16,6 @@ use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_regi
 
 /// The value of `WWW-Authenticate` for a request without a token (RFC 6750).
 const CHALLENGE: &str = r#"Bearer realm="tombolo""#;
-
-/// The reason why a request failed (RFC 9457).
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Problem))]
-pub(crate) struct ProblemBody<'a> {
-    r#type: String,
-    title: &'a str,
-    status: u16,
-    /// The explanation for people. It names the cause without the title.
-    detail: String,
-    /// The stable code, in snake case.
-    code: &'a str,
-    /// True if repeating this exact request is safe and may succeed.
-    retryable: bool,
-    /// The request's effect: `not_applied`, `applied_locally` or `unknown`.
-    outcome: &'a str,
-    /// The error's position in the body, in bytes.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    offset: Option<usize>,
-    /// The error's line in a resolver's source, from 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    line: Option<u32>,
-    /// The position of the refused entry in a call on several items, from 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    index: Option<usize>,
-    /// The regions that the request waits for.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    regions: Option<Vec<&'a str>>,
-    /// The size of a quorum that was not met.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    needed: Option<usize>,
-    /// The number of regions that answered.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    received: Option<usize>,
-    /// The cause for each region that did not.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    causes: Option<BTreeMap<&'a str, &'a str>>,
-    /// For `allowance_exhausted`: each region's share of the bounded counter, if the client may read it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    shares: Option<BTreeMap<String, i64>>,
-}
 
 impl Problem {
     pub(crate) fn reply(&self, responses: &ResponseHeaders) -> HttpResponse {
@@ -79,12 +38,12 @@ impl Problem {
         let regions = failure.as_ref().and_then(|failure| failure.regions.as_deref());
         let body = ProblemBody {
             r#type: format!("urn:tombolo:problem:{code}"),
-            title,
+            title: title.into(),
             status: status.as_u16(),
             detail: self.detail(subject),
-            code,
+            code: code.into(),
             retryable: entry.is_retryable(),
-            outcome: outcome.name(),
+            outcome: outcome.name().into(),
             offset: match cause {
                 Self::Json(error) => Some(error.offset),
                 _ => None,
@@ -92,11 +51,14 @@ impl Problem {
             line: if let Self::BadResolver { line, .. } = cause { *line } else { None },
             index,
             regions: (regions.or_else(|| self.members()))
-                .map(|all| all.iter().map(RegionId::as_str).collect()),
+                .map(|all| all.iter().map(RegionId::to_string).collect()),
             needed: shortfall.map(|it| it.needed),
             received: shortfall.map(|it| it.received.len()),
             causes: shortfall.map(|it| {
-                it.causes.iter().map(|(region, cause)| (region.as_str(), &**cause)).collect()
+                it.causes
+                    .iter()
+                    .map(|(region, cause)| (region.to_string(), cause.clone()))
+                    .collect()
             }),
             shares: cause.shares(),
         };

@@ -12,7 +12,7 @@ use tombolo_replication::{Key, Strategy, TableShape};
 use crate::problem::Problem;
 use crate::request::body::parse_json;
 use crate::request::definition;
-use crate::request::definition::strategy::StrategyBody;
+use crate::request::definition::strategy::strategy_body;
 use crate::request::entries;
 use crate::request::patch;
 
@@ -64,7 +64,7 @@ pub fn write_definition(shape: &TableShape) -> serde_json::Result<String> {
             }
             None => json!({"mode": "quorum", "ordered": it.is_ordered, "w": it.w, "r": it.r}),
         },
-        other => json!(StrategyBody::new(other, 0)),
+        other => json!(strategy_body(other, 0)),
     };
     let schema = &shape.schema;
     let mut body = json!({

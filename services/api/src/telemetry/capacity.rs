@@ -19,34 +19,28 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use serde::Serialize;
 use tokio::time::{Instant, sleep};
 use tombolo_actors::Region;
 use tombolo_actors::host::blocking;
+use tombolo_bodies::capacity::CapacityBody;
 use tombolo_causality::RegionId;
 
-use self::absences::{Absences, Held};
-use self::assessment::{Assessment, without_early_forecast};
+use self::absences::{Absences, held_collection};
+use self::assessment::{assess, without_early_forecast};
 use self::history::{History, KEPT, Sample};
 pub(crate) use self::machine::FileSystem;
-use self::refusals::{RefusalHistory, Refusals};
+use self::refusals::RefusalHistory;
 pub use self::resource::{Fills, Resource};
 use crate::telemetry::metrics::RequestMetrics;
 
 /// The time between two samples.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The use of everything that can fill up in a region.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Capacity))]
+/// The answer to `GET /v1/capacity`, and what only the metrics show.
+#[derive(Debug)]
 pub(crate) struct CapacityReport {
-    pub(crate) resources: Vec<Assessment>,
-    refusals: Refusals,
-    /// It is null unless a member stays away.
-    #[cfg_attr(test, schema(required))]
-    held: Option<Held>,
-    /// Each of those members, with the length of its absence.
-    #[serde(skip)]
+    pub(crate) body: CapacityBody,
+    /// Each member that stays away, with the length of its absence.
     pub(crate) absences: BTreeMap<RegionId, Duration>,
 }
 
@@ -123,22 +117,22 @@ impl Capacity {
         let absences = samples.absences.update(region, now);
         // The time before a member left would dilute the growth since then.
         let absent_for = absences.values().max().copied().unwrap_or(KEPT);
-        let assess = |mut resource: Resource| {
+        let with_history = |mut resource: Resource| {
             // With every member present, the journal stops at the feed's share.
             if resource.name == region::JOURNAL && absences.is_empty() {
                 resource = without_early_forecast(resource);
             }
             let is_held = region::GROW_WHILE_HELD.contains(&resource.name);
             let history = samples.histories.entry(resource.name).or_default();
-            Assessment::new(resource, history, now, if is_held { absent_for } else { KEPT })
+            assess(resource, history, now, if is_held { absent_for } else { KEPT })
         };
-        let resources: Vec<_> = resources.into_iter().map(assess).collect();
-        CapacityReport {
-            held: Held::new(&absences, region.view().uncollected_changes(), &resources),
+        let resources: Vec<_> = resources.into_iter().map(with_history).collect();
+        let body = CapacityBody {
+            held: held_collection(&absences, region.view().uncollected_changes(), &resources),
             refusals: samples.refusals.until(requests.of_applications()),
             resources,
-            absences,
-        }
+        };
+        CapacityReport { body, absences }
     }
 
     fn read(&self, region: &Region, of_servers: Vec<Resource>) -> Vec<Resource> {

@@ -13,8 +13,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tombolo_actors::Region;
+use tombolo_bodies::series::SeriesBody;
 
-pub(crate) use self::body::SeriesBody;
+use self::body::series_body;
 pub(crate) use self::load::Load;
 use self::load::Totals;
 use self::sampler::{Point, Sampler};
@@ -55,7 +56,7 @@ impl Series {
 
     /// Returns the body of `GET /v1/series`.
     pub(crate) fn body(&self) -> SeriesBody {
-        SeriesBody::new(INTERVAL, self.points().make_contiguous())
+        series_body(INTERVAL, self.points().make_contiguous())
     }
 
     /// Returns the load of the latest interval.

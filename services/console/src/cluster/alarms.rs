@@ -4,7 +4,7 @@
 
 mod badge;
 
-use tombolo_findings::report::{Table, Tables};
+use tombolo_bodies::tables::{TableBody, TablesBody};
 use tombolo_findings::{Action, Finding, Remedy};
 
 pub(crate) use self::badge::AlarmBadge;
@@ -29,8 +29,8 @@ pub(super) async fn read(cx: &Context) -> Result<Vec<Finding>, Error> {
 }
 
 /// Reads the tables. A region that catches up has none, and an alarm says so.
-pub(super) async fn tables(cx: &Context) -> Result<Vec<Table>, Error> {
-    match cx.get::<Tables>("/v1/tables").await {
+pub(super) async fn tables(cx: &Context) -> Result<Vec<TableBody>, Error> {
+    match cx.get::<TablesBody>("/v1/tables").await {
         Err(error) if error.code() == Some("catching_up") => Ok(Vec::new()),
         answer => Ok(answer?.tables),
     }

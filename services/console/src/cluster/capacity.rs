@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use tombolo_bodies::capacity::{CapacityLevel, CapacityResourceBody};
+use tombolo_findings::CapacityFigures;
 use tombolo_findings::ClusterStatus;
-use tombolo_findings::report::{Level, Resource};
 
 use crate::format;
 
@@ -22,13 +23,13 @@ pub(super) struct CapacityPanel {
 
 pub(super) struct Row {
     /// The resource as the first region that has it describes it.
-    pub(super) first: Resource,
+    pub(super) first: CapacityResourceBody,
     pub(super) cells: Vec<Cell>,
 }
 
 pub(super) struct Cell {
     pub(super) region: String,
-    pub(super) resource: Option<Resource>,
+    pub(super) resource: Option<CapacityResourceBody>,
 }
 
 impl CapacityPanel {
@@ -54,7 +55,7 @@ impl CapacityPanel {
     }
 
     pub(super) fn fullest(&self) -> &[Row] {
-        let warning = self.rows.iter().filter(|row| row.worst().0 > Level::Ok).count();
+        let warning = self.rows.iter().filter(|row| row.worst().0 > CapacityLevel::Ok).count();
         self.rows.get(..warning.max(ROWS_SHOWN)).unwrap_or(&self.rows)
     }
 
@@ -65,9 +66,9 @@ impl CapacityPanel {
 
 impl Row {
     /// The level and the percentage of the fullest region.
-    fn worst(&self) -> (Level, u64) {
+    fn worst(&self) -> (CapacityLevel, u64) {
         let resources = self.cells.iter().filter_map(|cell| cell.resource.as_ref());
-        resources.map(|it| (it.level, it.percent())).max().unwrap_or((Level::Ok, 0))
+        resources.map(|it| (it.level, it.percent())).max().unwrap_or((CapacityLevel::Ok, 0))
     }
 }
 

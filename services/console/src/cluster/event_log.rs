@@ -5,43 +5,21 @@
 use std::time::Duration;
 
 use askama::Template;
-use serde::Deserialize;
+use tombolo_bodies::cluster::UnreachableRegionBody;
+use tombolo_bodies::events::{EventBody, EventsBody};
 
 use crate::context::Context;
 use crate::data::choice::{Choice, choices};
 use crate::data::paging::{Pager, ROWS_MAX, with_filled};
 use crate::view::{NavSection, PageResult, Rendered};
 
-/// `GET /v1/events`.
-#[derive(Deserialize)]
-struct Log {
-    events: Vec<Event>,
-    next: Option<String>,
-    unreachable: Vec<Unreachable>,
-}
-
-#[derive(Deserialize)]
-struct Event {
-    at: String,
-    region: String,
-    kind: String,
-    severity: String,
-    message: String,
-}
-
-#[derive(Deserialize)]
-struct Unreachable {
-    region: String,
-    reason: String,
-}
-
 #[derive(Template)]
 #[template(path = "cluster/event_log.html")]
 struct EventLog {
     regions: Vec<Choice>,
     kinds: Vec<Choice>,
-    events: Vec<Event>,
-    unreachable: Vec<Unreachable>,
+    events: Vec<EventBody>,
+    unreachable: Vec<UnreachableRegionBody>,
     pager: Pager,
 }
 
@@ -50,7 +28,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         ["cursor", "region", "kind"].map(|name| (name, cx.param(name).unwrap_or_default()));
     let target =
         with_filled("/v1/events", &[cursor, region, kind, ("limit", &ROWS_MAX.to_string())]);
-    let Log { events, next, unreachable } = cx.get(&target).await?;
+    let EventsBody { events, next, unreachable } = cx.get(&target).await?;
     let page = EventLog {
         regions: choices(cx.members().await?, region.1),
         kinds: choices(["link", "failover", "member", "alarm"], kind.1),

@@ -6,10 +6,11 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use askama::Template;
-use serde::Deserialize;
 use serde_json::{Map, json};
+use tombolo_bodies::links::{LinkBody, LinksBody};
+use tombolo_bodies::series::{RouteSeriesBody, SeriesBody};
 
-use super::model::{Link, Links, Tone};
+use super::tone::Tone;
 use crate::context::Context;
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -17,52 +18,23 @@ use crate::view::{NavSection, PageResult, Rendered};
 /// One value per interval; `None` if nothing was measured.
 type Samples = Vec<Option<f64>>;
 
-/// `GET /v1/series`.
-#[derive(Deserialize)]
-struct Series {
-    interval_s: u64,
-    times: Vec<u64>,
-    routes: Vec<RouteSeries>,
-    links: Vec<LinkSeries>,
-}
-
-#[derive(Deserialize)]
-struct RouteSeries {
-    method: String,
-    route: String,
-    requests: Vec<u64>,
-    p50_ms: Samples,
-    p95_ms: Samples,
-    p99_ms: Samples,
-}
-
-#[derive(Deserialize)]
-struct LinkSeries {
-    peer: String,
-    lag_p50_ms: Samples,
-    lag_p99_ms: Samples,
-    rtt_p50_ms: Samples,
-    rtt_p99_ms: Samples,
-    pending_changes: Samples,
-}
-
 #[derive(Template)]
 #[template(path = "cluster/latency.html")]
 struct Latency<'a> {
     cx: &'a Context,
     regions: Vec<String>,
-    series: &'a Series,
-    links: Vec<Link>,
+    series: &'a SeriesBody,
+    links: Vec<LinkBody>,
     /// The route whose charts are shown: the one asked for, or else the busiest.
-    chosen: Option<&'a RouteSeries>,
+    chosen: Option<&'a RouteSeriesBody>,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let mut series: Series = cx.get_shown("/v1/series").await?;
+    let mut series: SeriesBody = cx.get_shown("/v1/series").await?;
     // Only the console's pages are measured. Its calls, here and to peers, never enter the series.
     series.routes.retain(|it| !it.route.starts_with("/console"));
     series.routes.sort_by_cached_key(|it| (!it.route.starts_with("/v1/"), Reverse(it.total())));
-    let Links { links } = cx.get_shown("/v1/links").await?;
+    let LinksBody { links } = cx.get_shown("/v1/links").await?;
     let asked = series.routes.iter().find(|route| cx.param("route") == Some(&route.name()));
     let chosen = asked.or(series.routes.first());
     let page = Latency { cx, regions: cx.members().await?, series: &series, links, chosen };
@@ -71,7 +43,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
 
 /// The lines of the charts that the parameter `chart` names.
 pub(super) async fn charts(cx: &Context) -> PageResult {
-    let series: Series = cx.get_shown("/v1/series").await?;
+    let series: SeriesBody = cx.get_shown("/v1/series").await?;
     let asked = cx.params("chart");
     let mut charts = Map::new();
     let mut add = |name: String, unit: &str, lines| {
@@ -92,7 +64,17 @@ pub(super) async fn charts(cx: &Context) -> PageResult {
     Ok(Rendered::Json(json!({"times": series.times, "charts": charts})))
 }
 
-impl RouteSeries {
+/// A route's row in the table.
+trait RouteRow {
+    fn name(&self) -> String;
+    fn words(&self) -> String;
+    fn href(&self, cx: &Context) -> String;
+    fn total(&self) -> u64;
+    /// The number of requests, the latest percentiles, and the worst p99.
+    fn figures(&self) -> [String; 5];
+}
+
+impl RouteRow for RouteSeriesBody {
     fn name(&self) -> String {
         format!("{} {}", self.method, self.route)
     }
@@ -109,7 +91,6 @@ impl RouteSeries {
         self.requests.iter().sum()
     }
 
-    /// The number of requests, the latest percentiles, and the worst p99.
     fn figures(&self) -> [String; 5] {
         let latest =
             |samples: &Samples| format::latency_ms(samples.iter().rev().find_map(|it| *it));

@@ -4,10 +4,13 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use askama::Template;
+use tombolo_bodies::links::{BreakerTransitionBody, LinkBody, LinkState, LinksBody};
+use tombolo_bodies::tables::TablesBody;
+use tombolo_findings::LinkFigures;
 use tombolo_findings::PauseImpact;
 
-use super::model::{Link, LinkFigures, Links, State, Tables, Tone, Transition};
 use super::status;
+use super::tone::Tone;
 use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
@@ -28,7 +31,7 @@ pub(super) enum Action {
 struct LinksPage<'a> {
     cx: &'a Context,
     regions: Vec<String>,
-    links: Vec<Link>,
+    links: Vec<LinkBody>,
     /// The reason why the region's links are unknown.
     fault: Option<String>,
 }
@@ -50,7 +53,7 @@ struct LinkControl<'a> {
 
 pub(super) async fn show(cx: &Context) -> PageResult {
     let (links, fault) = match cx.get_shown("/v1/links").await {
-        Ok(Links { links }) => (links, None),
+        Ok(LinksBody { links }) => (links, None),
         Err(Error::Unreachable(fault)) => (Vec::new(), Some(fault)),
         Err(error) => return Err(error),
     };
@@ -66,7 +69,7 @@ pub(super) async fn confirm_pause(cx: &Context) -> PageResult {
     if status.reports.iter().filter(|it| it.name == at || it.name == peer).count() != 2 {
         return Err(Error::Input(format!("There is no link from “{at}” to “{peer}”.")));
     }
-    let Tables { tables } = cx.get("/v1/tables").await?;
+    let TablesBody { tables } = cx.get("/v1/tables").await?;
     let impact = PauseImpact::new(&status, [at, peer], &tables);
     let page = PausePage { cx, control: LinkControl { action: Action::Pause, at, peer }, impact };
     Rendered::page(NavSection::Links, format!("Pause the link from {at} to {peer}?"), &page)
@@ -124,14 +127,14 @@ impl LinkControl<'_> {
 }
 
 impl LinksPage<'_> {
-    fn controls<'a>(&'a self, link: &'a Link) -> Vec<LinkControl<'a>> {
+    fn controls<'a>(&'a self, link: &'a LinkBody) -> Vec<LinkControl<'a>> {
         let shown = self.cx.shown();
         let other = link.peer.as_str();
         let near = |action| LinkControl { action, at: shown, peer: other };
         let far = |action| LinkControl { action, at: other, peer: shown };
-        match link.state {
-            State::Paused if link.is_paused_here() => vec![near(Action::Resume)],
-            State::Paused => vec![far(Action::Resume)],
+        match link.state() {
+            LinkState::Paused if link.is_paused_here() => vec![near(Action::Resume)],
+            LinkState::Paused => vec![far(Action::Resume)],
             // This region pauses its own links, so that its console can always resume them.
             _ if other == self.cx.region() => vec![far(Action::Pause), near(Action::Resync)],
             _ => vec![near(Action::Pause), near(Action::Resync)],
@@ -140,7 +143,7 @@ impl LinksPage<'_> {
 }
 
 /// The transitions of all breakers of `link`, each with its path, newest first.
-fn history(link: &Link) -> Vec<(&str, &Transition)> {
+fn history(link: &LinkBody) -> Vec<(&str, &BreakerTransitionBody)> {
     let mut history = Vec::new();
     for breaker in &link.breakers {
         history.extend(breaker.history.iter().map(|entry| (breaker.path.as_str(), entry)));

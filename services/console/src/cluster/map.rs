@@ -3,10 +3,12 @@
 //! The projection is equirectangular: x is the longitude and y the negated latitude.
 
 use askama::Template;
+use tombolo_bodies::links::LinkState;
+use tombolo_findings::LinkFigures;
 use tombolo_findings::{ClusterStatus, Report};
 
-use super::model::{LinkFigures, State, Tone};
 use super::status;
+use super::tone::Tone;
 use crate::assets;
 use crate::context::Context;
 use crate::format;
@@ -117,7 +119,7 @@ fn markers<'a>(status: &'a ClusterStatus, viewport: &Viewport) -> Vec<Marker<'a>
             })
         };
         let label_offset = [23, -15, 41, -33].into_iter().find(|it| !is_taken(*it)).unwrap_or(59);
-        let tone = status.link(&status.own, &report.name).map_or("own", |link| link.state.tone());
+        let tone = status.link(&status.own, &report.name).map_or("own", |link| link.state().tone());
         markers.push(Marker { report, tone, point, percent, label_offset });
     }
     markers
@@ -128,9 +130,9 @@ fn edge(status: &ClusterStatus, viewport: &Viewport, a: &Marker<'_>, b: &Marker<
     let from = &a.report.name;
     let to = &b.report.name;
     let directions = [status.link(from, to), status.link(to, from)].into_iter().flatten();
-    let (tone, label) = match directions.max_by_key(|link| (link.state, link.inbound_lag_ms)) {
-        Some(link) if link.state <= State::Lagging => (link.state.tone(), link.lag()),
-        Some(link) => (link.state.tone(), link.state.label()),
+    let (tone, label) = match directions.max_by_key(|link| (link.state(), link.inbound_lag_ms)) {
+        Some(link) if link.state() <= LinkState::Lagging => (link.state().tone(), link.lag()),
+        Some(link) => (link.state().tone(), link.state().label()),
         None => ("idle", "unknown".to_owned()),
     };
     let (ax, ay) = a.point;

@@ -1,10 +1,11 @@
 //! The Members page: the regions and their agreement; adding, removing and promoting.
 
 use askama::Template;
-use serde::Deserialize;
 use serde_json::json;
+use tombolo_bodies::members::{
+    AgreementBody, MemberBody, MembersBody, PromotionBody, TransferBody,
+};
 
-use super::model::{Agreement, Membership, Transfer};
 use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
@@ -16,7 +17,7 @@ use crate::{format, url};
 #[template(path = "cluster/members.html")]
 struct Members<'a> {
     cx: &'a Context,
-    membership: Membership,
+    membership: MembersBody,
     command: Command,
 }
 
@@ -33,7 +34,7 @@ struct Removal<'a> {
 #[template(path = "cluster/promote.html")]
 struct Promotion<'a> {
     cx: &'a Context,
-    agreement: Agreement,
+    agreement: AgreementBody,
     command: Command,
 }
 
@@ -41,19 +42,6 @@ struct Promotion<'a> {
 #[template(path = "cluster/command.html")]
 struct CommandFragment {
     command: Command,
-}
-
-/// The answer to `POST /v1/members`.
-#[derive(Deserialize)]
-struct Added {
-    #[serde(default)]
-    warnings: Vec<String>,
-}
-
-/// The answer to `POST /v1/promotion`.
-#[derive(Deserialize)]
-struct Promoted {
-    without: Vec<String>,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
@@ -87,7 +75,7 @@ pub(super) async fn add(cx: &Context) -> PageResult {
     let attempt = async {
         let region = cx.required("region")?.trim();
         let body = json!({"region": region, "replication": cx.required("replication")?.trim()});
-        let Added { warnings } =
+        let MemberBody { warnings, .. } =
             cx.send(AdminCall::new("POST", "/v1/members").json(&body)).await?.json()?;
         let warning = warnings.first().map(|warning| format!(" Warning: {warning}."));
         Rendered::done("members", format!("{region} is a member.{}", warning.unwrap_or_default()))
@@ -97,7 +85,7 @@ pub(super) async fn add(cx: &Context) -> PageResult {
 
 pub(super) async fn confirm_removal(cx: &Context) -> PageResult {
     let region = cx.required("region")?;
-    let Membership { members, removed, agreement, .. } = cx.get("/v1/members").await?;
+    let MembersBody { members, removed, agreement, .. } = cx.get("/v1/members").await?;
     let mut known = members.iter().map(|it| &it.region).chain(removed.iter().map(|it| &it.region));
     if !known.any(|name| name == region) {
         return Err(Error::Input(format!("“{region}” is not a member.")));
@@ -120,7 +108,7 @@ pub(super) async fn remove(cx: &Context) -> PageResult {
 }
 
 pub(super) async fn confirm_promotion(cx: &Context) -> PageResult {
-    let Membership { agreement, .. } = cx.get("/v1/members").await?;
+    let MembersBody { agreement, .. } = cx.get("/v1/members").await?;
     let page = Promotion { cx, agreement, command: cx.command(&["members", "promote"]) };
     Rendered::page(NavSection::Members, format!("Promote {}", cx.region()), &page)
         .map(Rendered::live)
@@ -129,7 +117,7 @@ pub(super) async fn confirm_promotion(cx: &Context) -> PageResult {
 pub(super) async fn promote(cx: &Context) -> PageResult {
     let attempt = async {
         cx.confirmed(cx.region())?;
-        let Promoted { without } =
+        let PromotionBody { without, .. } =
             cx.send(AdminCall::new("POST", "/v1/promotion")).await?.json()?;
         let notice = if without.is_empty() {
             "A majority is reachable, so no promotion is needed. Nothing was changed.".to_owned()
@@ -147,23 +135,21 @@ async fn or_form(outcome: PageResult, form: impl Future<Output = PageResult>) ->
     Rendered::refused(form.await, error)
 }
 
-impl Transfer {
-    fn describe(&self) -> String {
-        let Self { donor, phase, done, total, left_ms } = self;
-        let (work, noun) = match phase.as_str() {
-            "replaying" => ("Applying the changes made during the copy", "change"),
-            _ => ("Copying the state", "item"),
-        };
-        let amount = match total {
-            Some(total) => format!("{} of {}", format::count(*done), format::counted(*total, noun)),
-            None => format::counted(*done, noun),
-        };
-        let left = left_ms.map(|ms| format!(", about {} left", format::duration_ms(ms)));
-        format!("{work} from {donor}: {amount}{}", left.unwrap_or_default())
-    }
+fn progress(transfer: &TransferBody) -> String {
+    let TransferBody { donor, phase, done, total, left_ms } = transfer;
+    let (work, noun) = match phase.as_str() {
+        "replaying" => ("Applying the changes made during the copy", "change"),
+        _ => ("Copying the state", "item"),
+    };
+    let amount = match total {
+        Some(total) => format!("{} of {}", format::count(*done), format::counted(*total, noun)),
+        None => format::counted(*done, noun),
+    };
+    let left = left_ms.map(|ms| format!(", about {} left", format::duration_ms(ms)));
+    format!("{work} from {donor}: {amount}{}", left.unwrap_or_default())
 }
 
-fn role(agreement: &Agreement, region: &str) -> &'static str {
+fn role(agreement: &AgreementBody, region: &str) -> &'static str {
     if agreement.leader.as_deref() == Some(region) {
         "Leader"
     } else if agreement.voters.iter().any(|name| name == region) {

@@ -1,31 +1,23 @@
 //! The Overview: alarms, risks, headline figures, regions and their capacity.
 
 use askama::Template;
-use serde::Deserialize;
+use tombolo_bodies::links::{LinkBody, LinkState};
+use tombolo_bodies::tables::CountsBody;
+use tombolo_findings::CapacityFigures;
+use tombolo_findings::LinkFigures;
 use tombolo_findings::{Action, ClusterStatus, Finding};
 
 use super::alarms;
 use super::capacity::CapacityPanel;
-use super::model::{Link, LinkFigures, State, Tone};
 use super::resources::ResourceFigures;
 use super::status;
+use super::tone::Tone;
 use crate::context::Context;
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
 
 /// The page lists this many risks, and counts the rest.
 const RISKS_LISTED: usize = 20;
-
-/// `GET /v1/counts`.
-#[derive(Deserialize)]
-struct Counts {
-    tables: Vec<Count>,
-}
-
-#[derive(Deserialize)]
-struct Count {
-    open_conflicts: Option<u64>,
-}
 
 #[derive(Template)]
 #[template(path = "cluster/overview.html")]
@@ -35,7 +27,7 @@ struct Overview<'a> {
     alarms: Vec<Finding>,
     risks: Vec<Finding>,
     capacity: CapacityPanel,
-    counts: Counts,
+    counts: CountsBody,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
@@ -57,7 +49,7 @@ impl Overview<'_> {
     }
 
     fn is_every_link_up(&self) -> bool {
-        self.status.links().all(|(_, link)| link.state == State::Up)
+        self.status.links().all(|(_, link)| link.state() == LinkState::Up)
     }
 
     fn counted_risks(&self) -> String {
@@ -72,7 +64,7 @@ impl Overview<'_> {
         self.status.reports.iter().filter(|report| self.status.reaches(&report.name)).count()
     }
 
-    fn worst_lag(&self) -> Option<(&str, &Link)> {
+    fn worst_lag(&self) -> Option<(&str, &LinkBody)> {
         self.status.links().max_by_key(|(_, link)| link.inbound_lag_ms)
     }
 

@@ -1,6 +1,6 @@
 //! A region's load, and its use of disk and memory, as the Overview shows them.
 
-use tombolo_findings::report::Resources;
+use tombolo_bodies::region::ResourcesBody;
 
 use crate::format;
 
@@ -25,7 +25,7 @@ pub(super) trait ResourceFigures {
     fn gauges(&self) -> [Gauge; 3];
 }
 
-impl ResourceFigures for Resources {
+impl ResourceFigures for ResourcesBody {
     fn requests(&self) -> String {
         rate(self.requests_per_s)
     }
@@ -51,7 +51,7 @@ impl ResourceFigures for Resources {
                 disk.map(|(total, free)| total.saturating_sub(free)),
                 self.disk_total_bytes,
             ),
-            Gauge::new("Journal", self.journal_bytes, self.journal_bytes_max),
+            Gauge::new("Journal", Some(self.journal_bytes), Some(self.journal_bytes_max)),
         ]
     }
 }

@@ -1,7 +1,7 @@
 //! The Settings page: every setting with its source, and the differences between regions.
 
 use askama::Template;
-use tombolo_findings::report::{Setting, Settings};
+use tombolo_bodies::settings::{SettingBody, SettingsBody};
 
 use crate::context::Context;
 use crate::format;
@@ -10,16 +10,16 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 /// A setting whose value differs between regions.
 struct Difference<'a> {
-    own: &'a Setting,
+    own: &'a SettingBody,
     /// The setting in each peer; `None` if the peer's release lacks it.
-    others: Vec<Option<&'a Setting>>,
+    others: Vec<Option<&'a SettingBody>>,
 }
 
 #[derive(Template)]
 #[template(path = "cluster/settings.html")]
 struct SettingsPage<'a> {
     cx: &'a Context,
-    shown: Vec<&'a Setting>,
+    shown: Vec<&'a SettingBody>,
     peers: Vec<&'a str>,
     /// Notes on peers whose settings are missing or old.
     gaps: Vec<String>,
@@ -28,11 +28,11 @@ struct SettingsPage<'a> {
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let Settings { settings } = cx.get("/v1/settings").await?;
+    let SettingsBody { settings } = cx.get("/v1/settings").await?;
     let mut peers = Vec::new();
     let mut gaps = Vec::new();
     for peer in cx.members().await?.into_iter().filter(|name| name != cx.region()) {
-        let cached = cx.cached::<Settings>(&peer, "/v1/settings");
+        let cached = cx.cached::<SettingsBody>(&peer, "/v1/settings");
         gaps.extend(gap(&peer, &cached));
         peers.extend(cached.value.map(|answer| (peer, answer.settings)));
     }
@@ -52,7 +52,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     Rendered::page(NavSection::Settings, "Settings", &page).map(Rendered::live)
 }
 
-fn gap(peer: &str, cached: &Cached<Settings>) -> Option<String> {
+fn gap(peer: &str, cached: &Cached<SettingsBody>) -> Option<String> {
     let why = cached.fault.as_deref().unwrap_or("waiting for its response");
     let age_s = cached.age.as_secs();
     if cached.value.is_none() {
@@ -64,7 +64,7 @@ fn gap(peer: &str, cached: &Cached<Settings>) -> Option<String> {
     }
 }
 
-fn matches(setting: &Setting, filter: &str) -> bool {
+fn matches(setting: &SettingBody, filter: &str) -> bool {
     let texts = [&setting.key, &setting.source, &setting.meaning];
     texts.iter().any(|text| text.to_lowercase().contains(filter))
 }

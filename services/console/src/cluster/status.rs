@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use tombolo_findings::report::{Capacity, Settings};
+use tombolo_bodies::capacity::CapacityBody;
+use tombolo_bodies::links::{LinkBody, LinksBody};
+use tombolo_bodies::region::RegionBody;
+use tombolo_bodies::settings::SettingsBody;
 use tombolo_findings::{ClusterStatus, Report};
 
-use super::model::{Link, Links, Region};
 use crate::context::Context;
 use crate::error::Error;
 use crate::peer_cache::Cached;
@@ -16,8 +18,8 @@ const STALE_AFTER: Duration = Duration::from_secs(5);
 /// Reads the regions and their links. The peers are in the order of the membership.
 pub(super) async fn read(cx: &Context) -> Result<ClusterStatus, Error> {
     let own = cx.region().to_owned();
-    let region: Region = cx.get("/v1/region").await?;
-    let Links { mut links } = cx.get("/v1/links").await?;
+    let region: RegionBody = cx.get("/v1/region").await?;
+    let LinksBody { mut links } = cx.get("/v1/links").await?;
     links.sort_by_key(|link| region.members.iter().position(|name| *name == link.peer));
     let mut reports: Vec<_> = links.iter().map(|link| of_peer(cx, link)).collect();
     let admin_url = Some(cx.url().to_owned());
@@ -37,7 +39,7 @@ pub(super) async fn add_health(cx: &Context, status: &mut ClusterStatus) -> Resu
     };
     for peer in peers {
         peer.members = fresh(cx.cached(&peer.name, "/v1/members"));
-        let capacity = cx.cached::<Capacity>(&peer.name, "/v1/capacity");
+        let capacity = cx.cached::<CapacityBody>(&peer.name, "/v1/capacity");
         let has_failed = capacity.fault.is_some();
         peer.capacity = fresh(capacity);
         if peer.missing.is_none() && peer.capacity.is_none() && !has_failed {
@@ -50,9 +52,9 @@ pub(super) async fn add_health(cx: &Context, status: &mut ClusterStatus) -> Resu
 /// Adds the settings, which only the risks need.
 pub(super) async fn add_settings(cx: &Context, status: &mut ClusterStatus) -> Result<(), Error> {
     let [own, peers @ ..] = &mut status.reports[..] else { return Ok(()) };
-    own.settings = cx.get::<Settings>("/v1/settings").await?.settings;
+    own.settings = cx.get::<SettingsBody>("/v1/settings").await?.settings;
     for peer in peers {
-        let answer = fresh::<Settings>(cx.cached(&peer.name, "/v1/settings"));
+        let answer = fresh::<SettingsBody>(cx.cached(&peer.name, "/v1/settings"));
         peer.settings = answer.map(|answer| answer.settings).unwrap_or_default();
     }
     Ok(())
@@ -62,9 +64,9 @@ fn fresh<T>(cached: Cached<T>) -> Option<T> {
     cached.value.filter(|_| cached.age < STALE_AFTER)
 }
 
-fn of_peer(cx: &Context, link: &Link) -> Report {
-    let Cached { value, age, fault } = cx.cached::<Links>(&link.peer, "/v1/links");
-    let region = cx.cached::<Region>(&link.peer, "/v1/region");
+fn of_peer(cx: &Context, link: &LinkBody) -> Report {
+    let Cached { value, age, fault } = cx.cached::<LinksBody>(&link.peer, "/v1/links");
+    let region = cx.cached::<RegionBody>(&link.peer, "/v1/region");
     let mut report = Report {
         name: link.peer.clone(),
         region: region.value,
@@ -73,14 +75,16 @@ fn of_peer(cx: &Context, link: &Link) -> Report {
         ..Report::default()
     };
     // A report that knows of the cut has come through a third region.
-    let knows_cut = |it: &Link| it.peer == cx.region() && !it.is_connected();
+    let knows_cut = |it: &LinkBody| it.peer == cx.region() && !it.is_connected();
     let is_relayed = fault.is_none() && value.iter().flat_map(|it| &it.links).any(knows_cut);
     match (value, fault.or(region.fault)) {
         _ if !link.is_connected() && !is_relayed => {
             report.missing = Some("unreachable from this region".into());
         }
         (_, Some(fault)) => report.missing = Some(fault),
-        (Some(Links { links }), None) if age.max(region.age) < STALE_AFTER => report.links = links,
+        (Some(LinksBody { links }), None) if age.max(region.age) < STALE_AFTER => {
+            report.links = links;
+        }
         _ => {
             report.missing = Some("waiting for its response".into());
             report.is_awaited = true;

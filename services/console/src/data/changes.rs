@@ -6,12 +6,12 @@
 use std::collections::VecDeque;
 
 use askama::Template;
-use serde::Deserialize;
+use tombolo_bodies::items::{ChangeBody, ChangesBody};
 
 use super::choice::{Choice, choices};
-use super::json::{Json, present};
+use super::json::Json;
 use super::key;
-use super::model::{Sibling, Table, label};
+use super::model::{Table, label};
 use super::paging::{ROWS_MAX, with_filled};
 use crate::command::Command;
 use crate::context::Context;
@@ -33,33 +33,8 @@ pub(crate) struct Tail {
 /// An entry with only excerpts of its values.
 struct Row {
     number: u64,
-    entry: Entry,
+    entry: ChangeBody<Json>,
     excerpts: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct Feed {
-    changes: Vec<Entry>,
-    next: String,
-    #[serde(default)]
-    more: bool,
-}
-
-#[derive(Deserialize)]
-struct Entry {
-    table: String,
-    /// The entry of a dropped table has none.
-    key: Option<String>,
-    /// The type of a Redis value.
-    #[serde(rename = "type")]
-    kind: Option<String>,
-    encoding: Option<String>,
-    region: String,
-    written_at: String,
-    #[serde(default, deserialize_with = "present")]
-    value: Option<Json>,
-    #[serde(default)]
-    siblings: Vec<Sibling>,
 }
 
 #[derive(Template)]
@@ -71,17 +46,18 @@ struct List<'a> {
     command: Command,
 }
 
-impl Entry {
+impl Row {
     fn label(&self) -> Option<String> {
-        label(self.kind.as_deref(), self.encoding.as_deref())
+        label(self.entry.r#type.as_deref(), self.entry.encoding.as_deref())
     }
 }
 
 impl Tail {
     async fn advance(&mut self, cx: &Context, target: &str) -> Result<(), Error> {
-        let read =
-            async |since: &str| cx.get::<Feed>(&with_filled(target, &[("since", since)])).await;
-        let Feed { changes, mut next, more } = read(&self.position).await?;
+        let read = async |since: &str| {
+            cx.get::<ChangesBody<ChangeBody<Json>>>(&with_filled(target, &[("since", since)])).await
+        };
+        let ChangesBody { changes, mut next, more } = read(&self.position).await?;
         if more {
             next = read(NOW).await?.next;
             self.has_skipped = true;
@@ -107,7 +83,7 @@ pub(super) async fn list(cx: &Context) -> PageResult {
         .iter()
         .filter(|(_, value)| !value.is_empty())
         .fold(command, |command, (name, value)| command.option(&format!("--{name}"), value));
-    let tables = choices(Table::all(cx).await?.into_iter().map(|table| table.name), table);
+    let tables = choices(Table::names(cx).await?, table);
     let mut tail = cx.tail.take().unwrap_or_else(|| {
         let position = cx.filled("since").unwrap_or(NOW).to_owned();
         Tail { position, rows: VecDeque::new(), entries: 0, has_skipped: false }

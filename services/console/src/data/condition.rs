@@ -1,7 +1,9 @@
 //! Conditional writes: a form carries the version that it showed, so nothing unseen is overwritten.
 
+use tombolo_bodies::problem::ProblemBody;
+
 use crate::backend::AdminCall;
-use crate::error::{Error, Problem};
+use crate::error::Error;
 
 /// Makes `call` conditional on a version, which may have its quotes already.
 pub(super) fn if_match(call: AdminCall, version: &str) -> Result<AdminCall, Error> {
@@ -14,7 +16,8 @@ pub(super) fn if_match(call: AdminCall, version: &str) -> Result<AdminCall, Erro
 
 /// The error for a version that the console itself finds outdated.
 pub(super) fn changed() -> Error {
-    let problem = Problem { status: 412, code: "version_mismatch".into(), ..Problem::default() };
+    let problem =
+        ProblemBody { status: 412, code: "version_mismatch".into(), ..ProblemBody::default() };
     explained(Error::Refused(problem.into()))
 }
 
@@ -31,8 +34,8 @@ pub(super) fn explained(error: Error) -> Error {
 pub(super) fn reworded(error: Error, title: &str, detail: &str) -> Error {
     match error {
         Error::Refused(problem) if problem.code == "version_mismatch" => {
-            Error::Refused(Box::new(Problem {
-                title: title.to_owned(),
+            Error::Refused(Box::new(ProblemBody {
+                title: title.to_owned().into(),
                 detail: detail.to_owned(),
                 ..*problem
             }))

@@ -3,11 +3,14 @@
 use std::time::Duration;
 
 use askama::Template;
-use serde::Deserialize;
 use serde_json::{Value, json};
+use tombolo_bodies::homes::{HomeBody, StrandedWriteBody};
+use tombolo_bodies::links::{LinkBody, LinksBody};
+use tombolo_bodies::region::RegionBody;
+use tombolo_bodies::tables::TableBody;
 
 use super::choice::{Choice, choices};
-use super::json::{Json, present};
+use super::json::Json;
 use super::key;
 use super::model::Table;
 use super::paging::{self, Paged, with_filled};
@@ -29,48 +32,11 @@ struct Move<'a> {
     kind: &'a str,
 }
 
-#[derive(Deserialize)]
-struct Report {
-    home: String,
-    epoch: u32,
-    state: String,
-    /// The cause of an outage.
-    reason: Option<String>,
-    deposed: Vec<String>,
-    stranded: Vec<StrandedWrite>,
-    /// The reason why the list may be incomplete.
-    note: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct StrandedWrite {
-    key: String,
-    written_in: String,
-    written_at: String,
-    #[serde(default)]
-    void: bool,
-    #[serde(default, deserialize_with = "present")]
-    value: Option<Json>,
-}
-
-#[derive(Deserialize)]
-struct Links {
-    links: Vec<Link>,
+/// What this region knows of the health of all regions.
+struct Reachability {
+    links: Vec<LinkBody>,
     /// This region's own impairment.
-    #[serde(skip)]
     own: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Region {
-    impairment: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Link {
-    peer: String,
-    state: String,
-    impairment: Option<String>,
 }
 
 #[derive(Template)]
@@ -78,7 +44,7 @@ struct Link {
 struct Homes<'a> {
     cx: &'a Context,
     page: Paged<Table>,
-    links: Links,
+    links: Reachability,
 }
 
 #[derive(Template)]
@@ -86,7 +52,7 @@ struct Homes<'a> {
 struct Planner<'a> {
     cx: &'a Context,
     table: &'a Table,
-    links: Links,
+    links: Reachability,
     regions: Vec<Choice>,
     kind: &'a str,
     is_preview: bool,
@@ -101,10 +67,10 @@ struct Stranded<'a> {
     table: &'a str,
     /// The move, if this is its preview.
     plan: Option<Move<'a>>,
-    report: Report,
-    links: Links,
+    report: HomeBody,
+    links: Reachability,
     total: String,
-    page: Paged<StrandedWrite>,
+    page: Paged<StrandedWriteBody>,
 }
 
 impl<'a> Move<'a> {
@@ -136,7 +102,7 @@ impl<'a> Move<'a> {
     }
 }
 
-impl Links {
+impl Reachability {
     /// Returns true if this region reaches both regions. It has no link to itself.
     fn reach(&self, home: &str, to: &str) -> bool {
         self.links.iter().all(|link| link.state == "up" || (link.peer != home && link.peer != to))
@@ -144,7 +110,7 @@ impl Links {
 
     /// The kinds of move that fit the state of `home`, the likeliest first.
     fn kinds(&self, home: &str) -> &'static [&'static str] {
-        let is_cut = |link: &Link| !matches!(link.state.as_str(), "up" | "lagging");
+        let is_cut = |link: &LinkBody| !matches!(link.state.as_str(), "up" | "lagging");
         let to_home = self.links.iter().find(|link| link.peer == home);
         if to_home.map_or_else(|| self.links.iter().all(is_cut), is_cut) {
             &["unplanned", "forced"]
@@ -159,7 +125,7 @@ impl Links {
     fn trouble(&self, table: &Table) -> Option<String> {
         let trouble = match self.links.iter().find(|link| Some(link.peer.as_str()) == table.home())
         {
-            Some(Link { impairment: None, state, .. }) if state != "up" => {
+            Some(LinkBody { impairment: None, state, .. }) if state != "up" => {
                 Some(format!("link {state}"))
             }
             Some(link) => link.impairment.clone(),
@@ -176,8 +142,9 @@ impl Planner<'_> {
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let Region { impairment } = cx.get("/v1/region").await?;
-    let links = Links { own: impairment, ..cx.get("/v1/links").await? };
+    let RegionBody { impairment, .. } = cx.get("/v1/region").await?;
+    let LinksBody { links } = cx.get("/v1/links").await?;
+    let links = Reachability { links, own: impairment };
     if cx.filled("table").is_none() {
         let mut tables = Table::all(cx).await?;
         tables.retain(|table| table.home().is_some());
@@ -215,11 +182,12 @@ pub(super) async fn stranded(cx: &Context) -> PageResult {
         }
         None => AdminCall::get(target(table)),
     };
-    let mut report: Report = cx.send(call).await?.json()?;
+    let mut report: HomeBody = cx.send(call).await?.json()?;
     let writes = std::mem::take(&mut report.stranded);
     let total = format::counted(writes.len() as u64, "write");
     let page = paging::slice(writes, cx.filled("cursor"), &link("failover", table, plan))?;
-    let links = cx.get("/v1/links").await?;
+    let LinksBody { links } = cx.get("/v1/links").await?;
+    let links = Reachability { links, own: None };
     Rendered::fragment(&Stranded { cx, table, plan, report, links, total, page })
 }
 
@@ -231,17 +199,17 @@ pub(super) async fn run(cx: &Context) -> PageResult {
 }
 
 async fn move_home(cx: &Context) -> PageResult {
-    let Table { name, epoch, .. } = Table::requested(cx).await?;
+    let TableBody { name, epoch, .. } = Table::requested(cx).await?.body;
     let plan =
         Move::requested(cx)?.ok_or_else(|| Error::Input("Choose the new home.".to_owned()))?;
     cx.confirmed(&name)?;
-    if cx.required("epoch")? != epoch.to_string() {
+    if cx.required("epoch")? != epoch.unwrap_or_default().to_string() {
         return Err(Error::Input(
             "The home has moved since the preview. Nothing was changed.".to_owned(),
         ));
     }
     let call = AdminCall::new("POST", target(&name)).json(&plan.body()).timeout(MOVE_TIMEOUT);
-    let Report { home, epoch, .. } = cx.send(call).await?.json()?;
+    let HomeBody { home, epoch, .. } = cx.send(call).await?.json()?;
     Rendered::done(
         link("failover", &name, None),
         format!("The home of {name} is now {home}, in epoch {epoch}."),

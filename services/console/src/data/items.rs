@@ -8,7 +8,8 @@ use askama::Template;
 
 use super::choice::{Choice, choices};
 use super::key;
-use super::model::{Item, Table};
+use super::model::index::shown_fields;
+use super::model::{Item, ItemExt, Labelled, Table};
 use super::paging::{self, Pager, with_filled};
 use crate::command::Command;
 use crate::context::Context;

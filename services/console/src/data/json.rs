@@ -14,7 +14,7 @@ const INDENTED_BYTES: usize = 256 << 10;
 
 /// Valid JSON without whitespace between its tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Json(String);
+pub struct Json(String);
 
 impl Json {
     /// Reads the text of a form's field.
@@ -22,6 +22,13 @@ impl Json {
         serde_json::from_str(text).map_err(|error| {
             Error::Input(format!("The value is not JSON: {error}. Put text in double quotes."))
         })
+    }
+
+    /// Removes the whitespace between the tokens of `raw`.
+    pub(super) fn compact(raw: &RawValue) -> Self {
+        let kept = letters(raw.get())
+            .filter(|(letter, is_quoted)| *is_quoted || !letter.is_ascii_whitespace());
+        Self(kept.map(|(letter, _)| letter).collect())
     }
 
     pub(super) fn as_str(&self) -> &str {
@@ -58,18 +65,16 @@ impl Json {
     }
 }
 
-impl<'de> Deserialize<'de> for Json {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let raw = Box::<RawValue>::deserialize(from)?;
-        let kept = letters(raw.get())
-            .filter(|(letter, is_quoted)| *is_quoted || !letter.is_ascii_whitespace());
-        Ok(Self(kept.map(|(letter, _)| letter).collect()))
+impl Default for Json {
+    fn default() -> Self {
+        Self("null".to_owned())
     }
 }
 
-/// Reads an optional member for which `null` is a value.
-pub(super) fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error> {
-    Json::deserialize(from).map(Some)
+impl<'de> Deserialize<'de> for Json {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Ok(Self::compact(&Box::<RawValue>::deserialize(from)?))
+    }
 }
 
 /// The beginning of `text`, with an ellipsis if there is more.

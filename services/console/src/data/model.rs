@@ -1,9 +1,10 @@
-//! The contract's answers about tables, items and conflicts, and the calls that read them.
+//! These modules read tables, items and conflicts, and put them into words.
 
-pub(super) use self::index::Index;
-pub(super) use self::item::{Conflict, History, Item, Replaced, Sibling, label};
-pub(super) use self::table::{Count, Counts, Strategy, Table};
+pub(super) use self::item::{
+    Conflict, ConflictExt, History, Item, ItemExt, Labelled, Replaced, label,
+};
+pub(super) use self::table::{CountExt, Table, count_of, read_counts};
 
-mod index;
-mod item;
+pub(super) mod index;
+pub(super) mod item;
 mod table;

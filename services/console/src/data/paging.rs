@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use tombolo_bodies::items::PageBody;
 
 use crate::backend::AdminCall;
 use crate::context::Context;
@@ -32,14 +32,6 @@ pub(crate) struct Paged<T> {
     pub(crate) refresh: Duration,
 }
 
-/// A REST page of items or conflicts.
-#[derive(Deserialize)]
-pub(crate) struct PagedList<T> {
-    #[serde(rename = "items", alias = "conflicts")]
-    pub(crate) rows: Vec<T>,
-    pub(crate) next: Option<String>,
-}
-
 impl Pager {
     pub(crate) fn new(link: &str, cursor: Option<&str>, next: Option<String>) -> Self {
         Self {
@@ -62,7 +54,7 @@ pub(crate) async fn fetch<T: DeserializeOwned>(
     loop {
         let target = with_filled(target, &[("limit", &limit), ("cursor", &cursor)]);
         let reply = cx.send(AdminCall::get(target)).await?;
-        let PagedList { rows, next } = reply.json()?;
+        let PageBody { items: rows, next, .. } = reply.json()?;
         calls += 1;
         match next {
             Some(next) if rows.is_empty() && calls < CALLS => cursor = next,

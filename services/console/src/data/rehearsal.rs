@@ -1,40 +1,26 @@
 //! The answer to a rehearsal, as differences. The command line shows the same ones.
 
-use serde::Deserialize;
+use tombolo_bodies::resolvers::RehearsedItemBody;
 
 use super::difference::{Difference, FieldDifference};
-use super::json::{Json, excerpt, present};
-
-/// One page of a table's contested items.
-#[derive(Debug, Default, Deserialize)]
-pub struct Rehearsal {
-    /// The items. A page may have none and still have a next one.
-    pub items: Vec<RehearsedItem>,
-    /// The `after` of the next page, if there is one.
-    pub next: Option<String>,
-}
+use super::json::{Json, excerpt};
 
 /// A contested item as it reads now, and as it would read with a function.
-#[derive(Debug, Deserialize)]
-pub struct RehearsedItem {
-    /// The item's key.
-    pub key: String,
-    #[serde(default, deserialize_with = "present")]
-    now: Option<Json>,
-    #[serde(default)]
-    now_siblings: Vec<Json>,
-    #[serde(default, deserialize_with = "present")]
-    would_be: Option<Json>,
-    #[serde(default)]
-    would_be_siblings: Vec<Json>,
-    /// The reason why the function fails for this item.
-    pub error: Option<String>,
-}
+pub type RehearsedItem = RehearsedItemBody<Json>;
 
-impl RehearsedItem {
+/// The effect that a function would have on an item.
+pub trait RehearsedItemExt {
     /// Up to `rows` fields that would change, with their present content on the left. Siblings and deletions
     /// differ as a whole. An item with an error has no differences.
-    pub fn difference(&self, rows: usize) -> Difference {
+    fn difference(&self, rows: usize) -> Difference;
+    /// Returns true if the function would change what the item reads as.
+    fn changes(&self) -> bool;
+    /// An excerpt of the present value or siblings; none if the item is deleted.
+    fn now(&self) -> Option<String>;
+}
+
+impl RehearsedItemExt for RehearsedItem {
+    fn difference(&self, rows: usize) -> Difference {
         let is_among = |some: &[Json], all: &[Json]| some.iter().all(|value| all.contains(value));
         let now = &self.now_siblings;
         let would_be = &self.would_be_siblings;
@@ -49,13 +35,11 @@ impl RehearsedItem {
         Difference { fields: vec![FieldDifference { path: String::new(), left, right }], more: 0 }
     }
 
-    /// Returns true if the function would change what the item reads as.
-    pub fn changes(&self) -> bool {
+    fn changes(&self) -> bool {
         !self.difference(1).fields.is_empty()
     }
 
-    /// An excerpt of the present value or siblings; none if the item is deleted.
-    pub fn now(&self) -> Option<String> {
+    fn now(&self) -> Option<String> {
         summary(self.now.as_ref(), &self.now_siblings)
     }
 }

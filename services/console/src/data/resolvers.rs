@@ -3,7 +3,7 @@
 pub(super) mod editor;
 
 use askama::Template;
-use serde::Deserialize;
+use tombolo_bodies::resolvers::{ResolverBody, ResolversBody};
 
 use super::paging::{self, Paged};
 use crate::backend::AdminCall;
@@ -13,27 +13,11 @@ use crate::error::Error;
 use crate::url::encode;
 use crate::view::{NavSection, PageResult, Rendered};
 
-#[derive(Debug, Deserialize)]
-struct Function {
-    name: String,
-    version: u64,
-    /// A list of functions has no sources.
-    #[serde(default)]
-    source: String,
-    /// The tables that use it.
-    tables: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct Functions {
-    resolvers: Vec<Function>,
-}
-
 #[derive(Template)]
 #[template(path = "data/resolvers.html")]
 struct List<'a> {
     cx: &'a Context,
-    page: Paged<Function>,
+    page: Paged<ResolverBody>,
     command: Command,
 }
 
@@ -41,22 +25,20 @@ struct List<'a> {
 #[template(path = "data/resolver_delete.html")]
 struct Deletion<'a> {
     cx: &'a Context,
-    function: Function,
+    function: ResolverBody,
     command: Command,
 }
 
-impl Function {
-    fn target(name: &str) -> String {
-        format!("/v1/resolvers/{}", encode(name))
-    }
+fn target(name: &str) -> String {
+    format!("/v1/resolvers/{}", encode(name))
+}
 
-    async fn all(cx: &Context) -> Result<Vec<Self>, Error> {
-        Ok(cx.get::<Functions>("/v1/resolvers").await?.resolvers)
-    }
+async fn all(cx: &Context) -> Result<Vec<ResolverBody>, Error> {
+    Ok(cx.get::<ResolversBody>("/v1/resolvers").await?.resolvers)
 }
 
 pub(super) async fn list(cx: &Context) -> PageResult {
-    let page = paging::slice(Function::all(cx).await?, cx.filled("cursor"), "resolvers")?;
+    let page = paging::slice(all(cx).await?, cx.filled("cursor"), "resolvers")?;
     let refresh = page.refresh;
     let list = List { cx, page, command: cx.command(&["resolvers"]) };
     Ok(Rendered::page(NavSection::Resolvers, "Resolvers", &list)?.live_every(refresh))
@@ -64,7 +46,7 @@ pub(super) async fn list(cx: &Context) -> PageResult {
 
 pub(super) async fn delete_form(cx: &Context) -> PageResult {
     let name = cx.required("name")?;
-    let function = cx.get(&Function::target(name)).await?;
+    let function = cx.get(&target(name)).await?;
     let command = cx.command(&["resolvers", "delete"]).arg(name);
     Rendered::page(
         NavSection::Resolvers,
@@ -77,7 +59,7 @@ pub(super) async fn delete(cx: &Context) -> PageResult {
     let name = cx.required("name")?;
     let deleted = async {
         cx.confirmed(name)?;
-        cx.send(AdminCall::new("DELETE", Function::target(name))).await
+        cx.send(AdminCall::new("DELETE", target(name))).await
     };
     match deleted.await {
         Ok(_) => Rendered::done("resolvers", format!("Function {name} was deleted.")),

@@ -6,15 +6,18 @@ pub(super) mod indexes;
 use std::time::Duration;
 
 use askama::Template;
+use tombolo_bodies::problem::ProblemBody;
+use tombolo_bodies::tables::{IndexStatusBody, TableCountBody};
 
 use self::form::Form;
 use super::condition::{explained, if_match};
-use super::model::{Count, Counts, Index, Table};
+use super::model::index::{self, progress, shown_fields};
+use super::model::{CountExt, Table, count_of, read_counts};
 use super::paging::{self, Paged, Pager};
 use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
-use crate::error::{Error, Problem};
+use crate::error::Error;
 use crate::format;
 use crate::notices::Notice;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -23,7 +26,7 @@ use crate::view::{NavSection, PageResult, Rendered};
 #[template(path = "data/tables.html")]
 struct List<'a> {
     cx: &'a Context,
-    rows: Vec<(Count, Vec<Index>, Table)>,
+    rows: Vec<(TableCountBody, Vec<IndexStatusBody>, Table)>,
     counted_at: Option<String>,
     pager: Pager,
 }
@@ -36,7 +39,7 @@ struct Editor<'a> {
     table: Option<Table>,
     form: Form,
     members: Vec<String>,
-    indexes: Vec<Index>,
+    indexes: Vec<IndexStatusBody>,
 }
 
 #[derive(Template)]
@@ -44,17 +47,17 @@ struct Editor<'a> {
 struct Removal<'a> {
     cx: &'a Context,
     table: Table,
-    count: Count,
+    count: TableCountBody,
     command: Command,
 }
 
 pub(super) async fn list(cx: &Context) -> PageResult {
     let Paged { rows: tables, pager, refresh } =
         paging::slice(Table::all(cx).await?, cx.filled("cursor"), "tables")?;
-    let counts = Counts::read(cx).await?;
+    let counts = read_counts(cx).await?;
     let mut rows = Vec::new();
     for table in tables {
-        rows.push((counts.of(&table.name), Index::all(cx, &table).await?, table));
+        rows.push((count_of(&counts, &table.name), index::all(cx, &table).await?, table));
     }
     let view = Rendered::page(
         NavSection::Tables,
@@ -92,10 +95,10 @@ pub(super) async fn alter_form(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
     // A refused form keeps its input, unless the table has changed: then it shows the change.
     let is_current = cx.filled("version") == Some(&table.etag);
-    let form = if is_current { Form::submitted(cx) } else { Form::of(&table) };
+    let form = if is_current { Form::submitted(cx) } else { Form::of(&table)? };
     let title = format!("Table {}", table.name);
     let members = table.regions.clone();
-    let indexes = Index::all(cx, &table).await?;
+    let indexes = index::all(cx, &table).await?;
     let editor = Editor { cx, table: Some(table), form, members, indexes };
     Ok(Rendered::page(NavSection::Tables, title, &editor)?.live_every(Duration::from_secs(1)))
 }
@@ -112,7 +115,7 @@ pub(super) async fn alter(cx: &Context) -> PageResult {
 
 pub(super) async fn drop_form(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
-    let count = Counts::read(cx).await?.of(&table.name);
+    let count = count_of(&read_counts(cx).await?, &table.name);
     let command = cx.command(&["tables", "drop"]).arg(&table.name);
     let title = format!("Drop {}", table.name);
     Rendered::page(NavSection::Tables, title, &Removal { cx, table, count, command })
@@ -134,14 +137,14 @@ pub(super) async fn drop_table(cx: &Context) -> PageResult {
 }
 
 /// Returns true if a change of a table is in effect, and only confirmations are missing.
-fn is_pending(problem: &Problem) -> bool {
+fn is_pending(problem: &ProblemBody) -> bool {
     problem.code == "definition_pending" && problem.outcome == "applied_locally"
 }
 
-fn pending(name: &str, done: &str, problem: &Problem) -> Rendered {
+fn pending(name: &str, done: &str, problem: &ProblemBody) -> Rendered {
     let warning = format!(
         "The change is not yet confirmed by {}. A region that is away applies it when it returns.",
-        format::list(&problem.regions)
+        format::list(problem.regions.as_deref().unwrap_or_default())
     );
     let notice = Notice { text: format!("Table {name} was {done}."), warning: Some(warning) };
     Rendered::Done { target: "tables".into(), notice }

@@ -31,7 +31,7 @@ impl Backend for Region {
         assert_eq!(call.peer, None, "a page waits for a peer");
         let table = json!({
             "name": "t", "type": "register", "resolver": "last_write_wins", "epoch": 2,
-            "consistency": "strong", "regions": ["a", "b"],
+            "consistency": "strong", "regions": ["a", "b"], "id": "", "fields": {},
             "strategy": {"mode": "leader_follower", "home": "b", "acks": "sync"},
         });
         let problem = |status, code| {
@@ -43,14 +43,18 @@ impl Backend for Region {
             "/v1/tables" => (200, json!({"tables": [table]})),
             "/v1/tables/t/items" => (200, json!({"items": [], "next": "on"})),
             "/v1/tables/t/item/history" => {
-                (200, json!({"version": "v1", "writes": [], "conflicts": conflicts}))
+                (200, json!({"key": "k", "version": "v1", "writes": [], "conflicts": conflicts}))
             }
-            "/v1/tables/t/home" => {
-                (200, json!({"home": "a", "epoch": 3, "state": "", "deposed": [], "stranded": []}))
-            }
+            "/v1/tables/t/home" => (
+                200,
+                json!({
+                    "table": "t", "home": "a", "epoch": 3, "state": "", "deposed": [], "stranded": [],
+                    "dry_run": false, "stranded_complete": true,
+                }),
+            ),
             "/v1/conflicts/stale/dismiss" => problem(412, "version_mismatch"),
             "/v1/conflicts/away/dismiss" => problem(503, "home_unavailable"),
-            _ => (200, json!({"tables": [], "links": []})),
+            _ => (200, json!({"tables": [], "counting": false, "links": []})),
         };
         if call.method != "GET" {
             self.writes.lock().unwrap().push(call);

@@ -3,7 +3,7 @@
 //! This page waits for peers, because the region merges their logs.
 
 use askama::Template;
-use serde::Deserialize;
+use tombolo_bodies::audit::{AuditBody, AuditEntryBody};
 
 use crate::command::Command;
 use crate::context::Context;
@@ -12,29 +12,11 @@ use crate::data::paging::{Pager, ROWS_MAX, with_filled};
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
 
-/// `GET /v1/audit`.
-#[derive(Deserialize)]
-struct Log {
-    entries: Vec<Entry>,
-    next: Option<String>,
-    unreachable: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct Entry {
-    at: String,
-    region: String,
-    who: String,
-    action: String,
-    target: Option<String>,
-    outcome: String,
-}
-
 #[derive(Template)]
 #[template(path = "security/audit.html")]
 struct Audit {
     regions: Vec<Choice>,
-    entries: Vec<Entry>,
+    entries: Vec<AuditEntryBody>,
     unreachable: String,
     pager: Pager,
     command: Command,
@@ -45,7 +27,8 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let region = cx.param("region").unwrap_or_default();
     let limit = ROWS_MAX.to_string();
     let query = [("cursor", cursor.unwrap_or_default()), ("limit", &limit), ("region", region)];
-    let Log { entries, next, unreachable } = cx.get(&with_filled("/v1/audit", &query)).await?;
+    let AuditBody { entries, next, unreachable } =
+        cx.get(&with_filled("/v1/audit", &query)).await?;
     let page = Audit {
         regions: choices(cx.members().await?, region),
         entries,

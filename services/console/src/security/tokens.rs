@@ -3,8 +3,8 @@
 //! A secret appears only in the answer to the form that created it.
 
 use askama::Template;
-use serde::Deserialize;
 use serde_json::{Value, json};
+use tombolo_bodies::tokens::{NewTokenBody, TokenBody, TokensBody};
 use tombolo_replication::access::Scope;
 
 use crate::backend::AdminCall;
@@ -19,32 +19,11 @@ const TOKENS: &str = "/v1/tokens";
 /// The optional fields that hold a number.
 const NUMBERS: [&str; 3] = ["expires_in_s", "requests_per_s_max", "connections_max"];
 
-/// `GET /v1/tokens`.
-#[derive(Deserialize)]
-struct Tokens {
-    tokens: Vec<Token>,
-}
-
-#[derive(Deserialize)]
-struct Token {
-    id: String,
-    name: String,
-    scopes: Vec<String>,
-    tables: Option<Vec<String>>,
-    key_prefix: Option<String>,
-    created_at: String,
-    created_in: String,
-    expires_at: Option<String>,
-    expired: bool,
-    requests_per_s_max: Option<u64>,
-    connections_max: Option<u64>,
-}
-
 #[derive(Template)]
 #[template(path = "security/tokens.html")]
 struct List<'a> {
     cx: &'a Context,
-    page: Paged<Token>,
+    page: Paged<TokenBody>,
     command: Command,
 }
 
@@ -55,40 +34,37 @@ struct Creation<'a> {
     command: Command,
 }
 
-/// The answer to `POST /v1/tokens`.
-#[derive(Deserialize, Template)]
+#[derive(Template)]
 #[template(path = "security/token_created.html")]
 struct Created {
-    id: String,
-    token: String,
+    new: NewTokenBody,
 }
 
 #[derive(Template)]
 #[template(path = "security/token_revoke.html")]
 struct Revocation<'a> {
     cx: &'a Context,
-    token: Token,
+    token: TokenBody,
     command: Command,
 }
 
-impl Token {
-    /// The token that the request's `id` names.
-    async fn requested(cx: &Context) -> Result<Self, Error> {
-        let id = cx.required("id")?;
-        let Tokens { tokens } = cx.get(TOKENS).await?;
-        let token = tokens.into_iter().find(|token| token.id == id);
-        token.ok_or_else(|| Error::Input(format!("Token “{id}” not found. It may be revoked.")))
-    }
+/// The token that the request's `id` names.
+async fn requested(cx: &Context) -> Result<TokenBody, Error> {
+    let id = cx.required("id")?;
+    let TokensBody { tokens } = cx.get(TOKENS).await?;
+    let token = tokens.into_iter().find(|token| token.id == id);
+    token.ok_or_else(|| Error::Input(format!("Token “{id}” not found. It may be revoked.")))
+}
 
-    fn revoke_link(&self) -> String {
-        url::with_query("tokens/revoke", &[("id", &self.id)])
-    }
+fn revoke_link(token: &TokenBody) -> String {
+    url::with_query("tokens/revoke", &[("id", &token.id)])
+}
 
-    fn limits(&self) -> Vec<String> {
-        let requests = self.requests_per_s_max.map(|max| format::counted(max, "request") + "/s");
-        let connections = self.connections_max.map(|max| format::counted(max, "connection"));
-        requests.into_iter().chain(connections).collect()
-    }
+fn limits(token: &TokenBody) -> Vec<String> {
+    let requests =
+        token.requests_per_s_max.map(|max| format::counted(max.into(), "request") + "/s");
+    let connections = token.connections_max.map(|max| format::counted(max.into(), "connection"));
+    requests.into_iter().chain(connections).collect()
 }
 
 impl Creation<'_> {
@@ -112,7 +88,7 @@ impl Creation<'_> {
 }
 
 pub(super) async fn list(cx: &Context) -> PageResult {
-    let Tokens { tokens } = cx.get(TOKENS).await?;
+    let TokensBody { tokens } = cx.get(TOKENS).await?;
     let page = paging::slice(tokens, cx.filled("cursor"), "tokens")?;
     Rendered::page(
         NavSection::Tokens,
@@ -127,7 +103,9 @@ pub(super) fn create_form(cx: &Context) -> PageResult {
 
 pub(super) async fn create(cx: &Context) -> PageResult {
     match async { cx.send(AdminCall::new("POST", TOKENS).json(&body(cx)?)).await }.await {
-        Ok(reply) => Rendered::page(NavSection::Tokens, "New token", &reply.json::<Created>()?),
+        Ok(reply) => {
+            Rendered::page(NavSection::Tokens, "New token", &Created { new: reply.json()? })
+        }
         Err(error) => Rendered::refused(create_form(cx), error),
     }
 }
@@ -176,14 +154,14 @@ pub(super) fn create_command(cx: &Context) -> Command {
 }
 
 pub(super) async fn revoke_form(cx: &Context) -> PageResult {
-    let token = Token::requested(cx).await?;
+    let token = requested(cx).await?;
     let command = cx.command(&["tokens", "revoke"]).arg(&token.id);
     let title = format!("Revoke {}", token.name);
     Rendered::page(NavSection::Tokens, title, &Revocation { cx, token, command })
 }
 
 pub(super) async fn revoke(cx: &Context) -> PageResult {
-    let Token { id, name, .. } = Token::requested(cx).await?;
+    let TokenBody { id, name, .. } = requested(cx).await?;
     let revoked = async {
         cx.confirmed(name.trim())?;
         cx.send(AdminCall::new("DELETE", format!("{TOKENS}/{}", url::encode(&id)))).await

@@ -69,7 +69,7 @@ fn a_member_that_stays_away_has_an_alarm_beside_that_of_its_link() {
         mock.edit(OWN, "capacity", |it| {
             it["held"] = json!({
                 "members": ["eu-west"], "since_s": 600, "uncollected_items": 9, "resource": "disk",
-                "full_in_s": 28_800,
+                "resources": ["disk"], "full_in_s": 28_800,
             });
         });
         let page = mock.page("/console").await;

@@ -67,8 +67,7 @@ fn a_full_disk_explains_its_own_lag_and_no_other() {
 fn a_function_that_fails_in_two_tables_is_one_alarm_and_marks_both() {
     run(async {
         let mock = Mock::healthy();
-        let failure =
-            |table| json!({"table": table, "function": "f", "version": 1, "key": "k", "error": ""});
+        let failure = |table| json!({"table": table, "count": 1, "function": "f", "version": 1, "key": "k", "error": ""});
         mock.edit(OWN, "region", |it| {
             it["resolver_failures"] = json!(["accounts", "users"].map(failure));
         });

@@ -14,7 +14,7 @@ fn cluster() -> Arc<Mock> {
     let table = json!({
         "name": "users", "type": "document", "resolver": "merge", "consistency": "eventual",
         "regions": [OWN], "ttl_ms": 60_000, "fields": {MARKUP: {"type": "counter"}},
-        "indexes": {"by": {"fields": [MARKUP, "/n"]}},
+        "id": "", "indexes": {"by": {"fields": [MARKUP, "/n"]}},
         "strategy": {"mode": "leader_follower", "home": OWN, "acks": "async", "group": "shop"},
     });
     let item = json!({
@@ -35,7 +35,10 @@ fn cluster() -> Arc<Mock> {
         ("tables/users/indexes", json!({"indexes": [index]})),
         ("tables/users/indexes/by", json!({"items": [item], "next": "on"})),
         ("tables/users/item", item),
-        ("tables/users/item/history", json!({"version": "v", "writes": [write], "conflicts": []})),
+        (
+            "tables/users/item/history",
+            json!({"key": "k", "version": "v", "writes": [write], "conflicts": []}),
+        ),
         ("conflicts", json!({"conflicts": [conflict]})),
     ] {
         mock.edit(OWN, name, |it| *it = body);

@@ -17,7 +17,7 @@ fn cluster() -> Arc<Mock> {
         "version": "v", "written_at": SINCE, "written_in": OWN,
     });
     mock.edit(OWN, "tables/users/item", |it| *it = item);
-    let history = json!({"version": "v", "writes": [], "conflicts": []});
+    let history = json!({"key": "k", "version": "v", "writes": [], "conflicts": []});
     mock.edit(OWN, "tables/users/item/history", |it| *it = history);
     mock
 }

@@ -53,7 +53,7 @@ fn picked_fields_need_the_previewed_version_and_a_new_deadline() {
     run(async {
         let mock = Mock::healthy();
         let side = |n| json!({"value": {"a": n, "b": n}, "region": OWN, "written_at": SINCE});
-        let history = json!({"version": "v2", "writes": [], "conflicts": [{
+        let history = json!({"key": "k", "version": "v2", "writes": [], "conflicts": [{
             "id": "1", "table": "users", "key": "k", "path": "", "state": "open",
             "resolver": "last_write_wins", "reason": "", "kept": side(1), "lost": side(2),
         }]});

@@ -19,7 +19,10 @@ fn cluster(grant: &Grant) -> Arc<Mock> {
         "id": "1", "table": "users", "key": "k", "path": "", "state": "open",
         "resolver": "last_write_wins", "reason": "concurrent", "kept": side, "lost": side,
     });
-    let home = json!({"home": OWN, "epoch": 1, "state": "", "deposed": [], "stranded": []});
+    let home = json!({
+        "table": "t", "home": OWN, "epoch": 1, "state": "", "deposed": [], "stranded": [],
+        "dry_run": false, "stranded_complete": true,
+    });
     let function = json!({"name": "f", "version": 1, "source": "", "tables": []});
     let mut resources = json!({
         "conflicts": {"conflicts": [conflict]},
@@ -35,7 +38,7 @@ fn cluster(grant: &Grant) -> Arc<Mock> {
         resources[format!("tables/{table}/items")] = json!({"items": [item]});
         resources[format!("tables/{table}/item")] = item.clone();
         resources[format!("tables/{table}/item/history")] =
-            json!({"version": "v", "writes": [], "conflicts": [conflict]});
+            json!({"key": "k", "version": "v", "writes": [], "conflicts": [conflict]});
     }
     let index = json!({"name": "i", "fields": ["/a"], "state": "ready"});
     resources["tables/users/indexes"] = json!({"indexes": [index]});
@@ -50,7 +53,7 @@ fn cluster(grant: &Grant) -> Arc<Mock> {
         it["deficits"] =
             json!({"count": 1, "items": [{"table": "users", "key": "k", "amount": 1}]});
         it["resolver_failures"] =
-            json!([{"table": "accounts", "function": "f", "version": 1, "key": "k", "error": ""}]);
+            json!([{"table": "accounts", "count": 1, "function": "f", "version": 1, "key": "k", "error": ""}]);
     });
     mock.set_link(OWN, "eu-west", "paused", "paused here");
     mock.set_link(OWN, "ap-southeast", "down", "silence");

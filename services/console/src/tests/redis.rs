@@ -16,7 +16,7 @@ fn a_binary_redis_value_is_labelled_and_not_offered_as_text_to_save() {
             "version": "v", "written_at": SINCE, "written_in": OWN,
         });
         mock.edit(OWN, "tables/users/item", |it| *it = item);
-        let history = json!({"version": "v", "writes": [], "conflicts": []});
+        let history = json!({"key": "k", "version": "v", "writes": [], "conflicts": []});
         mock.edit(OWN, "tables/users/item/history", |it| *it = history);
         let page = mock.page("/console/items/item?table=users&key=k").await;
         assert_has(&page, &["string, base64", "Use a Redis client", "></textarea>"]);

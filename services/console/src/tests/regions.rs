@@ -69,7 +69,7 @@ fn the_overview_shows_resources_beside_their_bounds_and_links_only_to_http() {
 fn events_stay_text_and_their_filter_lasts_across_pages() {
     run(async {
         let mock = Mock::healthy();
-        let event = json!({"at": SINCE, "region": OWN, "kind": "link", "severity": "info", "message": "<gone>"});
+        let event = json!({"id": "1", "at": SINCE, "region": OWN, "kind": "link", "severity": "info", "message": "<gone>"});
         let gap = json!({"region": "eu-west", "reason": "it is away"});
         mock.edit(OWN, "events", |it| {
             *it = json!({"events": [event], "next": "n", "unreachable": [gap]});

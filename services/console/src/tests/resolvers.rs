@@ -113,7 +113,7 @@ fn a_history_names_the_version_the_inputs_and_the_error() {
         let mock = cluster();
         let write = json!({"path": "", "value": 1, "change": "", "region": OWN, "written_at": SINCE, "stands": true});
         let resolution = json!({"function": "f", "version": 3, "error": MARKUP});
-        let history = json!({"version": "v", "writes": [write, write], "conflicts": [], "resolution": resolution});
+        let history = json!({"key": "k", "version": "v", "writes": [write, write], "conflicts": [], "resolution": resolution});
         let item = json!({"key": "k", "version": "v", "written_at": SINCE, "written_in": OWN});
         mock.edit(OWN, "tables/users/item", |it| *it = item);
         mock.edit(OWN, "tables/users/item/history", |it| *it = history);
@@ -128,7 +128,7 @@ fn a_history_names_the_version_the_inputs_and_the_error() {
 fn the_failures_of_a_table_are_one_alarm_with_cause_and_remedy() {
     run(async {
         let mock = cluster();
-        let failure = |key| json!({"table": "accounts", "function": "f", "version": 3, "key": key, "error": MARKUP});
+        let failure = |key| json!({"table": "accounts", "count": 1, "function": "f", "version": 3, "key": key, "error": MARKUP});
         for region in REGIONS {
             mock.edit(region, "region", |it| {
                 it["resolver_failures"] = json!([failure("a"), failure("b")]);

@@ -73,7 +73,7 @@ fn the_audit_log_has_pages_and_names_unreachable_regions() {
     run(async {
         let mock = Mock::healthy();
         let entry = json!({
-            "at": SINCE, "region": OWN, "who": "<i>", "action": "login", "target": "<i>",
+            "id": "1", "at": SINCE, "region": OWN, "who": "<i>", "action": "login", "target": "<i>",
             "outcome": "forbidden",
         });
         let log = json!({"entries": [entry], "next": "c2", "unreachable": ["eu-west"]});

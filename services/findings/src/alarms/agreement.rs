@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use tombolo_bodies::members::AgreementBody;
+
 use crate::cause::Fault;
 use crate::finding::{Action, Finding, Remedy};
 use crate::format;
-use crate::report::Agreement;
 use crate::status::ClusterStatus;
 
 pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
@@ -24,7 +25,7 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
     alarms
 }
 
-fn of_missing_leader(status: &ClusterStatus, agreement: &Agreement) -> Finding {
+fn of_missing_leader(status: &ClusterStatus, agreement: &AgreementBody) -> Finding {
     let silent: Vec<_> =
         agreement.voters.iter().filter(|voter| agreement.is_silent(voter)).cloned().collect();
     let problem = "the agreement has no leader, so tables, members and homes cannot change";
@@ -71,7 +72,7 @@ fn of_witness(witness: &str) -> Finding {
     }
 }
 
-fn of_releases(status: &ClusterStatus, agreement: &Agreement) -> Option<Finding> {
+fn of_releases(status: &ClusterStatus, agreement: &AgreementBody) -> Option<Finding> {
     let versions = status.current().map(|(report, region)| (&*report.name, &*region.version));
     let problem = match format::difference(versions) {
         Some(versions) => format!("the releases differ: {versions}"),

@@ -6,10 +6,17 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tombolo_bodies::capacity::{
+    CapacityBody, CapacityLevel, CapacityResourceBody, HeldCollectionBody, RefusalsBody,
+};
+use tombolo_bodies::members::AgreementBody;
+use tombolo_bodies::region::FeedBody;
+
+use crate::capacity::{DISK, MEMORY, of_disk};
 use crate::cause::Fault;
+use crate::figures::CapacityFigures;
 use crate::finding::{Action, Finding, Remedy, Severity};
 use crate::format;
-use crate::report::{Agreement, Capacity, DISK, Feed, Held, Level, MEMORY, Refusals, Resource};
 use crate::status::ClusterStatus;
 
 /// Fewer refusals raise no alarm, whatever their share.
@@ -27,7 +34,7 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
     let mut alarms = Vec::new();
     for (report, region) in status.current() {
         let name = &report.name;
-        alarms.extend(region.feed.as_ref().and_then(|feed| of_feed(name, feed)));
+        alarms.extend(of_feed(name, &region.feed));
         let Some(capacity) = report.current_capacity() else { continue };
         for resource in &capacity.resources {
             // A full disk has its own alarm.
@@ -35,7 +42,7 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
                 alarms.extend(of_resource(name, resource));
             }
         }
-        alarms.extend(capacity.refusals.as_ref().and_then(|refusals| of_refusals(name, refusals)));
+        alarms.extend(of_refusals(name, &capacity.refusals));
     }
     alarms.extend(of_absences(status));
     alarms
@@ -43,21 +50,21 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
 
 /// Returns the finding for a nearly full disk that no running region reports.
 pub fn low_space(name: &str, free_bytes: u64, total_bytes: u64) -> Option<Finding> {
-    of_resource(name, &Resource::disk(free_bytes, total_bytes))
+    of_resource(name, &of_disk(free_bytes, total_bytes))
 }
 
-fn of_resource(name: &str, resource: &Resource) -> Option<Finding> {
+fn of_resource(name: &str, resource: &CapacityResourceBody) -> Option<Finding> {
     let severity = match resource.level {
-        Level::Ok => return None,
-        Level::Warning => Severity::Warning,
-        Level::Critical => Severity::Error,
+        CapacityLevel::Ok => return None,
+        CapacityLevel::Warning => Severity::Warning,
+        CapacityLevel::Critical => Severity::Error,
     };
     let check = match resource.name.as_str() {
         DISK => "space",
         MEMORY => "memory",
         _ => "capacity",
     };
-    let Resource { description, remedy, .. } = resource;
+    let CapacityResourceBody { description, remedy, .. } = resource;
     let percent = resource.percent();
     let outlook = match resource.full_in_s {
         Some(left_s @ 1..) => format!("; at this rate it is full in {}", period(left_s)),
@@ -80,8 +87,8 @@ fn of_resource(name: &str, resource: &Resource) -> Option<Finding> {
     })
 }
 
-fn of_refusals(name: &str, refusals: &Refusals) -> Option<Finding> {
-    let Refusals { window_s, requests, refused, refusing_s, codes } = refusals;
+fn of_refusals(name: &str, refusals: &RefusalsBody) -> Option<Finding> {
+    let RefusalsBody { window_s, requests, refused, refusing_s, codes } = refusals;
     if *refusing_s < REFUSALS_LASTING_S {
         return None;
     }
@@ -135,9 +142,14 @@ fn of_absences(status: &ClusterStatus) -> Vec<Finding> {
     soonest.map(|(name, capacity, held)| of_absence(status, name, capacity, held)).collect()
 }
 
-fn of_absence(status: &ClusterStatus, name: &str, capacity: &Capacity, held: &Held) -> Finding {
+fn of_absence(
+    status: &ClusterStatus,
+    name: &str,
+    capacity: &CapacityBody,
+    held: &HeldCollectionBody,
+) -> Finding {
     let absent = format::list(&held.members);
-    let resource = held.resource.as_deref().unwrap_or(DISK);
+    let resource = &held.resource;
     let growing = capacity.resource(resource).map_or(resource, |known| &known.description);
     let outlook = match held.full_in_s {
         Some(0) => format!("{name} has reached its limit for {growing}"),
@@ -155,7 +167,7 @@ fn of_absence(status: &ClusterStatus, name: &str, capacity: &Capacity, held: &He
     // If a majority seems absent, the fault is likely here. A paused or copying member is not lost.
     let is_minority = held.members.len() * 2 <= status.reports.len();
     // A removal needs a leader. `--lost` would form one, and split a cluster that is only cut.
-    let lacks_leader = status.agreement().is_some_and(Agreement::lacks_leader);
+    let lacks_leader = status.agreement().is_some_and(AgreementBody::lacks_leader);
     let can_remove = is_minority && !lacks_leader;
     let removable = held.members.iter().filter(|member| can_remove && status.is_lost(member));
     let condition = if lacks_leader { " The agreement must have a leader first." } else { "" };
@@ -182,7 +194,7 @@ fn of_absence(status: &ClusterStatus, name: &str, capacity: &Capacity, held: &He
     }
 }
 
-fn of_feed(name: &str, feed: &Feed) -> Option<Finding> {
+fn of_feed(name: &str, feed: &FeedBody) -> Option<Finding> {
     if !feed.is_cut_short || feed.reach_s >= feed.retention_s.div_ceil(REACH_DIVISOR) {
         return None;
     }

@@ -5,25 +5,30 @@
 
 use std::collections::BTreeSet;
 
+use tombolo_bodies::links::LinkBody;
+use tombolo_bodies::members::AgreementBody;
+use tombolo_bodies::region::RegionBody;
+use tombolo_bodies::tables::{StrategyBody, TableBody};
+
 use crate::cause::Fault;
 use crate::finding::{Action, Finding, Remedy};
 use crate::format;
 use crate::impact;
-use crate::report::{Agreement, Link, Region, Strategy, Table};
 use crate::status::ClusterStatus;
 
 /// An alarm offers a command for each of this many tables.
 const TABLES_OFFERED: usize = 3;
 
-pub(super) fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let mut alarms = Vec::new();
     if let Some(agreement) = status.agreement() {
-        let is_lost = |link: &&Link| agreement.is_silent(&link.peer) && status.is_lost(&link.peer);
+        let is_lost =
+            |link: &&LinkBody| agreement.is_silent(&link.peer) && status.is_lost(&link.peer);
         let lost: Vec<_> = status.own_links().iter().filter(is_lost).collect();
         alarms.extend(lost.iter().filter_map(|link| of_lost_home(status, &link.peer, tables)));
         alarms.extend(of_lost_followers(status, &lost, tables));
     }
-    if status.agreement().is_some_and(Agreement::lacks_leader) {
+    if status.agreement().is_some_and(AgreementBody::lacks_leader) {
         for alarm in &mut alarms {
             alarm.remedies.clear();
             alarm.advice += " That needs a Raft leader, so mend the agreement first.";
@@ -33,7 +38,7 @@ pub(super) fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
     alarms
 }
 
-fn of_lost_home(status: &ClusterStatus, home: &str, tables: &[Table]) -> Option<Finding> {
+fn of_lost_home(status: &ClusterStatus, home: &str, tables: &[TableBody]) -> Option<Finding> {
     let homed: Vec<_> = tables.iter().filter(|table| table.home() == Some(home)).collect();
     if homed.is_empty() {
         return None;
@@ -68,21 +73,27 @@ fn of_lost_home(status: &ClusterStatus, home: &str, tables: &[Table]) -> Option<
     })
 }
 
-fn is_fit(region: &Region) -> bool {
+fn is_fit(region: &RegionBody) -> bool {
     region.is_member && !region.catching_up && region.impairment.is_none()
 }
 
 /// Returns true if the regions that are left may all lack an acknowledged write (`docs/reference/failover.md`).
-fn needs_force(status: &ClusterStatus, table: &Table) -> bool {
-    let Strategy::LeaderFollower { acks, followers, .. } = &table.strategy else { return false };
+fn needs_force(status: &ClusterStatus, table: &TableBody) -> bool {
+    let StrategyBody::LeaderFollower { acks, followers, .. } = &table.strategy else {
+        return false;
+    };
     let absent = status.reports.iter().filter(|report| !status.reaches(&report.name)).count();
     acks == "semi_sync" && absent > followers.unwrap_or(1)
 }
 
 /// The alarm for tables whose home waits for the peers of the `lost` links.
-fn of_lost_followers(status: &ClusterStatus, lost: &[&Link], tables: &[Table]) -> Option<Finding> {
+fn of_lost_followers(
+    status: &ClusterStatus,
+    lost: &[&LinkBody],
+    tables: &[TableBody],
+) -> Option<Finding> {
     let failing = impact::failing(&impact::effects(status, lost.first()?, tables));
-    let is_blocked = |table: &&Table| {
+    let is_blocked = |table: &&TableBody| {
         failing.contains(&table.name) && table.home().is_some_and(|home| status.reaches(home))
     };
     let blocked: Vec<_> = tables.iter().filter(is_blocked).collect();
@@ -110,7 +121,7 @@ fn of_lost_followers(status: &ClusterStatus, lost: &[&Link], tables: &[Table]) -
     })
 }
 
-fn failover(status: &ClusterStatus, table: &Table, to: &str, kind: &'static str) -> Remedy {
+fn failover(status: &ClusterStatus, table: &TableBody, to: &str, kind: &'static str) -> Remedy {
     let command = status.command(&["failover"]).arg(&table.name).option("--to", to);
     Remedy {
         action: Action::FailOver { table: table.name.clone(), to: to.to_owned(), kind },
@@ -118,8 +129,8 @@ fn failover(status: &ClusterStatus, table: &Table, to: &str, kind: &'static str)
     }
 }
 
-fn of_copies(tables: &[Table], members: usize) -> Option<Finding> {
-    let degraded: Vec<_> = tables.iter().filter(|table| table.is_degraded(members)).collect();
+fn of_copies(tables: &[TableBody], members: usize) -> Option<Finding> {
+    let degraded: Vec<_> = tables.iter().filter(|table| is_degraded(table, members)).collect();
     if degraded.is_empty() {
         return None;
     }
@@ -140,7 +151,17 @@ fn of_copies(tables: &[Table], members: usize) -> Option<Finding> {
     })
 }
 
-fn names(tables: &[&Table]) -> String {
+fn names(tables: &[&TableBody]) -> String {
     let names: Vec<_> = tables.iter().map(|table| table.name.as_str()).collect();
     format::abridge(&names)
+}
+
+/// Returns true if writes have fewer copies than usual, because regions are deposed.
+fn is_degraded(table: &TableBody, members: usize) -> bool {
+    let StrategyBody::LeaderFollower { acks, followers, .. } = &table.strategy else {
+        return false;
+    };
+    let all = members.saturating_sub(1);
+    let usual = if acks == "sync" { all } else { followers.unwrap_or(0).min(all) };
+    all.saturating_sub(table.deposed.len()) < usual
 }

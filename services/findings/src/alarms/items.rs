@@ -4,9 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tombolo_bodies::region::{DeficitBody, DeficitsBody};
+use tombolo_bodies::resolvers::ResolverFailureBody;
+
 use crate::finding::{Action, Finding, Remedy};
 use crate::format;
-use crate::report::{Deficit, Deficits, ResolverFailure};
 use crate::status::ClusterStatus;
 
 /// The deficits that an alarm names.
@@ -24,8 +26,8 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
     deficits.into_iter().chain(failures.values().map(|it| of_failures(status, it))).collect()
 }
 
-fn of_deficits(status: &ClusterStatus, Deficits { count, items }: &Deficits) -> Finding {
-    let remedy = |Deficit { table, key, amount }: &Deficit| Remedy {
+fn of_deficits(status: &ClusterStatus, DeficitsBody { count, items }: &DeficitsBody) -> Finding {
+    let remedy = |DeficitBody { table, key, amount }: &DeficitBody| Remedy {
         action: Action::Increment { table: table.clone(), key: key.clone() },
         command: status
             .command(&["patch"])
@@ -33,11 +35,11 @@ fn of_deficits(status: &ClusterStatus, Deficits { count, items }: &Deficits) -> 
             .arg(key)
             .arg(format!(r#"{{"increment":{amount}}}"#)),
     };
-    let lack = |Deficit { table, key, amount }: &Deficit| {
+    let lack = |DeficitBody { table, key, amount }: &DeficitBody| {
         format!("; key {} in {table} lacks {}", format::key(key), format::count(*amount))
     };
     let lacks: String = items.iter().take(NAMED).map(lack).collect();
-    let counters = format::counted(*count, "bounded counter");
+    let counters = format::counted(*count as u64, "bounded counter");
     let title = match count {
         1 => format!("{counters} is below its floor"),
         _ => format!("{counters} are below their floors"),
@@ -61,8 +63,8 @@ fn of_deficits(status: &ClusterStatus, Deficits { count, items }: &Deficits) -> 
 }
 
 /// The alarm for the `failures` of one function, which are not empty.
-fn of_failures(status: &ClusterStatus, failures: &[&ResolverFailure]) -> Finding {
-    let ResolverFailure { table, function, version, key, error } = failures[0];
+fn of_failures(status: &ClusterStatus, failures: &[&ResolverFailureBody]) -> Finding {
+    let ResolverFailureBody { table, function, version, key, error, .. } = failures[0];
     let items: BTreeSet<_> = failures.iter().map(|it| (&it.table, &it.key)).collect();
     let problem = format!(
         "the function {function} fails for at least {}; key {} in {table}: {error}",

@@ -3,25 +3,28 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tombolo_bodies::links::{LinkBody, LinkState};
+use tombolo_bodies::tables::TableBody;
+
 use crate::cause::Fault;
+use crate::figures::LinkFigures;
 use crate::finding::{Action, Finding, Remedy, Severity};
 use crate::format;
 use crate::impact;
-use crate::report::{Link, State, Table};
 use crate::status::{ClusterStatus, Report};
 
 /// The lag from which a link raises an alarm. Shorter ones pass by themselves.
 const LAG_REPORTED_MS: u64 = 10_000;
 
-pub(super) fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let mut alarms = Vec::from_iter(of_isolation(status));
     let mut reported = BTreeSet::new();
     // This region's own links come first.
     for (from, link) in status.links() {
         let peer = link.peer.as_str();
         let is_slightly_late =
-            link.state == State::Lagging && link.inbound_lag_ms < LAG_REPORTED_MS;
-        if link.state == State::Up || is_slightly_late {
+            link.state() == LinkState::Lagging && link.inbound_lag_ms < LAG_REPORTED_MS;
+        if link.state() == LinkState::Up || is_slightly_late {
             alarms.extend(of_breakers(from, link));
         } else if reported.insert((from.min(peer), from.max(peer))) {
             if from == status.own {
@@ -58,15 +61,15 @@ fn of_isolation(status: &ClusterStatus) -> Option<Finding> {
 }
 
 /// Returns true if a peer's report on `link` adds to this region's own, more recent knowledge.
-fn is_news(status: &ClusterStatus, link: &Link) -> bool {
+fn is_news(status: &ClusterStatus, link: &LinkBody) -> bool {
     match link.effective_state() {
-        State::Down | State::Paused if link.peer == status.own => false,
-        State::Down => status.reaches(&link.peer),
+        LinkState::Down | LinkState::Paused if link.peer == status.own => false,
+        LinkState::Down => status.reaches(&link.peer),
         _ => true,
     }
 }
 
-fn of_own_link(status: &ClusterStatus, link: &Link, tables: &[Table]) -> Finding {
+fn of_own_link(status: &ClusterStatus, link: &LinkBody, tables: &[TableBody]) -> Finding {
     let mut alarm = describe(status, &status.own, link);
     alarm.effects = impact::effects(status, link, tables);
     alarm.failing = impact::failing(&alarm.effects);
@@ -84,7 +87,7 @@ fn of_own_link(status: &ClusterStatus, link: &Link, tables: &[Table]) -> Finding
     alarm
 }
 
-fn of_other_link(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
+fn of_other_link(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
     let peer = &link.peer;
     let effect = if link.is_connected() {
         format!(
@@ -101,13 +104,13 @@ fn of_other_link(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
 }
 
 /// The parts of an alarm that are the same for every region's links.
-fn describe(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
+fn describe(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
     let peer = link.peer.as_str();
     let alarm = match link.effective_state() {
-        State::Paused => of_pause(status, from, link),
-        State::Down if status.is_lost(peer) && !link.can_dial() => of_loss(status, link),
-        State::Down => of_cut(status, from, link),
-        State::NeedsSnapshot => Finding {
+        LinkState::Paused => of_pause(status, from, link),
+        LinkState::Down if status.is_lost(peer) && !link.can_dial() => of_loss(status, link),
+        LinkState::Down => of_cut(status, from, link),
+        LinkState::NeedsSnapshot => Finding {
             title: format!("{} needs a snapshot from {from}", with_city(status, peer)),
             ..Finding::warning(
                 "replication",
@@ -115,7 +118,7 @@ fn describe(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
                 "It copies a snapshot once it is connected; see docs/alerts/peer-needs-snapshot.md.",
             )
         },
-        State::Up | State::Lagging => {
+        LinkState::Up | LinkState::Lagging => {
             let lag = format::period(Duration::from_millis(link.inbound_lag_ms));
             let advice = format!(
                 "Check the load and the disk of {from}, and the bandwidth between the two; see \
@@ -138,7 +141,7 @@ fn describe(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
     }
 }
 
-fn of_pause(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
+fn of_pause(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
     let peer = link.peer.as_str();
     let at = if link.is_paused_here() { from } else { peer };
     let other = if link.is_paused_here() { peer } else { from };
@@ -157,7 +160,7 @@ fn of_pause(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
 }
 
 /// The alarm for the peer of this region's `link`, which no region is known to reach.
-fn of_loss(status: &ClusterStatus, link: &Link) -> Finding {
+fn of_loss(status: &ClusterStatus, link: &LinkBody) -> Finding {
     let peer = &link.peer;
     let others = status.other_links_to(peer);
     let title = if others.is_empty() {
@@ -177,7 +180,7 @@ fn of_loss(status: &ClusterStatus, link: &Link) -> Finding {
 }
 
 /// The alarm for a link that is down in one direction or in both. Only the dialling end knows the cause.
-fn of_cut(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
+fn of_cut(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
     let peer = link.peer.as_str();
     let back = status.link(peer, from).filter(|back| back.is_down());
     let there = cause(status, from, link);
@@ -216,9 +219,9 @@ fn of_cut(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
 }
 
 /// Returns the address that `from` dials and the reason of the failure, to end a sentence.
-fn cause(status: &ClusterStatus, from: &str, link: &Link) -> String {
-    let reason = match link.state {
-        State::NeedsSnapshot => "no answer, and it will need a snapshot",
+fn cause(status: &ClusterStatus, from: &str, link: &LinkBody) -> String {
+    let reason = match link.state() {
+        LinkState::NeedsSnapshot => "no answer, and it will need a snapshot",
         _ => link.reason.as_deref().unwrap_or("no answer"),
     };
     let members = status.report(from).and_then(|report| report.members.as_ref());
@@ -234,9 +237,9 @@ fn with_city(status: &ClusterStatus, region: &str) -> String {
 }
 
 /// The backlog in both directions, one line each.
-fn waiting(status: &ClusterStatus, from: &str, link: &Link) -> String {
+fn waiting(status: &ClusterStatus, from: &str, link: &LinkBody) -> String {
     let peer = &link.peer;
-    let unacknowledged = |from: &str, link: &Link| match link.outbound_pending_changes {
+    let unacknowledged = |from: &str, link: &LinkBody| match link.outbound_pending_changes {
         0 => format!("{} has acknowledged every change of {from}.", link.peer),
         _ => format!("{} of {from}, not yet acknowledged by {}.", link.pending(), link.peer),
     };
@@ -254,7 +257,7 @@ fn waiting(status: &ClusterStatus, from: &str, link: &Link) -> String {
 }
 
 /// An alarm if changes flow over `link` but requests do not.
-fn of_breakers(from: &str, link: &Link) -> Option<Finding> {
+fn of_breakers(from: &str, link: &LinkBody) -> Option<Finding> {
     let breaker = link.breakers.iter().find(|breaker| breaker.state != "closed")?;
     let peer = &link.peer;
     let open = format!("{} breaker from {from} to {peer} is open", breaker.path);

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use tombolo_bodies::region::RegionBody;
+use tombolo_bodies::tables::{StrategyBody, TableBody};
+
 use crate::cause::Fault;
 use crate::finding::Finding;
 use crate::format;
-use crate::report::{Region, Strategy, Table};
 use crate::status::ClusterStatus;
 
-pub(super) fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+pub(super) fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let mut alarms = Vec::new();
     for (report, region) in status.current() {
         let name = &report.name;
@@ -29,18 +31,18 @@ pub(super) fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
 }
 
 /// Returns true if no write to `table` succeeds without `region`.
-fn needs(table: &Table, region: &String) -> bool {
+fn needs(table: &TableBody, region: &String) -> bool {
     match &table.strategy {
-        Strategy::MultiLeader => false,
-        Strategy::LeaderFollower { home, acks, .. } => {
+        StrategyBody::MultiLeader | StrategyBody::Unknown(_) => false,
+        StrategyBody::LeaderFollower { home, acks, .. } => {
             home == region || acks == "sync" && !table.deposed.contains(region)
         }
-        Strategy::Quorum { n, w, .. } => w == n,
+        StrategyBody::Quorum { n, w, .. } => w == n,
     }
 }
 
 /// The faults under which a region takes no writes.
-fn stopping_writes(name: &str, region: &Region) -> Vec<Finding> {
+fn stopping_writes(name: &str, region: &RegionBody) -> Vec<Finding> {
     let mut alarms = Vec::new();
     if region.storage_full {
         alarms.push(Finding {

@@ -3,9 +3,10 @@
 use std::borrow::Borrow;
 use std::time::Duration;
 
+use tombolo_bodies::region::CertificateBody;
+
 use crate::finding::Finding;
 use crate::format;
-use crate::report::Certificate;
 use crate::status::Report;
 
 /// The notice of a region before 0.4.0, which reports none.
@@ -21,7 +22,8 @@ pub(super) fn alarms(report: &Report) -> Vec<Finding> {
     let security = &region.security;
     let certificate = match (&security.certificates[..], security.certificate_days_left) {
         ([], Some(days_left)) => {
-            let unnamed = Certificate { name: String::new(), days_left, notice_days: NOTICE_DAYS };
+            let unnamed =
+                CertificateBody { name: String::new(), days_left, notice_days: NOTICE_DAYS };
             expiring(&report.name, &[unnamed])
         }
         (certificates, _) => expiring(&report.name, certificates),
@@ -45,7 +47,7 @@ pub fn unprotected<T: Borrow<str>>(name: &str, listeners: &[T]) -> Option<Findin
 }
 
 /// Returns the finding for the first to expire of the `certificates` whose notice has begun.
-pub fn expiring(name: &str, certificates: &[Certificate]) -> Option<Finding> {
+pub fn expiring(name: &str, certificates: &[CertificateBody]) -> Option<Finding> {
     let due = certificates.iter().filter(|it| it.days_left < it.notice_days);
     let first = due.min_by(|one, other| one.days_left.total_cmp(&other.days_left))?;
     let time = format::period(Duration::try_from_secs_f64(first.days_left.abs() * 86_400.0).ok()?);

@@ -1,7 +1,9 @@
 //! The tables that a pause would stop, judged from both ends of the link.
 
+use tombolo_bodies::links::LinkBody;
+use tombolo_bodies::tables::TableBody;
+
 use super::{ImpactLevel, Reachability};
-use crate::report::{Link, Table};
 use crate::status::ClusterStatus;
 
 /// The effect that a pause would have.
@@ -15,9 +17,9 @@ pub struct PauseImpact<'a> {
 
 impl<'a> PauseImpact<'a> {
     /// Judges a pause of the link between two regions.
-    pub fn new(status: &ClusterStatus, [at, peer]: [&'a str; 2], tables: &'a [Table]) -> Self {
+    pub fn new(status: &ClusterStatus, [at, peer]: [&'a str; 2], tables: &'a [TableBody]) -> Self {
         let now = |one: &str, other: &str| {
-            status.link(one, other).or(status.link(other, one)).is_some_and(Link::is_connected)
+            status.link(one, other).or(status.link(other, one)).is_some_and(LinkBody::is_connected)
         };
         let paused = |one: &str, other: &str| {
             now(one, other) && ![(at, peer), (peer, at)].contains(&(one, other))
@@ -36,7 +38,7 @@ impl<'a> PauseImpact<'a> {
     }
 }
 
-fn fails(reach: &Reachability<'_>, table: &Table) -> bool {
+fn fails(reach: &Reachability<'_>, table: &TableBody) -> bool {
     reach.effect(&table.strategy, &table.deposed).0 == ImpactLevel::Failing
 }
 

@@ -1,9 +1,10 @@
 //! This check examines the nodes of a region in a database.
 
-use crate::finding::Finding;
-use crate::report::Region;
+use tombolo_bodies::region::RegionBody;
 
-pub(super) fn check(region: &str, described: &Region) -> Vec<Finding> {
+use crate::finding::Finding;
+
+pub(super) fn check(region: &str, described: &RegionBody) -> Vec<Finding> {
     let mut findings = Vec::new();
     let [holder, others @ ..] = described.database_nodes() else { return findings };
     let mut warn = |problem, remedy| findings.push(Finding::warning("nodes", problem, remedy));

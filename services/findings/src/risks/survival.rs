@@ -4,16 +4,18 @@
 //! definition would not mend that. Nor does it report that a lost disk takes its unshipped writes with it: every
 //! table without a write concern accepts that.
 
+use tombolo_bodies::links::LinkBody;
+use tombolo_bodies::tables::{StrategyBody, TableBody};
+
 use crate::finding::{Action, Finding, Remedy};
-use crate::report::{Link, Strategy, Table};
 use crate::status::ClusterStatus;
 
 /// The fewest voters of which a majority is left after a loss.
 const VOTERS_NEEDED: usize = 3;
 
-pub(super) fn check(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+pub(super) fn check(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let Some(agreement) = status.agreement() else { return Vec::new() };
-    if !status.own_links().iter().all(Link::is_connected) {
+    if !status.own_links().iter().all(LinkBody::is_connected) {
         return Vec::new();
     }
     let members = status.reports.len();
@@ -28,7 +30,7 @@ pub(super) fn check(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
     tables.iter().filter_map(|table| check_table(status, table, voters)).collect()
 }
 
-fn check_table(status: &ClusterStatus, table: &Table, voters: usize) -> Option<Finding> {
+fn check_table(status: &ClusterStatus, table: &TableBody, voters: usize) -> Option<Finding> {
     let name = &table.name;
     let risk = |effect: &str, advice: &str| {
         Finding::warning("tables", format!("table {name} {effect}"), advice)
@@ -39,15 +41,15 @@ fn check_table(status: &ClusterStatus, table: &Table, voters: usize) -> Option<F
         Finding { remedies: vec![Remedy { action, command }], ..risk }
     };
     Some(match &table.strategy {
-        Strategy::LeaderFollower { home, .. } if voters < VOTERS_NEEDED => risk(
+        StrategyBody::LeaderFollower { home, .. } if voters < VOTERS_NEEDED => risk(
             &format!("takes no writes if {home} is lost: one voter of two cannot fail it over"),
             "Add a witness or a third region; see docs/reference/agreement.md.",
         ),
-        Strategy::LeaderFollower { acks, .. } if acks == "sync" => {
+        StrategyBody::LeaderFollower { acks, .. } if acks == "sync" => {
             let effect = "takes no writes if a follower is lost: sync waits for all";
             altering(risk(effect, "Let it wait for fewer followers."), "--acks", "semi_sync")
         }
-        Strategy::LeaderFollower { home, acks, failover_after_ms: None, .. } => {
+        StrategyBody::LeaderFollower { home, acks, failover_after_ms: None, .. } => {
             let effect = format!("takes no writes if {home} is lost, until you fail it over");
             let risk = risk(&effect, "Let it fail over by itself.");
             if acks == "async" {
@@ -56,7 +58,7 @@ fn check_table(status: &ClusterStatus, table: &Table, voters: usize) -> Option<F
                 altering(risk, "--failover-after-ms", "1500")
             }
         }
-        Strategy::Quorum { n, w, r, .. } if w.max(r) >= n => {
+        StrategyBody::Quorum { n, w, r, .. } if w.max(r) >= n => {
             let effect =
                 format!("fails requests if any region is lost: w={w} and r={r} need all {n}");
             if *n > 2 {

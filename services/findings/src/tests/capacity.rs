@@ -107,7 +107,7 @@ fn waiting_for_c(mut cluster: Value) -> Finding {
     for (index, full_in_s) in [None, Some(28_800)].into_iter().enumerate() {
         let held = json!({
             "members": ["c"], "since_s": 4_000, "uncollected_items": 123_456, "resource": "journal",
-            "full_in_s": full_in_s,
+            "resources": ["journal"], "full_in_s": full_in_s,
         });
         cluster["regions"][index]["capacity"] =
             json!({"resources": [journal("ok", 1, None)], "held": held});

@@ -1,16 +1,16 @@
 //! The remedies for tables whose home or followers are lost.
 
 use serde_json::{Value, json};
+use tombolo_bodies::tables::TableBody;
 
 use super::{NAMES, findings, healthy, lose};
-use crate::report::Table;
 use crate::{Severity, by_cause};
 
-fn table(name: &str, home: &str, acks: &str) -> Table {
+fn table(name: &str, home: &str, acks: &str) -> TableBody {
     let followers = (acks == "semi_sync").then_some(1);
     let strategy =
         json!({"mode": "leader_follower", "home": home, "acks": acks, "followers": followers});
-    serde_json::from_value(json!({"name": name, "strategy": strategy})).unwrap()
+    super::table_with(name, &strategy)
 }
 
 fn without(names: &[&str], lost: &[&str]) -> Value {
@@ -22,7 +22,7 @@ fn without(names: &[&str], lost: &[&str]) -> Value {
 }
 
 /// Returns every command that the findings offer, without the address.
-fn commands(cluster: Value, tables: &[Table]) -> Vec<String> {
+fn commands(cluster: Value, tables: &[TableBody]) -> Vec<String> {
     let remedies = findings(cluster, tables).into_iter().flat_map(|finding| finding.remedies);
     remedies.map(|it| it.command.to_string().replace(" --admin-url http://a:2", "")).collect()
 }

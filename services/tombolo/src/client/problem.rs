@@ -3,7 +3,7 @@
 use core::fmt;
 use std::time::Duration;
 
-use serde::Deserialize;
+use tombolo_bodies::problem::ProblemBody;
 
 use crate::output::plain;
 
@@ -14,14 +14,7 @@ pub(crate) struct ProblemReply {
     pub(crate) text: Option<String>,
     /// The delay from the `Retry-After` header.
     pub(crate) retry_after: Option<Duration>,
-    details: Option<Box<Details>>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Details {
-    code: String,
-    detail: String,
-    outcome: String,
+    details: Option<Box<ProblemBody>>,
 }
 
 impl ProblemReply {
@@ -34,7 +27,7 @@ impl ProblemReply {
 
     /// The stable code, if a region answered.
     pub(crate) fn code(&self) -> Option<&str> {
-        self.details.as_deref().map(|details| details.code.as_str())
+        self.details.as_deref().map(|details| &*details.code)
     }
 
     /// Returns true if the change is made, although not all regions have confirmed it.
@@ -60,14 +53,14 @@ impl ProblemReply {
 /// Shows the detail, which stands alone, and then the code. The title would only repeat the detail.
 impl fmt::Display for ProblemReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(Details { code, detail, outcome }) = self.details.as_deref() else {
+        let Some(ProblemBody { code, detail, outcome, .. }) = self.details.as_deref() else {
             let status = self.status;
             return write!(
                 f,
                 "HTTP status {status} from a proxy or another server, not from a region"
             );
         };
-        let outcome = match outcome.as_str() {
+        let outcome = match outcome.as_ref() {
             "applied_locally" => "; the change is applied in this region",
             "unknown" if !detail.contains("outcome is unknown") => "; the outcome is unknown",
             _ => "",
@@ -83,7 +76,7 @@ mod tests {
     use super::*;
 
     fn problem(detail: &str, outcome: &str) -> String {
-        let body = json!({"title": "Title", "detail": detail, "code": "code", "outcome": outcome});
+        let body = json!({"status": 504, "title": "Title", "detail": detail, "code": "code", "outcome": outcome});
         ProblemReply::read(504, body.to_string().into_bytes()).to_string()
     }
 

@@ -1,6 +1,6 @@
 //! `tombolo audit` lists the audit log.
 
-use serde::Deserialize;
+use tombolo_bodies::audit::AuditEntryBody;
 use tombolo_server::logging::print_note;
 
 use super::CommandContext;
@@ -12,16 +12,6 @@ use crate::output::{Grid, plain};
 
 /// The number of entries per request.
 const PAGE_ITEMS: u64 = 1_000;
-
-#[derive(Deserialize)]
-struct Entry {
-    at: String,
-    region: String,
-    who: String,
-    action: String,
-    target: String,
-    outcome: String,
-}
 
 /// Prints entries as they arrive; with `-o json`, one per line.
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &AuditArgs) -> Result<(), CliError> {
@@ -39,7 +29,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &AuditArgs) -> Result<
                 url: "/v1/audit".to_owned(),
                 detail: error.to_string(),
             };
-            let Entry { at, region, who, action, target, outcome } =
+            let AuditEntryBody { at, region, who, action, target, outcome, .. } =
                 serde_json::from_str(entry.get()).map_err(invalid)?;
             grid.row([at, region, who, outcome, action, target].map(|cell| plain(&cell)));
         }

@@ -9,9 +9,9 @@ mod table_export;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
 use serde_json::{Map, json};
 use tempfile::TempDir;
+use tombolo_bodies::backups::BackupBody;
 use tombolo_settings::Settings;
 use tombolo_storage::Identity;
 use tombolo_storage::backup::BackupManifest;
@@ -23,16 +23,6 @@ use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
 use crate::output::{Grid, plain, with_spinner};
 
-/// The displayed fields of a backup.
-#[derive(Debug, Deserialize)]
-struct Written {
-    path: String,
-    items: u64,
-    bytes: u64,
-    taken_at: String,
-    duration_ms: u64,
-}
-
 pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result<(), CliError> {
     let admin = cx.options.admin();
     let body = json!({"path": arguments.path}).to_string();
@@ -42,7 +32,7 @@ pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let Written { path, items, bytes, taken_at, duration_ms } = reply.read()?;
+    let BackupBody { path, items, bytes, taken_at, duration_ms, .. } = reply.read()?;
     let mut grid = Grid::new(["TAKEN AT", "ITEMS", "BYTES", "DURATION MS", "PATH"]);
     let numbers = [items, bytes, duration_ms].map(|number| number.to_string());
     let [items, bytes, duration_ms] = numbers;

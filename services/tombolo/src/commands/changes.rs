@@ -7,11 +7,11 @@
 use std::thread;
 use std::time::Duration;
 
-use serde::Deserialize;
 use serde_json::value::RawValue;
+use tombolo_bodies::items::{ChangeBody, ChangesBody};
 
 use super::CommandContext;
-use super::item_row::{self, ListedItem, TYPE, ValueLength};
+use super::item_row::{self, TYPE, ValueLength};
 use crate::cli::{Changes, Format};
 use crate::client::{ProblemReply, Resource, RestCall, RestReply};
 use crate::failure::CliError;
@@ -24,26 +24,6 @@ const WAIT_MS: &str = "10000";
 /// The delay before a failed request is repeated.
 const PAUSE: Duration = Duration::from_secs(1);
 
-#[derive(Deserialize)]
-struct Page<'a> {
-    #[serde(borrow)]
-    changes: Vec<&'a RawValue>,
-    next: String,
-    /// True if the page ends before the present.
-    #[serde(default)]
-    more: bool,
-}
-
-#[derive(Deserialize)]
-struct Entry {
-    table: String,
-    /// True if the table was dropped. Such an entry has no key.
-    #[serde(default)]
-    dropped: bool,
-    region: String,
-    written_at: String,
-}
-
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Changes) -> Result<(), CliError> {
     let mut grid = item_row::grid(["TABLE", "KEY", "WRITTEN AT", "WRITTEN IN", TYPE, "VALUE"]);
     let mut remaining = arguments.limit.unwrap_or(u64::MAX);
@@ -51,7 +31,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Changes) -> Result<()
     let first = resource(arguments, arguments.since.as_deref(), remaining);
     let mut reply = cx.client.send(RestCall::new("GET", &cx.options.url, first))?;
     loop {
-        let Page { changes, next, more } = reply.read()?;
+        let ChangesBody { changes, next, more } = reply.read()?;
         remaining = remaining.saturating_sub(changes.len() as u64);
         for entry in changes.into_iter().map(RawValue::get) {
             match cx.printer.format {
@@ -113,11 +93,11 @@ fn wait_for(cx: &CommandContext<'_>, page: &Resource) -> Result<RestReply, CliEr
 }
 
 fn row(reply: &RestReply, entry: &str) -> Result<[String; 6], CliError> {
-    let Entry { table, dropped, region, written_at } = reply.parse(entry)?;
+    let ChangeBody::<&RawValue> { table, dropped, region, written_at, .. } = reply.parse(entry)?;
     let [key, kind, value] = if dropped {
         ["-", "", "(table dropped)"].map(str::to_owned)
     } else {
-        let [key, .., kind, value] = reply.parse::<ListedItem<'_>>(entry)?.row(ValueLength::Brief);
+        let [key, .., kind, value] = item_row::row(reply.parse(entry)?, ValueLength::Brief);
         [key, kind, value]
     };
     Ok([plain(&table), key, plain(&written_at), plain(&region), kind, value])

@@ -1,7 +1,7 @@
 //! `tombolo conflicts` lists and settles writes that lost a conflict.
 
-use serde::Deserialize;
 use serde_json::value::RawValue;
+use tombolo_bodies::conflicts::{ConflictBody, ConflictSideBody};
 
 use super::CommandContext;
 use super::pages::Paginator;
@@ -13,41 +13,12 @@ use crate::output::{Grid, brief, plain};
 /// The number of conflicts per request.
 const PAGE_ITEMS: u64 = 100;
 
-/// The displayed fields of a conflict.
-#[derive(Deserialize)]
-struct Conflict<'a> {
-    id: String,
-    table: String,
-    key: String,
-    /// The field of a document or the element of a set; empty for the item itself.
-    path: Option<String>,
-    #[serde(borrow)]
-    kept: Side<'a>,
-    #[serde(borrow)]
-    lost: Side<'a>,
-    state: String,
-}
-
-#[derive(Deserialize)]
-struct Side<'a> {
-    #[serde(borrow)]
-    value: Option<&'a RawValue>,
-    #[serde(default)]
-    deleted: bool,
-    r#type: Option<String>,
-    encoding: Option<String>,
-    region: Option<String>,
-}
-
-impl Side<'_> {
-    /// Formats the value and its region. The parser reads both a deletion and a written null as `None`.
-    fn cell(&self) -> String {
-        let value =
-            brief(if self.deleted { "-" } else { self.value.map_or("null", RawValue::get) });
-        let notes = [&self.r#type, &self.encoding, &self.region];
-        let notes: Vec<_> = notes.into_iter().flatten().map(|note| plain(note)).collect();
-        if notes.is_empty() { value } else { format!("{value} ({})", notes.join(", ")) }
-    }
+/// Formats the value and its region.
+fn cell(side: &ConflictSideBody<&RawValue>) -> String {
+    let value = brief(if side.deleted { "-" } else { side.value.map_or("null", RawValue::get) });
+    let notes = side.r#type.iter().chain(&side.encoding).chain([&side.region]);
+    let notes: Vec<_> = notes.map(|note| plain(note)).collect();
+    format!("{value} ({})", notes.join(", "))
 }
 
 fn grid() -> Grid<7> {
@@ -55,14 +26,14 @@ fn grid() -> Grid<7> {
 }
 
 fn row(conflict: &RawValue) -> Result<[String; 7], CliError> {
-    let read = serde_json::from_str::<Conflict<'_>>(conflict.get());
+    let read = serde_json::from_str::<ConflictBody<&RawValue>>(conflict.get());
     let read = read.map_err(|error| CliError::BadResponse {
         url: "/v1/conflicts".to_owned(),
         detail: error.to_string(),
     })?;
-    let Conflict { id, table, key, path, kept, lost, state } = read;
-    let path = brief(&path.unwrap_or_default());
-    Ok([plain(&table), plain(&key), path, kept.cell(), lost.cell(), plain(&state), plain(&id)])
+    let ConflictBody { id, table, key, path, kept, lost, state, .. } = read;
+    let path = brief(&path);
+    Ok([plain(&table), plain(&key), path, cell(&kept), cell(&lost), plain(&state), plain(&id)])
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ConflictsArgs) -> Result<(), CliError> {
@@ -122,7 +93,7 @@ mod tests {
             row,
             ["users", "alice", "/name", "\"new\" (eu-west)", "null (us-east)", "open", "c1"]
         );
-        let deletion = r#"{"deleted":true,"region":"us-east"}"#;
-        assert_eq!(serde_json::from_str::<Side<'_>>(deletion).unwrap().cell(), "- (us-east)");
+        let deletion = r#"{"deleted":true,"region":"us-east","written_at":""}"#;
+        assert_eq!(cell(&serde_json::from_str(deletion).unwrap()), "- (us-east)");
     }
 }

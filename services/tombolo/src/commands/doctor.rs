@@ -6,9 +6,9 @@
 mod stopped;
 
 use serde_json::{Value, json};
+use tombolo_bodies::tables::{TableBody, TablesBody};
 use tombolo_findings::format::{counted, period};
-use tombolo_findings::report::{Table, Tables};
-use tombolo_findings::{ClusterStatus, Finding, Gathered, alarms, risks};
+use tombolo_findings::{ClusterStatus, Finding, alarms, risks};
 
 use super::CommandContext;
 use crate::cli::{Doctor, Format};
@@ -63,19 +63,19 @@ fn to_json(finding: &Finding) -> Value {
 fn examine_running(cx: &CommandContext<'_>) -> Result<Examination, CliError> {
     let admin = cx.options.admin();
     let get = |path| cx.client.send(RestCall::new("GET", &admin, Resource::at(path)));
-    let gathered: Gathered = get("/v1/cluster")?.read()?;
-    let status = gathered.into_status(admin.or_https_if(cx.options.ca.is_some()).to_string());
+    let admin_url = admin.or_https_if(cx.options.ca.is_some()).to_string();
+    let status = ClusterStatus::gathered(get("/v1/cluster")?.read()?, admin_url);
     let tables = match get("/v1/tables") {
         // The region's own report has a finding for this.
         Err(CliError::Refused(problem)) if problem.code() == Some("catching_up") => Vec::new(),
-        reply => reply?.read::<Tables>()?.tables,
+        reply => reply?.read::<TablesBody>()?.tables,
     };
     let mut findings = alarms(&status, &tables);
     findings.extend(risks(&status, &tables));
     Ok(Examination { subject: subject(&status, &tables), findings })
 }
 
-fn subject(status: &ClusterStatus, tables: &[Table]) -> String {
+fn subject(status: &ClusterStatus, tables: &[TableBody]) -> String {
     let backup = match status.current().filter_map(|(_, region)| region.backup_age()).min() {
         Some(age) => format!("the newest backup is {} old", period(age)),
         None => "no backup yet".to_owned(),

@@ -12,7 +12,7 @@ use tombolo_datatypes::DataType;
 use tombolo_datatypes::JsonText;
 use tombolo_files::{Columns, FileItem, ItemExpiry, TextPosition};
 
-use super::tables::Definition;
+use super::tables;
 use super::{CommandContext, scan};
 use crate::cli::{Export, FileFormat};
 use crate::client::Resource;
@@ -56,7 +56,7 @@ fn for_each_item(
     let mut seen = 0;
     let mut unloadable = 0;
     let table = &arguments.items.table;
-    let definition = Definition::fetch(cx, table)?;
+    let definition = tables::fetch(cx, table)?;
     let has_default_ttl = definition.ttl_ms.is_some();
     if let Ok(data_type) = definition.r#type.parse() {
         note_omissions(data_type);

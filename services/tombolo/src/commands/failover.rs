@@ -4,73 +4,14 @@ mod restore;
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Deserializer};
-use serde_json::value::RawValue;
-use serde_json::{Value, json};
+use serde_json::json;
+use tombolo_bodies::homes::{FailoverBody, HomeBody, StrandedWriteBody};
 
 use super::CommandContext;
 use crate::cli::{Failover, Format};
 use crate::client::{Address, Resource, RestCall};
 use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
-
-#[derive(Debug, Deserialize)]
-struct Reign {
-    table: String,
-    group: Option<String>,
-    /// The tables of the group, this one included.
-    #[serde(default)]
-    group_tables: Vec<String>,
-    home: String,
-    epoch: u64,
-    state: String,
-    deposed: Vec<String>,
-    reason: Option<String>,
-    result: Option<MoveResult>,
-    stranded: Vec<Stranded>,
-    stranded_complete: bool,
-    note: Option<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Moved {
-    tables: Vec<Reign>,
-}
-
-#[derive(Debug, Deserialize)]
-struct MoveResult {
-    home: String,
-    epoch: u64,
-    deposed: Vec<String>,
-    refusal: Option<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Stranded {
-    key: String,
-    change: String,
-    #[serde(default)]
-    void: bool,
-    method: Option<String>,
-    written_in: String,
-    written_at: String,
-    #[serde(default, deserialize_with = "including_null")]
-    value: Option<Box<RawValue>>,
-    /// The time to live that repeats the write: a number, or `"none"`.
-    ttl_ms: Option<Value>,
-    /// The version that the item must still have.
-    if_match: Option<String>,
-    /// `*` if the item must still be missing.
-    if_none_match: Option<String>,
-    /// The reason why it cannot be restored.
-    refusal: Option<String>,
-    /// The number of void writes of its change, if there are several.
-    change_writes: Option<usize>,
-}
-
-fn including_null<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Box<RawValue>>, D::Error> {
-    Box::deserialize(value).map(Some)
-}
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(), CliError> {
     let Failover { table, from, to, dry_run, unplanned, force, restore } = arguments;
@@ -96,7 +37,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let reigns = if table.is_some() { vec![reply.read()?] } else { reply.read::<Moved>()?.tables };
+    let reigns =
+        if table.is_some() { vec![reply.read()?] } else { reply.read::<FailoverBody>()?.tables };
     if let (Some(from), []) = (from, &*reigns) {
         return Ok(cx.printer.line(&format!("no table has {} as its home", plain(from)))?);
     }
@@ -131,7 +73,7 @@ fn advise(failure: CliError, arguments: &Failover, admin: &Address) -> CliError 
     CliError::Advised { failure: Box::new(failure), advice }
 }
 
-fn write(reigns: &[Reign], dry_run: bool, out: &mut impl std::io::Write) -> std::io::Result<()> {
+fn write(reigns: &[HomeBody], dry_run: bool, out: &mut impl std::io::Write) -> std::io::Result<()> {
     if dry_run {
         writeln!(out, "dry run: nothing was changed")?;
     }
@@ -155,8 +97,9 @@ fn write(reigns: &[Reign], dry_run: bool, out: &mut impl std::io::Write) -> std:
     for it in reigns.iter().filter(|it| !it.stranded.is_empty()) {
         let mut grid =
             Grid::new(["STRANDED KEY", "WRITTEN AT", "WRITTEN IN", "VALUE", "EFFECT", "CHANGE"]);
-        for Stranded { key, change, void, method, written_in, written_at, value, .. } in
-            &it.stranded
+        for StrandedWriteBody {
+            key, change, void, method, written_in, written_at, value, ..
+        } in &it.stranded
         {
             let value = match (value, method.as_deref()) {
                 (Some(value), _) => brief(value.get()),

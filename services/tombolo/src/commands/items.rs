@@ -1,23 +1,15 @@
 //! `tombolo get`, `put`, `patch` and `delete` act on items by their keys.
 
-use serde::Deserialize;
 use serde_json::json;
+use tombolo_bodies::items::WrittenBody;
 
-use super::item_row::{self, EXPIRES_AT, ListedItem, ValueLength};
+use super::item_row::{self, EXPIRES_AT, ValueLength};
 use super::value::{self, ValueKind};
 use super::{CommandContext, load};
 use crate::cli::{Delete, Format, Get, Patch, Put, TimeToLive};
 use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
 use crate::output::plain;
-
-/// The response to a write.
-#[derive(Debug, Deserialize)]
-struct Written {
-    key: String,
-    version: String,
-    expires_at: Option<String>,
-}
 
 pub(super) fn get(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), CliError> {
     let [key] = &arguments.keys[..] else { return get_several(cx, arguments) };
@@ -28,7 +20,7 @@ pub(super) fn get(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), Cl
         return Ok(cx.printer.line(&reply.body)?);
     }
     let mut grid = item_row::items();
-    grid.row(reply.read::<ListedItem<'_>>()?.row(ValueLength::Whole));
+    grid.row(item_row::row(reply.read()?, ValueLength::Whole));
     Ok(cx.printer.grid(&mut grid)?)
 }
 
@@ -45,7 +37,7 @@ fn get_several(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), CliEr
             ("null", _) => missing.push(key.clone()),
             (item, Format::Json) => cx.printer.line(item)?,
             (item, Format::Table) => {
-                grid.row(reply.parse::<ListedItem<'_>>(item)?.row(ValueLength::Whole));
+                grid.row(item_row::row(reply.parse(item)?, ValueLength::Whole));
             }
         }
     }
@@ -76,7 +68,7 @@ pub(super) fn put(cx: &mut CommandContext<'_>, arguments: &Put) -> Result<(), Cl
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let Written { key, version, expires_at } = reply.read()?;
+    let WrittenBody { key, version, expires_at } = reply.read()?;
     let done = if reply.status == 201 { "created" } else { "replaced" };
     let expiry = expires_at.map(|at| format!(", expires at {}", plain(&at))).unwrap_or_default();
     Ok(cx.printer.line(&format!("{} {done}{expiry}, version {}", plain(&key), plain(&version)))?)
@@ -95,8 +87,7 @@ pub(super) fn patch(cx: &mut CommandContext<'_>, arguments: &Patch) -> Result<()
         return Ok(cx.printer.line(&reply.body)?);
     }
     // The response to a patch omits the time and the region.
-    let [key, _, _, expires_at, .., value] =
-        reply.read::<ListedItem<'_>>()?.row(ValueLength::Whole);
+    let [key, _, _, expires_at, .., value] = item_row::row(reply.read()?, ValueLength::Whole);
     let mut grid = item_row::grid(["KEY", EXPIRES_AT, "VALUE"]);
     grid.row([key, expires_at, value]);
     Ok(cx.printer.grid(&mut grid)?)

@@ -25,7 +25,7 @@ use self::lanes::Lanes;
 use self::progress::LoadProgress;
 use self::writer::{WriteMode, Writer};
 use super::CommandContext;
-use super::tables::Definition;
+use super::tables;
 use crate::cli::Put;
 use crate::failure::CliError;
 use crate::output::{self, print_note};
@@ -43,7 +43,7 @@ pub(super) fn run(
         return preview::show(cx, &mut source);
     }
     // Fetch the table first: it must exist, and its definition decides the write mode.
-    let table = Definition::fetch(cx, &arguments.table)?;
+    let table = tables::fetch(cx, &arguments.table)?;
     let mode = WriteMode::of(&table);
     let has_default_ttl = table.ttl_ms.is_some();
     let mut source = ItemFile::open(file, arguments.loading.options(), output::progress)?;

@@ -1,89 +1,32 @@
 //! `tombolo members` lists, adds, removes and promotes members.
 
-use std::io::{self, Write as _};
-
-use serde::Deserialize;
 use serde_json::json;
+use tombolo_bodies::links::{LinkBody, LinksBody};
+use tombolo_bodies::members::{
+    MemberBody, MembersBody, PromotionBody, RemovedMemberBody, TransferBody,
+};
 
 use super::CommandContext;
 use crate::cli::{Format, MembersArgs, MembersSubcommand};
-use crate::client::{Address, Resource, RestCall, RestReply};
+use crate::client::{Address, Resource, RestCall};
 use crate::failure::CliError;
-use crate::output::{Grid, plain};
+use crate::output::{Grid, plain, print_note};
 
-#[derive(Debug, Deserialize)]
-struct List {
-    orderer: String,
-    members: Vec<Member>,
-    removed: Vec<Removed>,
-    /// Earlier releases have none.
-    agreement: Option<Agreement>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Warnings {
-    #[serde(default)]
-    warnings: Vec<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Agreement {
-    begun: bool,
-    leader: Option<String>,
-    voters: Vec<String>,
-    witnesses: Vec<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Promotion {
-    without: Vec<String>,
-    agreement: Agreement,
-}
-
-/// The displayed fields of a member.
-#[derive(Debug, Deserialize)]
-struct Member {
-    region: String,
-    replication: String,
-    unconfirmed_by: Vec<String>,
-    #[serde(default)]
-    joining: bool,
-    transfer: Option<Transfer>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Transfer {
-    donor: String,
-    phase: String,
-    done: u64,
-    total: Option<u64>,
-    left_ms: Option<u64>,
-}
-
-impl Transfer {
-    fn describe(&self) -> String {
-        let Self { donor, phase, done, total, left_ms } = self;
-        let share = match total {
-            Some(total) => {
-                format!("{}%", done.saturating_mul(100).checked_div(*total).unwrap_or(100))
-            }
-            None => format!("{done} items"),
-        };
-        let left = match left_ms.map(|ms| ms.div_ceil(1_000)) {
-            Some(seconds @ ..120) => format!(", {seconds} s left"),
-            Some(seconds @ ..7_200) => format!(", {} min left", seconds / 60),
-            Some(seconds) => format!(", {} h {} min left", seconds / 3_600, seconds / 60 % 60),
-            None => String::new(),
-        };
-        plain(&format!("{phase} from {donor}: {share}{left}"))
-    }
-}
-
-#[derive(Debug, Deserialize)]
-struct Removed {
-    region: String,
-    unconfirmed_by: Vec<String>,
-    behind: Vec<String>,
+fn progress(transfer: &TransferBody) -> String {
+    let TransferBody { donor, phase, done, total, left_ms } = transfer;
+    let share = match total {
+        Some(total) => {
+            format!("{}%", done.saturating_mul(100).checked_div(*total).unwrap_or(100))
+        }
+        None => format!("{done} items"),
+    };
+    let left = match left_ms.map(|ms| ms.div_ceil(1_000)) {
+        Some(seconds @ ..120) => format!(", {seconds} s left"),
+        Some(seconds @ ..7_200) => format!(", {} min left", seconds / 60),
+        Some(seconds) => format!(", {} h {} min left", seconds / 3_600, seconds / 60 % 60),
+        None => String::new(),
+    };
+    plain(&format!("{phase} from {donor}: {share}{left}"))
 }
 
 const BEFORE_DELETION: &str = "Before you delete its data, stop it and save the writes that the cluster \
@@ -91,52 +34,36 @@ const BEFORE_DELETION: &str = "Before you delete its data, stop it and save the 
 
 const COLUMNS: [&str; 4] = ["REGION", "STATE", "REPLICATION", "NOT YET CONFIRMED BY"];
 
-impl Member {
-    /// Returns true if this member and an earlier one have not yet confirmed each other.
-    fn is_being_added(&self, earlier: &[Self]) -> bool {
-        let is_earlier = |region: &String| earlier.iter().any(|member| member.region == *region);
-        let is_unconfirmed = |member: &Self| member.unconfirmed_by.contains(&self.region);
-        self.unconfirmed_by.iter().any(is_earlier) || earlier.iter().any(is_unconfirmed)
-    }
-
-    fn row(&self, earlier: &[Self], orderer: &str) -> [String; 4] {
-        let state = match (self.is_being_added(earlier), self.region == orderer) {
-            (false, _) if self.joining => "joining",
-            (false, true) => "leader",
-            (false, false) => "member",
-            _ => "being added",
-        };
-        let state = match &self.transfer {
-            Some(transfer) => format!("{state} ({})", transfer.describe()),
-            None => state.to_owned(),
-        };
-        let unconfirmed = plain(&self.unconfirmed_by.join(","));
-        [plain(&self.region), state, plain(&self.replication), unconfirmed]
-    }
+/// Returns true if `member` and an earlier one have not yet confirmed each other.
+fn is_being_added(member: &MemberBody, earlier: &[MemberBody]) -> bool {
+    let is_earlier = |region: &String| earlier.iter().any(|other| other.region == *region);
+    let is_unconfirmed = |other: &MemberBody| other.unconfirmed_by.contains(&member.region);
+    member.unconfirmed_by.iter().any(is_earlier) || earlier.iter().any(is_unconfirmed)
 }
 
-impl Removed {
-    fn row(&self) -> [String; 4] {
-        let state = match (self.unconfirmed_by.as_slice(), self.behind.as_slice()) {
-            ([], []) => "removed",
-            ([], _) => "removed, peers catching up",
-            _ => "being removed",
-        };
-        let unconfirmed = plain(&self.unconfirmed_by.join(","));
-        [plain(&self.region), state.to_owned(), "-".to_owned(), unconfirmed]
-    }
+fn member_row(member: &MemberBody, earlier: &[MemberBody], orderer: &str) -> [String; 4] {
+    let state = match (is_being_added(member, earlier), member.region == orderer) {
+        (false, _) if member.joining => "joining",
+        (false, true) => "leader",
+        (false, false) => "member",
+        _ => "being added",
+    };
+    let state = match &member.transfer {
+        Some(transfer) => format!("{state} ({})", progress(transfer)),
+        None => state.to_owned(),
+    };
+    let unconfirmed = plain(&member.unconfirmed_by.join(","));
+    [plain(&member.region), state, plain(&member.replication), unconfirmed]
 }
 
-#[derive(Debug, Deserialize)]
-struct Links {
-    links: Vec<Link>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Link {
-    peer: String,
-    state: String,
-    last_heard_ms: Option<u64>,
+fn removed_row(removed: &RemovedMemberBody) -> [String; 4] {
+    let state = match (removed.unconfirmed_by.as_slice(), removed.behind.as_slice()) {
+        ([], []) => "removed",
+        ([], _) => "removed, peers catching up",
+        _ => "being removed",
+    };
+    let unconfirmed = plain(&removed.unconfirmed_by.join(","));
+    [plain(&removed.region), state.to_owned(), "-".to_owned(), unconfirmed]
 }
 
 /// The longest silence of a healthy peer, which sends several heartbeats a second.
@@ -150,20 +77,18 @@ fn is_responsive(
     region: &str,
 ) -> Result<bool, CliError> {
     let reply = cx.client.send(RestCall::new("GET", admin, Resource::at("/v1/links")))?;
-    let Links { links } = reply.read()?;
-    let is_cut = |link: &Link| {
+    let LinksBody { links } = reply.read()?;
+    let is_cut = |link: &LinkBody| {
         link.state == "paused" || link.last_heard_ms.is_some_and(|ago_ms| ago_ms > SILENCE_MS)
     };
     Ok(!links.iter().any(|link| link.peer == region && is_cut(link)))
 }
 
 /// Prints the warnings of an answer on standard error.
-fn warn(reply: &RestReply) -> Result<(), CliError> {
-    let Warnings { warnings } = reply.read()?;
+fn warn(warnings: &[String]) {
     for warning in warnings {
-        writeln!(io::stderr(), "tombolo: {}", plain(&warning)).ok();
+        print_note(&plain(warning));
     }
-    Ok(())
 }
 
 fn promote(cx: &mut CommandContext<'_>, admin: &Address) -> Result<(), CliError> {
@@ -171,7 +96,7 @@ fn promote(cx: &mut CommandContext<'_>, admin: &Address) -> Result<(), CliError>
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let Promotion { without, agreement } = reply.read()?;
+    let PromotionBody { without, agreement } = reply.read()?;
     let result = if without.is_empty() {
         "a majority is reachable, so no promotion is needed; nothing was changed".to_owned()
     } else {
@@ -186,20 +111,22 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
     match arguments.action.as_ref().unwrap_or(&MembersSubcommand::List) {
         MembersSubcommand::List => {
             let reply = cx.client.send(RestCall::new("GET", &admin, all))?;
-            warn(&reply)?;
+            let MembersBody { orderer, members, removed, agreement, warnings, .. } =
+                reply.read()?;
+            warn(&warnings);
             if cx.printer.format == Format::Json {
                 return Ok(cx.printer.line(&reply.body)?);
             }
-            let List { orderer, members, removed, agreement } = reply.read()?;
-            let (orderer, witnesses) = match agreement {
-                Some(it) if it.begun => (it.leader.unwrap_or_default(), it.witnesses),
-                _ => (orderer, Vec::new()),
+            let (orderer, witnesses) = if agreement.begun {
+                (agreement.leader.unwrap_or_default(), agreement.witnesses)
+            } else {
+                (orderer, Vec::new())
             };
             let witnesses = witnesses.iter().map(|name| [name, "witness", "-", ""].map(plain));
             let mut grid = Grid::new(COLUMNS);
             let rows = members.iter().enumerate();
-            let rows = rows.map(|(nth, member)| member.row(&members[..nth], &orderer));
-            for row in rows.chain(witnesses).chain(removed.iter().map(Removed::row)) {
+            let rows = rows.map(|(nth, member)| member_row(member, &members[..nth], &orderer));
+            for row in rows.chain(witnesses).chain(removed.iter().map(removed_row)) {
                 grid.row(row);
             }
             Ok(cx.printer.grid(&mut grid)?)
@@ -208,7 +135,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
         MembersSubcommand::Add { region, replication } => {
             let body = json!({"region": region, "replication": replication}).to_string();
             let reply = cx.client.send(RestCall::new("POST", &admin, all).json(body))?;
-            warn(&reply)?;
+            warn(&reply.read::<MemberBody>()?.warnings);
             match cx.printer.format {
                 Format::Json => Ok(cx.printer.line(&reply.body)?),
                 Format::Table => Ok(cx.printer.line(&format!("{} is a member", plain(region)))?),
@@ -221,11 +148,12 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             }
             let is_heard = *lost || is_responsive(cx, &admin, region)?;
             cx.client.send(RestCall::new("DELETE", &admin, member))?;
-            warn(&cx.client.send(RestCall::new("GET", &admin, Resource::at("/v1/members")))?)?;
+            let list = cx.client.send(RestCall::new("GET", &admin, Resource::at("/v1/members")))?;
+            warn(&list.read::<MembersBody>()?.warnings);
             if !is_heard {
                 let warning = "is unreachable, so its unreplicated writes remain only in its data \
                                directory; `tombolo export-unshipped` lists them";
-                writeln!(io::stderr(), "tombolo: {} {warning}", plain(region)).ok();
+                print_note(&format!("{} {warning}", plain(region)));
             }
             match cx.printer.format {
                 Format::Json => {
@@ -250,7 +178,7 @@ mod tests {
         let state = |total: Option<u64>, left_ms: Option<u64>| {
             let transfer = json!({"donor": "a", "phase": "copying", "done": 42, "total": total, "left_ms": left_ms});
             let member = json!({"region": "b", "replication": "", "unconfirmed_by": [], "joining": true, "transfer": transfer});
-            serde_json::from_value::<Member>(member).unwrap().row(&[], "a")[1].clone()
+            member_row(&serde_json::from_value(member).unwrap(), &[], "a")[1].clone()
         };
         assert_eq!(state(None, None), "joining (copying from a: 42 items)");
         assert_eq!(state(Some(100), Some(1_200)), "joining (copying from a: 42%, 2 s left)");
@@ -263,12 +191,10 @@ mod tests {
 
     #[test]
     fn the_region_that_is_being_added_is_shown_as_such_and_no_other() {
-        let member = |region: &str, unconfirmed_by: &[&str]| Member {
+        let member = |region: &str, unconfirmed_by: &[&str]| MemberBody {
             region: region.to_owned(),
-            replication: String::new(),
-            joining: false,
-            transfer: None,
             unconfirmed_by: unconfirmed_by.iter().map(ToString::to_string).collect(),
+            ..MemberBody::default()
         };
         // The new member is unreachable, or another member has not confirmed it.
         for members in [
@@ -276,7 +202,8 @@ mod tests {
             [member("a", &[]), member("b", &[]), member("c", &["b"])],
         ] {
             let rows = members.iter().enumerate();
-            let states = rows.map(|(nth, member)| member.row(&members[..nth], "a")[1].clone());
+            let states =
+                rows.map(|(nth, member)| member_row(member, &members[..nth], "a")[1].clone());
             assert_eq!(states.collect::<Vec<_>>(), ["leader", "member", "being added"]);
         }
     }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use serde::Deserialize;
 use serde_json::value::RawValue;
+use tombolo_bodies::items::PageBody;
 
 use crate::client::{Address, CliClient, Resource, RestCall};
 use crate::failure::CliError;
@@ -23,15 +23,6 @@ enum Next {
     First,
     At(String),
     End,
-}
-
-#[derive(Deserialize)]
-struct Page {
-    #[serde(alias = "conflicts", alias = "entries")]
-    items: Vec<Box<RawValue>>,
-    next: Option<String>,
-    #[serde(default)]
-    unreachable: Vec<String>,
 }
 
 impl Paginator {
@@ -60,7 +51,7 @@ impl Paginator {
             Next::At(cursor) => resource.with("cursor", cursor),
             Next::End => return Ok(None),
         };
-        let page: Page = client.send(RestCall::new("GET", url, resource))?.read()?;
+        let page: PageBody<_> = client.send(RestCall::new("GET", url, resource))?.read()?;
         self.unreachable.extend(page.unreachable);
         let items = u64::try_from(page.items.len()).unwrap_or(u64::MAX);
         self.remaining = self.remaining.saturating_sub(items);

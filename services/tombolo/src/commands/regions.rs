@@ -1,11 +1,9 @@
 //! `tombolo regions` shows the identity and replication progress of regions.
 
-use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 
-use serde::Deserialize;
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use tombolo_bodies::region::RegionBody;
 
 use super::CommandContext;
 use crate::cli::{Format, RegionsArgs};
@@ -13,45 +11,22 @@ use crate::client::{Address, CliClient, Resource, RestCall, RestReply};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
-/// The displayed fields of a region.
-#[derive(Debug, Deserialize)]
-pub(super) struct ListedRegion<'a> {
-    #[serde(rename = "region")]
-    name: String,
-    members: Vec<String>,
-    incarnation: String,
-    pid: u32,
-    version_vector: BTreeMap<String, u64>,
-    #[serde(borrow)]
-    exceptions: Vec<&'a RawValue>,
-    clock: String,
-    started_at: String,
-}
-
 pub(super) const COLUMNS: [&str; 8] =
     ["REGION", "MEMBERS", "CHANGES", "EXCEPTIONS", "CLOCK", "STARTED AT", "PID", "INCARNATION"];
 
-impl ListedRegion<'_> {
-    /// Returns the name, escaped for a terminal.
-    pub(super) fn name(&self) -> String {
-        plain(&self.name)
-    }
-
-    /// Formats the row. The change count sums all streams, so it is equal in converged regions.
-    pub(super) fn row(&self) -> [String; 8] {
-        let changes =
-            self.version_vector.values().fold(0, |sum: u64, seq| sum.saturating_add(*seq));
-        [
-            self.name(),
-            plain(&self.members.join(",")),
-            changes.to_string(),
-            self.exceptions.len().to_string(),
-            plain(&self.clock),
-            plain(&self.started_at),
-            self.pid.to_string(),
-            plain(&self.incarnation),
-        ]
-    }
+/// Formats the row. The change count sums all streams, so it is equal in converged regions.
+pub(super) fn row(region: &RegionBody) -> [String; 8] {
+    let changes = region.version_vector.values().fold(0, |sum: u64, seq| sum.saturating_add(*seq));
+    [
+        plain(&region.region),
+        plain(&region.members.join(",")),
+        changes.to_string(),
+        region.exceptions.len().to_string(),
+        plain(&region.clock),
+        plain(&region.started_at),
+        region.pid.to_string(),
+        plain(&region.incarnation),
+    ]
 }
 
 /// Fetches the region's description from either listener.
@@ -67,7 +42,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &RegionsArgs) -> Resul
     let mut first = None;
     for url in urls {
         let result = fetch(&cx.client, url).and_then(|reply| {
-            grid.row(reply.read::<ListedRegion<'_>>()?.row());
+            grid.row(row(&reply.read()?));
             list.push(reply.read::<Value>()?);
             Ok(())
         });

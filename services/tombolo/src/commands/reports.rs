@@ -1,7 +1,8 @@
 //! `tombolo settings` and `tombolo counts`: reports of the admin listener.
 
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use tombolo_bodies::settings::{SettingBody, SettingsBody};
+use tombolo_bodies::tables::{CountsBody, TableCountBody};
 
 use super::CommandContext;
 use crate::cli::Format;
@@ -9,36 +10,10 @@ use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
-#[derive(Debug, Deserialize)]
-struct Settings {
-    settings: Vec<Setting>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Setting {
-    key: String,
-    value: String,
-    source: String,
-}
-
-#[derive(Debug, Deserialize)]
-struct Counts {
-    counted_at: Option<String>,
-    counting: bool,
-    tables: Vec<TableCount>,
-}
-
-#[derive(Debug, Deserialize)]
-struct TableCount {
-    table: String,
-    items: Option<u64>,
-    open_conflicts: Option<u64>,
-}
-
 pub(super) fn settings(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
-    print(cx, "/v1/settings", |Settings { settings }| {
+    print(cx, "/v1/settings", |SettingsBody { settings }| {
         let mut grid = Grid::new(["SETTING", "SOURCE", "VALUE"]);
-        for Setting { key, value, source } in settings {
+        for SettingBody { key, value, source, .. } in settings {
             grid.row([plain(&key), plain(&source), plain(&value)]);
         }
         grid
@@ -46,12 +21,12 @@ pub(super) fn settings(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
 }
 
 pub(super) fn counts(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
-    print(cx, "/v1/counts", |Counts { counted_at, counting, tables }| {
+    print(cx, "/v1/counts", |CountsBody { counted_at, counting, tables }| {
         let number = |count: Option<u64>| count.map_or("-".to_owned(), |count| count.to_string());
         let remark = if counting { " (recount in progress)" } else { "" };
         let at = plain(counted_at.as_deref().unwrap_or("-")) + remark;
         let mut grid = Grid::new(["TABLE", "ITEMS", "OPEN CONFLICTS", "COUNTED AT"]);
-        for TableCount { table, items, open_conflicts } in tables {
+        for TableCountBody { table, items, open_conflicts, .. } in tables {
             grid.row([plain(&table), number(items), number(open_conflicts), at.clone()]);
         }
         grid

@@ -5,8 +5,8 @@ mod rehearsal;
 use std::collections::BTreeSet;
 use std::io::Write as _;
 
-use serde::Deserialize;
 use serde_json::json;
+use tombolo_bodies::resolvers::{ResolverBody, ResolversBody};
 
 use super::{CommandContext, reports, value};
 use crate::cli::{Format, Install, ResolversArgs, ResolversSubcommand};
@@ -17,26 +17,11 @@ use crate::output::{Grid, plain};
 const PATH: &str = "/v1/resolvers";
 const MEDIA: &str = "text/javascript";
 
-#[derive(Deserialize)]
-struct Functions {
-    resolvers: Vec<Function>,
-}
-
-#[derive(Deserialize)]
-struct Function {
-    name: String,
-    version: u64,
-    /// A list of functions has no sources.
-    #[serde(default)]
-    source: String,
-    tables: Vec<String>,
-}
-
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ResolversArgs) -> Result<(), CliError> {
     match arguments.action.as_ref().unwrap_or(&ResolversSubcommand::List) {
-        ResolversSubcommand::List => reports::print(cx, PATH, |Functions { resolvers }| {
+        ResolversSubcommand::List => reports::print(cx, PATH, |ResolversBody { resolvers }| {
             let mut grid = Grid::new(["FUNCTION", "VERSION", "TABLES"]);
-            for Function { name, version, tables, .. } in resolvers {
+            for ResolverBody { name, version, tables, .. } in resolvers {
                 grid.row([plain(&name), version.to_string(), plain(&tables.join(","))]);
             }
             grid
@@ -84,7 +69,7 @@ fn show(cx: &mut CommandContext<'_>, name: &str) -> Result<(), CliError> {
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let Function { source, .. } = reply.read()?;
+    let source = reply.read::<ResolverBody>()?.source.unwrap_or_default();
     if !cx.printer.is_terminal() {
         return Ok(cx.printer.out().write_all(source.as_bytes())?);
     }
@@ -96,7 +81,7 @@ fn install(cx: &mut CommandContext<'_>, arguments: &Install) -> Result<(), CliEr
     let source = value::read_file(file)?;
     let users = match send(cx, "GET", name) {
         Err(CliError::Refused(problem)) if problem.code() == Some("no_such_resolver") => Vec::new(),
-        reply => reply?.read::<Function>()?.tables,
+        reply => reply?.read::<ResolverBody>()?.tables,
     };
     // A closed pipe ends a command quietly, but here that would hide that nothing was installed.
     let not_installed = |failure, advice: &str| CliError::Advised {
@@ -128,9 +113,9 @@ fn install(cx: &mut CommandContext<'_>, arguments: &Install) -> Result<(), CliEr
     if !tables.is_empty() {
         reply = send(cx, "GET", name)?;
     }
-    let line = match (cx.printer.format, reply.read::<Function>()?) {
+    let line = match (cx.printer.format, reply.read::<ResolverBody>()?) {
         (Format::Json, _) => reply.body,
-        (Format::Table, Function { name, version, tables, .. }) => {
+        (Format::Table, ResolverBody { name, version, tables, .. }) => {
             let users = if tables.is_empty() { "no table".to_owned() } else { tables.join(", ") };
             plain(&format!("{name} installed, version {version}, used by {users}"))
         }

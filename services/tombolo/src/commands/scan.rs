@@ -82,5 +82,5 @@ fn row(item: &RawValue) -> Result<[String; 8], CliError> {
         url: "the scan".to_owned(),
         detail: error.to_string(),
     })?;
-    Ok(shown.row(ValueLength::Brief))
+    Ok(item_row::row(shown, ValueLength::Brief))
 }

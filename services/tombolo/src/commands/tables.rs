@@ -3,10 +3,9 @@
 mod schema;
 mod strategy;
 
-use std::collections::BTreeMap;
-
-use serde::Deserialize;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
+use tombolo_bodies::tables::{TableBody, TablesBody};
 
 use super::CommandContext;
 use crate::cli::{Alter, Define, Format, TablesArgs, TablesSubcommand, TimeToLive};
@@ -14,32 +13,8 @@ use crate::client::{Resource, RestCall, RestReply};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
-#[derive(Deserialize)]
-struct List {
-    tables: Vec<Definition>,
-}
-
-/// A table as a region shows it.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(super) struct Definition {
-    name: String,
-    pub(super) r#type: String,
-    pub(super) resolver: String,
-    function: String,
-    strategy: strategy::StrategyFields,
-    regions: Vec<String>,
-    consistency: String,
-    pub(super) ttl_ms: Option<u64>,
-    conflict_retention_s: Option<u64>,
-    fields: Option<BTreeMap<String, schema::Field>>,
-    indexes: BTreeMap<String, schema::Index>,
-}
-
-impl Definition {
-    pub(super) fn fetch(cx: &CommandContext<'_>, table: &str) -> Result<Self, CliError> {
-        send(cx, "GET", Resource::table(table))?.read()
-    }
+pub(super) fn fetch(cx: &CommandContext<'_>, table: &str) -> Result<TableBody, CliError> {
+    send(cx, "GET", Resource::table(table))?.read()
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result<(), CliError> {
@@ -49,12 +24,12 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result
             let reply = send(cx, "GET", Resource::at("/v1/tables"))?;
             match cx.printer.format {
                 Format::Json => Ok(cx.printer.line(&reply.body)?),
-                Format::Table => print_rows(cx, &reply.read::<List>()?.tables),
+                Format::Table => print_rows(cx, &reply.read::<TablesBody>()?.tables),
             }
         }
         TablesSubcommand::Show { name } => {
             let reply = send(cx, "GET", Resource::table(name))?;
-            if cx.printer.format == Format::Json || reply.read::<Definition>()?.indexes.is_empty() {
+            if cx.printer.format == Format::Json || reply.read::<TableBody>()?.indexes.is_empty() {
                 return show(cx, &reply, None);
             }
             let progress = send(cx, "GET", indexes(name))?;
@@ -151,12 +126,13 @@ fn show(
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let table = reply.read()?;
+    let table: TableBody = reply.read()?;
+    let fields = reply.parse(table.fields.0.as_deref().map_or("{}", RawValue::get))?;
     print_rows(cx, core::slice::from_ref(&table))?;
-    schema::print(&mut cx.printer, &table, progress)
+    schema::print(&mut cx.printer, &table, &fields, progress)
 }
 
-fn print_rows(cx: &mut CommandContext<'_>, tables: &[Definition]) -> Result<(), CliError> {
+fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), CliError> {
     let names = [
         "TABLE",
         "TYPE",
@@ -171,15 +147,16 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[Definition]) -> Result<(), 
     let mut grid =
         Grid::new(names).optional("FUNCTION").optional("TTL").optional("CONFLICT RETENTION");
     for table in tables {
-        let Definition { name, r#type, resolver, function, consistency, .. } = table;
-        let strategy = strategy::summary(&table.strategy);
+        let TableBody { name, r#type, resolver, consistency, .. } = table;
+        let function = table.function.clone().unwrap_or_default();
+        let strategy = strategy::summary(&strategy::fields(&table.strategy));
         let regions = table.regions.join(",");
         let ttl = table.ttl_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
         let retention_ms = table.conflict_retention_s.map(|seconds| seconds.saturating_mul(1_000));
         let retention =
             retention_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
         let cells =
-            [name, r#type, resolver, function, &strategy, consistency, &ttl, &retention, &regions];
+            [name, r#type, resolver, &function, &strategy, consistency, &ttl, &retention, &regions];
         grid.row(cells.map(|cell| plain(cell)));
     }
     Ok(cx.printer.grid(&mut grid)?)

@@ -8,9 +8,9 @@ use std::thread;
 use std::time::Duration;
 
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
-use serde::Deserialize;
 use serde_json::json;
 use tombolo_actors::NewToken;
+use tombolo_bodies::tokens::{NewTokenBody, TokenBody, TokensBody};
 use tombolo_replication::access::{Grant, Principal, RequestLimits, TokenId};
 use tombolo_server::logging::print_note;
 use tombolo_settings::Settings;
@@ -26,28 +26,6 @@ const PATH: &str = "/v1/tokens";
 
 /// The time in which a running region takes over a pending token.
 const TAKE_OVER_TIMEOUT: Duration = Duration::from_secs(4);
-
-#[derive(Deserialize)]
-struct Tokens {
-    tokens: Vec<Token>,
-}
-
-#[derive(Deserialize)]
-struct Token {
-    id: String,
-    name: String,
-    scopes: Vec<String>,
-    tables: Option<Vec<String>>,
-    key_prefix: Option<String>,
-    expires_at: Option<String>,
-    expired: bool,
-}
-
-#[derive(Deserialize)]
-struct Created {
-    id: String,
-    token: String,
-}
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TokensArgs) -> Result<(), CliError> {
     match &arguments.action {
@@ -69,9 +47,9 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TokensArgs) -> Result
     }
 }
 
-fn tabulate(Tokens { tokens }: Tokens) -> Grid<6> {
+fn tabulate(TokensBody { tokens }: TokensBody) -> Grid<6> {
     let mut grid = Grid::new(["ID", "NAME", "SCOPES", "TABLES", "KEY PREFIX", "EXPIRES"]);
-    for Token { id, name, scopes, tables, key_prefix, expires_at, expired } in tokens {
+    for TokenBody { id, name, scopes, tables, key_prefix, expires_at, expired, .. } in tokens {
         let tables = tables.map_or("*".to_owned(), |tables| tables.join(","));
         let expires =
             expires_at.unwrap_or("never".to_owned()) + if expired { " (expired)" } else { "" };
@@ -98,7 +76,10 @@ fn create(cx: &mut CommandContext<'_>, arguments: &CreateToken) -> Result<(), Cl
     print(cx, &reply.read()?)
 }
 
-fn print(cx: &mut CommandContext<'_>, Created { id, token }: &Created) -> Result<(), CliError> {
+fn print(
+    cx: &mut CommandContext<'_>,
+    NewTokenBody { id, token }: &NewTokenBody,
+) -> Result<(), CliError> {
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&json!({"id": id, "token": token}).to_string())?);
     }
@@ -147,7 +128,7 @@ fn recover(
             settings.region.name
         ));
     }
-    print(cx, &Created { id: secret.id().to_string(), token: secret.reveal() })
+    print(cx, &NewTokenBody { id: secret.id().to_string(), token: secret.reveal() })
 }
 
 /// Waits until `file` is removed, for up to [`TAKE_OVER_TIMEOUT`].

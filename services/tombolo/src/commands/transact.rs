@@ -1,6 +1,6 @@
 //! `tombolo transact` writes several items as one change. The region checks the entries.
 
-use serde::Deserialize;
+use tombolo_bodies::items::{PageBody, TransactionResultBody};
 
 use super::CommandContext;
 use super::value::{self, ValueKind};
@@ -8,18 +8,6 @@ use crate::cli::{Format, Transact};
 use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
-
-#[derive(Deserialize)]
-struct Committed {
-    results: Vec<Written>,
-}
-
-#[derive(Deserialize)]
-struct Written {
-    key: String,
-    /// A checked item that does not exist has none.
-    version: Option<String>,
-}
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Transact) -> Result<(), CliError> {
     let mut body = value::read(&arguments.writes, ValueKind::Structure)?;
@@ -34,7 +22,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Transact) -> Result<(
         return Ok(cx.printer.line(&reply.body)?);
     }
     let mut grid = Grid::new(["KEY", "VERSION"]);
-    for Written { key, version } in reply.read::<Committed>()?.results {
+    for TransactionResultBody { key, version } in reply.read::<PageBody<_>>()?.items {
         grid.row([plain(&key), plain(version.as_deref().unwrap_or("-"))]);
     }
     Ok(cx.printer.grid(&mut grid)?)

@@ -1,7 +1,9 @@
 //! `tombolo verify`: compares a region with all others, and repairs what differs.
 //! `tombolo verifications` shows the latest results.
 
-use serde::Deserialize;
+use tombolo_bodies::convergence::{
+    ComparedRegionBody, PastVerificationBody, VerificationBody, VerificationsBody,
+};
 
 use super::{CommandContext, reports};
 use crate::cli::Format;
@@ -9,66 +11,34 @@ use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
-#[derive(Debug, Deserialize)]
-struct Verification {
-    regions: Vec<Peer>,
+/// Returns true if anything differed, even if it was repaired.
+fn differs(peer: &ComparedRegionBody) -> bool {
+    peer.repaired_items + peer.unrepaired_items > 0 || peer.differing_exceptions > 0
 }
 
-#[derive(Debug, Deserialize)]
-struct History {
-    verifications: Vec<PastVerification>,
-}
-
-#[derive(Debug, Deserialize)]
-struct PastVerification {
-    at: String,
-    #[serde(flatten)]
-    result: Peer,
-}
-
-/// The result of comparing with one region.
-#[derive(Debug, Deserialize)]
-struct Peer {
-    region: String,
-    identical: bool,
-    repaired_items: u64,
-    unrepaired_items: u64,
-    compared_items: u64,
-    in_flight_items: u64,
-    differing_exceptions: u64,
-    reason: Option<String>,
-}
-
-impl Peer {
-    /// Returns true if anything differed, even if it was repaired.
-    fn differs(&self) -> bool {
-        self.repaired_items + self.unrepaired_items + self.differing_exceptions > 0
-    }
-
-    fn row(&self) -> [String; 7] {
-        [
-            plain(&self.region),
-            match (self.identical, self.differs()) {
-                (true, _) => "yes",
-                (false, true) => "no",
-                // The comparison was incomplete.
-                (false, false) => "not compared",
-            }
-            .to_owned(),
-            self.compared_items.to_string(),
-            self.repaired_items.to_string(),
-            self.unrepaired_items.to_string(),
-            self.in_flight_items.to_string(),
-            plain(self.reason.as_deref().unwrap_or_default()),
-        ]
-    }
+fn row(peer: &ComparedRegionBody) -> [String; 7] {
+    [
+        plain(&peer.region),
+        match (peer.identical, differs(peer)) {
+            (true, _) => "yes",
+            (false, true) => "no",
+            // The comparison was incomplete.
+            (false, false) => "not compared",
+        }
+        .to_owned(),
+        peer.compared_items.to_string(),
+        peer.repaired_items.to_string(),
+        peer.unrepaired_items.to_string(),
+        peer.in_flight_items.to_string(),
+        plain(peer.reason.as_deref().unwrap_or_default()),
+    ]
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
     let admin = cx.options.admin();
     let call = RestCall::new("POST", &admin, Resource::at("/v1/verify")).json("").without_timeout();
     let reply = cx.client.send(call)?;
-    let Verification { regions } = reply.read()?;
+    let VerificationBody { regions } = reply.read()?;
     match cx.printer.format {
         Format::Json => cx.printer.line(&reply.body)?,
         Format::Table => {
@@ -83,7 +53,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
             ];
             let mut grid = Grid::new(names);
             for region in &regions {
-                grid.row(region.row());
+                grid.row(row(region));
             }
             cx.printer.grid(&mut grid)?;
         }
@@ -92,7 +62,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
 }
 
 pub(super) fn history(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
-    reports::print(cx, "/v1/verifications", |History { verifications }| {
+    reports::print(cx, "/v1/verifications", |VerificationsBody { verifications, .. }| {
         let mut grid = Grid::new([
             "AT",
             "REGION",
@@ -102,8 +72,8 @@ pub(super) fn history(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
             "UNREPAIRED",
             "REASON",
         ]);
-        for PastVerification { at, result } in verifications {
-            let [region, identical, compared, repaired, unrepaired, _, reason] = result.row();
+        for PastVerificationBody { at, result } in verifications {
+            let [region, identical, compared, repaired, unrepaired, _, reason] = row(&result);
             grid.row([plain(&at), region, identical, compared, repaired, unrepaired, reason]);
         }
         grid
@@ -111,11 +81,11 @@ pub(super) fn history(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
 }
 
 /// Succeeds only if all regions were compared and were identical.
-fn verdict(regions: &[Peer]) -> Result<(), CliError> {
-    let names = |is_meant: fn(&Peer) -> bool| -> Vec<_> {
+fn verdict(regions: &[ComparedRegionBody]) -> Result<(), CliError> {
+    let names = |is_meant: fn(&ComparedRegionBody) -> bool| -> Vec<_> {
         regions.iter().filter(|peer| is_meant(peer)).map(|peer| plain(&peer.region)).collect()
     };
-    let different = names(Peer::differs);
+    let different = names(differs);
     let not_identical = names(|peer| !peer.identical);
     if !different.is_empty() {
         Err(CliError::Different { regions: different })
@@ -130,22 +100,21 @@ fn verdict(regions: &[Peer]) -> Result<(), CliError> {
 mod tests {
     use super::*;
 
-    fn region(identical: bool, repaired_items: u64, reason: Option<&str>) -> Peer {
-        Peer {
+    fn region(identical: bool, repaired_items: u64, reason: Option<&str>) -> ComparedRegionBody {
+        ComparedRegionBody {
             region: "eu-west".to_owned(),
             identical,
             repaired_items,
-            unrepaired_items: 0,
             compared_items: 7,
-            in_flight_items: 0,
-            differing_exceptions: 0,
             reason: reason.map(str::to_owned),
+            ..ComparedRegionBody::default()
         }
     }
 
     #[test]
     fn even_a_repaired_difference_has_its_own_exit_code() {
-        let code = |regions: &[Peer]| verdict(regions).map_err(|failure| failure.code());
+        let code =
+            |regions: &[ComparedRegionBody]| verdict(regions).map_err(|failure| failure.code());
         let (same, different) = (region(true, 0, None), region(false, 1, None));
         let silent = region(false, 0, Some("it was silent for too long"));
         assert_eq!(code(&[]), Ok(()));
@@ -153,14 +122,15 @@ mod tests {
         assert_eq!(code(&[same, silent]), Err(1));
         let silent = region(false, 0, Some("it was silent for too long"));
         assert_eq!(code(&[silent, different]), Err(4));
-        let quarantined = Peer { differing_exceptions: 1, ..region(false, 0, Some("set aside")) };
+        let quarantined =
+            ComparedRegionBody { differing_exceptions: 1, ..region(false, 0, Some("set aside")) };
         assert_eq!(code(&[quarantined]), Err(4));
     }
 
     #[test]
     fn a_failure_names_the_regions_at_fault() {
         let text = |faulty| {
-            let same = Peer { region: "us-east".to_owned(), ..region(true, 0, None) };
+            let same = ComparedRegionBody { region: "us-east".to_owned(), ..region(true, 0, None) };
             verdict(&[same, faulty]).unwrap_err().to_string()
         };
         assert_eq!(
@@ -175,7 +145,7 @@ mod tests {
 
     #[test]
     fn a_region_is_a_row() {
-        let row = region(false, 2, Some("paused")).row();
+        let row = row(&region(false, 2, Some("paused")));
         assert_eq!(row, ["eu-west", "no", "7", "2", "0", "0", "paused"]);
     }
 }

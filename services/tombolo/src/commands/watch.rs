@@ -6,13 +6,14 @@
 use std::thread;
 
 use serde_json::{Value, json};
+use tombolo_bodies::region::RegionBody;
 use tombolo_server::Signals;
 
 use super::{CommandContext, links, regions};
 use crate::cli::{Format, Watch};
 use crate::client::{Address, CliClient, RestReply};
 use crate::failure::CliError;
-use crate::output::Grid;
+use crate::output::{Grid, plain};
 
 /// One region's description and links.
 type PollResult = Result<(RestReply, RestReply), CliError>;
@@ -89,11 +90,11 @@ fn show(
                 continue;
             }
         };
-        let region: regions::ListedRegion<'_> = region.read()?;
-        region_grid.row(region.row());
+        let region: RegionBody = region.read()?;
+        region_grid.row(regions::row(&region));
         for link in links::read(links)? {
-            let [peer, state, lag, rtt, pending, breaker, reason] = link.row();
-            link_grid.row([region.name(), peer, state, lag, rtt, pending, breaker, reason]);
+            let [peer, state, lag, rtt, pending, breaker, reason] = links::row(&link);
+            link_grid.row([plain(&region.region), peer, state, lag, rtt, pending, breaker, reason]);
         }
     }
     if cx.printer.is_terminal() {

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
-use serde::{Deserialize, Serialize};
+use tombolo_bodies::events::EventBody;
 use tombolo_causality::RegionId;
 
 use crate::admin::audit::encode_cursor;
@@ -22,8 +22,7 @@ pub(super) enum Kind {
     Alarm,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Severity {
     Info,
     Warning,
@@ -37,25 +36,6 @@ pub(crate) struct Event {
     pub(super) message: String,
 }
 
-/// A change that a region has seen.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Event))]
-pub(super) struct Entry {
-    /// The event's id. As a cursor, it leads to the events before it.
-    pub(super) id: String,
-    /// The time at which the region saw it, by its own clock.
-    #[cfg_attr(test, schema(format = DateTime))]
-    at: String,
-    region: String,
-    /// `link`, `failover`, `member` or `alarm`.
-    kind: String,
-    /// `info`, `warning` or `critical`.
-    #[cfg_attr(test, schema(value_type = String))]
-    severity: Severity,
-    /// A sentence for people. Its wording may change.
-    message: String,
-}
-
 #[derive(Debug)]
 pub(crate) struct EventLog {
     region: RegionId,
@@ -66,7 +46,7 @@ pub(crate) struct EventLog {
 struct Kept {
     latest_us: u64,
     /// Each kind's entries, newest first.
-    by_kind: [VecDeque<Entry>; Kind::ALL.len()],
+    by_kind: [VecDeque<EventBody>; Kind::ALL.len()],
 }
 
 impl Kind {
@@ -95,6 +75,16 @@ impl Kind {
     }
 }
 
+impl Severity {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Info => "info",
+            Self::Warning => "warning",
+            Self::Critical => "critical",
+        }
+    }
+}
+
 impl EventLog {
     pub(crate) fn new(region: RegionId) -> Self {
         Self { region, kept: Mutex::default() }
@@ -110,7 +100,8 @@ impl EventLog {
             let entries = &mut kept.by_kind[kind as usize];
             let region = self.region.to_string();
             let kind = kind.name().to_owned();
-            entries.push_front(Entry { id, at, region, kind, severity, message });
+            let severity = severity.name().to_owned();
+            entries.push_front(EventBody { id, at, region, kind, severity, message });
             entries.truncate(EVENTS_PER_KIND_MAX);
         }
     }
@@ -121,9 +112,9 @@ impl EventLog {
         kind: Option<Kind>,
         cursor: Option<&str>,
         limit: usize,
-    ) -> Vec<Entry> {
+    ) -> Vec<EventBody> {
         let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_before = |entry: &&Entry| cursor.is_none_or(|cursor| entry.id.as_str() < cursor);
+        let is_before = |entry: &&EventBody| cursor.is_none_or(|cursor| entry.id.as_str() < cursor);
         let kinds = Kind::ALL.into_iter().filter(|it| kind.is_none_or(|kind| kind == *it));
         kinds
             .flat_map(|it| kept.by_kind[it as usize].iter().filter(is_before).take(limit))

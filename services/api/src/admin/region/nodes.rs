@@ -1,28 +1,9 @@
 //! A region's report lists its nodes.
 
-use serde::Serialize;
+use tombolo_bodies::region::NodeBody;
 use tombolo_storage::NodeRecord;
 
 use crate::request::context::ApiContext;
-
-/// One process of a region.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Node))]
-pub(super) struct NodeBody {
-    /// `storage.node`, or its default. Without a database it is the region's name.
-    pub(super) name: String,
-    /// True for the one node that writes.
-    holds_lease: bool,
-    /// False while it passes all reads to the holder of the lease.
-    serves_reads: bool,
-    /// The id of its process.
-    pid: u32,
-    /// The release that it runs.
-    version: String,
-    /// The host and port at which other nodes reach its API listener. It is null without a database.
-    #[cfg_attr(test, schema(required))]
-    address: Option<String>,
-}
 
 /// Returns the holder, which is this process, and then the other nodes by name.
 pub(super) fn list(cx: &ApiContext) -> Vec<NodeBody> {

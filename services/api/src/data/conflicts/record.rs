@@ -1,79 +1,53 @@
-//! These types serialize a conflict record. Values keep the text in which they were sent.
+//! These functions turn a conflict record into its body. Values keep the text in which they were sent.
 
-use serde::Serialize;
 use serde_json::value::RawValue;
+use tombolo_bodies::conflicts::{ConflictBody, ConflictSideBody};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::{ConflictRecord, RecordedWrite, TableDefinition};
 
 use super::page::FoundConflict;
-use crate::data::form::{Form, ValueBody};
+use crate::data::form::Form;
 use crate::http::rfc3339;
 
-#[derive(Debug, Serialize)]
-pub(crate) struct ConflictBody<'a> {
-    pub(crate) id: String,
-    pub(crate) table: &'a str,
-    pub(crate) key: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) key_base64: Option<String>,
-    pub(crate) path: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) revision: Option<String>,
-    pub(crate) kept: ConflictSideBody<'a>,
-    pub(crate) lost: ConflictSideBody<'a>,
-    pub(crate) resolver: &'static str,
-    pub(crate) reason: &'static str,
-    pub(crate) state: &'static str,
-}
-
-/// The kept or the lost write.
-#[derive(Debug, Serialize)]
-pub(crate) struct ConflictSideBody<'a> {
-    #[serde(flatten)]
-    pub(crate) value: Option<ValueBody<'a>>,
-    #[serde(skip_serializing_if = "core::ops::Not::not")]
-    pub(crate) deleted: bool,
-    pub(crate) region: &'a str,
-    pub(crate) written_at: String,
-}
-
 impl FoundConflict {
-    pub(super) fn record(&self) -> ConflictBody<'_> {
-        ConflictBody::new(&self.table, self.key.as_str(), &self.record)
+    pub(super) fn record(&self) -> ConflictBody<&RawValue> {
+        conflict_body(&self.table, self.key.as_str(), &self.record)
     }
 }
 
-impl<'a> ConflictBody<'a> {
-    pub(crate) fn new(
-        table: &'a TableDefinition,
-        key: &'a str,
-        record: &'a ConflictRecord,
-    ) -> Self {
-        let form = Form::of(table);
-        Self {
-            id: record.id.to_string(),
-            table: table.name.as_str(),
-            key,
-            key_base64: form.key_base64(key),
-            path: &record.path,
-            revision: record.revision().map(|id| id.to_string()),
-            kept: ConflictSideBody::new(&record.kept, form),
-            lost: ConflictSideBody::new(&record.lost, form),
-            resolver: record.resolver.name(),
-            reason: record.reason.name(),
-            state: record.outcome.name(),
-        }
+pub(crate) fn conflict_body<'a>(
+    table: &TableDefinition,
+    key: &str,
+    record: &'a ConflictRecord,
+) -> ConflictBody<&'a RawValue> {
+    let form = Form::of(table);
+    ConflictBody {
+        id: record.id.to_string(),
+        table: table.name.as_str().to_owned(),
+        key: key.to_owned(),
+        key_base64: form.key_base64(key),
+        path: record.path.clone(),
+        revision: record.revision().map(|id| id.to_string()),
+        kept: side_body(&record.kept, form),
+        lost: side_body(&record.lost, form),
+        resolver: record.resolver.name().to_owned(),
+        reason: record.reason.name().to_owned(),
+        state: record.outcome.name().to_owned(),
     }
 }
 
-impl<'a> ConflictSideBody<'a> {
-    pub(crate) fn new(RecordedWrite { value, written }: &'a RecordedWrite, form: Form) -> Self {
-        Self {
-            value: value.as_ref().and_then(|value| form.value(value)),
-            deleted: value.is_none(),
-            region: written.dot.replica.region.as_str(),
-            written_at: rfc3339::text(written.stamp.millis()),
-        }
+fn side_body(
+    RecordedWrite { value, written }: &RecordedWrite,
+    form: Form,
+) -> ConflictSideBody<&RawValue> {
+    let shown = value.as_ref().and_then(|value| form.value(value));
+    ConflictSideBody {
+        r#type: shown.and_then(|shown| shown.r#type).map(str::to_owned),
+        encoding: shown.and_then(|shown| shown.encoding).map(str::to_owned),
+        value: shown.map(|shown| shown.value),
+        deleted: value.is_none(),
+        region: written.dot.replica.region.as_str().to_owned(),
+        written_at: rfc3339::text(written.stamp.millis()),
     }
 }
 

@@ -14,7 +14,7 @@ use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions, Written, WrittenItem};
 use tombolo_replication::{ConflictId, ItemKey, Key};
 
-use super::ConflictBody;
+use super::conflict_body;
 use super::page::{self, FoundConflict};
 use crate::data::items;
 use crate::http::reply::{with_etag, with_region_scope};
@@ -102,7 +102,7 @@ fn answer(cx: &ApiContext, written: &Written) -> Result<HttpResponse, Problem> {
     let view = cx.region.view();
     // The table may have been dropped since.
     let table = view.catalog().by_id(&item.id.table).ok_or(Problem::NoSuchConflict)?;
-    let record = ConflictBody::new(table, item.id.key.as_str(), record);
+    let record = conflict_body(table, item.id.key.as_str(), record);
     let reply = cx.responses.serialize(StatusCode::OK, &record);
     Ok(with_etag(reply, &encode_version(&item.version)?))
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde_json::Value as Json;
+use tombolo_bodies::conflicts::{ResolutionBody, StoredTextBody};
 use tombolo_resolvers::{LossReason, ResolverKind};
 use utoipa::ToSchema;
 use utoipa::openapi::schema::Schema;
 
 use super::super::parameters::{record_state, words};
 use super::items::{RedisEncoding, RedisType};
-use crate::data::history::{Resolution, StoredText};
 
 /// A page of conflicts.
 #[derive(Serialize, ToSchema)]
@@ -96,10 +96,10 @@ pub(super) struct History {
     replaced: Vec<ReplacedWrite>,
     /// For concurrent writes in a `custom` table: what its function has made of them.
     #[schema(required = false)]
-    resolution: Resolution<'static>,
+    resolution: ResolutionBody,
     /// For a text: its stored updates.
     #[schema(required = false)]
-    stored: StoredText,
+    stored: StoredTextBody,
 }
 
 /// A write that a restored value has replaced.

@@ -2,8 +2,8 @@
 
 use core::ops::RangeInclusive;
 
-use serde::Serialize;
 use serde_json::{Map, Value};
+use tombolo_bodies::tables::StrategyBody;
 use tombolo_causality::RegionId;
 use tombolo_replication::access::{Denial, Grant};
 use tombolo_replication::{
@@ -17,50 +17,27 @@ use crate::request::context::ApiContext;
 /// The allowed `failover_after_ms`. A shorter silence is only a few late heartbeats.
 const FAILOVER_AFTER_MS: RangeInclusive<u64> = 250..=86_400_000;
 
-/// The replication strategy of a table.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TableStrategy))]
-#[serde(tag = "mode", rename_all = "snake_case")]
-pub(crate) enum StrategyBody {
-    MultiLeader,
-    LeaderFollower {
-        home: String,
-        acks: &'static str,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        followers: Option<usize>,
-        failover_after_ms: Option<u64>,
-        /// The group whose tables share this strategy and move together.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        group: Option<String>,
-    },
-    Quorum {
-        n: usize,
-        w: usize,
-        r: usize,
-        ordered: bool,
-        /// The preset that `w` and `r` follow. Without one they are fixed numbers.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        preset: Option<&'static str>,
-    },
-}
-
-impl StrategyBody {
-    /// Describes the effective strategy in a cluster of `members`.
-    pub(crate) fn new(strategy: Strategy, members: usize) -> Self {
-        match strategy {
-            Strategy::MultiLeader => Self::MultiLeader,
-            Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms, group }) => {
-                Self::LeaderFollower {
-                    home: home.to_string(),
-                    acks: acks.policy().name(),
-                    followers: followers_of(acks),
-                    failover_after_ms,
-                    group: group.map(|group| group.to_string()),
-                }
+/// Describes the effective strategy in a cluster of `members`.
+pub(crate) fn strategy_body(strategy: Strategy, members: usize) -> StrategyBody {
+    match strategy {
+        Strategy::MultiLeader => StrategyBody::MultiLeader,
+        Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms, group }) => {
+            StrategyBody::LeaderFollower {
+                home: home.to_string(),
+                acks: acks.policy().name().to_owned(),
+                followers: followers_of(acks),
+                failover_after_ms,
+                group: group.map(|group| group.to_string()),
             }
-            Strategy::Quorum(quorum) => {
-                let Quorum { n, w, r, is_ordered, preset } = quorum.among(members);
-                Self::Quorum { n, w, r, ordered: is_ordered, preset: preset.map(Preset::name) }
+        }
+        Strategy::Quorum(quorum) => {
+            let Quorum { n, w, r, is_ordered, preset } = quorum.among(members);
+            StrategyBody::Quorum {
+                n,
+                w,
+                r,
+                ordered: is_ordered,
+                preset: preset.map(|preset| preset.name().to_owned()),
             }
         }
     }
@@ -255,7 +232,7 @@ mod tests {
             ),
         ] {
             current = parsed(&requested, current).unwrap();
-            assert_eq!(json!(StrategyBody::new(current, 3)), expected);
+            assert_eq!(json!(strategy_body(current, 3)), expected);
             assert_eq!(parsed(&expected, Strategy::MultiLeader), Ok(current));
         }
     }

@@ -9,7 +9,7 @@ use crate::telemetry::capacity::{CapacityReport, Resource};
 use crate::telemetry::metrics::{self, catalog};
 
 impl Api {
-    /// Returns the body of `GET /v1/capacity`.
+    /// Assesses the resources now.
     pub(super) fn capacity(&self) -> CapacityReport {
         let Shared { cx, capacity, requests, .. } = &*self.0;
         capacity.report(&cx.region, requests, self.resources())

@@ -6,12 +6,11 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use serde::Serialize;
 use tokio::time::Instant;
 use tombolo_actors::{Impairment, LinkState, Region};
+use tombolo_bodies::capacity::{CapacityResourceBody, HeldCollectionBody};
 use tombolo_causality::RegionId;
 
-use super::assessment::Assessment;
 use super::region::{GROW_WHILE_HELD, JOURNAL};
 
 /// A shorter absence is a restart, unless collections are more frequent.
@@ -22,25 +21,6 @@ const FULL_JOURNAL_RATIO: f64 = 0.95;
 /// Each absent member, with the time at which it was noticed and its absence until then.
 #[derive(Debug, Default)]
 pub(super) struct Absences(BTreeMap<RegionId, (Instant, Duration)>);
-
-/// Members that stay away. This region keeps deleted and expired items, tombstones and journal for them, until
-/// they return or are removed.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = HeldCollection))]
-pub(crate) struct Held {
-    members: Vec<String>,
-    /// The longest of their absences, at most the time since this region started.
-    since_s: u64,
-    /// The writes that collection has not passed. A transaction or a batch counts once.
-    uncollected_items: u64,
-    /// The names of the resources that grow meanwhile.
-    resources: Vec<&'static str>,
-    /// The one of them that will be full first, or else the first.
-    resource: &'static str,
-    /// The time until then. It is null if none grows steadily.
-    #[cfg_attr(test, schema(required))]
-    full_in_s: Option<u64>,
-}
 
 impl Absences {
     /// Returns the members that hold collection, each with the length of its absence.
@@ -68,36 +48,33 @@ impl Absences {
     }
 }
 
-impl Held {
-    /// Returns `None` if nobody is absent.
-    pub(super) fn new(
-        absences: &BTreeMap<RegionId, Duration>,
-        uncollected_items: u64,
-        assessments: &[Assessment],
-    ) -> Option<Self> {
-        let since_s = absences.values().max()?.as_secs();
-        let growing: Vec<_> = assessments
-            .iter()
-            .filter(|resource| GROW_WHILE_HELD.contains(&resource.name))
-            .collect();
-        // A full journal drops its oldest segments, and must not hide a disk that is still filling.
-        let time_left = |resource: &Assessment| {
-            if resource.name == JOURNAL && resource.used_ratio() >= FULL_JOURNAL_RATIO {
-                return None;
-            }
-            resource.full_in_s.filter(|left_s| *left_s > 0)
-        };
-        let first =
-            growing.iter().min_by_key(|resource| time_left(resource).unwrap_or(u64::MAX))?;
-        Some(Self {
-            members: absences.keys().map(ToString::to_string).collect(),
-            since_s,
-            uncollected_items,
-            resources: growing.iter().map(|resource| resource.name).collect(),
-            resource: first.name,
-            full_in_s: first.full_in_s,
-        })
-    }
+/// Returns `None` if nobody is absent.
+pub(super) fn held_collection(
+    absences: &BTreeMap<RegionId, Duration>,
+    uncollected_items: u64,
+    assessments: &[CapacityResourceBody],
+) -> Option<HeldCollectionBody> {
+    let since_s = absences.values().max()?.as_secs();
+    let growing: Vec<_> = assessments
+        .iter()
+        .filter(|resource| GROW_WHILE_HELD.contains(&resource.name.as_str()))
+        .collect();
+    // A full journal drops its oldest segments, and must not hide a disk that is still filling.
+    let time_left = |resource: &CapacityResourceBody| {
+        if resource.name == JOURNAL && resource.used_ratio() >= FULL_JOURNAL_RATIO {
+            return None;
+        }
+        resource.full_in_s.filter(|left_s| *left_s > 0)
+    };
+    let first = growing.iter().min_by_key(|resource| time_left(resource).unwrap_or(u64::MAX))?;
+    Some(HeldCollectionBody {
+        members: absences.keys().map(ToString::to_string).collect(),
+        since_s,
+        uncollected_items,
+        resources: growing.iter().map(|resource| resource.name.clone()).collect(),
+        resource: first.name.clone(),
+        full_in_s: first.full_in_s,
+    })
 }
 
 #[cfg(test)]
@@ -105,20 +82,20 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::super::Resource;
+    use super::super::assessment::assess;
     use super::super::history::{History, KEPT};
     use super::*;
 
     fn held(percent: u64, forecasts: [(&'static str, Option<u64>); 3]) -> Value {
         let assessments = forecasts.map(|(name, full_in_s)| {
             let resource = Resource::bytes(name, "x", "X.").at(percent, 100);
-            let mut assessment =
-                Assessment::new(resource, &History::default(), Instant::now(), KEPT);
+            let mut assessment = assess(resource, &History::default(), Instant::now(), KEPT);
             assessment.full_in_s = full_in_s;
             assessment
         });
         let absences = [("b", 70), ("c", 90)]
             .map(|(name, s)| (RegionId::new(name).unwrap(), Duration::from_secs(s)));
-        json!(Held::new(&absences.into(), 7, &assessments))
+        json!(held_collection(&absences.into(), 7, &assessments))
     }
 
     #[test]

@@ -3,11 +3,11 @@
 
 use core::time::Duration;
 
-use serde::Serialize;
 use tokio::time::Instant;
+use tombolo_bodies::capacity::{CapacityLevel, CapacityResourceBody};
 
 use super::history::{History, Sample};
-use super::resource::{Fills, Resource, Unit};
+use super::resource::{Fills, Resource};
 
 const CRITICAL_PERCENT: u64 = 95;
 /// Below this use, growth raises no level. The change feed may fill half of the journal, and then stops.
@@ -19,87 +19,45 @@ const FORECAST_REACH: u32 = 50;
 /// The time for which a queue must stay full.
 const BURST: Duration = Duration::from_secs(30);
 
-/// The urgency of a resource.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = CapacityLevel))]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Level {
-    Ok,
-    Warning,
-    Critical,
-}
-
-/// Something that has a limit and can fill up.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = CapacityResource))]
-pub(crate) struct Assessment {
-    /// Its label in the metrics.
-    pub(crate) name: &'static str,
-    description: &'static str,
-    /// It can exceed the limit.
-    used: u64,
-    limit: u64,
-    unit: Unit,
-    /// The setting that gives the limit.
-    #[cfg_attr(test, schema(required))]
-    setting: Option<&'static str>,
-    remedy: &'static str,
-    pub(crate) level: Level,
-    /// Its steady growth in the last half hour. It is null in a region's first seconds, and for a resource that
-    /// follows the load.
-    #[cfg_attr(test, schema(required))]
-    growth_per_s: Option<f64>,
-    /// The time until that growth reaches the limit. It is null without growth.
-    #[cfg_attr(test, schema(required))]
-    pub(crate) full_in_s: Option<u64>,
-}
-
-impl Assessment {
-    /// Assesses `resource` by its growth in the last `period`.
-    pub(super) fn new(
-        resource: Resource,
-        history: &History,
-        now: Instant,
-        period: Duration,
-    ) -> Self {
-        let Resource { name, description, remedy, unit, setting, fills, used, limit, .. } =
-            resource;
-        let growth_per_s = match fills {
-            Fills::WithTime => history.growth(Sample { at: now, value: used }, period),
-            _ => None,
-        };
-        let time_left = growth_per_s.filter(|growth| *growth > 0.0).and_then(|growth| {
-            Duration::try_from_secs_f64(limit.saturating_sub(used) as f64 / growth).ok()
-        });
-        let level = match fills {
-            Fills::WithLoad => level_by_use(resource),
-            Fills::WithTime => {
-                level_by_use(resource).max(level_by_time(resource, time_left, history.age(now)))
-            }
-            Fills::InBursts if history.age(now) < BURST => Level::Ok,
-            Fills::InBursts => {
-                let recent = history.within(now, BURST).map(|sample| sample.value);
-                level_by_use(Resource { used: recent.fold(used, u64::min), ..resource })
-            }
-            Fills::ByOperators => level_by_use(resource).min(Level::Warning),
-        };
-        let full_in_s = time_left.map(|left| left.as_secs());
-        Self {
-            name,
-            description,
-            used,
-            limit,
-            unit,
-            setting,
-            remedy,
-            level,
-            growth_per_s,
-            full_in_s,
+/// Assesses `resource` by its growth in the last `period`.
+pub(super) fn assess(
+    resource: Resource,
+    history: &History,
+    now: Instant,
+    period: Duration,
+) -> CapacityResourceBody {
+    let Resource { name, description, remedy, unit, setting, fills, used, limit, .. } = resource;
+    let growth_per_s = match fills {
+        Fills::WithTime => history.growth(Sample { at: now, value: used }, period),
+        _ => None,
+    };
+    let time_left = growth_per_s.filter(|growth| *growth > 0.0).and_then(|growth| {
+        Duration::try_from_secs_f64(limit.saturating_sub(used) as f64 / growth).ok()
+    });
+    let level = match fills {
+        Fills::WithLoad => level_by_use(resource),
+        Fills::WithTime => {
+            level_by_use(resource).max(level_by_time(resource, time_left, history.age(now)))
         }
-    }
-
-    pub(crate) fn used_ratio(&self) -> f64 {
-        self.used as f64 / self.limit as f64
+        Fills::InBursts if history.age(now) < BURST => CapacityLevel::Ok,
+        Fills::InBursts => {
+            let recent = history.within(now, BURST).map(|sample| sample.value);
+            level_by_use(Resource { used: recent.fold(used, u64::min), ..resource })
+        }
+        Fills::ByOperators => level_by_use(resource).min(CapacityLevel::Warning),
+    };
+    let full_in_s = time_left.map(|left| left.as_secs());
+    CapacityResourceBody {
+        name: name.to_owned(),
+        description: description.to_owned(),
+        used,
+        limit,
+        unit,
+        setting: setting.map(str::to_owned),
+        remedy: remedy.to_owned(),
+        level,
+        growth_per_s,
+        full_in_s,
     }
 }
 
@@ -112,39 +70,43 @@ fn has_reached(resource: Resource, percent: u64) -> bool {
     u128::from(resource.used) * 100 >= u128::from(resource.limit) * u128::from(percent)
 }
 
-fn level_by_use(resource: Resource) -> Level {
+fn level_by_use(resource: Resource) -> CapacityLevel {
     if has_reached(resource, CRITICAL_PERCENT) {
-        Level::Critical
+        CapacityLevel::Critical
     } else if has_reached(resource, resource.warning_percent) {
-        Level::Warning
+        CapacityLevel::Warning
     } else {
-        Level::Ok
+        CapacityLevel::Ok
     }
 }
 
-fn level_by_time(resource: Resource, time_left: Option<Duration>, observed: Duration) -> Level {
-    let Some(left) = time_left else { return Level::Ok };
+fn level_by_time(
+    resource: Resource,
+    time_left: Option<Duration>,
+    observed: Duration,
+) -> CapacityLevel {
+    let Some(left) = time_left else { return CapacityLevel::Ok };
     if !has_reached(resource, FORECAST_PERCENT)
         || left > WARNING_TIME_LEFT.min(observed * FORECAST_REACH)
     {
-        Level::Ok
+        CapacityLevel::Ok
     } else if left > CRITICAL_TIME_LEFT {
-        Level::Warning
+        CapacityLevel::Warning
     } else {
-        Level::Critical
+        CapacityLevel::Critical
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::history::KEPT;
-    use super::Level::{Critical, Ok, Warning};
+    use super::CapacityLevel::{Critical, Ok, Warning};
     use super::*;
 
     const LIMIT: u64 = 1_000_000;
 
     /// Samples a use every five seconds, and assesses it at `end_s`.
-    fn assess(fills: Fills, end_s: u64, used: impl Fn(u64) -> u64) -> Assessment {
+    fn sampled(fills: Fills, end_s: u64, used: impl Fn(u64) -> u64) -> CapacityResourceBody {
         let start = Instant::now();
         let at = |s| start + Duration::from_secs(s);
         let mut history = History::default();
@@ -152,12 +114,12 @@ mod tests {
             history.push(Sample { at: at(s), value: used(s) });
         }
         let resource = Resource::count("x", "x", "X.").fills(fills).at(used(end_s), LIMIT);
-        Assessment::new(resource, &history, at(end_s), KEPT)
+        assess(resource, &history, at(end_s), KEPT)
     }
 
     /// Assesses a use that has grown to `used` at a steady rate.
-    fn grown(fills: Fills, end_s: u64, used: u64, per_s: u64) -> Assessment {
-        assess(fills, end_s, |s| used - (end_s - s) * per_s)
+    fn grown(fills: Fills, end_s: u64, used: u64, per_s: u64) -> CapacityResourceBody {
+        sampled(fills, end_s, |s| used - (end_s - s) * per_s)
     }
 
     #[test]
@@ -209,8 +171,8 @@ mod tests {
     #[test]
     fn a_queue_warns_only_if_it_stays_full() {
         let full_from = |start_s| move |s| if s < start_s { 0 } else { LIMIT };
-        assert_eq!(assess(Fills::InBursts, 20, full_from(0)).level, Ok);
-        assert_eq!(assess(Fills::InBursts, 100, full_from(80)).level, Ok);
-        assert_eq!(assess(Fills::InBursts, 100, full_from(70)).level, Critical);
+        assert_eq!(sampled(Fills::InBursts, 20, full_from(0)).level, Ok);
+        assert_eq!(sampled(Fills::InBursts, 100, full_from(80)).level, Ok);
+        assert_eq!(sampled(Fills::InBursts, 100, full_from(70)).level, Critical);
     }
 }

@@ -3,8 +3,8 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
-use serde::Serialize;
 use tokio::time::Instant;
+use tombolo_bodies::capacity::RefusalsBody;
 
 use super::INTERVAL;
 use crate::problem::Shortage;
@@ -20,22 +20,6 @@ pub(super) struct RefusalHistory {
     samples: VecDeque<(Instant, ApplicationCounts)>,
 }
 
-/// The recent requests of applications, and those that were refused for lack of room.
-#[derive(Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct Refusals {
-    /// The period of these numbers. A younger region counts from its start.
-    window_s: u64,
-    /// Requests for tables and items, and Redis commands.
-    requests: u64,
-    /// A batch counts once if any of its entries was refused.
-    refused: u64,
-    /// The part of the period that had refusals, in steps of 5 s.
-    refusing_s: u64,
-    /// The refused requests by their code.
-    codes: BTreeMap<&'static str, u64>,
-}
-
 impl RefusalHistory {
     pub(super) fn new() -> Self {
         Self { before: ApplicationCounts::default(), samples: VecDeque::new() }
@@ -48,15 +32,15 @@ impl RefusalHistory {
         self.samples.push_back((now, counts));
     }
 
-    pub(super) fn until(&self, latest: ApplicationCounts) -> Refusals {
+    pub(super) fn until(&self, latest: ApplicationCounts) -> RefusalsBody {
         let mut codes = BTreeMap::new();
         for (index, code) in Shortage::CODES.into_iter().enumerate() {
             if let refused @ 1.. = latest.refused[index].saturating_sub(self.before.refused[index])
             {
-                codes.insert(code, refused);
+                codes.insert(code.to_owned(), refused);
             }
         }
-        Refusals {
+        RefusalsBody {
             window_s: WINDOW.as_secs(),
             requests: latest.requests.saturating_sub(self.before.requests),
             refused: codes.values().sum(),
@@ -94,8 +78,9 @@ mod tests {
             history.until(counts)
         };
         let expected = |requests, refused, refusing_s| {
-            let codes = [("overloaded", refused)].into_iter().filter(|_| refused > 0).collect();
-            Refusals { window_s: 300, requests, refused, refusing_s, codes }
+            let codes =
+                [("overloaded".to_owned(), refused)].into_iter().filter(|_| refused > 0).collect();
+            RefusalsBody { window_s: 300, requests, refused, refusing_s, codes }
         };
         assert_eq!(report_at(60), expected(600, 60, 5));
         assert_eq!(report_at(100), expected(1_000, 100, 10));

@@ -8,7 +8,7 @@
 //!
 //! A cache is full by design, so it is no resource. Nor is the limit on the size of one request.
 
-use serde::Serialize;
+use tombolo_bodies::capacity::CapacityUnit;
 
 /// The use of one limit at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -17,22 +17,13 @@ pub struct Resource {
     pub(super) name: &'static str,
     pub(super) description: &'static str,
     pub(super) remedy: &'static str,
-    pub(super) unit: Unit,
+    pub(super) unit: CapacityUnit,
     pub(super) setting: Option<&'static str>,
     pub(super) fills: Fills,
     /// The use from which it warns, whatever its growth.
     pub(super) warning_percent: u64,
     pub(super) used: u64,
     pub(super) limit: u64,
-}
-
-/// The unit of `used` and `limit`.
-#[derive(Clone, Copy, Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = CapacityUnit))]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Unit {
-    Bytes,
-    Count,
 }
 
 /// The way in which a resource fills. It decides when the resource warns.
@@ -58,7 +49,7 @@ impl Resource {
             name,
             description,
             remedy,
-            unit: Unit::Count,
+            unit: CapacityUnit::Count,
             setting: None,
             fills: Fills::WithLoad,
             warning_percent: Self::WARNING_PERCENT,
@@ -69,7 +60,7 @@ impl Resource {
 
     /// Declares an amount of memory or disk space, like [`Self::count`].
     pub fn bytes(name: &'static str, description: &'static str, remedy: &'static str) -> Self {
-        Self { unit: Unit::Bytes, ..Self::count(name, description, remedy) }
+        Self { unit: CapacityUnit::Bytes, ..Self::count(name, description, remedy) }
     }
 
     /// Names the setting that gives the limit.

@@ -4,7 +4,7 @@ use askama::Template;
 use serde_json::{Map, Value, json};
 use tombolo_findings::Finding;
 
-use crate::cluster::model::Tone;
+use crate::cluster::tone::Tone;
 use crate::context::Context;
 use crate::format;
 

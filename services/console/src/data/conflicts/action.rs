@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::data::json::Json;
-use crate::data::model::{Conflict, Replaced};
+use crate::data::model::{Conflict, ConflictExt, Labelled, Replaced};
 use crate::error::Error;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,7 +149,8 @@ mod tests {
 
     #[test]
     fn an_undo_shows_the_value_that_its_own_restore_replaced() {
-        let replaced = r#"[{"conflict":"2","value":5},{"conflict":"1","value":6.0}]"#;
+        let replaced = r#"[{"conflict":"2","value":5,"region":"a","written_at":""},
+            {"conflict":"1","value":6.0,"region":"a","written_at":""}]"#;
         let replaced: Vec<Replaced> = serde_json::from_str(replaced).unwrap();
         let conflict = Conflict { state: "restored".into(), ..open() };
         assert_eq!(Action::Undo.effect(&conflict, &replaced).value.unwrap().as_str(), "6.0");

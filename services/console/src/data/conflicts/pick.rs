@@ -13,7 +13,7 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::data::condition::{changed, explained, if_match};
 use crate::data::json::Json;
-use crate::data::model::{Conflict, History, Item};
+use crate::data::model::{Conflict, ConflictExt, Item, item};
 use crate::data::ttl;
 use crate::error::Error;
 use crate::format;
@@ -43,7 +43,7 @@ pub(in crate::data) async fn write(cx: &Context) -> PageResult {
     let written = async {
         let picker = Picker::read(cx, selected).await?;
         ttl::parse(picker.ttl())?;
-        let target = Item::target(&selected.table, &selected.key);
+        let target = item::target(&selected.table, &selected.key);
         let call = AdminCall::new("PUT", with_query(&target, &[("ttl_ms", picker.ttl())]));
         let call = call.body("application/json", picker.value.as_str());
         cx.send(if_match(call, &selected.version)?).await
@@ -60,11 +60,11 @@ pub(in crate::data) async fn write(cx: &Context) -> PageResult {
 impl<'a> Picker<'a> {
     async fn read(cx: &'a Context, selected: &Selected) -> Result<Self, Error> {
         let Selected { table, key, version, .. } = selected;
-        let history = History::read(cx, table, key).await?;
+        let history = item::read_history(cx, table, key).await?;
         let is_current = |it: &Item| {
             it.version == history.version && (version.is_empty() || it.version == *version)
         };
-        let item = Item::read(cx, cx.region(), table, key).await?;
+        let item = item::read(cx, cx.region(), table, key).await?;
         let item = item.filter(is_current).ok_or_else(changed)?;
         let conflict = review::find(cx, selected, history.conflicts).await?;
         let sides = item.value.as_ref().zip(conflict.lost.value.as_ref());

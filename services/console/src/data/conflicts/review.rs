@@ -1,6 +1,7 @@
 //! The review before a settlement. It shows each effect, and notes the version that it is based on.
 
 use askama::Template;
+use tombolo_bodies::items::PageBody;
 
 use super::Filter;
 use super::action::{Action, Effect};
@@ -8,8 +9,7 @@ use super::selection::{Omission, Selected};
 use crate::command::Command;
 use crate::context::Context;
 use crate::data::key;
-use crate::data::model::{Conflict, History};
-use crate::data::paging::PagedList;
+use crate::data::model::{Conflict, ConflictExt, History, Labelled, item};
 use crate::error::Error;
 use crate::format;
 use crate::url::with_query;
@@ -63,7 +63,7 @@ async fn plan(
 ) -> Result<Step, Error> {
     let refused = |reason: &str| Error::Input(reason.to_owned());
     let History { version, conflicts, replaced, .. } =
-        History::read(cx, &selected.table, &selected.key).await?;
+        item::read_history(cx, &selected.table, &selected.key).await?;
     let conflict = find(cx, selected, conflicts).await?;
     if let Some(obstacle) = action.obstacle(&conflict) {
         return Err(refused(obstacle));
@@ -90,7 +90,7 @@ pub(super) async fn find(
     selected: &Selected,
     listed: Vec<Conflict>,
 ) -> Result<Conflict, Error> {
-    let is_complete = listed.len() < History::ENTRIES;
+    let is_complete = listed.len() < item::HISTORY_ENTRIES;
     let conflict = match listed.into_iter().find(|conflict| conflict.id == selected.id) {
         None if !is_complete => search(cx, selected).await?,
         found => found,
@@ -106,8 +106,8 @@ async fn search(cx: &Context, selected: &Selected) -> Result<Option<Conflict>, E
     );
     let mut target = first.clone();
     loop {
-        let PagedList::<Conflict> { rows, next } = cx.get(&target).await?;
-        match (rows.into_iter().find(|conflict| conflict.id == selected.id), next) {
+        let PageBody::<Conflict> { items, next, .. } = cx.get(&target).await?;
+        match (items.into_iter().find(|conflict| conflict.id == selected.id), next) {
             (None, Some(next)) => target = with_query(&first, &[("cursor", &next)]),
             (found, _) => return Ok(found),
         }

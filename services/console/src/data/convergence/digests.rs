@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use askama::Template;
 use futures_util::future::join_all;
-use serde::Deserialize;
+use tombolo_bodies::convergence::DigestBody;
+use tombolo_bodies::region::RegionBody;
 
 use crate::backend::AdminCall;
 use crate::context::Context;
@@ -18,30 +19,9 @@ const DIGEST_TIMEOUT: Duration = Duration::from_secs(100);
 /// After more changes than this, digests wait until the operator asks for them.
 const CHEAP_CHANGES: u64 = 100_000;
 
-#[derive(Deserialize)]
-struct Progress {
-    version_vector: BTreeMap<String, u64>,
-}
-
-#[derive(Deserialize)]
-struct Digest {
-    version_vector: BTreeMap<String, u64>,
-    #[serde(rename = "digest")]
-    hash: String,
-    items: u64,
-    exceptions: Vec<Exception>,
-}
-
-/// A quarantined change.
-#[derive(Deserialize)]
-struct Exception {
-    dot: String,
-    reason: String,
-}
-
 struct Row {
     region: String,
-    answer: Result<Digest, Error>,
+    answer: Result<DigestBody, Error>,
 }
 
 #[derive(Template)]
@@ -50,24 +30,18 @@ struct Digests {
     rows: Vec<Row>,
 }
 
-impl Digest {
-    fn items_text(&self) -> String {
-        format::count(self.items)
-    }
-}
-
 impl Digests {
-    fn answers(&self) -> impl Iterator<Item = &Digest> {
+    fn answers(&self) -> impl Iterator<Item = &DigestBody> {
         self.rows.iter().flat_map(|row| &row.answer)
     }
 
     /// The digests at the vector of `own`, itself included.
-    fn comparable<'a>(&'a self, own: &'a Digest) -> impl Iterator<Item = &'a Digest> {
+    fn comparable<'a>(&'a self, own: &'a DigestBody) -> impl Iterator<Item = &'a DigestBody> {
         self.answers().filter(|other| other.version_vector == own.version_vector)
     }
 
-    fn differs(&self, own: &Digest) -> bool {
-        self.comparable(own).any(|other| other.hash != own.hash)
+    fn differs(&self, own: &DigestBody) -> bool {
+        self.comparable(own).any(|other| other.digest != own.digest)
     }
 
     /// The state of the whole cluster, its tone and its words.
@@ -92,7 +66,7 @@ impl Digests {
     }
 
     /// The tone and the text of one region's badge.
-    fn verdict(&self, own: &Digest) -> (&'static str, &'static str) {
+    fn verdict(&self, own: &DigestBody) -> (&'static str, &'static str) {
         if self.differs(own) {
             ("bad", "Different")
         } else if self.comparable(own).count() > 1 {
@@ -103,7 +77,7 @@ impl Digests {
     }
 
     /// The changes that another region has applied and `own` has not, in words.
-    fn backlog(&self, own: &Digest) -> String {
+    fn backlog(&self, own: &DigestBody) -> String {
         let mut gaps = BTreeMap::new();
         for (replica, sequence) in self.answers().flat_map(|other| &other.version_vector) {
             let applied = own.version_vector.get(replica).copied().unwrap_or(0);
@@ -119,7 +93,7 @@ impl Digests {
 
 /// Returns true if few changes were applied. Their number, unlike that of items, is known at once.
 pub(super) async fn are_cheap(cx: &Context) -> Result<bool, Error> {
-    let Progress { version_vector } = cx.get("/v1/region").await?;
+    let RegionBody { version_vector, .. } = cx.get("/v1/region").await?;
     Ok(version_vector.into_values().fold(0, u64::saturating_add) <= CHEAP_CHANGES)
 }
 
@@ -141,7 +115,8 @@ mod tests {
     fn digests(answers: [(u64, &str); 3]) -> Digests {
         let row = |(sequence, hash): (u64, &str)| {
             let version_vector = [("a".to_owned(), sequence)].into();
-            let digest = Digest { version_vector, hash: hash.into(), items: 0, exceptions: vec![] };
+            let digest =
+                DigestBody { version_vector, digest: hash.into(), items: 0, exceptions: vec![] };
             Row { region: String::new(), answer: Ok(digest) }
         };
         Digests { rows: answers.map(row).into() }

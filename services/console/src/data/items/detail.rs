@@ -6,7 +6,7 @@ use super::write::ItemForm;
 use crate::context::Context;
 use crate::data::difference::Difference;
 use crate::data::key;
-use crate::data::model::{History, Item, Table};
+use crate::data::model::{History, Item, ItemExt, Labelled, Table, item};
 use crate::error::Error;
 use crate::url::with_query;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -82,8 +82,8 @@ impl Comparison {
 pub(in crate::data) async fn show(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
     let key = cx.required("key")?;
-    let item = Item::read(cx, cx.region(), &table.name, key).await?;
-    let mut history = History::read(cx, &table.name, key).await?;
+    let item = item::read(cx, cx.region(), &table.name, key).await?;
+    let mut history = item::read_history(cx, &table.name, key).await?;
     history.writes.sort_by_key(|write| !write.stands);
     let mut draft = ItemForm::of(&table, key, item.as_ref());
     let may_patch =
@@ -127,8 +127,8 @@ pub(in crate::data) async fn show(cx: &Context) -> PageResult {
 /// The card with one peer's copy. It waits for the peer.
 pub(in crate::data) async fn peer(cx: &Context) -> PageResult {
     let (region, table, key) = (cx.required("region")?, cx.required("table")?, cx.required("key")?);
-    let own = Item::read(cx, cx.region(), table, key).await?;
-    let copy = Item::read(cx, region, table, key).await;
+    let own = item::read(cx, cx.region(), table, key).await?;
+    let copy = item::read(cx, region, table, key).await;
     let comparison = match &copy {
         Ok(copy) => Comparison::of(cx.filled("version"), own.as_ref(), copy.as_ref()),
         Err(_) => Comparison::Unreachable,

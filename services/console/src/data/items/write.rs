@@ -8,7 +8,7 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::data::condition::{explained, if_match, reworded};
 use crate::data::json::Json;
-use crate::data::model::{Item, Table};
+use crate::data::model::{Item, ItemExt, Labelled, Table, item};
 use crate::data::paging::with_filled;
 use crate::data::{key, ttl};
 use crate::error::Error;
@@ -136,7 +136,7 @@ impl<'a> ItemForm<'a> {
         let media =
             if self.patch == "merge" { "application/merge-patch+json" } else { "application/json" };
         let target =
-            with_filled(&Item::target(&self.table.name, &self.key), &[("ttl_ms", self.ttl)]);
+            with_filled(&item::target(&self.table.name, &self.key), &[("ttl_ms", self.ttl)]);
         let call = AdminCall::new(method, target).body(media, self.body()?);
         match self.version {
             "" => Ok(call.header("if-none-match", "*")),
@@ -198,7 +198,7 @@ pub(in crate::data) async fn update(cx: &Context) -> PageResult {
 pub(in crate::data) async fn delete_form(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
     let key = cx.required("key")?;
-    let item = Item::read(cx, cx.region(), &table.name, key).await?;
+    let item = item::read(cx, cx.region(), &table.name, key).await?;
     let draft = ItemForm::of(&table, key, item.as_ref());
     let command =
         cx.command(&["delete"]).arg(&table.name).arg(key).option("--if-match", draft.version);
@@ -212,7 +212,7 @@ pub(in crate::data) async fn delete_form(cx: &Context) -> PageResult {
 pub(in crate::data) async fn delete(cx: &Context) -> PageResult {
     let (table, key) = (cx.required("table")?, cx.required("key")?);
     let call =
-        if_match(AdminCall::new("DELETE", Item::target(table, key)), cx.required("version")?)?;
+        if_match(AdminCall::new("DELETE", item::target(table, key)), cx.required("version")?)?;
     match cx.send(call).await {
         Ok(_) => Rendered::done(key::link(table, key), "The item was deleted."),
         Err(error) => Rendered::refused(delete_form(cx).await, explained(error)),

@@ -7,17 +7,19 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use askama::Template;
 use serde_json::json;
+use tombolo_bodies::problem::ProblemBody;
+use tombolo_bodies::resolvers::{RehearsalBody, ResolverBody};
 
-use super::Function;
 use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
 use crate::data::choice::{Choice, choices};
+use crate::data::json::Json;
 use crate::data::key;
 use crate::data::model::Table;
 use crate::data::paging::{ROWS_MAX, with_filled};
-use crate::data::rehearsal::Rehearsal;
-use crate::error::{Error, Problem};
+use crate::data::rehearsal::RehearsedItemExt;
+use crate::error::Error;
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
 
@@ -42,12 +44,12 @@ struct Editor<'a> {
     name: &'a str,
     source: String,
     /// The installed function of this name.
-    installed: Option<Function>,
+    installed: Option<ResolverBody>,
     /// The tables that can have a function.
     tables: Vec<String>,
     /// The table of the rehearsal; empty if there is none.
     table: String,
-    rehearsal: Option<Rehearsal>,
+    rehearsal: Option<RehearsalBody<Json>>,
     /// True if an installation was put off, because the form differs from its rehearsal.
     is_outdated: bool,
     /// The line of a syntax error, from 1.
@@ -57,15 +59,17 @@ struct Editor<'a> {
 impl<'a> Editor<'a> {
     async fn read(cx: &'a Context) -> Result<Self, Error> {
         let name = cx.param("name").unwrap_or_default().trim();
-        let installed = Function::all(cx).await?.into_iter().find(|it| it.name == name);
+        let installed = super::all(cx).await?.into_iter().find(|it| it.name == name);
         let source = match (cx.param("source"), &installed) {
             // A browser sends every line break as CR LF.
             (Some(source), _) => source.replace("\r\n", "\n"),
-            (None, Some(_)) => cx.get::<Function>(&Function::target(name)).await?.source,
+            (None, Some(_)) => {
+                cx.get::<ResolverBody>(&super::target(name)).await?.source.unwrap_or_default()
+            }
             (None, None) => EXAMPLE.to_owned(),
         };
         let tables = Table::all(cx).await?.into_iter().filter(Table::takes_function);
-        let tables: Vec<_> = tables.map(|table| table.name).collect();
+        let tables: Vec<_> = tables.map(|table| table.body.name).collect();
         let first = installed.iter().flat_map(|it| &it.tables).chain(&tables).next();
         let table = cx.filled("table").or(first.map(String::as_str)).unwrap_or_default().to_owned();
         let rehearsal = None;
@@ -89,9 +93,9 @@ impl<'a> Editor<'a> {
         format!("{:x}", hasher.finish())
     }
 
-    async fn rehearse(&self) -> Result<Rehearsal, Error> {
+    async fn rehearse(&self) -> Result<RehearsalBody<Json>, Error> {
         let mut page =
-            Rehearsal { items: Vec::new(), next: self.cx.filled("after").map(Into::into) };
+            RehearsalBody { items: Vec::new(), next: self.cx.filled("after").map(Into::into) };
         if self.table.is_empty() {
             return Ok(page);
         }
@@ -113,8 +117,8 @@ impl<'a> Editor<'a> {
     async fn install(&mut self) -> Result<String, Error> {
         let cx = self.cx;
         let name = self.cx.required("name")?.trim();
-        let call = AdminCall::new("PUT", Function::target(name)).body(MEDIA, self.source.as_str());
-        let function: Function = cx.send(call).await?.json()?;
+        let call = AdminCall::new("PUT", super::target(name)).body(MEDIA, self.source.as_str());
+        let function: ResolverBody = cx.send(call).await?.json()?;
         let installed = format!("Version {} of {name} is installed", function.version);
         self.installed = Some(function);
         if cx.filled("move").is_none() {
@@ -124,8 +128,8 @@ impl<'a> Editor<'a> {
         let body = json!({"resolver": "custom", "function": name});
         match cx.send(AdminCall::new("PATCH", Table::target(table)).json(&body)).await {
             Ok(_) => Ok(format!("{installed}, and table {table} uses it.")),
-            Err(Error::Refused(problem)) => Err(Error::Refused(Box::new(Problem {
-                title: format!("{installed}, but the move of {table} failed"),
+            Err(Error::Refused(problem)) => Err(Error::Refused(Box::new(ProblemBody {
+                title: format!("{installed}, but the move of {table} failed").into(),
                 ..*problem
             }))),
             Err(error) => Err(error),
@@ -150,7 +154,7 @@ impl<'a> Editor<'a> {
         format::list(&others.cloned().collect::<Vec<_>>())
     }
 
-    fn summary(rehearsal: &Rehearsal) -> String {
+    fn summary(rehearsal: &RehearsalBody<Json>) -> String {
         let items = &rehearsal.items;
         let changing = items.iter().filter(|item| item.changes()).count();
         let failing = items.iter().filter(|item| item.error.is_some()).count();
@@ -196,7 +200,7 @@ pub(in crate::data) async fn submit(cx: &Context) -> PageResult {
         }
     };
     if let Error::Refused(problem) = &error {
-        editor.line = problem.line;
+        editor.line = problem.line.map(|line| line as usize);
     }
     Rendered::refused(editor.page(), error)
 }

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use tombolo_bodies::tables::StrategyBody;
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
 use crate::command::Command;
 use crate::context::Context;
 use crate::data::choice::{Choice, choices};
-use crate::data::model::{Strategy, Table};
+use crate::data::model::Table;
 use crate::data::ttl;
 use crate::error::Error;
 
@@ -31,29 +32,34 @@ impl Form {
     }
 
     /// The form of `table`. Settings whose defaults follow the strategy stay empty.
-    pub(super) fn of(table: &Table) -> Self {
+    pub(super) fn of(table: &Table) -> Result<Self, Error> {
         let fields = match &table.strategy {
-            Strategy::MultiLeader => Vec::new(),
-            Strategy::LeaderFollower { home, group, acks, followers, .. } => vec![
+            StrategyBody::MultiLeader => Vec::new(),
+            // The form would replace a strategy that it cannot show.
+            StrategyBody::Unknown(_) => {
+                let detail = "The table's strategy needs the console of a later release.";
+                return Err(Error::Input(detail.to_owned()));
+            }
+            StrategyBody::LeaderFollower { home, group, acks, followers, .. } => vec![
                 ("mode", "leader_follower".to_owned()),
                 ("home", home.clone()),
                 ("group", group.clone().unwrap_or_default()),
                 ("acks", acks.clone()),
                 ("followers", followers.map(|count| count.to_string()).unwrap_or_default()),
             ],
-            Strategy::Quorum { preset: Some(preset), ordered, .. } => vec![
+            StrategyBody::Quorum { preset: Some(preset), ordered, .. } => vec![
                 ("mode", "quorum".to_owned()),
                 ("preset", preset.clone()),
                 ("ordered", ordered.to_string()),
             ],
-            Strategy::Quorum { w, r, ordered, .. } => vec![
+            StrategyBody::Quorum { w, r, ordered, .. } => vec![
                 ("mode", "quorum".to_owned()),
                 ("w", w.to_string()),
                 ("r", r.to_string()),
                 ("ordered", ordered.to_string()),
             ],
         };
-        Self(fields.into_iter().chain([("table", table.name.clone())]).collect())
+        Ok(Self(fields.into_iter().chain([("table", table.name.clone())]).collect()))
     }
 
     pub(super) fn get(&self, name: &str) -> &str {
@@ -215,10 +221,11 @@ mod tests {
     #[test]
     fn an_untouched_form_asks_for_the_present_strategy() {
         let table = json!({
-            "name": "t", "type": "set", "resolver": "add_wins", "consistency": "quorum",
+            "name": "t", "type": "set", "resolver": "add_wins", "consistency": "quorum", "id": "", "fields": {},
             "regions": [], "strategy": {"mode": "quorum", "n": 3, "w": 3, "r": 1, "ordered": false},
         });
-        let body = Form::of(&serde_json::from_value(table).unwrap()).body().unwrap();
+        let table = Table { body: serde_json::from_value(table).unwrap(), etag: String::new() };
+        let body = Form::of(&table).unwrap().body().unwrap();
         assert_eq!(body, json!({"strategy": {"mode": "quorum", "w": 3, "r": 1, "ordered": false}}));
     }
 

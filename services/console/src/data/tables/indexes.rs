@@ -2,12 +2,14 @@
 
 use askama::Template;
 use serde_json::{Value, json};
+use tombolo_bodies::tables::{IndexBody, TableBody};
 
 use super::alter_form;
 use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
-use crate::data::model::{Index, Table};
+use crate::data::model::Table;
+use crate::data::model::index::shown_fields;
 use crate::error::Error;
 use crate::url::with_query;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -18,7 +20,7 @@ struct Removal<'a> {
     cx: &'a Context,
     table: &'a str,
     name: &'a str,
-    index: &'a Index,
+    index: &'a IndexBody,
     command: Command,
 }
 
@@ -61,7 +63,7 @@ pub(in crate::data) async fn add(cx: &Context) -> PageResult {
 }
 
 pub(in crate::data) async fn drop_form(cx: &Context) -> PageResult {
-    let Table { name: table, indexes, .. } = &Table::requested(cx).await?;
+    let TableBody { name: table, indexes, .. } = &Table::requested(cx).await?.body;
     let name = cx.required("index")?;
     let missing = || Error::Input(format!("Table {table} has no index “{name}”."));
     let index = indexes.get(name).ok_or_else(missing)?;

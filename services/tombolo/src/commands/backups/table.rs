@@ -9,13 +9,14 @@
 
 use std::path::Path;
 
-use serde_json::Value;
+use tombolo_bodies::resolvers::ResolverBody;
+use tombolo_bodies::tables::TableBody;
 use tombolo_replication::{Function, TableName, TableShape};
 
 use super::{source, table_export};
 use crate::cli::{Put, Restore};
 use crate::client::{ProblemReply, Resource, RestCall};
-use crate::commands::tables::Definition;
+use crate::commands::tables;
 use crate::commands::{CommandContext, export, load, resolvers};
 use crate::failure::CliError;
 use crate::output::print_note;
@@ -23,7 +24,7 @@ use crate::output::print_note;
 /// The table that receives the items.
 pub(super) struct Target<'a> {
     name: &'a str,
-    existing: Option<Definition>,
+    existing: Option<TableBody>,
 }
 
 impl<'a> Target<'a> {
@@ -34,7 +35,7 @@ impl<'a> Target<'a> {
         arguments: &Restore,
     ) -> Result<Self, CliError> {
         TableName::new(name).map_err(|error| CliError::Usage { detail: error.to_string() })?;
-        match Definition::fetch(cx, name) {
+        match tables::fetch(cx, name) {
             Ok(table) if arguments.resume => Ok(Self { name, existing: Some(table) }),
             Ok(_) => Err(CliError::TableExists { name: name.to_owned() }),
             Err(CliError::Refused(ProblemReply { status: 404, .. })) => {
@@ -115,7 +116,7 @@ fn install(cx: &CommandContext<'_>, function: &Function) -> Result<(), CliError>
             print_note(&format!("installed the function {name} from the backup"));
         }
         reply => {
-            if reply?.read::<Value>()?["source"] != *function.source {
+            if reply?.read::<ResolverBody>()?.source.as_deref() != Some(&function.source) {
                 print_note(&format!(
                     "the function {name} has changed since the backup; the table uses the cluster's"
                 ));

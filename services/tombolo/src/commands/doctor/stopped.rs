@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tombolo_actors::{DirectoryReport, StartError, inspect_directory};
-use tombolo_findings::report::Certificate;
+use tombolo_bodies::region::CertificateBody;
 use tombolo_findings::{Finding, RENEW, expiring, low_space, quarantined, removed, unprotected};
 use tombolo_postgres::Postgres;
 use tombolo_settings::Settings;
@@ -88,7 +88,7 @@ fn certificates(settings: &Settings) -> Option<Finding> {
             ));
         }
     };
-    let describe = |expiry: CertificateExpiry| Certificate {
+    let describe = |expiry: CertificateExpiry| CertificateBody {
         name: expiry.certificate.to_owned(),
         days_left: expiry.days_left(),
         notice_days: expiry.notice_days(),

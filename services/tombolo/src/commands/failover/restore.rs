@@ -4,8 +4,8 @@
 
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use tombolo_bodies::homes::HomeBody;
 
-use super::Reign;
 use crate::cli::Format;
 use crate::client::{Resource, RestCall};
 use crate::commands::CommandContext;
@@ -23,7 +23,11 @@ struct VoidWrite<'a> {
     if_none_match: Option<&'a str>,
 }
 
-pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Result<(), CliError> {
+pub(super) fn run(
+    cx: &mut CommandContext<'_>,
+    reign: HomeBody,
+    change: &str,
+) -> Result<(), CliError> {
     let admin = cx.options.admin();
     let mut reigns = Vec::new();
     for other in reign.group_tables.iter().filter(|table| **table != reign.table) {
@@ -66,7 +70,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Re
 }
 
 /// Refuses a transaction of which `reigns` list only a part.
-fn check_whole(reigns: &[Reign], change: &str) -> Result<(), CliError> {
+fn check_whole(reigns: &[HomeBody], change: &str) -> Result<(), CliError> {
     let listed = || reigns.iter().flat_map(|it| &it.stranded).filter(|it| it.change == change);
     let count = listed().count();
     let total = listed().find_map(|it| it.change_writes).unwrap_or(0);
@@ -82,7 +86,7 @@ fn check_whole(reigns: &[Reign], change: &str) -> Result<(), CliError> {
 }
 
 /// Explains why a write of `change` cannot be repeated.
-fn refusal(reigns: &[Reign], change: &str) -> CliError {
+fn refusal(reigns: &[HomeBody], change: &str) -> CliError {
     let writes = reigns.iter().flat_map(|reign| &reign.stranded);
     let mut writes = writes.filter(|write| write.change == change);
     let reason = writes.find_map(|write| write.refusal.as_deref());
@@ -96,7 +100,7 @@ fn refusal(reigns: &[Reign], change: &str) -> CliError {
 }
 
 /// Returns the void writes of `change`, or `None` if one of them cannot be repeated.
-fn void_writes<'a>(reigns: &'a [Reign], change: &str) -> Option<Vec<VoidWrite<'a>>> {
+fn void_writes<'a>(reigns: &'a [HomeBody], change: &str) -> Option<Vec<VoidWrite<'a>>> {
     let all = reigns.iter().flat_map(|it| it.stranded.iter().map(|write| (&it.table, write)));
     all.filter(|(_, write)| write.void && write.change == change)
         .map(|(table, write)| {
@@ -136,12 +140,12 @@ fn transaction(writes: &[VoidWrite<'_>]) -> String {
 mod tests {
     use super::*;
 
-    fn reign(table: &str, writes: &[(&str, &str)]) -> Reign {
+    fn reign(table: &str, writes: &[(&str, &str)]) -> HomeBody {
         let write = |(change, rest): &(&str, &str)| {
             format!(r#"{{"change":"{change}","void":true,"written_in":"","written_at":"",{rest}}}"#)
         };
         let stranded = writes.iter().map(write).collect::<Vec<_>>().join(",");
-        let rest = r#""home":"","epoch":1,"state":"","deposed":[],"stranded_complete":true"#;
+        let rest = r#""home":"","epoch":1,"state":"","deposed":[],"dry_run":false,"stranded_complete":true"#;
         serde_json::from_str(&format!(r#"{{"table":"{table}","stranded":[{stranded}],{rest}}}"#))
             .unwrap()
     }

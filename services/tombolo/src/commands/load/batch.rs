@@ -6,7 +6,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use serde::Deserialize;
+use tombolo_bodies::items::BatchResultBody;
 use tombolo_files::{FileItem, ItemContent, push_quoted};
 
 use super::progress::LoadProgress;
@@ -25,11 +25,6 @@ pub(super) struct BatchWriter<'a> {
     single: Writer<'a>,
     progress: &'a LoadProgress,
     takes_batches: AtomicBool,
-}
-
-#[derive(Deserialize)]
-struct EntryResult {
-    status: u16,
 }
 
 impl<'a> BatchWriter<'a> {
@@ -92,7 +87,7 @@ impl<'a> BatchWriter<'a> {
         let resource = Resource::at("/v1/batch").with_all(&arguments.writing.parameters());
         let reply = client.send(RestCall::new("POST", url, resource).json(body))?;
         let results = reply.items(items.len())?.into_iter().map(|result| {
-            let EntryResult { status } = reply.parse(result.get())?;
+            let BatchResultBody { status } = reply.parse(result.get())?;
             Ok((status, result.get()))
         });
         let results = results.collect::<Result<Vec<_>, CliError>>()?;

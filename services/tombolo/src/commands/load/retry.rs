@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn the_wait_for_the_rate_of_a_token_is_not_bounded() {
-        let body = br#"{"code":"rate_limited","detail":"","outcome":"not_applied"}"#;
+        let body = br#"{"status":429,"code":"rate_limited","detail":"","outcome":"not_applied"}"#;
         let problem = ProblemReply::read(429, body.to_vec()).with_retry_after(Some(2 * WAIT_MAX));
         let mut refusal = Some(CliError::Refused(problem));
         assert!(with_retries(|| refusal.take().map_or(Ok(()), Err), |_| true).is_ok());

@@ -8,15 +8,15 @@
 use core::cmp::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use serde::Deserialize;
-use serde_json::value::RawValue;
+use tombolo_bodies::items::WrittenBody;
+use tombolo_bodies::tables::TableBody;
 use tombolo_datatypes::JsonText;
 use tombolo_files::{FLOOR_MEMBER, FileError, FileFault, FileItem, ItemContent, ItemExpiry};
 
 use super::parts;
 use crate::cli::{Put, TimeToLive};
 use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
-use crate::commands::tables::Definition;
+use crate::commands::item_row::ListedItem;
 use crate::failure::CliError;
 
 /// The longest value that the settings of any region allow.
@@ -70,21 +70,8 @@ pub(super) struct Writer<'a> {
     pub(super) has_default_ttl: bool,
 }
 
-/// The version from a write's response, which a following write may need.
-#[derive(Deserialize)]
-struct Written {
-    version: String,
-}
-
-/// An item as a region shows it.
-#[derive(Deserialize)]
-pub(super) struct CurrentValue<'a> {
-    #[serde(borrow)]
-    value: &'a RawValue,
-}
-
 impl WriteMode {
-    pub(super) fn of(table: &Definition) -> Self {
+    pub(super) fn of(table: &TableBody) -> Self {
         match (table.r#type.as_str(), table.resolver.as_str()) {
             ("counter", _) => Self::CreateCounter,
             ("bounded_counter", _) => Self::CreateBounded,
@@ -110,11 +97,12 @@ impl WriteMode {
     }
 
     /// Returns true if the `current` value equals or beats that of `item`.
-    pub(super) fn prefers(self, current: &CurrentValue<'_>, item: &FileItem) -> bool {
+    pub(super) fn prefers(self, current: &ListedItem<'_>, item: &FileItem) -> bool {
         let (Self::Exceed(order), ItemContent::Value(value)) = (self, &item.content) else {
             return false;
         };
-        let current = JsonText::from_checked(current.value.get());
+        let Some(current) = current.value else { return false };
+        let current = JsonText::from_checked(current.get());
         current.is_equivalent(value) || value.cmp_value(&current) != order
     }
 
@@ -237,7 +225,7 @@ impl<'a> Writer<'a> {
             self.client.send(self.call("PUT", target).headers(headers).json(value.as_str()))?;
         let outcome =
             if reply.status == 201 { ItemOutcome::Created } else { ItemOutcome::Replaced };
-        let Written { version } = reply.read()?;
+        let WrittenBody { version, .. } = reply.read()?;
         Ok((outcome, version))
     }
 

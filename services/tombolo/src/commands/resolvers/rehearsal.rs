@@ -2,10 +2,10 @@
 //!
 //! A table lists the fields that would change, and the errors. JSON has one line for each contested item.
 
-use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use tombolo_console::{Difference, FieldDifference, RehearsedItem};
+use tombolo_bodies::items::PageBody;
+use tombolo_console::{Difference, FieldDifference, RehearsedItem, RehearsedItemExt};
 
 use super::MEDIA;
 use crate::cli::Format;
@@ -18,13 +18,6 @@ use crate::output::{Grid, brief, plain};
 const PAGE_ITEMS: &str = "100";
 /// The differing fields that an item lists.
 const FIELDS: usize = 10;
-
-#[derive(Deserialize)]
-struct Page<'a> {
-    #[serde(borrow)]
-    items: Vec<&'a RawValue>,
-    next: Option<String>,
-}
 
 /// Prints how `source` would change `table`. Returns the number of items for which it fails.
 pub(super) fn print(
@@ -43,7 +36,7 @@ pub(super) fn print(
     while let Some(resource) = next {
         let call = RestCall::new("POST", &admin, resource).body(MEDIA, source).read_only();
         let reply = cx.client.send(call)?;
-        let page: Page<'_> = reply.read()?;
+        let page: PageBody<&RawValue> = reply.read()?;
         for json in page.items.into_iter().map(RawValue::get) {
             let item: RehearsedItem = reply.parse(json)?;
             contested += 1;

@@ -1,40 +1,16 @@
 //! A table's resolver, fields, default time to live and indexes: from options to JSON, and from JSON to text.
 
-use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
 
-use super::Definition;
+use serde_json::{Map, Value, json};
+use tombolo_bodies::tables::{
+    DeclaredFieldBody, IndexBody, IndexStatusBody, IndexesBody, TableBody,
+};
+
 use crate::cli::SchemaArgs;
 use crate::client::RestReply;
 use crate::failure::CliError;
 use crate::output::{Grid, Printer, plain};
-
-/// A declared field of a document.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(super) struct Field {
-    r#type: String,
-    resolver: String,
-}
-
-#[derive(Debug, Deserialize)]
-pub(super) struct Index {
-    fields: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct ProgressList {
-    indexes: Vec<Progress>,
-}
-
-#[derive(Deserialize)]
-struct Progress {
-    name: String,
-    fields: Vec<String>,
-    state: String,
-    items_done: Option<u64>,
-    items_total: Option<u64>,
-}
 
 /// The members of a definition or an alteration that the options name.
 pub(super) fn from_options(
@@ -62,12 +38,13 @@ pub(super) fn from_options(
 /// Prints the declared fields and the indexes of `table`, each after an empty line, if it has any.
 pub(super) fn print(
     printer: &mut Printer,
-    table: &Definition,
+    table: &TableBody,
+    fields: &BTreeMap<String, DeclaredFieldBody>,
     progress: Option<&RestReply>,
 ) -> Result<(), CliError> {
-    if let Some(fields) = table.fields.as_ref().filter(|fields| !fields.is_empty()) {
+    if !fields.is_empty() {
         let mut grid = Grid::new(["FIELD", "TYPE", "RESOLVER"]).optional("RESOLVER");
-        for (pointer, Field { r#type, resolver }) in fields {
+        for (pointer, DeclaredFieldBody { r#type, resolver }) in fields {
             grid.row([pointer, r#type, resolver].map(|cell| plain(cell)));
         }
         printer.line("")?;
@@ -81,7 +58,7 @@ pub(super) fn print(
         return print_progress(printer, progress);
     }
     let mut grid = Grid::new(["INDEX", "FIELDS"]);
-    for (name, Index { fields }) in &table.indexes {
+    for (name, IndexBody { fields }) in &table.indexes {
         grid.row([plain(name), plain(&fields.join(","))]);
     }
     Ok(printer.grid(&mut grid)?)
@@ -90,21 +67,19 @@ pub(super) fn print(
 /// Prints a region's list of indexes.
 pub(super) fn print_progress(printer: &mut Printer, reply: &RestReply) -> Result<(), CliError> {
     let mut grid = Grid::new(["INDEX", "FIELDS", "STATE", "PROGRESS"]).optional("PROGRESS");
-    for index in reply.read::<ProgressList>()?.indexes {
-        grid.row(index.row());
+    for index in reply.read::<IndexesBody>()?.indexes {
+        grid.row(row(&index));
     }
     Ok(printer.grid(&mut grid)?)
 }
 
-impl Progress {
-    fn row(&self) -> [String; 4] {
-        let progress = match (self.items_done.filter(|_| self.state != "ready"), self.items_total) {
-            (None, _) => String::new(),
-            (Some(done), None) => format!("{done} items"),
-            (Some(done), Some(total)) => format!("{done} of {total} items"),
-        };
-        [plain(&self.name), plain(&self.fields.join(",")), plain(&self.state), progress]
-    }
+fn row(index: &IndexStatusBody) -> [String; 4] {
+    let progress = match (index.items_done.filter(|_| index.state != "ready"), index.items_total) {
+        (None, _) => String::new(),
+        (Some(done), None) => format!("{done} items"),
+        (Some(done), Some(total)) => format!("{done} of {total} items"),
+    };
+    [plain(&index.name), plain(&index.fields.join(",")), plain(&index.state), progress]
 }
 
 #[cfg(test)]
@@ -129,7 +104,7 @@ mod tests {
             let index = json!({
                 "name": "i", "fields": [], "state": state, "items_done": 3, "items_total": total
             });
-            serde_json::from_value::<Progress>(index).unwrap().row()[3].clone()
+            row(&serde_json::from_value(index).unwrap())[3].clone()
         };
         assert_eq!(progress("building", Some(9)), "3 of 9 items");
         assert_eq!(progress("building", None), "3 items");

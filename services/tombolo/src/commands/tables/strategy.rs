@@ -1,6 +1,7 @@
 //! A table's strategy: from options to JSON, and from JSON to a cell of `tombolo tables`.
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
+use tombolo_bodies::tables::StrategyBody;
 
 use super::object;
 use crate::cli::StrategyArgs;
@@ -43,6 +44,14 @@ pub(super) fn from_options(options: &StrategyArgs) -> Result<Option<StrategyFiel
     Ok((options.mode.is_some() || !members.is_empty()).then_some(members))
 }
 
+/// The members of a strategy in an answer.
+pub(super) fn fields(strategy: &StrategyBody) -> StrategyFields {
+    match strategy {
+        StrategyBody::Unknown(fields) => fields.clone(),
+        known => json!(known).as_object().cloned().unwrap_or_default(),
+    }
+}
+
 /// The mode and its main parameters, such as `quorum(n=3,w=2,r=2)`. It has no spaces, for scripts.
 pub(super) fn summary(strategy: &StrategyFields) -> String {
     let is = |name: &str, value: Value| strategy.get(name) == Some(&value);
@@ -68,7 +77,6 @@ fn word(value: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use clap::Parser;
-    use serde_json::json;
 
     use super::*;
 

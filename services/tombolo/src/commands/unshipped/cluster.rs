@@ -1,21 +1,14 @@
 //! Asks a living region which changes its cluster has, and for the totals of counters.
 
-use std::collections::BTreeMap;
-
-use serde::Deserialize;
+use serde::de::IgnoredAny;
 use tombolo_actors::StoppedRegion;
+use tombolo_bodies::conflicts::HistoryBody;
 use tombolo_causality::VersionVector;
 use tombolo_unshipped::{Cluster, Totals};
 
 use super::survey::Survey;
 use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
 use crate::failure::CliError;
-
-#[derive(Debug, Deserialize)]
-struct History {
-    #[serde(default)]
-    totals: BTreeMap<String, String>,
-}
 
 /// The members, as one of them reports them.
 #[derive(Debug)]
@@ -37,21 +30,21 @@ impl<'a> Members<'a> {
         stopped: &StoppedRegion,
     ) -> Result<Self, CliError> {
         let get = |path| client.send(RestCall::new("GET", &admin, Resource::at(path)));
-        let survey = Survey {
-            stopped: &stopped.identity,
-            held: stopped.view.vector(),
-            called: get("/v1/region")?.read()?,
-            cluster: get("/v1/cluster")?.read()?,
-        };
+        let called = get("/v1/region")?.read()?;
+        let cluster = get("/v1/cluster")?.read()?;
+        let survey =
+            Survey::new(&stopped.identity, stopped.view.vector(), called, cluster).map_err(
+                |error| CliError::BadResponse { url: admin.to_string(), detail: error.to_string() },
+            )?;
         if let Some(detail) = survey.refusal() {
             return Err(CliError::ExportRefused { detail });
         }
         Ok(Self {
             client,
             admin,
-            vector: survey.vector(),
             tells_totals: !survey.called_lags(),
             warnings: survey.warnings(),
+            vector: survey.vector,
         })
     }
 
@@ -62,7 +55,8 @@ impl<'a> Members<'a> {
             reply => reply?,
         };
         let mut totals = Totals::new();
-        for (replica, total) in reply.read::<History>()?.totals {
+        for (replica, total) in reply.read::<HistoryBody<IgnoredAny>>()?.totals.unwrap_or_default()
+        {
             let (Ok(replica), Ok(total)) = (replica.parse(), total.parse()) else {
                 let detail = "a counter's totals are malformed".to_owned();
                 return Err(CliError::BadResponse { url: self.admin.to_string(), detail });

@@ -4,91 +4,48 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use tombolo_bodies::cluster::{ClusterBody, UnreachableRegionBody};
+use tombolo_bodies::region::RegionBody;
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_storage::Identity;
 
-/// A version vector, as answers show it.
-#[derive(Debug, Deserialize)]
-#[serde(try_from = "BTreeMap<String, u64>")]
-struct Vector(VersionVector);
-
-#[derive(Debug, Deserialize)]
-pub(super) struct RegionReport {
-    region: String,
-    is_member: bool,
-    members: Vec<String>,
-    incarnation: String,
-    version_vector: Vector,
-}
-
-#[derive(Debug, Deserialize)]
-pub(super) struct ClusterReport {
-    regions: Vec<Reports>,
-    unreachable: Vec<Unreachable>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Reports {
-    region: RegionReport,
-    members: MemberList,
-    settings: SettingList,
-}
-
-#[derive(Debug, Deserialize)]
-struct MemberList {
-    removed: Vec<Removed>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Removed {
-    region: String,
-    last: Vector,
-}
-
-#[derive(Debug, Deserialize)]
-struct SettingList {
-    settings: Vec<Setting>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Setting {
-    key: String,
-    value: String,
-}
-
-#[derive(Debug, Deserialize)]
-struct Unreachable {
-    region: String,
-}
+type BadReplica = <ReplicaId as std::str::FromStr>::Err;
 
 #[derive(Debug)]
 pub(super) struct Survey<'a> {
-    pub(super) stopped: &'a Identity,
+    stopped: &'a Identity,
     /// The changes of the stopped region.
-    pub(super) held: &'a VersionVector,
-    pub(super) called: RegionReport,
-    pub(super) cluster: ClusterReport,
+    held: &'a VersionVector,
+    called: RegionBody,
+    called_vector: VersionVector,
+    cluster: ClusterBody,
+    /// The changes that at least one member has.
+    pub(super) vector: VersionVector,
 }
 
-impl Survey<'_> {
-    /// Returns the changes that at least one member has.
-    pub(super) fn vector(&self) -> VersionVector {
-        let mut vector = self.called.version_vector.0.clone();
-        for reports in self.cluster.regions.iter().filter(|reports| reports.region.is_member) {
-            vector.join(&reports.region.version_vector.0);
+impl<'a> Survey<'a> {
+    pub(super) fn new(
+        stopped: &'a Identity,
+        held: &'a VersionVector,
+        called: RegionBody,
+        cluster: ClusterBody,
+    ) -> Result<Self, BadReplica> {
+        let called_vector = parse_vector(&called.version_vector)?;
+        let mut vector = called_vector.clone();
+        for reports in cluster.regions.iter().filter(|reports| reports.region.is_member) {
+            vector.join(&parse_vector(&reports.region.version_vector)?);
             for removed in &reports.members.removed {
-                vector.join(&removed.last.0);
+                vector.join(&parse_vector(&removed.last)?);
             }
         }
-        vector
+        Ok(Self { stopped, held, called, called_vector, cluster, vector })
     }
 
     /// Returns true if the called region lacks a change that the stopped one has shipped to another member.
     pub(super) fn called_lags(&self) -> bool {
-        let mut shipped = self.vector();
+        let mut shipped = self.vector.clone();
         shipped.meet(self.held);
-        !self.called.version_vector.0.descends(&shipped)
+        !self.called_vector.descends(&shipped)
     }
 
     /// Returns the reason why no export is possible.
@@ -137,7 +94,7 @@ impl Survey<'_> {
                 self.called.region
             ));
         }
-        for Unreachable { region } in &self.cluster.unreachable {
+        for UnreachableRegionBody { region, .. } in &self.cluster.unreachable {
             if region != name {
                 warnings.push(format!(
                     "{region} did not answer, and may have some of these writes; export again when it \
@@ -146,7 +103,7 @@ impl Survey<'_> {
             }
         }
         let own = &self.stopped.replica;
-        if self.vector().get(own) > self.held.get(own) {
+        if self.vector.get(own) > self.held.get(own) {
             warnings.push(format!(
                 "this is an old copy: the cluster has later writes of {name}, whose last data may hold \
                  more unshipped ones"
@@ -160,14 +117,14 @@ impl Survey<'_> {
     }
 
     /// Returns the report of a running region that has the stopped one's name.
-    fn namesake(&self) -> Option<&RegionReport> {
+    fn namesake(&self) -> Option<&RegionBody> {
         let mut running = self.cluster.regions.iter().map(|reports| &reports.region);
         running.find(|report| report.region == self.name())
     }
 
     /// Two clusters may have the same id and the same names, but never the same replica.
     fn may_be_one_cluster(&self) -> bool {
-        let vector = self.vector();
+        let vector = &self.vector;
         if self.held.is_empty() || self.held.iter().any(|(replica, _)| vector.get(&replica) > 0) {
             return true;
         }
@@ -178,21 +135,14 @@ impl Survey<'_> {
     }
 }
 
-impl TryFrom<BTreeMap<String, u64>> for Vector {
-    type Error = <ReplicaId as std::str::FromStr>::Err;
-
-    fn try_from(entries: BTreeMap<String, u64>) -> Result<Self, Self::Error> {
-        let mut vector = VersionVector::new();
-        for (replica, seq) in entries {
-            vector.raise(replica.parse()?, seq);
-        }
-        Ok(Self(vector))
-    }
+fn parse_vector(entries: &BTreeMap<String, u64>) -> Result<VersionVector, BadReplica> {
+    entries.iter().map(|(replica, seq)| Ok((replica.parse()?, *seq))).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
+    use tombolo_bodies::members::MembersBody;
 
     use super::*;
 
@@ -200,12 +150,13 @@ mod tests {
 
     /// Returns the report of a member that has the stopped region's changes up to `seq`.
     fn report(region: &str, seq: u64) -> Value {
-        json!({
-            "region": region,
-            "is_member": true,
-            "members": ["a", "b"],
-            "incarnation": "0000000000000001",
-            "version_vector": {STOPPED: seq},
+        json!(RegionBody {
+            region: region.to_owned(),
+            is_member: true,
+            members: vec!["a".to_owned(), "b".to_owned()],
+            incarnation: "0000000000000001".to_owned(),
+            version_vector: [(STOPPED.to_owned(), seq)].into(),
+            ..RegionBody::default()
         })
     }
 
@@ -214,24 +165,23 @@ mod tests {
         let stopped = Identity { cluster: "shop".to_owned(), replica: STOPPED.parse().unwrap() };
         let mut regions = Vec::new();
         for report in reports {
-            regions.push(
-                json!({"region": report, "members": {"removed": []}, "settings": {"settings": []}}),
-            );
+            regions.push(json!({
+                "region": report, "members": MembersBody::default(),
+                "links": {"links": []}, "settings": {"settings": []},
+            }));
         }
-        check(&Survey {
-            stopped: &stopped,
-            held: &[(stopped.replica, 9)].into_iter().collect(),
-            called: serde_json::from_value(reports[0].clone()).unwrap(),
-            cluster: serde_json::from_value(json!({"regions": regions, "unreachable": []}))
-                .unwrap(),
-        });
+        let held = [(stopped.replica, 9)].into_iter().collect();
+        let called = serde_json::from_value(reports[0].clone()).unwrap();
+        let cluster =
+            serde_json::from_value(json!({"regions": regions, "unreachable": []})).unwrap();
+        check(&Survey::new(&stopped, &held, called, cluster).unwrap());
     }
 
     #[test]
     fn a_change_that_only_another_member_has_is_shipped_and_the_lag_is_named() {
         check(&[report("a", 3), report("b", 5)], |survey| {
             assert_eq!(survey.refusal(), None);
-            assert_eq!(survey.vector().get(&survey.stopped.replica), 5);
+            assert_eq!(survey.vector.get(&survey.stopped.replica), 5);
             assert!(survey.warnings().concat().starts_with("a lags behind other members"));
         });
         check(&[report("b", 5), report("a", 3)], |survey| assert!(survey.warnings().is_empty()));

@@ -12,23 +12,23 @@ pub(crate) fn report(capacity: &CapacityReport, applications: ApplicationCounts,
         "tombolo_capacity_used_ratio",
         "The use of a resource divided by its limit, by resource.",
     );
-    for resource in &capacity.resources {
-        used.float(&[("resource", resource.name)], resource.used_ratio());
+    for resource in &capacity.body.resources {
+        used.float(&[("resource", &resource.name)], resource.used_ratio());
     }
     let level = out.gauge(
         "tombolo_capacity_level",
         "The urgency of a resource, by its use and its growth: 0 ok, 1 warning or 2 critical.",
     );
-    for resource in &capacity.resources {
-        level.value(&[("resource", resource.name)], resource.level as u8);
+    for resource in &capacity.body.resources {
+        level.value(&[("resource", &resource.name)], resource.level as u8);
     }
     let full_in = out.gauge(
         "tombolo_capacity_full_in_seconds",
         "Time until a resource is full at its recent growth. Absent while it does not grow.",
     );
-    for resource in &capacity.resources {
+    for resource in &capacity.body.resources {
         if let Some(seconds) = resource.full_in_s {
-            full_in.value(&[("resource", resource.name)], seconds);
+            full_in.value(&[("resource", &resource.name)], seconds);
         }
     }
     let refusals = out.counter(

@@ -1,0 +1,57 @@
+//! This body answers every request that fails.
+//!
+//! A refused entry of a batch has the same form, but lacks `type` and `title`.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// The reason why a request failed (RFC 9457).
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Problem))]
+pub struct ProblemBody {
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub r#type: String,
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub title: Cow<'static, str>,
+    pub status: u16,
+    /// The explanation for people. It names the cause without the title.
+    pub detail: String,
+    /// The stable code, in snake case.
+    pub code: Cow<'static, str>,
+    /// True if repeating this exact request is safe and may succeed.
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub retryable: bool,
+    /// The request's effect: `not_applied`, `applied_locally` or `unknown`.
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub outcome: Cow<'static, str>,
+    /// The error's position in the body, in bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub offset: Option<usize>,
+    /// The error's line in a resolver's source, from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub line: Option<u32>,
+    /// The position of the refused entry in a call on several items, from 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub index: Option<usize>,
+    /// The regions that the request waits for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub regions: Option<Vec<String>>,
+    /// The size of a quorum that was not met.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub needed: Option<usize>,
+    /// The number of regions that answered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub received: Option<usize>,
+    /// The cause for each region that did not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub causes: Option<BTreeMap<String, String>>,
+    /// For `allowance_exhausted`: each region's share of the bounded counter, if the client may read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shares: Option<BTreeMap<String, i64>>,
+}
