@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::LazyLock;
 
-use crate::http::{Response, ResponseBody};
+use crate::http::{ConsoleResponse, ResponseContent};
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 const STYLE: &str = "text/css; charset=utf-8";
@@ -64,13 +64,13 @@ pub(crate) fn version() -> &'static str {
 }
 
 /// The file at `path`, if there is one.
-pub(crate) fn respond(path: &str, asked_version: Option<&str>) -> Option<Response> {
+pub(crate) fn respond(path: &str, asked_version: Option<&str>) -> Option<ConsoleResponse> {
     let name = path.strip_prefix("assets/")?;
     let (_, content_type, text) = FILES.iter().find(|(file, ..)| *file == name)?;
     let is_current = asked_version == Some(version());
     let cache = if is_current { "max-age=31536000, immutable" } else { "no-cache" };
-    let body = ResponseBody::Full(text.as_bytes().to_vec());
-    Some(Response::new(200, content_type, body).header("cache-control", cache))
+    let body = ResponseContent::Full(text.as_bytes().to_vec());
+    Some(ConsoleResponse::new(200, content_type, body).header("cache-control", cache))
 }
 
 #[cfg(test)]

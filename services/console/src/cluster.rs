@@ -15,7 +15,7 @@ mod tone;
 
 use tombolo_findings::Finding;
 
-use self::links::Action;
+use self::links::LinkOperation;
 use crate::console::AlarmSummary;
 use crate::context::{Context, Method};
 use crate::error::Error;
@@ -28,9 +28,9 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Method::Get, "map") => map::show(cx).await,
         (Method::Get, "links") => links::show(cx).await,
         (Method::Get, "links/pause") => links::confirm_pause(cx).await,
-        (Method::Post, "links/pause") => links::act(cx, Action::Pause).await,
-        (Method::Post, "links/resume") => links::act(cx, Action::Resume).await,
-        (Method::Post, "links/resync") => links::act(cx, Action::Resync).await,
+        (Method::Post, "links/pause") => links::act(cx, LinkOperation::Pause).await,
+        (Method::Post, "links/resume") => links::act(cx, LinkOperation::Resume).await,
+        (Method::Post, "links/resync") => links::act(cx, LinkOperation::Resync).await,
         (Method::Get, "event-log") => event_log::show(cx).await,
         (Method::Get, "latency") => latency::show(cx).await,
         (Method::Get, "charts") => latency::charts(cx).await,

@@ -9,17 +9,17 @@ use crate::backend::Backend;
 use crate::cluster::alarms::AlarmBadge;
 use crate::context::{Context, Method};
 use crate::error::Error;
-use crate::http::{Request, Response, ResponseBody};
-use crate::layout::{Layout, Login, NavSection};
+use crate::http::{ConsoleRequest, ConsoleResponse, ResponseContent};
+use crate::layout::{Layout, LoginPage, NavSection};
 use crate::notices::Notices;
 use crate::peer_cache::PeerCache;
 use crate::regions::AdminUrls;
-use crate::view::{Page, PageResult, Rendered};
+use crate::view::{PageContent, PageResult, Rendered};
 use crate::{assets, cluster, data, events, security, url};
 
 /// The console's permission to make changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access {
+pub enum ConsoleAccess {
     /// Every form is refused with 403.
     ReadOnly,
     /// Actions are allowed.
@@ -41,7 +41,7 @@ pub struct AlarmSummary {
 #[derive(Clone, Debug)]
 pub struct Console {
     pub(crate) region: Arc<str>,
-    pub(crate) access: Access,
+    pub(crate) access: ConsoleAccess,
     pub(crate) peers: PeerCache,
     pub(crate) admin_urls: AdminUrls,
     notices: Arc<Notices>,
@@ -50,7 +50,7 @@ pub struct Console {
 
 impl Console {
     /// The console of `region`. It does no work between requests.
-    pub fn new(region: String, access: Access) -> Self {
+    pub fn new(region: String, access: ConsoleAccess) -> Self {
         Self {
             region: region.into(),
             access,
@@ -71,37 +71,53 @@ impl Console {
         region: String,
         backend: Arc<dyn Backend>,
     ) -> LocalBoxFuture<'static, Result<Vec<AlarmSummary>, String>> {
-        let cx = Context::new(Self::new(region, Access::ReadOnly), backend, &Request::default());
+        let cx = Context::new(
+            Self::new(region, ConsoleAccess::ReadOnly),
+            backend,
+            &ConsoleRequest::default(),
+        );
         Box::pin(
             async move { cluster::alarm_summaries(&cx).await.map_err(|error| error.to_string()) },
         )
     }
 
     /// The embedded file that a `GET` asks for, if any. Files hold no data and need no login.
-    pub fn asset(&self, request: &Request) -> Option<Response> {
+    pub fn asset(&self, request: &ConsoleRequest) -> Option<ConsoleResponse> {
         let mut query = form_urlencoded::parse(request.query.as_bytes());
         let version = query.find(|(name, _)| name == "v").map(|(_, value)| value);
         assets::respond(page_path(request), version.as_deref()).filter(|_| request.form.is_none())
     }
 
     /// The login page, with `message` as an error. It shows nothing of the request.
-    pub fn login(&self, request: &Request, status: u16, message: Option<&str>) -> Response {
+    pub fn login(
+        &self,
+        request: &ConsoleRequest,
+        status: u16,
+        message: Option<&str>,
+    ) -> ConsoleResponse {
         let region = &*self.region;
         let base = &url::base(&request.path);
-        Response::document(status, &Login { region, base, message, version: assets::version() })
+        ConsoleResponse::document(
+            status,
+            &LoginPage { region, base, message, version: assets::version() },
+        )
     }
 
     /// Answers a request. It must run where `tokio::task::spawn_local` works.
     pub fn respond(
         &self,
         backend: Arc<dyn Backend>,
-        request: Request,
-    ) -> LocalBoxFuture<'_, Response> {
+        request: ConsoleRequest,
+    ) -> LocalBoxFuture<'_, ConsoleResponse> {
         // Without the box, the caller's crate would compile every page again.
         Box::pin(self.dispatch(backend, request))
     }
 
-    async fn dispatch(&self, backend: Arc<dyn Backend>, request: Request) -> Response {
+    async fn dispatch(
+        &self,
+        backend: Arc<dyn Backend>,
+        request: ConsoleRequest,
+    ) -> ConsoleResponse {
         if let Some(file) = self.asset(&request) {
             return file;
         }
@@ -124,11 +140,11 @@ impl Console {
         };
         match rendered {
             Rendered::Page(page) => self.document(&cx, &request, path, &page).await,
-            Rendered::Fragment(html) => Response::html(200, html),
-            Rendered::Json(value) => Response::new(
+            Rendered::Fragment(html) => ConsoleResponse::html(200, html),
+            Rendered::Json(value) => ConsoleResponse::new(
                 200,
                 "application/json",
-                ResponseBody::Full(value.to_string().into_bytes()),
+                ResponseContent::Full(value.to_string().into_bytes()),
             ),
             Rendered::Done { target, notice } => {
                 let number = self.notices.add(cx.viewer(), notice).to_string();
@@ -137,7 +153,13 @@ impl Console {
         }
     }
 
-    async fn document(&self, cx: &Context, request: &Request, path: &str, page: &Page) -> Response {
+    async fn document(
+        &self,
+        cx: &Context,
+        request: &ConsoleRequest,
+        path: &str,
+        page: &PageContent,
+    ) -> ConsoleResponse {
         let events = if page.refresh.is_some() && request.form.is_none() {
             format!("events?live={}&{}{}", url::encode(path), request.query, page.live_query)
         } else {
@@ -148,12 +170,12 @@ impl Console {
         let base = &url::base(&request.path);
         let alarms = AlarmBadge::read(cx).await;
         let layout = Layout { cx, page, alarms, base, events, notice, version: assets::version() };
-        Response::document(page.failure.as_ref().map_or(200, |it| it.status), &layout)
+        ConsoleResponse::document(page.failure.as_ref().map_or(200, |it| it.status), &layout)
     }
 }
 
 /// The request's path, relative to `/console/`.
-fn page_path(request: &Request) -> &str {
+fn page_path(request: &ConsoleRequest) -> &str {
     match request.path.as_str() {
         "/console" | "/console/" => "overview",
         "/console.js" => "assets/console.js",
@@ -161,8 +183,8 @@ fn page_path(request: &Request) -> &str {
     }
 }
 
-fn redirect(request: &Request, target: &str) -> Response {
-    Response::html(303, String::new()).header("location", url::base(&request.path) + target)
+fn redirect(request: &ConsoleRequest, target: &str) -> ConsoleResponse {
+    ConsoleResponse::html(303, String::new()).header("location", url::base(&request.path) + target)
 }
 
 /// Runs the page or action at `path`, which is relative to `/console/`.

@@ -8,11 +8,11 @@ use tombolo_bodies::region::RegionBody;
 use tombolo_replication::access::Principal;
 
 use crate::backend::{AdminCall, AdminReply, Backend};
-use crate::command::Command;
-use crate::console::{Access, Console};
-use crate::data::changes::Tail;
+use crate::command::ShellCommand;
+use crate::console::{Console, ConsoleAccess};
+use crate::data::changes::RecentChanges;
 use crate::error::Error;
-use crate::http::Request;
+use crate::http::ConsoleRequest;
 use crate::peer_cache::Cached;
 
 /// `Get` shows and never changes anything; `Post` acts.
@@ -32,11 +32,15 @@ pub(crate) struct Context {
     /// The form's fields, then the query's.
     params: Vec<(String, String)>,
     /// The changes that a live page has read so far.
-    pub(crate) tail: Cell<Option<Tail>>,
+    pub(crate) tail: Cell<Option<RecentChanges>>,
 }
 
 impl Context {
-    pub(crate) fn new(console: Console, backend: Arc<dyn Backend>, request: &Request) -> Self {
+    pub(crate) fn new(
+        console: Console,
+        backend: Arc<dyn Backend>,
+        request: &ConsoleRequest,
+    ) -> Self {
         let form = form_urlencoded::parse(request.form.as_deref().unwrap_or_default());
         let query = form_urlencoded::parse(request.query.as_bytes());
         let params = form.into_owned().chain(query.into_owned()).collect();
@@ -72,7 +76,7 @@ impl Context {
     }
 
     pub(crate) fn is_writable(&self) -> bool {
-        self.console.access == Access::ReadWrite
+        self.console.access == ConsoleAccess::ReadWrite
     }
 
     /// The first value of a parameter, which may be empty.
@@ -129,7 +133,7 @@ impl Context {
     }
 
     /// A command addressed to this region.
-    pub(crate) fn command(&self, words: &[&str]) -> Command {
-        Command::new(&self.url, words)
+    pub(crate) fn command(&self, words: &[&str]) -> ShellCommand {
+        ShellCommand::new(&self.url, words)
     }
 }

@@ -23,7 +23,7 @@ mod ttl;
 
 use askama::Template;
 
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::{Context, Method};
 use crate::error::Error;
 use crate::view::{PageResult, Rendered};
@@ -78,21 +78,21 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
 
 #[derive(Template)]
 #[template(path = "data/fault.html")]
-struct Fault {
+struct ErrorFragment {
     error: Error,
 }
 
 /// Shows a fragment's error in the fragment's place, because htmx drops an error page.
 fn fragment(outcome: PageResult) -> PageResult {
-    outcome.or_else(|error| Rendered::fragment(&Fault { error }))
+    outcome.or_else(|error| Rendered::fragment(&ErrorFragment { error }))
 }
 
 #[derive(Template)]
 #[template(path = "data/command.html")]
 struct CommandLine {
-    command: Command,
+    command: ShellCommand,
 }
 
-pub(crate) fn command(command: Command) -> PageResult {
+pub(crate) fn command(command: ShellCommand) -> PageResult {
     Rendered::fragment(&CommandLine { command })
 }

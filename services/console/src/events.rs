@@ -21,8 +21,8 @@ use tokio::time::Instant;
 use crate::cluster::alarms::AlarmBadge;
 use crate::console::route;
 use crate::context::{Context, Method};
-use crate::http::{Response, ResponseBody};
-use crate::view::{Page, Rendered};
+use crate::http::{ConsoleResponse, ResponseContent};
+use crate::view::{PageContent, Rendered};
 
 /// Open event streams. A further page says that it is not live, and tries again.
 pub(crate) const EVENT_STREAMS_MAX: usize = 32;
@@ -32,7 +32,7 @@ const ALARMS_INTERVAL: Duration = Duration::from_secs(1);
 /// The last event of a stream whose session has ended. The server sends it if it finds that first.
 pub const ENDED_EVENT: &str = "event: ended\ndata: \n\n";
 
-struct Subscription {
+struct LivePage {
     cx: Context,
     /// The content that the browser has.
     sent: String,
@@ -45,10 +45,10 @@ struct Subscription {
     _permit: OwnedSemaphorePermit,
 }
 
-pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
+pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> ConsoleResponse {
     let events = match streams.try_acquire_owned() {
         Ok(permit) => {
-            let subscription = Subscription {
+            let subscription = LivePage {
                 cx,
                 sent: String::new(),
                 due: Instant::now(),
@@ -70,11 +70,11 @@ pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
         }
         Err(_) => stream::iter([event("busy", "")]).boxed_local(),
     };
-    Response::new(200, "text/event-stream", ResponseBody::Events(events))
+    ConsoleResponse::new(200, "text/event-stream", ResponseContent::Events(events))
         .header("x-accel-buffering", "no")
 }
 
-impl Subscription {
+impl LivePage {
     /// The next event, or `None` once the session has ended.
     async fn next(&mut self) -> Option<String> {
         if Instant::now() < self.due {
@@ -84,7 +84,7 @@ impl Subscription {
             return Some(event("beat", ""));
         };
         Some(match route(&self.cx, Method::Get, path).await {
-            Ok(Rendered::Page(Page { html, refresh: Some(refresh), .. })) => {
+            Ok(Rendered::Page(PageContent { html, refresh: Some(refresh), .. })) => {
                 self.due = Instant::now() + refresh;
                 if html == self.sent {
                     return Some(event("beat", ""));

@@ -16,7 +16,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 
 /// A browser's request. The caller bounds its size and checks the origin of a form.
 #[derive(Clone, Debug, Default)]
-pub struct Request {
+pub struct ConsoleRequest {
     /// The raw path: `/console`, `/console.js` or `/console/…`.
     pub path: String,
     /// The raw query, without `?`.
@@ -33,24 +33,24 @@ pub struct Request {
 
 /// The console's answer.
 #[derive(Debug)]
-pub struct Response {
+pub struct ConsoleResponse {
     /// The HTTP status.
     pub status: u16,
     /// The headers, with names in lower case.
     pub headers: Vec<(&'static str, String)>,
     /// The content.
-    pub body: ResponseBody,
+    pub body: ResponseContent,
 }
 
-/// The content of a [`Response`].
-pub enum ResponseBody {
+/// The content of a [`ConsoleResponse`].
+pub enum ResponseContent {
     /// A complete body.
     Full(Vec<u8>),
     /// Server-sent events, each ready for the wire. The caller drops the stream to end it.
     Events(LocalBoxStream<'static, String>),
 }
 
-impl fmt::Debug for ResponseBody {
+impl fmt::Debug for ResponseContent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Full(bytes) => write!(f, "Full({} bytes)", bytes.len()),
@@ -59,8 +59,8 @@ impl fmt::Debug for ResponseBody {
     }
 }
 
-impl Response {
-    pub(crate) fn new(status: u16, content_type: &str, body: ResponseBody) -> Self {
+impl ConsoleResponse {
+    pub(crate) fn new(status: u16, content_type: &str, body: ResponseContent) -> Self {
         Self { status, headers: Vec::new(), body }
             .header("content-type", content_type)
             .header("content-security-policy", POLICY)
@@ -71,7 +71,7 @@ impl Response {
     }
 
     pub(crate) fn html(status: u16, html: String) -> Self {
-        Self::new(status, "text/html; charset=utf-8", ResponseBody::Full(html.into_bytes()))
+        Self::new(status, "text/html; charset=utf-8", ResponseContent::Full(html.into_bytes()))
     }
 
     /// A whole document, or the reason why it cannot be rendered.
@@ -80,7 +80,7 @@ impl Response {
             Ok(html) => Self::html(status, html),
             Err(error) => {
                 let text = Error::from(error).to_string().into_bytes();
-                Self::new(500, "text/plain; charset=utf-8", ResponseBody::Full(text))
+                Self::new(500, "text/plain; charset=utf-8", ResponseContent::Full(text))
             }
         }
     }

@@ -4,8 +4,8 @@ use askama::Template;
 
 use crate::cluster::alarms::AlarmBadge;
 use crate::context::Context;
-use crate::notices::Notice;
-use crate::view::Page;
+use crate::notices::SuccessNotice;
+use crate::view::PageContent;
 
 /// An entry of the navigation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,12 +122,12 @@ impl NavSection {
 #[template(path = "layout.html")]
 pub(crate) struct Layout<'a> {
     pub(crate) cx: &'a Context,
-    pub(crate) page: &'a Page,
+    pub(crate) page: &'a PageContent,
     /// The relative URL of `/console/`.
     pub(crate) base: &'a str,
     /// The URL of the page's event stream.
     pub(crate) events: String,
-    pub(crate) notice: Option<Notice>,
+    pub(crate) notice: Option<SuccessNotice>,
     pub(crate) alarms: Option<AlarmBadge>,
     /// The fingerprint of the embedded files.
     pub(crate) version: &'a str,
@@ -136,7 +136,7 @@ pub(crate) struct Layout<'a> {
 /// The document for a browser without a session. It runs no script.
 #[derive(Template)]
 #[template(path = "login.html")]
-pub(crate) struct Login<'a> {
+pub(crate) struct LoginPage<'a> {
     pub(crate) region: &'a str,
     pub(crate) base: &'a str,
     pub(crate) message: Option<&'a str>,

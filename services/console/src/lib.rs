@@ -30,8 +30,8 @@ mod view;
 use tombolo_findings::{command, format};
 
 pub use backend::{AdminCall, AdminReply, Backend};
-pub use console::{Access, AlarmSummary, Console};
-pub use data::difference::{Difference, FieldDifference};
+pub use console::{AlarmSummary, Console, ConsoleAccess};
+pub use data::difference::{FieldDifference, ValueDifference};
 pub use data::rehearsal::{RehearsedItem, RehearsedItemExt};
 pub use events::ENDED_EVENT;
-pub use http::{Request, Response, ResponseBody};
+pub use http::{ConsoleRequest, ConsoleResponse, ResponseContent};

@@ -11,20 +11,20 @@ const NOTICES_MAX: usize = 64;
 
 /// The result of an action that succeeded.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Notice {
+pub(crate) struct SuccessNotice {
     pub(crate) text: String,
     pub(crate) warning: Option<String>,
 }
 
 /// A number and a viewer.
-type Key = (u64, String);
+type NoticeKey = (u64, String);
 
 /// The last number given out, and the notices.
 #[derive(Debug, Default)]
-pub(crate) struct Notices(Mutex<(u64, BTreeMap<Key, Notice>)>);
+pub(crate) struct Notices(Mutex<(u64, BTreeMap<NoticeKey, SuccessNotice>)>);
 
 impl Notices {
-    pub(crate) fn add(&self, viewer: &str, notice: Notice) -> u64 {
+    pub(crate) fn add(&self, viewer: &str, notice: SuccessNotice) -> u64 {
         let (last, notices) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         *last += 1;
         notices.insert((*last, viewer.to_owned()), notice);
@@ -34,7 +34,7 @@ impl Notices {
         *last
     }
 
-    pub(crate) fn take(&self, viewer: &str, number: u64) -> Option<Notice> {
+    pub(crate) fn take(&self, viewer: &str, number: u64) -> Option<SuccessNotice> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).1.remove(&(number, viewer.to_owned()))
     }
 }
@@ -46,7 +46,7 @@ mod tests {
     #[test]
     fn a_notice_is_shown_once_and_the_oldest_is_evicted() {
         let notices = Notices::default();
-        let notice = |n: usize| Notice { text: n.to_string(), warning: None };
+        let notice = |n: usize| SuccessNotice { text: n.to_string(), warning: None };
         let numbers: Vec<_> = (0..=NOTICES_MAX).map(|n| notices.add("a", notice(n))).collect();
         assert_eq!(notices.take("a", numbers[0]), None);
         assert_eq!(notices.take("a", numbers[1]), Some(notice(1)));

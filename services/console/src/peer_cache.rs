@@ -30,7 +30,7 @@ pub(crate) struct Cached<T> {
 }
 
 #[derive(Debug, Default)]
-struct Entry {
+struct CachedAnswer {
     answer: Option<(Instant, AdminReply)>,
     fault: Option<String>,
     asked_at: Option<Instant>,
@@ -38,11 +38,11 @@ struct Entry {
 }
 
 /// A peer, a target, and the viewer's id and grant. Two JWTs of one subject have the same id.
-type Key = (String, String, Option<(String, Grant)>);
+type AnswerKey = (String, String, Option<(String, Grant)>);
 
 /// The cache. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PeerCache(Arc<Mutex<BTreeMap<Key, Entry>>>);
+pub(crate) struct PeerCache(Arc<Mutex<BTreeMap<AnswerKey, CachedAnswer>>>);
 
 impl PeerCache {
     pub(crate) fn get<T: DeserializeOwned>(
@@ -76,7 +76,7 @@ impl PeerCache {
         }
     }
 
-    async fn refresh(self, backend: Arc<dyn Backend>, key: Key) {
+    async fn refresh(self, backend: Arc<dyn Backend>, key: AnswerKey) {
         let result = AdminCall::get(&key.1).at(&key.0).timeout(TIMEOUT).send(&*backend).await;
         if let Some(entry) = self.entries().get_mut(&key) {
             entry.is_refreshing = false;
@@ -87,7 +87,7 @@ impl PeerCache {
         }
     }
 
-    fn entries(&self) -> MutexGuard<'_, BTreeMap<Key, Entry>> {
+    fn entries(&self) -> MutexGuard<'_, BTreeMap<AnswerKey, CachedAnswer>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

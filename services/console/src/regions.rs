@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use tombolo_settings::AdminUrl;
 
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
 use crate::url;
@@ -61,11 +61,11 @@ impl Context {
     }
 
     /// A command addressed to `region`.
-    pub(crate) fn command_at(&self, region: &str, words: &[&str]) -> Command {
+    pub(crate) fn command_at(&self, region: &str, words: &[&str]) -> ShellCommand {
         match self.admin_url(region) {
             _ if region == self.region() => self.command(words),
-            Some(url) => Command::new(&url, words),
-            None => Command::on_machine_of(region, words),
+            Some(url) => ShellCommand::new(&url, words),
+            None => ShellCommand::on_machine_of(region, words),
         }
     }
 }

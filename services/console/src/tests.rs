@@ -25,7 +25,10 @@ use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 use tombolo_replication::access::{Grant, Principal, RequestLimits, Scope};
 
-use crate::{Access, AdminCall, AdminReply, Backend, Console, Request, Response, ResponseBody};
+use crate::{
+    AdminCall, AdminReply, Backend, Console, ConsoleAccess, ConsoleRequest, ConsoleResponse,
+    ResponseContent,
+};
 
 const OWN: &str = "us-east";
 const REGIONS: [&str; 3] = [OWN, "ap-southeast", "eu-west"];
@@ -62,10 +65,10 @@ impl Backend for Mock {
 
 impl Mock {
     pub(crate) fn healthy() -> Arc<Self> {
-        Self::new(Access::ReadWrite)
+        Self::new(ConsoleAccess::ReadWrite)
     }
 
-    fn new(access: Access) -> Arc<Self> {
+    fn new(access: ConsoleAccess) -> Arc<Self> {
         let console = Console::new(OWN.into(), access);
         let mock = Self {
             resources: Mutex::default(),
@@ -97,9 +100,11 @@ impl Mock {
         });
     }
 
-    async fn request(self: &Arc<Self>, target: &str, form: Option<&str>) -> Response {
+    async fn request(self: &Arc<Self>, target: &str, form: Option<&str>) -> ConsoleResponse {
         let principal = self.principal.lock().unwrap().clone();
-        self.console.respond(self.clone(), Request { principal, ..request(target, form) }).await
+        self.console
+            .respond(self.clone(), ConsoleRequest { principal, ..request(target, form) })
+            .await
     }
 
     /// Makes the next requests as the principal `id`.
@@ -134,19 +139,26 @@ impl Mock {
     }
 }
 
-fn request(target: &str, form: Option<&str>) -> Request {
+fn request(target: &str, form: Option<&str>) -> ConsoleRequest {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let path = path.into();
     let query = query.into();
     let form = form.map(Into::into);
-    Request { path, query, host: "localhost:7402".into(), form, is_tls: false, principal: None }
+    ConsoleRequest {
+        path,
+        query,
+        host: "localhost:7402".into(),
+        form,
+        is_tls: false,
+        principal: None,
+    }
 }
 
 fn grant(scopes: &[Scope]) -> Grant {
     Grant { scopes: scopes.iter().copied().collect(), ..Grant::ALL }
 }
 
-fn header<'a>(response: &'a Response, name: &str) -> &'a str {
+fn header<'a>(response: &'a ConsoleResponse, name: &str) -> &'a str {
     &response.headers.iter().find(|(other, _)| *other == name).unwrap().1
 }
 
@@ -211,8 +223,8 @@ pub(crate) fn run(test: impl Future<Output = ()>) {
     tokio::task::LocalSet::new().block_on(&runtime, test);
 }
 
-fn text(response: Response) -> String {
-    let ResponseBody::Full(bytes) = response.body else { panic!("the body is a stream") };
+fn text(response: ConsoleResponse) -> String {
+    let ResponseContent::Full(bytes) = response.body else { panic!("the body is a stream") };
     String::from_utf8(bytes).unwrap()
 }
 

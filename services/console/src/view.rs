@@ -6,7 +6,7 @@ use askama::Template;
 
 use crate::error::Error;
 pub(crate) use crate::layout::NavSection;
-use crate::notices::Notice;
+use crate::notices::SuccessNotice;
 use crate::url::encode;
 
 pub(crate) type PageResult = Result<Rendered, Error>;
@@ -14,7 +14,7 @@ pub(crate) type PageResult = Result<Rendered, Error>;
 /// A handler's answer.
 #[derive(Debug)]
 pub(crate) enum Rendered {
-    Page(Page),
+    Page(PageContent),
     /// A part of a page, for htmx.
     Fragment(String),
     /// Data for charts.
@@ -22,13 +22,13 @@ pub(crate) enum Rendered {
     /// A finished action: the browser goes to `target`, which shows `notice`.
     Done {
         target: String,
-        notice: Notice,
+        notice: SuccessNotice,
     },
 }
 
 /// The content of a whole page.
 #[derive(Debug, Default)]
-pub(crate) struct Page {
+pub(crate) struct PageContent {
     pub(crate) section: Option<NavSection>,
     pub(crate) title: String,
     pub(crate) html: String,
@@ -36,12 +36,12 @@ pub(crate) struct Page {
     pub(crate) refresh: Option<Duration>,
     /// Parameters that the updates get beside those of the request, each with a leading `&`.
     pub(crate) live_query: String,
-    pub(crate) failure: Option<Failure>,
+    pub(crate) failure: Option<ShownError>,
 }
 
 /// An error as a page shows it.
 #[derive(Debug)]
-pub(crate) struct Failure {
+pub(crate) struct ShownError {
     pub(crate) status: u16,
     pub(crate) title: String,
     pub(crate) detail: String,
@@ -57,7 +57,12 @@ impl Rendered {
     ) -> PageResult {
         let title = title.into();
         let html = content.render()?;
-        Ok(Self::Page(Page { section: Some(section), title, html, ..Page::default() }))
+        Ok(Self::Page(PageContent {
+            section: Some(section),
+            title,
+            html,
+            ..PageContent::default()
+        }))
     }
 
     pub(crate) fn fragment(content: &impl Template) -> PageResult {
@@ -68,7 +73,7 @@ impl Rendered {
     pub(crate) fn done(target: impl Into<String>, notice: impl Into<String>) -> PageResult {
         Ok(Self::Done {
             target: target.into(),
-            notice: Notice { text: notice.into(), warning: None },
+            notice: SuccessNotice { text: notice.into(), warning: None },
         })
     }
 
@@ -76,7 +81,7 @@ impl Rendered {
     pub(crate) fn error(path: &str, error: &Error) -> Self {
         let section = NavSection::of(path);
         let title = section.map_or("Console", NavSection::name).to_owned();
-        Self::Page(Page { section, title, ..Page::default() }).failed(error)
+        Self::Page(PageContent { section, title, ..PageContent::default() }).failed(error)
     }
 
     /// Keeps the page's `data-live` elements up to date.
@@ -111,7 +116,7 @@ impl Rendered {
     /// Shows `error` above the page, and answers with its status.
     pub(crate) fn failed(mut self, error: &Error) -> Self {
         if let Self::Page(page) = &mut self {
-            page.failure = Some(Failure {
+            page.failure = Some(ShownError {
                 status: error.status(),
                 title: error.title().to_owned(),
                 detail: error.to_string(),

@@ -39,11 +39,11 @@ pub struct Columns {
 #[derive(Debug, Default)]
 struct MemberColumns {
     indexes: HashMap<String, usize>,
-    columns: Vec<Column>,
+    columns: Vec<OutputColumn>,
 }
 
 #[derive(Debug)]
-struct Column {
+struct OutputColumn {
     name: String,
     seen: u64,
     is_plain: bool,
@@ -141,7 +141,7 @@ impl MemberColumns {
         for (name, value) in members {
             let index = *self.indexes.entry(name.clone()).or_insert(self.columns.len());
             if index == self.columns.len() {
-                self.columns.push(Column { name, seen: 0, is_plain: true });
+                self.columns.push(OutputColumn { name, seen: 0, is_plain: true });
             }
             let column = &mut self.columns[index];
             column.seen += 1;
@@ -151,7 +151,7 @@ impl MemberColumns {
     }
 }
 
-impl Column {
+impl OutputColumn {
     fn is_plain(&self, items: u64) -> bool {
         self.is_plain && self.seen == items
     }

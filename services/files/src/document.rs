@@ -10,7 +10,7 @@ use std::io::{BufReader, Read};
 
 use tombolo_datatypes::{JsonFault, JsonText};
 
-use crate::fault::{FileError, FileFault};
+use crate::fault::{FileFault, LocatedFault};
 use crate::item::{FileItem, ItemContent, RowForm};
 use crate::json_reader::{JsonReader, LocatedJson, VALUE_BYTES_MAX};
 use crate::members::{JsonMembers, other_response};
@@ -21,7 +21,7 @@ use crate::seen_keys::SeenKeys;
 const ITEM_MEMBERS_MAX: usize = 16;
 
 #[derive(Debug)]
-pub(crate) struct Document<R> {
+pub(crate) struct JsonItems<R> {
     reader: JsonReader<R>,
     /// The member that holds each row's key.
     key: Option<String>,
@@ -32,7 +32,7 @@ pub(crate) struct Document<R> {
     keys: SeenKeys,
     form: RowForm,
     /// The form of the top-level values so far.
-    top_level_form: Option<Form>,
+    top_level_form: Option<JsonLayout>,
     /// True if the last page has a cursor to a next one.
     is_truncated: bool,
 }
@@ -46,12 +46,12 @@ enum Container {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum JsonLayout {
     Items,
     KeysAndValues,
 }
 
-impl<R: Read> Document<R> {
+impl<R: Read> JsonItems<R> {
     pub(crate) fn new(text: BufReader<R>, key: Option<String>) -> Self {
         Self {
             reader: JsonReader::new(text),
@@ -71,7 +71,7 @@ impl<R: Read> Document<R> {
         self.is_truncated.then(|| cut.to_owned()).into_iter().chain(self.keys.note()).collect()
     }
 
-    pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, FileError> {
+    pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, LocatedFault> {
         loop {
             if let Some(item) = self.ready.pop_front() {
                 return Ok(Some(item));
@@ -111,12 +111,12 @@ impl<R: Read> Document<R> {
     }
 
     /// Opens the top-level value that begins with `byte`.
-    fn open(&mut self, byte: u8) -> Result<(), FileError> {
+    fn open(&mut self, byte: u8) -> Result<(), LocatedFault> {
         let at = self.reader.at();
         match byte {
             b',' => return Err(FileFault::LooseComma.at(at)),
             b'{' if self.key.is_none() => return self.open_object(at),
-            _ => self.begin(Form::Items, at)?,
+            _ => self.begin(JsonLayout::Items, at)?,
         }
         if byte == b'[' {
             self.reader.consume();
@@ -128,18 +128,18 @@ impl<R: Read> Document<R> {
 
     /// Checks that only items follow items. Two objects of keys and values in one file are probably rows that
     /// need `--key`.
-    fn begin(&mut self, form: Form, at: TextPosition) -> Result<(), FileError> {
+    fn begin(&mut self, form: JsonLayout, at: TextPosition) -> Result<(), LocatedFault> {
         match self.top_level_form.replace(form) {
             None => Ok(()),
-            Some(Form::Items) if form == Form::Items => Ok(()),
+            Some(JsonLayout::Items) if form == JsonLayout::Items => Ok(()),
             Some(_) => Err(FileFault::SeveralObjects.at(at)),
         }
     }
 
     /// Reads an object until its members reveal its form.
-    fn open_object(&mut self, opened: TextPosition) -> Result<(), FileError> {
+    fn open_object(&mut self, opened: TextPosition) -> Result<(), LocatedFault> {
         let Some(read) = self.members(ITEM_MEMBERS_MAX)? else {
-            return self.begin(Form::Items, opened);
+            return self.begin(JsonLayout::Items, opened);
         };
         if read.len() > ITEM_MEMBERS_MAX {
             self.containers.push(Container::Object(opened));
@@ -148,7 +148,7 @@ impl<R: Read> Document<R> {
         // `{"Key":…,"Value":…}` is a mistyped item rather than two.
         let has = |like: &str| read.iter().any(|(name, _)| name.eq_ignore_ascii_case(like));
         if read.iter().any(|(name, _)| name == "key") || has("key") && has("value") {
-            self.begin(Form::Items, opened)?;
+            self.begin(JsonLayout::Items, opened)?;
             self.ready.push_back(FileItem::from_members(opened, without_positions(read))?);
             return Ok(());
         }
@@ -162,8 +162,8 @@ impl<R: Read> Document<R> {
         &mut self,
         read: Vec<(String, LocatedJson)>,
         opened: TextPosition,
-    ) -> Result<(), FileError> {
-        self.begin(Form::KeysAndValues, opened)?;
+    ) -> Result<(), LocatedFault> {
+        self.begin(JsonLayout::KeysAndValues, opened)?;
         read.into_iter().try_for_each(|(name, located)| self.entry(name, located))
     }
 
@@ -171,14 +171,14 @@ impl<R: Read> Document<R> {
         &mut self,
         key: String,
         LocatedJson { at, json }: LocatedJson,
-    ) -> Result<(), FileError> {
+    ) -> Result<(), LocatedFault> {
         self.keys.insert(&key, at)?;
         self.ready.push_back(FileItem::new(at, key, ItemContent::Value(json))?);
         Ok(())
     }
 
     /// Reads an array entry or a row. An array may hold several pages, as `jq --slurp` produces.
-    fn element(&mut self) -> Result<(), FileError> {
+    fn element(&mut self) -> Result<(), LocatedFault> {
         let next = self.reader.peek()?;
         let at = self.reader.at();
         if next != Some(b'{') {
@@ -206,7 +206,7 @@ impl<R: Read> Document<R> {
     fn members(
         &mut self,
         members_max: usize,
-    ) -> Result<Option<Vec<(String, LocatedJson)>>, FileError> {
+    ) -> Result<Option<Vec<(String, LocatedJson)>>, LocatedFault> {
         let opened = self.reader.at();
         self.reader.consume();
         let mut read: Vec<(String, LocatedJson)> = Vec::new();
@@ -247,7 +247,7 @@ impl<R: Read> Document<R> {
     }
 
     /// Reads the members that follow a page's items.
-    fn end_page(&mut self, opened: TextPosition) -> Result<(), FileError> {
+    fn end_page(&mut self, opened: TextPosition) -> Result<(), LocatedFault> {
         while self.reader.has_next(opened, b'}', false)? {
             let at = self.reader.at();
             let name = self.reader.name()?;

@@ -10,17 +10,17 @@ use crate::TextPosition;
 /// The failure of a file, with its name. The name may be "standard input".
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
-pub enum SourceError {
+pub enum NamedFileError {
     #[error("cannot read {name}: {source}")]
     Unopened { name: String, source: io::Error },
     #[error("{name}: {error}")]
-    Invalid { name: String, error: FileError },
+    Invalid { name: String, error: LocatedFault },
 }
 
 /// A fault and its place. The whole file is refused.
 #[derive(Debug, thiserror::Error)]
 #[error("{at}: {fault}")]
-pub struct FileError {
+pub struct LocatedFault {
     /// The place.
     pub at: TextPosition,
     /// The fault.
@@ -182,12 +182,12 @@ pub enum FileFault {
 
 impl FileFault {
     /// Adds the place.
-    pub fn at(self, at: TextPosition) -> FileError {
-        FileError { at, fault: self }
+    pub fn at(self, at: TextPosition) -> LocatedFault {
+        LocatedFault { at, fault: self }
     }
 }
 
-impl FileError {
+impl LocatedFault {
     /// Unpacks the fault inside a read error; any other error gets the place `at`.
     pub(crate) fn from_io(error: io::Error, at: TextPosition) -> Self {
         let error = match error.downcast::<Self>() {
@@ -198,8 +198,8 @@ impl FileError {
     }
 }
 
-impl From<FileError> for io::Error {
-    fn from(error: FileError) -> Self {
+impl From<LocatedFault> for io::Error {
+    fn from(error: LocatedFault) -> Self {
         Self::new(io::ErrorKind::InvalidData, error)
     }
 }

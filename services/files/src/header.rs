@@ -4,14 +4,14 @@
 //! skipped only if they have fewer cells. Otherwise the row may be data, so the file is refused.
 
 use crate::cell::JSON_SUFFIX;
-use crate::fault::{FileError, FileFault};
+use crate::fault::{FileFault, LocatedFault};
 use crate::position::TextPosition;
-use crate::rows::{self, Row};
+use crate::rows::{self, LeadingRow};
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
 
 #[derive(Debug)]
-pub(crate) struct Header {
+pub(crate) struct HeaderPosition {
     pub(crate) separator: u8,
     /// The number of bytes before the header.
     pub(crate) offset: usize,
@@ -23,13 +23,13 @@ pub(crate) struct Header {
 /// The rows that one separator gives.
 struct Split {
     separator: u8,
-    rows: Vec<Row>,
+    rows: Vec<LeadingRow>,
 }
 
-impl Header {
+impl HeaderPosition {
     /// Searches `text`, the beginning of a table. If no row has the column `key`, it returns the likeliest
     /// header, whose columns an error can offer.
-    pub(crate) fn find(text: &[u8], key: &str) -> Result<Self, FileError> {
+    pub(crate) fn find(text: &[u8], key: &str) -> Result<Self, LocatedFault> {
         let declared = declared_separator(text);
         let splits: Vec<_> = (declared.as_ref().map_or(&SEPARATORS[..], core::slice::from_ref))
             .iter()
@@ -74,14 +74,14 @@ impl Header {
 
 impl Split {
     /// A row above the one at `offset` that could belong to the same table.
-    fn as_wide_above(&self, offset: usize) -> Option<&Row> {
+    fn as_wide_above(&self, offset: usize) -> Option<&LeadingRow> {
         let header = self.rows.iter().find(|row| row.offset == offset && width(row) > 1)?;
         self.rows.iter().find(|row| row.offset < offset && width(row) >= width(header))
     }
 
     /// The first row if it is the key's name alone, or else the first that is as long as most.
-    fn likely_header(&self, key: &str) -> Option<&Row> {
-        let length = |row: &Row| row.cells.iter().rposition(|cell| !cell.trim().is_empty());
+    fn likely_header(&self, key: &str) -> Option<&LeadingRow> {
+        let length = |row: &LeadingRow| row.cells.iter().rposition(|cell| !cell.trim().is_empty());
         let mut wide = self.rows.iter().filter(|row| width(row) > 1);
         let mut lengths: Vec<_> = wide.clone().map(length).collect();
         lengths.sort_unstable();
@@ -104,7 +104,7 @@ pub(crate) fn key_index(names: &[String], key: &str) -> Option<usize> {
 }
 
 /// The number of cells that are not empty.
-fn width(row: &Row) -> usize {
+fn width(row: &LeadingRow) -> usize {
     row.cells.iter().filter(|cell| !cell.trim().is_empty()).count()
 }
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use tombolo_datatypes::JsonText;
 
-use crate::fault::{FileError, FileFault};
+use crate::fault::{FileFault, LocatedFault};
 use crate::item::FileItem;
 use crate::json_reader::VALUE_BYTES_MAX;
 use crate::position::TextPosition;
@@ -135,7 +135,7 @@ impl<R> Lines<BufReader<R>> {
 
 impl<R: BufRead> Lines<R> {
     /// Returns the next item or its line's fault, or `None` at the end.
-    pub(crate) fn next_item(&mut self) -> Option<Result<FileItem, FileError>> {
+    pub(crate) fn next_item(&mut self) -> Option<Result<FileItem, LocatedFault>> {
         let mut line = Vec::new();
         while line.trim_ascii().is_empty() {
             line.clear();
@@ -144,7 +144,10 @@ impl<R: BufRead> Lines<R> {
                 Ok(0) => return None,
                 Ok(_) => self.line += 1,
                 Err(error) => {
-                    return Some(Err(FileError::from_io(error, TextPosition::line(self.line + 1))));
+                    return Some(Err(LocatedFault::from_io(
+                        error,
+                        TextPosition::line(self.line + 1),
+                    )));
                 }
             }
         }

@@ -7,7 +7,7 @@ use tombolo_datatypes::JsonText;
 use tombolo_replication::Key;
 
 use crate::expiry::{EXPIRY_MEMBER, ItemExpiry};
-use crate::fault::{FileError, FileFault};
+use crate::fault::{FileFault, LocatedFault};
 use crate::members::{JsonMembers, members, object, quoted};
 use crate::position::TextPosition;
 use crate::redis;
@@ -79,7 +79,7 @@ impl FileItem {
         at: TextPosition,
         key: String,
         content: ItemContent,
-    ) -> Result<Self, FileError> {
+    ) -> Result<Self, LocatedFault> {
         let checked = if key.is_empty() {
             Err(FileFault::EmptyKey)
         } else {
@@ -90,7 +90,7 @@ impl FileItem {
     }
 
     /// An item from an object with `key` and `value`.
-    pub fn read(at: TextPosition, json: &JsonText) -> Result<Self, FileError> {
+    pub fn read(at: TextPosition, json: &JsonText) -> Result<Self, LocatedFault> {
         Self::from_members(at, members(json).ok_or_else(|| FileFault::NoItem.at(at))?)
     }
 
@@ -99,7 +99,7 @@ impl FileItem {
     pub(crate) fn from_members(
         at: TextPosition,
         mut members: JsonMembers,
-    ) -> Result<Self, FileError> {
+    ) -> Result<Self, LocatedFault> {
         let key = take(&mut members, "key").ok_or_else(|| FileFault::NoKey.at(at))?;
         let deadline = take(&mut members, EXPIRY_MEMBER);
         // Answers always have a version. Without one the other members are the user's own.
@@ -133,7 +133,7 @@ impl FileItem {
         mut row: JsonMembers,
         key: &str,
         form: &mut RowForm,
-    ) -> Result<Self, FileError> {
+    ) -> Result<Self, LocatedFault> {
         let missing = || FileFault::NoKeyMember { name: key.to_owned() }.at(at);
         let key = take(&mut row, key).ok_or_else(missing)?;
         form.check(&row).map_err(|fault| fault.at(at))?;
@@ -182,7 +182,7 @@ impl ItemContent {
     pub(crate) fn from_members(
         mut members: JsonMembers,
         at: TextPosition,
-    ) -> Result<Self, FileError> {
+    ) -> Result<Self, LocatedFault> {
         match &mut members[..] {
             [] => Err(FileFault::NoValue.at(at)),
             [(name, value)] if name == "value" => Ok(Self::Value(value.clone())),

@@ -8,7 +8,7 @@ use std::io::{BufRead as _, BufReader, Read};
 
 use tombolo_datatypes::{JsonError, JsonFault, JsonText};
 
-use crate::fault::{FileError, FileFault};
+use crate::fault::{FileFault, LocatedFault};
 use crate::position::TextPosition;
 
 /// The longest value, white space included. No region accepts as much.
@@ -41,10 +41,10 @@ impl<R: Read> JsonReader<R> {
     }
 
     /// The next byte that is not white space, without consuming it; `None` at the end.
-    pub(crate) fn peek(&mut self) -> Result<Option<u8>, FileError> {
+    pub(crate) fn peek(&mut self) -> Result<Option<u8>, LocatedFault> {
         loop {
             let buffer =
-                self.reader.fill_buf().map_err(|error| FileError::from_io(error, self.at))?;
+                self.reader.fill_buf().map_err(|error| LocatedFault::from_io(error, self.at))?;
             let is_space = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\r' | b'\n');
             if let Some(next) = buffer.first().filter(|byte| !is_space(byte)) {
                 return Ok(Some(*next));
@@ -73,7 +73,7 @@ impl<R: Read> JsonReader<R> {
         opened: TextPosition,
         close: u8,
         is_first: bool,
-    ) -> Result<bool, FileError> {
+    ) -> Result<bool, LocatedFault> {
         let next = self.peek()?.ok_or_else(|| FileFault::Unclosed.at(opened))?;
         if next == close {
             self.consume();
@@ -95,12 +95,12 @@ impl<R: Read> JsonReader<R> {
     }
 
     /// The name of the next member. Consumes the colon too.
-    pub(crate) fn name(&mut self) -> Result<String, FileError> {
+    pub(crate) fn name(&mut self) -> Result<String, LocatedFault> {
         if self.peek()? != Some(b'"') {
             let at = self.at;
             // Prefer a specific fault, such as the wrong kind of quote.
             return Err(match self.value() {
-                Err(FileError {
+                Err(LocatedFault {
                     fault:
                         fault @ (FileFault::SingleQuote
                         | FileFault::TypographicQuote
@@ -132,14 +132,14 @@ impl<R: Read> JsonReader<R> {
         Some(name)
     }
 
-    pub(crate) fn value(&mut self) -> Result<LocatedJson, FileError> {
+    pub(crate) fn value(&mut self) -> Result<LocatedJson, LocatedFault> {
         self.peek()?;
         let at = self.at;
         let mut text = Vec::new();
         let mut scanner = ValueScanner::default();
         loop {
             let buffer =
-                self.reader.fill_buf().map_err(|error| FileError::from_io(error, self.at))?;
+                self.reader.fill_buf().map_err(|error| LocatedFault::from_io(error, self.at))?;
             let (taken, is_whole) = scanner.scan(buffer);
             // Most values lie within the buffer, and need no copy.
             if is_whole && text.is_empty() && taken <= self.value_bytes_max {
@@ -161,7 +161,7 @@ impl<R: Read> JsonReader<R> {
 }
 
 /// Checks the value `text`, and moves `position` from its start to its end.
-fn locate(text: &[u8], position: &mut TextPosition) -> Result<LocatedJson, FileError> {
+fn locate(text: &[u8], position: &mut TextPosition) -> Result<LocatedJson, LocatedFault> {
     let at = core::mem::replace(position, position.after(text));
     match JsonText::parse(text) {
         Ok(json) => Ok(LocatedJson { at, json }),
@@ -214,7 +214,7 @@ impl ValueScanner {
 }
 
 /// Translates a parser error into the mistake that a person would see in `text`.
-fn explain_error(text: &[u8], begin: TextPosition, error: JsonError) -> FileError {
+fn explain_error(text: &[u8], begin: TextPosition, error: JsonError) -> LocatedFault {
     let JsonError { offset, fault } = error;
     let (before, rest) = text.split_at(offset.min(text.len()));
     let at = begin.after(before);

@@ -24,11 +24,11 @@ mod text;
 
 pub use self::columns::Columns;
 pub use self::expiry::ItemExpiry;
-pub use self::fault::{FileError, FileFault, SourceError};
+pub use self::fault::{FileFault, LocatedFault, NamedFileError};
 pub use self::item::{FLOOR_MEMBER, FileItem, ItemContent};
 pub use self::members::push_quoted;
 pub use self::position::TextPosition;
 pub use self::seen_keys::SeenKeys;
 pub use self::source::{FileItems, ItemFile, ReadOptions};
 pub use self::table::Cells;
-pub use self::text::{Detection, Text};
+pub use self::text::{DecodingReader, Detection};

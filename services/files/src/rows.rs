@@ -9,7 +9,7 @@ use std::io::{self, BufReader, Chain, Read};
 
 use csv::{ReaderBuilder, StringRecord};
 
-use crate::fault::{FileError, FileFault};
+use crate::fault::{FileFault, LocatedFault};
 use crate::position::TextPosition;
 
 /// The longest row: more than any region takes.
@@ -36,7 +36,7 @@ impl<R: Read> CsvRows<R> {
     }
 
     /// Reads the next row that is not empty and returns its place, or `None` at the end.
-    pub(crate) fn advance(&mut self) -> Result<Option<TextPosition>, FileError> {
+    pub(crate) fn advance(&mut self) -> Result<Option<TextPosition>, LocatedFault> {
         let begin = self.reader.position().byte();
         self.reader.get_mut().left = self.row_bytes_max;
         let read = self.reader.read_record(&mut self.row);
@@ -49,7 +49,7 @@ impl<R: Read> CsvRows<R> {
         }
         if let Err(error) = read {
             return Err(match error.into_kind() {
-                csv::ErrorKind::Io(error) => FileError::from_io(error, at),
+                csv::ErrorKind::Io(error) => LocatedFault::from_io(error, at),
                 other => FileFault::Unreadable(io::Error::other(format!("{other:?}"))).at(at),
             });
         }
@@ -78,14 +78,14 @@ impl<R: Read> CsvRows<R> {
 
 /// A row near the beginning of a table.
 #[derive(Debug)]
-pub(crate) struct Row {
+pub(crate) struct LeadingRow {
     /// The offset of its first byte.
     pub(crate) offset: usize,
     pub(crate) cells: Vec<String>,
 }
 
 /// The rows of a table that begins with `text`. Nothing is checked: the full read reports faults.
-pub(crate) fn leading(text: &[u8], separator: u8) -> impl Iterator<Item = Row> {
+pub(crate) fn leading(text: &[u8], separator: u8) -> impl Iterator<Item = LeadingRow> {
     let rows = reader(separator).from_reader(text).into_byte_records();
     rows.map_while(move |row| {
         let row = row.ok()?;
@@ -93,7 +93,7 @@ pub(crate) fn leading(text: &[u8], separator: u8) -> impl Iterator<Item = Row> {
         let begin = usize::try_from(row.position()?.byte()).ok()?;
         let breaks = text[begin..].iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
         let cells = row.iter().map(|cell| String::from_utf8_lossy(cell).into_owned()).collect();
-        Some(Row { offset: begin + breaks, cells })
+        Some(LeadingRow { offset: begin + breaks, cells })
     })
 }
 
@@ -123,7 +123,7 @@ struct LineTracker<R> {
 #[derive(Debug)]
 struct Quotes {
     separator: u8,
-    cell: Cell,
+    cell: CellState,
     /// The cell's index in its row.
     index: usize,
     /// Offset and index of each quoted cell.
@@ -134,7 +134,7 @@ struct Quotes {
 
 /// The scanner's state within a cell.
 #[derive(Clone, Copy, Debug)]
-enum Cell {
+enum CellState {
     Begins,
     /// Only spaces so far.
     Spaces,
@@ -149,25 +149,27 @@ impl Quotes {
     fn scan(&mut self, byte: u8, at: u64) {
         let ends_cell = byte == self.separator || matches!(byte, b'\r' | b'\n');
         let misplaced = match (self.cell, byte) {
-            (Cell::Closed, _) if !ends_cell && byte != b'"' => Some(FileFault::TextAfterQuote),
-            (Cell::Spaces, b'"') => Some(FileFault::SpacesBeforeQuote),
+            (CellState::Closed, _) if !ends_cell && byte != b'"' => Some(FileFault::TextAfterQuote),
+            (CellState::Spaces, b'"') => Some(FileFault::SpacesBeforeQuote),
             _ => None,
         };
         if let (None, Some(fault)) = (&self.fault, misplaced) {
             self.fault = Some((at, fault));
         }
         match (self.cell, byte) {
-            (Cell::Quoted, _) => {}
-            (Cell::Begins, b'"') => self.opened.push_back((at, self.index)),
+            (CellState::Quoted, _) => {}
+            (CellState::Begins, b'"') => self.opened.push_back((at, self.index)),
             (_, b'\r' | b'\n') => self.index = 0,
             _ => self.index += usize::from(ends_cell),
         }
         self.cell = match (self.cell, byte) {
-            (Cell::Quoted, b'"') => Cell::Closed,
-            (Cell::Quoted, _) | (Cell::Begins | Cell::Closed, b'"') => Cell::Quoted,
-            _ if ends_cell => Cell::Begins,
-            (Cell::Begins | Cell::Spaces, b' ' | b'\t') => Cell::Spaces,
-            _ => Cell::Plain,
+            (CellState::Quoted, b'"') => CellState::Closed,
+            (CellState::Quoted, _) | (CellState::Begins | CellState::Closed, b'"') => {
+                CellState::Quoted
+            }
+            _ if ends_cell => CellState::Begins,
+            (CellState::Begins | CellState::Spaces, b' ' | b'\t') => CellState::Spaces,
+            _ => CellState::Plain,
         };
     }
 }
@@ -175,7 +177,7 @@ impl Quotes {
 impl<R: Read> LineTracker<R> {
     fn new(inner: R, separator: u8, line: u64) -> Self {
         let opened = VecDeque::new();
-        let quotes = Quotes { separator, cell: Cell::Begins, index: 0, opened, fault: None };
+        let quotes = Quotes { separator, cell: CellState::Begins, index: 0, opened, fault: None };
         Self { inner, left: 0, bytes: 0, line, last: b'\n', lines: VecDeque::new(), quotes }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
 
-use crate::fault::{FileError, FileFault};
+use crate::fault::{FileFault, LocatedFault};
 use crate::position::TextPosition;
 
 /// The most remembered keys, at 16 bytes each. Later keys are compared only with these.
@@ -27,7 +27,7 @@ impl Default for SeenKeys {
 
 impl SeenKeys {
     /// Remembers `key`, or refuses it if an earlier line has it.
-    pub fn insert(&mut self, key: &str, at: TextPosition) -> Result<(), FileError> {
+    pub fn insert(&mut self, key: &str, at: TextPosition) -> Result<(), LocatedFault> {
         let hash = self.seed.hash_one(key);
         if let Some(first) = self.lines.get(&hash) {
             return Err(FileFault::KeyTwice { key: key.to_owned(), first: *first }.at(at));

@@ -13,13 +13,13 @@ use std::time::Duration;
 use encoding_rs::Encoding;
 use indicatif::{ProgressBar, ProgressBarIter};
 
-use crate::document::Document;
-use crate::fault::{FileError, SourceError};
+use crate::document::JsonItems;
+use crate::fault::{LocatedFault, NamedFileError};
 use crate::incoming::{Lines, PipedInput};
 use crate::item::FileItem;
 use crate::position::TextPosition;
 use crate::table::{Cells, CsvTable};
-use crate::text::{Detection, Text};
+use crate::text::{DecodingReader, Detection};
 
 /// The size of the read buffer. A table's header must lie in the first buffer.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -58,19 +58,19 @@ pub struct ItemFile {
     stream: Option<Lines<BufReader<PipedInput>>>,
 }
 
-type Reader<'a> = Text<ProgressBarIter<&'a File>>;
+type FileText<'a> = DecodingReader<ProgressBarIter<&'a File>>;
 
 /// The items of a file, in memory one at a time.
 #[derive(Debug)]
 pub struct FileItems<'a> {
     name: &'a str,
-    form: Form<'a>,
+    form: ItemReader<'a>,
 }
 
 #[derive(Debug)]
-enum Form<'a> {
-    Json(Box<Document<Reader<'a>>>),
-    Table(Box<CsvTable<Reader<'a>>>),
+enum ItemReader<'a> {
+    Json(Box<JsonItems<FileText<'a>>>),
+    Table(Box<CsvTable<FileText<'a>>>),
 }
 
 impl ItemFile {
@@ -79,7 +79,7 @@ impl ItemFile {
         path: &Path,
         options: ReadOptions,
         progress: fn(Option<u64>) -> ProgressBar,
-    ) -> Result<Self, SourceError> {
+    ) -> Result<Self, NamedFileError> {
         // Only lines of items in UTF-8 are taken for a stream.
         let is_plain = options.key.is_none() && options.encoding.is_none();
         let pause = if is_plain { PAUSE } else { Duration::MAX };
@@ -93,7 +93,7 @@ impl ItemFile {
         };
         let bytes = opened.and_then(|(file, stream)| Ok((file.metadata()?.len(), file, stream)));
         let (bytes, file, stream) =
-            bytes.map_err(|source| SourceError::Unopened { name: name.clone(), source })?;
+            bytes.map_err(|source| NamedFileError::Unopened { name: name.clone(), source })?;
         let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
         let bar = progress(Some(bytes));
         let cells = OnceCell::new();
@@ -106,7 +106,7 @@ impl ItemFile {
     }
 
     /// Reads the items from the start.
-    pub fn items(&self) -> Result<FileItems<'_>, SourceError> {
+    pub fn items(&self) -> Result<FileItems<'_>, NamedFileError> {
         let form = self.form().map_err(|error| self.error(error))?;
         Ok(FileItems { name: &self.name, form })
     }
@@ -122,34 +122,34 @@ impl ItemFile {
     }
 
     /// Waits for the next line of the stream. Returns `None` at the end.
-    pub fn next_of_stream(&mut self) -> Option<Result<FileItem, FileError>> {
+    pub fn next_of_stream(&mut self) -> Option<Result<FileItem, LocatedFault>> {
         self.stream.as_mut()?.next_item()
     }
 
     /// Adds the file's name to a fault.
-    pub fn error(&self, error: FileError) -> SourceError {
-        SourceError::Invalid { name: self.name.clone(), error }
+    pub fn error(&self, error: LocatedFault) -> NamedFileError {
+        NamedFileError::Invalid { name: self.name.clone(), error }
     }
 
-    fn form(&self) -> Result<Form<'_>, FileError> {
+    fn form(&self) -> Result<ItemReader<'_>, LocatedFault> {
         let ReadOptions { key, cells, .. } = &self.options;
         let text = self.text()?;
         if self.is_json(text.buffer()) {
-            return Ok(Form::Json(Box::new(Document::new(text, key.clone()))));
+            return Ok(ItemReader::Json(Box::new(JsonItems::new(text, key.clone()))));
         }
         let key = key.as_deref().unwrap_or(KEY);
         let table = CsvTable::new(text, key, *cells)?;
         let cells = *self.cells.get_or_init(|| table.typing());
-        Ok(Form::Table(Box::new(CsvTable::new(self.text()?, key, cells)?)))
+        Ok(ItemReader::Table(Box::new(CsvTable::new(self.text()?, key, cells)?)))
     }
 
     /// The text from its start, with the buffer filled.
-    fn text(&self) -> Result<BufReader<Reader<'_>>, FileError> {
-        let failed = |error| FileError::from_io(error, TextPosition::START);
+    fn text(&self) -> Result<BufReader<FileText<'_>>, LocatedFault> {
+        let failed = |error| LocatedFault::from_io(error, TextPosition::START);
         self.bar.reset();
         (&self.file).rewind().map_err(failed)?;
         let file = self.bar.wrap_read(&self.file);
-        let text = Text::new(file, self.options.encoding, Detection::MarkOrContent);
+        let text = DecodingReader::new(file, self.options.encoding, Detection::MarkOrContent);
         let mut text = BufReader::with_capacity(BUFFER_BYTES, text.map_err(failed)?);
         text.fill_buf().map_err(failed)?;
         Ok(text)
@@ -169,19 +169,19 @@ impl ItemFile {
 
 impl FileItems<'_> {
     /// Returns the next item, or `None` at the end.
-    pub fn next_item(&mut self) -> Result<Option<FileItem>, SourceError> {
+    pub fn next_item(&mut self) -> Result<Option<FileItem>, NamedFileError> {
         let item = match &mut self.form {
-            Form::Json(document) => document.next_item(),
-            Form::Table(table) => table.next_item(),
+            ItemReader::Json(document) => document.next_item(),
+            ItemReader::Table(table) => table.next_item(),
         };
-        item.map_err(|error| SourceError::Invalid { name: self.name.to_owned(), error })
+        item.map_err(|error| NamedFileError::Invalid { name: self.name.to_owned(), error })
     }
 
     /// Notes for the user about the items read so far.
     pub fn notes(&self) -> Vec<String> {
         match &self.form {
-            Form::Json(document) => document.notes(),
-            Form::Table(table) => table.notes(),
+            ItemReader::Json(document) => document.notes(),
+            ItemReader::Table(table) => table.notes(),
         }
     }
 }

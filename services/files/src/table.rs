@@ -9,9 +9,9 @@ use tombolo_datatypes::JsonText;
 
 use crate::cell::{self, JSON_SUFFIX};
 use crate::expiry::{EXPIRY_COLUMN, ItemExpiry};
-use crate::fault::{FileError, FileFault};
+use crate::fault::{FileFault, LocatedFault};
 use crate::formula::unescaped;
-use crate::header::{Header, key_index};
+use crate::header::{HeaderPosition, key_index};
 use crate::item::{FileItem, ItemContent, RowForm, key_text};
 use crate::members::{JsonMembers, quoted};
 use crate::position::TextPosition;
@@ -23,9 +23,9 @@ const COLUMNS_REPORTED_MAX: usize = 20;
 
 #[derive(Debug)]
 pub(crate) struct CsvTable<R> {
-    header: Header,
+    header: HeaderPosition,
     rows: CsvRows<R>,
-    columns: Vec<Column>,
+    columns: Vec<InputColumn>,
     keys: SeenKeys,
     form: RowForm,
     cells: Cells,
@@ -43,7 +43,7 @@ pub enum Cells {
 }
 
 #[derive(Debug)]
-struct Column {
+struct InputColumn {
     name: String,
     is_key: bool,
     is_json: bool,
@@ -60,8 +60,12 @@ struct Seen {
 
 impl<R: Read> CsvTable<R> {
     /// The table in `text`, whose header is in the buffer. `key` names the column of keys.
-    pub(crate) fn new(mut text: BufReader<R>, key: &str, cells: Cells) -> Result<Self, FileError> {
-        let header = Header::find(text.buffer(), key)?;
+    pub(crate) fn new(
+        mut text: BufReader<R>,
+        key: &str,
+        cells: Cells,
+    ) -> Result<Self, LocatedFault> {
+        let header = HeaderPosition::find(text.buffer(), key)?;
         text.consume(header.offset);
         let mut rows = CsvRows::new(text, header.separator, header.line);
         let at = rows.advance()?.unwrap_or(TextPosition::START);
@@ -84,7 +88,7 @@ impl<R: Read> CsvTable<R> {
         self.cells
     }
 
-    pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, FileError> {
+    pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, LocatedFault> {
         while let Some(at) = self.rows.advance()? {
             if self.rows.cells().iter().any(|cell| !cell.trim().is_empty()) {
                 let (key, members, expiry) = self.members().map_err(|fault| fault.at(at))?;
@@ -108,7 +112,7 @@ impl<R: Read> CsvTable<R> {
                 "{what} in these columns: {names}; pass --all-strings to load every cell as a string"
             ))
         };
-        let Header { line, has_title, .. } = self.header;
+        let HeaderPosition { line, has_title, .. } = self.header;
         let notes = [
             has_title.then(|| format!("the header is on line {line}; the rows above are skipped")),
             typed("numbers and strings are mixed", |seen| seen.numbers && seen.texts),
@@ -158,7 +162,7 @@ impl<R: Read> CsvTable<R> {
     }
 }
 
-impl Column {
+impl InputColumn {
     fn json(&self, cell: &str) -> Result<JsonText, FileFault> {
         let column = || self.name.clone();
         JsonText::parse(cell.as_bytes())
@@ -167,9 +171,9 @@ impl Column {
     }
 }
 
-fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<Column>, FileFault> {
+fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<InputColumn>, FileFault> {
     let key_place = key_index(names, key);
-    let mut columns: Vec<Column> = Vec::new();
+    let mut columns: Vec<InputColumn> = Vec::new();
     for (nth, name) in names.iter().enumerate() {
         // Keys are texts either way, so an exported table keeps them under `--all-strings` too.
         let may_be_json = cells != Cells::Texts || Some(nth) == key_place;
@@ -180,7 +184,7 @@ fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<Column>, Fil
             return Err(FileFault::ColumnTwice { name });
         }
         let is_key = Some(nth) == key_place;
-        columns.push(Column { name, is_key, is_json, seen: Seen::default() });
+        columns.push(InputColumn { name, is_key, is_json, seen: Seen::default() });
     }
     if key_place.is_none() {
         let declared = names.iter().filter(|name| !name.is_empty()).take(COLUMNS_REPORTED_MAX);
@@ -188,7 +192,7 @@ fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<Column>, Fil
         return Err(FileFault::NoKeyColumn { name: key.to_owned(), columns: declared });
     }
     let is_of_value =
-        |column: &Column| !column.is_key && !["", EXPIRY_COLUMN].contains(&&*column.name);
+        |column: &InputColumn| !column.is_key && !["", EXPIRY_COLUMN].contains(&&*column.name);
     let mut others = columns.iter_mut().filter(|column| is_of_value(column));
     match (others.next(), others.next()) {
         (None, _) => return Err(FileFault::OnlyKeys),

@@ -16,8 +16,8 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// The capacity for decoded text: a decoder writes at most three bytes for each that it reads.
 const DECODED_BYTES: usize = 3 * CHUNK_BYTES + 16;
 
-/// A reader that decodes to UTF-8. An error about the text itself holds a [`FileError`](crate::FileError).
-pub struct Text<R> {
+/// A reader that decodes to UTF-8. An error about the text itself holds a [`LocatedFault`](crate::FileError).
+pub struct DecodingReader<R> {
     source: R,
     decoder: Decoder,
     raw: Vec<u8>,
@@ -29,7 +29,7 @@ pub struct Text<R> {
     is_at_end: bool,
 }
 
-impl<R> core::fmt::Debug for Text<R> {
+impl<R> core::fmt::Debug for DecodingReader<R> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("Text").field("encoding", &self.decoder.encoding()).finish_non_exhaustive()
     }
@@ -44,7 +44,7 @@ pub enum Detection {
     MarkOrContent,
 }
 
-impl<R: Read> Text<R> {
+impl<R: Read> DecodingReader<R> {
     /// The text of `source`, in the encoding `named` unless a byte order mark says otherwise.
     pub fn new(
         mut source: R,
@@ -124,7 +124,7 @@ fn detect_encoding(beginning: &[u8], detection: Detection) -> io::Result<&'stati
     Err(fault.at(TextPosition::START).into())
 }
 
-impl<R: Read> Read for Text<R> {
+impl<R: Read> Read for DecodingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.unread.is_empty() && !self.is_at_end {
             self.decode()?;
@@ -142,8 +142,8 @@ mod tests {
     fn read(bytes: &[u8], named: Option<&str>, detection: Detection) -> Result<String, String> {
         let named = named.map(|label| Encoding::for_label(label.as_bytes()).unwrap());
         let mut text = String::new();
-        let read =
-            Text::new(bytes, named, detection).and_then(|mut it| it.read_to_string(&mut text));
+        let read = DecodingReader::new(bytes, named, detection)
+            .and_then(|mut it| it.read_to_string(&mut text));
         read.map(|_| text).map_err(|error| error.to_string())
     }
 

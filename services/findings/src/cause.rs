@@ -9,7 +9,7 @@ use crate::status::ClusterStatus;
 
 /// The subject of an alarm. A fault can only explain faults of its own kind or of a later one.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Fault {
+pub(crate) enum AlarmSubject {
     /// This region reaches no other.
     Isolated,
     /// The disk of a region is full or hangs.
@@ -34,7 +34,7 @@ pub(crate) enum Fault {
     Independent,
 }
 
-impl Fault {
+impl AlarmSubject {
     /// The fault of a link that is not up, as `from` reports it.
     pub(crate) fn of_link(status: &ClusterStatus, from: &str, link: &LinkBody) -> Self {
         let is_remote = from != status.own;

@@ -8,7 +8,7 @@ const ADMIN_COMMANDS: [&str; 8] =
 
 /// A `tombolo` command. Its `Display` is safe to paste, whatever the arguments hold.
 #[derive(Clone, Debug)]
-pub struct Command {
+pub struct ShellCommand {
     words: Vec<String>,
     arguments: Vec<String>,
     options: Vec<String>,
@@ -17,7 +17,7 @@ pub struct Command {
     machine: Option<String>,
 }
 
-impl Command {
+impl ShellCommand {
     /// The subcommand `words`, addressed to the admin listener at `url`.
     pub fn new(url: &str, words: &[&str]) -> Self {
         let is_admin = words.first().is_some_and(|word| ADMIN_COMMANDS.contains(word));
@@ -60,7 +60,7 @@ impl Command {
     }
 }
 
-impl fmt::Display for Command {
+impl fmt::Display for ShellCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { words, arguments, options, address, machine } = self;
         let separator = vec!["--".to_owned()];
@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn a_value_with_a_leading_hyphen_is_no_option() {
-        let command = Command::new("http://h:2", &["links"]).arg("-k").option("--to", "-x");
+        let command = ShellCommand::new("http://h:2", &["links"]).arg("-k").option("--to", "-x");
         assert_eq!(command.to_string(), "tombolo links --to=-x --admin-url http://h:2 -- -k");
     }
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::cause::Fault;
-use crate::command::Command;
+use crate::cause::AlarmSubject;
+use crate::command::ShellCommand;
 use crate::format;
 use crate::impact::TableImpact;
 
@@ -36,7 +36,7 @@ pub struct Finding {
     pub failing: BTreeSet<String>,
     /// The other faults that this one explains, after [`by_cause`](crate::by_cause).
     pub consequences: Vec<Finding>,
-    pub(crate) fault: Fault,
+    pub(crate) fault: AlarmSubject,
 }
 
 /// The severity of a finding, worst first.
@@ -52,15 +52,15 @@ pub enum Severity {
 #[derive(Debug)]
 pub struct Remedy {
     /// The step, for which the console offers a button.
-    pub action: Action,
+    pub action: RemedyAction,
     /// The command that takes it.
-    pub command: Command,
+    pub command: ShellCommand,
 }
 
 /// The kinds of remedy.
 #[derive(Debug)]
 #[expect(missing_docs, reason = "the text of each variant names its fields")]
-pub enum Action {
+pub enum RemedyAction {
     /// The region `at` resumes its link to `peer`.
     Resume { at: String, peer: String },
     /// The home of `table` moves `to` a region. The `kind` is `unplanned` or `forced`.
@@ -101,7 +101,7 @@ impl Finding {
             effect: String::new(),
             failing: BTreeSet::new(),
             consequences: Vec::new(),
-            fault: Fault::Independent,
+            fault: AlarmSubject::Independent,
         }
     }
 

@@ -11,7 +11,7 @@ use tombolo_bodies::tables::TableBody;
 
 use crate::finding::Finding;
 use crate::format;
-use crate::status::{ClusterStatus, Report};
+use crate::status::{ClusterStatus, RegionReport};
 
 /// These releases have no `GET /v1/capacity`.
 const RELEASES_WITHOUT_CAPACITY: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
@@ -47,7 +47,7 @@ fn missing_reports(status: &ClusterStatus) -> Vec<Finding> {
 }
 
 /// Without its capacity, a region may fill up unseen.
-fn missing_capacity(report: &Report) -> Option<Finding> {
+fn missing_capacity(report: &RegionReport) -> Option<Finding> {
     let region = report.current()?;
     let is_earlier_release = RELEASES_WITHOUT_CAPACITY.contains(&region.version.as_str());
     if report.capacity.is_some() || report.is_awaited || is_earlier_release {

@@ -12,7 +12,7 @@ use tombolo_bodies::settings::SettingBody;
 use tombolo_settings::places::{PLACES, Place};
 
 use crate::capacity::of_disk_and_memory;
-use crate::command::Command;
+use crate::command::ShellCommand;
 
 /// An allowance for the time that a heartbeat and a report on it spend on the way.
 const TRANSIT: Duration = Duration::from_millis(500);
@@ -23,12 +23,12 @@ pub struct ClusterStatus {
     /// The region that was asked.
     pub own: String,
     /// The reports of that region and then of its peers.
-    pub reports: Vec<Report>,
+    pub reports: Vec<RegionReport>,
 }
 
 /// A region's account of itself and its links. A rule is silent about a part that is absent.
 #[derive(Debug, Default)]
-pub struct Report {
+pub struct RegionReport {
     /// The region's name.
     pub name: String,
     /// The last known description, however old.
@@ -51,7 +51,7 @@ pub struct Report {
     pub age: Duration,
 }
 
-impl From<RegionReportsBody> for Report {
+impl From<RegionReportsBody> for RegionReport {
     fn from(answers: RegionReportsBody) -> Self {
         let console_url = answers.region.console_url.as_deref();
         let admin_url = console_url.and_then(|url| url.strip_suffix("/console")).map(String::from);
@@ -71,14 +71,18 @@ impl From<RegionReportsBody> for Report {
 impl ClusterStatus {
     /// Returns the status as the region at `admin_url` has gathered it.
     pub fn gathered(cluster: ClusterBody, admin_url: String) -> Self {
-        let mut reports: Vec<_> = cluster.regions.into_iter().map(Report::from).collect();
+        let mut reports: Vec<_> = cluster.regions.into_iter().map(RegionReport::from).collect();
         let mut own = String::new();
         if let Some(first) = reports.first_mut() {
             first.admin_url = Some(admin_url);
             own.clone_from(&first.name);
         }
         for UnreachableRegionBody { region, reason } in cluster.unreachable {
-            reports.push(Report { name: region, missing: Some(reason), ..Report::default() });
+            reports.push(RegionReport {
+                name: region,
+                missing: Some(reason),
+                ..RegionReport::default()
+            });
         }
         Self { own, reports }
     }
@@ -88,12 +92,12 @@ impl ClusterStatus {
         self.current().any(|(_, region)| !region.database_nodes().is_empty())
     }
 
-    pub(crate) fn report(&self, region: &str) -> Option<&Report> {
+    pub(crate) fn report(&self, region: &str) -> Option<&RegionReport> {
         self.reports.iter().find(|report| report.name == region)
     }
 
     /// The current reports, each with its region's description.
-    pub fn current(&self) -> impl DoubleEndedIterator<Item = (&Report, &RegionBody)> {
+    pub fn current(&self) -> impl DoubleEndedIterator<Item = (&RegionReport, &RegionBody)> {
         self.reports.iter().filter_map(|report| Some((report, report.current()?)))
     }
 
@@ -150,24 +154,24 @@ impl ClusterStatus {
     }
 
     fn has_answered(&self, region: &str) -> bool {
-        self.report(region).and_then(Report::current).is_some()
+        self.report(region).and_then(RegionReport::current).is_some()
     }
 
     /// The subcommand `words`, addressed to this region.
-    pub(crate) fn command(&self, words: &[&str]) -> Command {
+    pub(crate) fn command(&self, words: &[&str]) -> ShellCommand {
         self.command_at(&self.own, words)
     }
 
     /// The subcommand `words`, addressed to `region`.
-    pub(crate) fn command_at(&self, region: &str, words: &[&str]) -> Command {
+    pub(crate) fn command_at(&self, region: &str, words: &[&str]) -> ShellCommand {
         match self.report(region).and_then(|report| report.admin_url.as_deref()) {
-            Some(url) => Command::new(url, words),
-            None => Command::on_machine_of(region, words),
+            Some(url) => ShellCommand::new(url, words),
+            None => ShellCommand::on_machine_of(region, words),
         }
     }
 }
 
-impl Report {
+impl RegionReport {
     /// The region's description, if the report is current.
     pub fn current(&self) -> Option<&RegionBody> {
         self.region.as_ref().filter(|_| self.missing.is_none())

@@ -14,5 +14,5 @@ mod schedule;
 mod series;
 
 pub use self::bucket::Bucket;
-pub use self::repository::{Directory, FoundManifest, Repository};
+pub use self::repository::{FoundManifest, LocalRepository, Repository};
 pub(crate) use self::schedule::Schedule;

@@ -32,17 +32,17 @@ use tombolo_server::PageRegion;
 pub(crate) use self::access::{
     AuditArgs, CertsArgs, CertsSubcommand, CreateToken, TokensArgs, TokensSubcommand,
 };
-pub(crate) use self::backups::{Backup, Backups, Restore};
+pub(crate) use self::backups::{Backup, BackupsArgs, Restore};
 pub(crate) use self::changes::Changes;
-pub(crate) use self::client_args::{ClientArgs, DEFAULT_URL, Format};
+pub(crate) use self::client_args::{ClientArgs, DEFAULT_URL, OutputFormat};
 pub(crate) use self::forks::RecoverFork;
 pub(crate) use self::import::Import;
 pub(crate) use self::items::{
-    Delete, Export, FileFormat, Get, Patch, Put, Scan, Selection, Transact,
+    Delete, Export, FileFormat, Get, PatchArgs, Put, RangeArgs, ScanArgs, Transact,
 };
 pub(crate) use self::operators::{
     ConflictsArgs, ConflictsSubcommand, LinksArgs, LinksSubcommand, MembersArgs, MembersSubcommand,
-    RegionsArgs, Watch,
+    RegionsArgs, WatchArgs,
 };
 pub(crate) use self::resolvers::{Install, ResolversArgs, ResolversSubcommand};
 pub(crate) use self::setup::{Doctor, Init, StorageCheck};
@@ -75,7 +75,7 @@ pub(crate) enum CliCommand {
     ///
     /// It asks /readyz, needs no token and checks no certificate. Exits with 1 unless the region is ready.
     #[command(args = ClientArgs::hidden_except(&[]))]
-    Health(Health),
+    Health(HealthArgs),
     /// Run a cluster on this machine, with realistic latency between its regions.
     #[command(args = ClientArgs::hidden_except(&[]))]
     Demo(Demo),
@@ -89,13 +89,13 @@ pub(crate) enum CliCommand {
     /// Write an item, or load items from a file.
     Put(Put),
     /// Apply operations to an item, such as incrementing a counter or changing a document's fields.
-    Patch(Patch),
+    Patch(PatchArgs),
     /// Delete an item.
     Delete(Delete),
     /// Write several items together: all or none.
     Transact(Transact),
     /// List a table's items in key order, or look them up in an index.
-    Scan(Scan),
+    Scan(ScanArgs),
     /// Print the changes of items in causal order.
     Changes(Changes),
     /// Write the items of a table to standard output, in a format that `put --from` loads.
@@ -138,12 +138,12 @@ pub(crate) enum CliCommand {
     /// Back up a running region.
     Backup(Backup),
     #[command(args = ClientArgs::hidden_except(&["output"]))]
-    Backups(Backups),
+    Backups(BackupsArgs),
     Restore(Restore),
     #[command(args = ClientArgs::hidden_except(&["output"]))]
     RecoverFork(RecoverFork),
     ExportUnshipped(ExportUnshipped),
-    Watch(Watch),
+    Watch(WatchArgs),
     #[command(args = ClientArgs::hidden_except(&[]))]
     Simulate(Simulate),
     /// Print a shell's completion script.
@@ -176,7 +176,7 @@ pub(crate) struct Serve {
 
 /// The arguments of `tombolo health`.
 #[derive(Debug, Args)]
-pub(crate) struct Health {
+pub(crate) struct HealthArgs {
     /// The region's settings file.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: PathBuf,
@@ -235,7 +235,7 @@ pub(crate) enum DemoLatency {
 pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
     let mut out = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "tombolo", &mut out);
-    io::Write::write_all(&mut crate::output::Report, &out)
+    io::Write::write_all(&mut crate::output::LossyStdout, &out)
         .context("cannot write to standard output")
 }
 
@@ -287,7 +287,7 @@ mod tests {
             let client_args = Cli::parse_from(arguments).asking;
             assert_eq!(
                 (client_args.url.to_string(), client_args.output),
-                ("http://a:1".into(), Format::Json)
+                ("http://a:1".into(), OutputFormat::Json)
             );
             assert_eq!(client_args.admin().to_string(), "http://a:2");
         }
@@ -319,7 +319,7 @@ mod tests {
             assert_eq!(help.contains("--output"), prints_json, "{help}");
             for arguments in [[command, &options], [&options, command]] {
                 let cli = Cli::parse_from([&["tombolo"], arguments[0], arguments[1]].concat());
-                assert_eq!(cli.asking.output, Format::Json, "{arguments:?}");
+                assert_eq!(cli.asking.output, OutputFormat::Json, "{arguments:?}");
             }
         }
         assert!(help("get").contains("--url"));

@@ -23,7 +23,7 @@ use ureq::http::{HeaderValue, Request, Response};
 
 pub(crate) use self::address::Address;
 pub(crate) use self::problem::ProblemReply;
-pub(crate) use self::resource::Resource;
+pub(crate) use self::resource::RestTarget;
 pub(crate) use self::session::{CliSession, SessionSource};
 pub(crate) use self::token::TokenSource;
 use crate::failure::CliError;
@@ -52,7 +52,7 @@ pub(crate) struct CliClient {
 pub(crate) struct RestCall<'a> {
     method: &'static str,
     address: &'a Address,
-    resource: Resource,
+    resource: RestTarget,
     headers: Vec<(&'static str, String)>,
     body: Option<Vec<u8>>,
     timeout: Option<Duration>,
@@ -61,7 +61,7 @@ pub(crate) struct RestCall<'a> {
 }
 
 impl<'a> RestCall<'a> {
-    pub(crate) fn new(method: &'static str, address: &'a Address, resource: Resource) -> Self {
+    pub(crate) fn new(method: &'static str, address: &'a Address, resource: RestTarget) -> Self {
         let timeout = Some(ANSWER_TIMEOUT);
         let is_read = method == "GET";
         Self { method, address, resource, headers: Vec::new(), body: None, timeout, is_read }
@@ -75,7 +75,7 @@ impl<'a> RestCall<'a> {
         parameters: &[(&'static str, String)],
     ) -> Self {
         let reads: Vec<_> = keys.map(|key| json!({"table": table, "key": key})).collect();
-        let call = Self::new("POST", address, Resource::at("/v1/reads").with_all(parameters));
+        let call = Self::new("POST", address, RestTarget::at("/v1/reads").with_all(parameters));
         call.read_only().json(json!({"reads": reads}).to_string())
     }
 

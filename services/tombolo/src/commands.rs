@@ -35,7 +35,7 @@ use std::process::ExitCode;
 use tombolo_storage::with_causes;
 
 pub(crate) use self::init::Placement;
-use crate::cli::{CliCommand, ClientArgs, Format};
+use crate::cli::{CliCommand, ClientArgs, OutputFormat};
 use crate::client::{CliClient, CliSession};
 use crate::failure::CliError;
 use crate::output::Printer;
@@ -111,10 +111,10 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
 }
 
 /// Prints a failure to standard error. With JSON output, a region's refusal is printed verbatim.
-fn report(format: Format, failure: &CliError) {
+fn report(format: OutputFormat, failure: &CliError) {
     let text = match failure {
-        CliError::Refused(problem) if format == Format::Json => problem.text.clone(),
-        CliError::Advised { failure, .. } if format == Format::Json => {
+        CliError::Refused(problem) if format == OutputFormat::Json => problem.text.clone(),
+        CliError::Advised { failure, .. } if format == OutputFormat::Json => {
             return report(format, failure);
         }
         _ => None,

@@ -23,7 +23,7 @@ use tombolo_storage::disk::RealDisk;
 use self::plan::DemoPlan;
 use self::regions::DemoProcesses;
 use crate::cli::{Demo, exit_with_usage_error};
-use crate::output::Report;
+use crate::output::LossyStdout;
 
 pub(crate) fn run(arguments: &Demo) -> anyhow::Result<()> {
     if arguments.list {
@@ -71,7 +71,7 @@ async fn demo(plan: &DemoPlan) -> anyhow::Result<()> {
 
 fn list() -> anyhow::Result<()> {
     for place in &PLACES {
-        writeln!(Report, "{:20} {:16} {}", place.name, place.aws, place.city)
+        writeln!(LossyStdout, "{:20} {:16} {}", place.name, place.aws, place.city)
             .context("cannot write to standard output")?;
     }
     Ok(())

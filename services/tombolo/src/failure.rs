@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use tombolo_actors::{ForkRecoveryError, RegionRestoreError};
-use tombolo_files::{SourceError, TextPosition};
+use tombolo_files::{NamedFileError, TextPosition};
 use tombolo_settings::SettingsError;
 use tombolo_storage::backup::RestoreError;
 use tombolo_tls::TlsError;
-use tombolo_unshipped::ExportError;
+use tombolo_unshipped::UnshippedError;
 
 use crate::client::ProblemReply;
 
@@ -76,7 +76,7 @@ pub(crate) enum CliError {
     Temporary { folder: PathBuf, source: io::Error },
     /// A file of items is unreadable or invalid; none of it was written.
     #[error(transparent)]
-    File(#[from] SourceError),
+    File(#[from] NamedFileError),
     #[error("{failed} of {seen} entries were not written")]
     PartialLoad {
         failed: u64,
@@ -148,7 +148,7 @@ pub(crate) enum CliError {
     #[error("{detail}")]
     ExportRefused { detail: String },
     #[error("cannot export the unshipped writes of {place}: {source}")]
-    Export { place: String, source: Box<ExportError> },
+    Export { place: String, source: Box<UnshippedError> },
     #[error("cannot write to standard output: {0}")]
     Output(#[from] io::Error),
 }

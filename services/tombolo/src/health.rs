@@ -11,18 +11,18 @@ use tombolo_server::{READY, url};
 use tombolo_settings::Settings;
 use ureq::Agent;
 
-use crate::cli::Health;
+use crate::cli::HealthArgs;
 use crate::client::ProblemReply;
 use crate::failure::CliError;
-use crate::output::Report;
+use crate::output::LossyStdout;
 
-pub(crate) fn run(arguments: &Health) -> anyhow::Result<()> {
+pub(crate) fn run(arguments: &HealthArgs) -> anyhow::Result<()> {
     let settings = Settings::load(&arguments.config, std::env::vars_os())?;
     let name = settings.region.name;
     let url = url(settings.tls.admin, dialled(settings.listen.admin)) + "/readyz";
     probe(&url, Duration::from_millis(arguments.timeout_ms.into()))
         .with_context(|| format!("{name} is not {READY} at {url}"))?;
-    writeln!(Report, "{name} is {READY}").context("cannot write to standard output")
+    writeln!(LossyStdout, "{name} is {READY}").context("cannot write to standard output")
 }
 
 fn probe(url: &str, timeout: Duration) -> anyhow::Result<()> {

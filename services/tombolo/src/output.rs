@@ -12,17 +12,17 @@ pub(crate) use tombolo_server::logging::plain;
 
 pub(crate) use self::cell::brief;
 pub(crate) use self::grid::Grid;
-use crate::cli::Format;
+use crate::cli::OutputFormat;
 
 /// Buffered standard output. Text appears when the printer is flushed or dropped.
 #[derive(Debug)]
 pub(crate) struct Printer {
-    pub(crate) format: Format,
+    pub(crate) format: OutputFormat,
     out: BufWriter<Stdout>,
 }
 
 impl Printer {
-    pub(crate) fn new(format: Format) -> Self {
+    pub(crate) fn new(format: OutputFormat) -> Self {
         Self { format, out: BufWriter::new(io::stdout()) }
     }
 
@@ -56,9 +56,9 @@ impl Printer {
 /// Standard output for a command whose work is done before it prints. A closed pipe discards the rest, so
 /// the exit code still gives the result.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Report;
+pub(crate) struct LossyStdout;
 
-impl io::Write for Report {
+impl io::Write for LossyStdout {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match io::stdout().write_all(bytes) {
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),

@@ -21,7 +21,7 @@ use tombolo_simulation::{
 };
 
 use crate::cli::Simulate;
-use crate::output::{Grid, Report, progress};
+use crate::output::{Grid, LossyStdout, progress};
 
 /// The number of failing worlds that are reported in full.
 const FAILURES_REPORTED_MAX: usize = 3;
@@ -118,7 +118,7 @@ fn faults(names: &[String]) -> Result<Vec<FaultKind>, &str> {
 }
 
 fn one(arguments: &Simulate, plan: &WorldPlan) -> io::Result<bool> {
-    let mut out = Report;
+    let mut out = LossyStdout;
     let mut plan = plan.clone();
     plan.logs_events = arguments.tell;
     let outcome = run_world(&plan);
@@ -185,7 +185,7 @@ fn many(
     let missing = if must_cover { missing(arguments, &summary) } else { Vec::new() };
     let complete = missing.is_empty();
     if !complete {
-        writeln!(Report, "not covered in {count} worlds: {}", missing.join(", "))?;
+        writeln!(LossyStdout, "not covered in {count} worlds: {}", missing.join(", "))?;
     }
     for failed in summary.failed.iter().take(FAILURES_REPORTED_MAX) {
         explain(arguments, &plan(failed.seed), failed)?;
@@ -215,7 +215,7 @@ fn missing(arguments: &Simulate, summary: &CampaignSummary) -> Vec<&'static str>
 }
 
 fn print_summary(summary: &CampaignSummary, took: Duration) -> io::Result<()> {
-    let mut out = Report;
+    let mut out = LossyStdout;
     let mut grid = Grid::new(["INJECTED FAULT", "TIMES"]);
     summary.coverage.faults().for_each(|(fault, n)| grid.row([fault.name().into(), n.to_string()]));
     grid.write(&mut out)?;
@@ -243,7 +243,7 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
     bar.enable_steady_tick(Duration::from_millis(100));
     let (smallest, outcome) = shrink(plan, &failed.violation);
     bar.finish_and_clear();
-    let mut out = Report;
+    let mut out = LossyStdout;
     writeln!(out, "\nseed {}: {}", failed.seed, failed.violation)?;
     let begin = outcome.history.len().saturating_sub(HISTORY_LINES);
     writeln!(

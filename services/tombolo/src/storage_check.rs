@@ -8,7 +8,7 @@ use tombolo_settings::Settings;
 use tombolo_storage::database::{Database as _, contract};
 
 use crate::cli::{StorageCheck, exit_with_usage_error};
-use crate::output::{Report, print_note};
+use crate::output::{LossyStdout, print_note};
 
 pub(crate) fn run(arguments: &StorageCheck) -> anyhow::Result<()> {
     // The parser of the command line would print an invalid URL with its password.
@@ -26,7 +26,8 @@ pub(crate) fn run(arguments: &StorageCheck) -> anyhow::Result<()> {
     let mut printed = Ok(());
     let mut report = |name: &str, has_passed| {
         if printed.is_ok() {
-            printed = writeln!(Report, "{:6} {name}", if has_passed { "ok" } else { "FAILED" });
+            printed =
+                writeln!(LossyStdout, "{:6} {name}", if has_passed { "ok" } else { "FAILED" });
         }
     };
     report("the server accepts the login and the schema", true);

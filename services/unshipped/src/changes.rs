@@ -6,13 +6,13 @@ use tombolo_actors::StoppedRegion;
 use tombolo_replication::Change;
 use tombolo_storage::{ReauthoredReader, StorageError};
 
-use crate::ExportError;
+use crate::UnshippedError;
 
 /// Calls `visit` for each change of `region`, in causal order.
 pub(crate) fn for_each(
     region: &StoppedRegion,
-    visit: &mut dyn FnMut(&Change) -> Result<(), ExportError>,
-) -> Result<(), ExportError> {
+    visit: &mut dyn FnMut(&Change) -> Result<(), UnshippedError>,
+) -> Result<(), UnshippedError> {
     let mut failure = None;
     let walked = region.journal.each_change(|retained| {
         visit(&retained.sealed.change).map_err(|error| {

@@ -11,22 +11,22 @@ use tombolo_replication::{ItemDelta, ItemKey};
 use tombolo_storage::View;
 
 use self::last_totals::{LastTotal, LastTotals};
-use crate::coverage::Coverage;
-use crate::{Cluster, ExportError, Totals, delta};
+use crate::coverage::ExportCoverage;
+use crate::{CounterTotals, LivingCluster, UnshippedError, delta};
 
 /// Finds the amounts of increments. It must see the journal's writes in order.
 pub(crate) struct Amounts<'a> {
     view: &'a View,
-    coverage: &'a Coverage,
-    cluster: &'a mut dyn Cluster,
+    coverage: &'a ExportCoverage,
+    cluster: &'a mut dyn LivingCluster,
     last_totals: LastTotals,
 }
 
 impl<'a> Amounts<'a> {
     pub(crate) fn new(
         view: &'a View,
-        coverage: &'a Coverage,
-        cluster: &'a mut dyn Cluster,
+        coverage: &'a ExportCoverage,
+        cluster: &'a mut dyn LivingCluster,
     ) -> Self {
         Self { view, coverage, cluster, last_totals: LastTotals::new(coverage.running_totals) }
     }
@@ -38,11 +38,11 @@ impl<'a> Amounts<'a> {
         dot: Dot,
         item: &ItemDelta,
         stated: Option<i64>,
-    ) -> Result<Option<i64>, ExportError> {
+    ) -> Result<Option<i64>, UnshippedError> {
         let Some(total) = item.delta.tally(dot) else { return Ok(None) };
         let name = format!("{} {} {}", dot.replica, item.table, item.key.as_str());
         let last = self.last_totals.replace(&name, LastTotal { seq: dot.seq, net: total.net() });
-        let last = last.map_err(ExportError::Temporary)?;
+        let last = last.map_err(UnshippedError::Temporary)?;
         if stated.is_some() || self.coverage.is_shipped(&dot) {
             return Ok(stated);
         }
@@ -64,7 +64,7 @@ impl<'a> Amounts<'a> {
         dot: Dot,
         item: &ItemDelta,
         total: Tally,
-    ) -> Result<Option<i128>, ExportError> {
+    ) -> Result<Option<i128>, UnshippedError> {
         let Some(table) = self.view.catalog().by_id(&item.table) else { return Ok(None) };
         let totals = self.cluster.totals(table.name.as_str(), item.key.as_str());
         // A deletion in the cluster leaves 0 or nothing, whatever the total was.
@@ -84,8 +84,8 @@ impl<'a> Amounts<'a> {
 /// Returns `None` if the cluster may have deleted the shipped part of a total.
 pub(crate) fn missing_amount(
     state: &ItemState,
-    coverage: &Coverage,
-    totals: &Totals,
+    coverage: &ExportCoverage,
+    totals: &CounterTotals,
 ) -> Option<i128> {
     let mut missing: i128 = 0;
     for (replica, share) in state.shares().unwrap_or_default() {

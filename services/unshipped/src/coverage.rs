@@ -11,10 +11,10 @@ use tombolo_datatypes::WriteId;
 use tombolo_replication::tentative::Fate;
 use tombolo_replication::{Catalog, Change, TableId};
 
-use crate::{ExportError, changes};
+use crate::{UnshippedError, changes};
 
 #[derive(Debug, Default)]
-pub(crate) struct Coverage {
+pub(crate) struct ExportCoverage {
     cluster: VersionVector,
     /// All changes of the region.
     held: VersionVector,
@@ -26,12 +26,12 @@ pub(crate) struct Coverage {
     pub(crate) running_totals: u64,
 }
 
-impl Coverage {
+impl ExportCoverage {
     /// Reads all changes of `region`.
     pub(crate) fn read(
         region: &StoppedRegion,
         cluster: &VersionVector,
-    ) -> Result<Self, ExportError> {
+    ) -> Result<Self, UnshippedError> {
         let held = VersionVector::clone(region.view.vector());
         let mut coverage = Self { cluster: cluster.clone(), held, ..Self::default() };
         changes::for_each(region, &mut |change| {
@@ -135,8 +135,8 @@ mod tests {
         Dot::new(ReplicaId::new(RegionId::new("c").unwrap(), Incarnation(1)), seq)
     }
 
-    fn coverage(shipped: u64, held: u64, journaled: &[u64]) -> Coverage {
-        let mut coverage = Coverage::default();
+    fn coverage(shipped: u64, held: u64, journaled: &[u64]) -> ExportCoverage {
+        let mut coverage = ExportCoverage::default();
         coverage.cluster.learn(dot(shipped));
         coverage.held.learn(dot(held));
         for seq in journaled {

@@ -15,12 +15,12 @@ use tombolo_datatypes::{
 use tombolo_replication::ItemKey;
 use tombolo_storage::View;
 
-use crate::ExportError;
-use crate::effect::Effect;
+use crate::UnshippedError;
+use crate::effect::ExportedEffect;
 
 /// One change's write to one item.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ItemWrite<'a> {
+pub(crate) struct UnshippedWrite<'a> {
     pub(crate) item: &'a ItemKey,
     pub(crate) delta: &'a Delta,
     pub(crate) dot: Dot,
@@ -30,9 +30,9 @@ pub(crate) struct ItemWrite<'a> {
     pub(crate) increment: Option<i64>,
 }
 
-impl ItemWrite<'_> {
+impl UnshippedWrite<'_> {
     /// Returns its effects in order. `view` is the region's last state.
-    pub(crate) fn effects(&self, view: &View) -> Result<Vec<Effect>, ExportError> {
+    pub(crate) fn effects(&self, view: &View) -> Result<Vec<ExportedEffect>, UnshippedError> {
         if self.delta.is_pruning() {
             return Ok(Vec::new());
         }
@@ -57,19 +57,23 @@ impl ItemWrite<'_> {
         Ok(effects)
     }
 
-    fn request(&self) -> Result<Option<Effect>, ExportError> {
+    fn request(&self) -> Result<Option<ExportedEffect>, UnshippedError> {
         if let Some(operation) = self.delta.operation(self.increment) {
-            return Effect::of_request(operation);
+            return ExportedEffect::of_request(operation);
         }
         let Some(total) = self.delta.tally(self.dot) else { return Ok(None) };
         let incomplete = format!(
             "the amount is unknown; with it, the increments of its author add up to {}",
             total.net()
         );
-        Ok(Some(Effect { incomplete: Some(incomplete), ..Effect::new("patch") }))
+        Ok(Some(ExportedEffect { incomplete: Some(incomplete), ..ExportedEffect::new("patch") }))
     }
 
-    fn revisions(&self, delta: &RevisionsDelta, view: &View) -> Result<Vec<Effect>, ExportError> {
+    fn revisions(
+        &self,
+        delta: &RevisionsDelta,
+        view: &View,
+    ) -> Result<Vec<ExportedEffect>, UnshippedError> {
         let state = view.get(self.item)?;
         let no_tree = RevisionsState::default();
         let tree = state.as_deref().and_then(ItemState::revisions).unwrap_or(&no_tree);
@@ -78,26 +82,30 @@ impl ItemWrite<'_> {
             let Some(RevisionWrite::Body(id, body)) = &touch.content else { continue };
             // A delta only names the attachments that the item already had.
             let body = tree.body(id).unwrap_or(body);
-            effects.push(Effect::of_revision(self.item.key.as_str(), tree, id, body)?);
+            effects.push(ExportedEffect::of_revision(self.item.key.as_str(), tree, id, body)?);
         }
         Ok(effects)
     }
 
     /// Only the last edit shows the whole string, so that the export does not grow with the square of a text.
-    fn text(&self, delta: &TextDelta, view: &View) -> Result<Option<Effect>, ExportError> {
+    fn text(
+        &self,
+        delta: &TextDelta,
+        view: &View,
+    ) -> Result<Option<ExportedEffect>, UnshippedError> {
         let update = match delta {
             TextDelta::Edited(update) | TextDelta::Created(update, _) => update,
-            TextDelta::Deleted => return Ok(Some(Effect::new("delete"))),
+            TextDelta::Deleted => return Ok(Some(ExportedEffect::new("delete"))),
             TextDelta::Compacted(..) => return Ok(None),
         };
         let state = view.get(self.item)?;
         let effect = match state.as_deref().and_then(ItemState::text) {
             Some(text) if text.live.iter().any(|last| last.dot == self.dot) => {
-                Effect::of_text("edit", text)?
+                ExportedEffect::of_text("edit", text)?
             }
-            Some(_) | None => Effect::new("edit"),
+            Some(_) | None => ExportedEffect::new("edit"),
         };
-        Ok(Some(Effect { update: Some(BASE64_STANDARD.encode(update)), ..effect }))
+        Ok(Some(ExportedEffect { update: Some(BASE64_STANDARD.encode(update)), ..effect }))
     }
 }
 
@@ -114,26 +122,28 @@ pub(crate) fn start_of_total(state: &ItemState, replica: ReplicaId) -> Option<Do
     (seq > 0).then(|| Dot::new(replica, seq))
 }
 
-fn bounded_counter(delta: &BoundedCounterDelta) -> Result<Option<Effect>, ExportError> {
+fn bounded_counter(delta: &BoundedCounterDelta) -> Result<Option<ExportedEffect>, UnshippedError> {
     Ok(match delta {
         BoundedCounterDelta::Created { floor, value } => {
-            Some(Effect::with_value("put", &json!({"floor": floor, "value": value}))?)
+            Some(ExportedEffect::with_value("put", &json!({"floor": floor, "value": value}))?)
         }
         BoundedCounterDelta::Posted(_, amounts) => {
             match amounts.values().copied().map(i128::from).sum::<i128>() {
                 // A transfer between shares.
                 0 => None,
-                sum => Some(Effect::with_json("patch", &format!(r#"{{"increment":{sum}}}"#))?),
+                sum => {
+                    Some(ExportedEffect::with_json("patch", &format!(r#"{{"increment":{sum}}}"#))?)
+                }
             }
         }
-        BoundedCounterDelta::Deleted(_) => Some(Effect::new("delete")),
+        BoundedCounterDelta::Deleted(_) => Some(ExportedEffect::new("delete")),
         BoundedCounterDelta::Reclaimed(_) => None,
     })
 }
 
-fn settlement(decisions: &ConflictDecisions) -> Result<Effect, ExportError> {
+fn settlement(decisions: &ConflictDecisions) -> Result<ExportedEffect, UnshippedError> {
     let outcomes: Vec<_> = (decisions.outcomes.iter())
         .map(|(dot, outcome)| json!({"change": dot.to_string(), "outcome": outcome.name()}))
         .collect();
-    Effect::with_value("settle", &outcomes)
+    ExportedEffect::with_value("settle", &outcomes)
 }

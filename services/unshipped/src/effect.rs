@@ -9,11 +9,11 @@ use tombolo_replication::{Function, TableDefinition};
 use tombolo_resolvers::TextEngine as _;
 use tombolo_text::Yrs;
 
-use crate::ExportError;
+use crate::UnshippedError;
 
 /// The members of a line that describe the write itself.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Effect {
+pub(crate) struct ExportedEffect {
     pub(crate) operation: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) redis_type: Option<String>,
@@ -43,25 +43,25 @@ pub(crate) struct RedisValue {
 }
 
 impl RedisValue {
-    pub(crate) fn parse(json: &JsonText) -> Result<Self, ExportError> {
+    pub(crate) fn parse(json: &JsonText) -> Result<Self, UnshippedError> {
         Ok(serde_json::from_str(json.as_str())?)
     }
 }
 
-impl Effect {
+impl ExportedEffect {
     pub(crate) fn new(operation: &'static str) -> Self {
         Self { operation, ..Self::default() }
     }
 
     /// Creates an effect whose value keeps the text `json`.
-    pub(crate) fn with_json(operation: &'static str, json: &str) -> Result<Self, ExportError> {
+    pub(crate) fn with_json(operation: &'static str, json: &str) -> Result<Self, UnshippedError> {
         Ok(Self { value: Some(serde_json::from_str(json)?), ..Self::new(operation) })
     }
 
     pub(crate) fn with_value(
         operation: &'static str,
         value: &impl Serialize,
-    ) -> Result<Self, ExportError> {
+    ) -> Result<Self, UnshippedError> {
         Ok(Self { value: Some(to_raw_value(value)?), ..Self::new(operation) })
     }
 
@@ -78,7 +78,7 @@ impl Effect {
     }
 
     /// Describes the REST request that performs `operation`, if there is one.
-    pub(crate) fn of_request(operation: Operation) -> Result<Option<Self>, ExportError> {
+    pub(crate) fn of_request(operation: Operation) -> Result<Option<Self>, UnshippedError> {
         Ok(match bodies::request_for(operation) {
             Some(("PUT", Some(body))) => Some(Self::with_json("put", &body)?),
             Some((_, Some(body))) => Some(Self::with_json("patch", &body)?),
@@ -87,7 +87,7 @@ impl Effect {
         })
     }
 
-    pub(crate) fn of_redis_value(json: &JsonText) -> Result<Self, ExportError> {
+    pub(crate) fn of_redis_value(json: &JsonText) -> Result<Self, UnshippedError> {
         let RedisValue { r#type, encoding, value } = RedisValue::parse(json)?;
         Ok(Self { redis_type: Some(r#type), encoding, value: Some(value), ..Self::new("put") })
     }
@@ -97,14 +97,17 @@ impl Effect {
         tree: &RevisionsState,
         id: &RevisionId,
         body: &RevisionBody,
-    ) -> Result<Self, ExportError> {
+    ) -> Result<Self, UnshippedError> {
         let document = tombolo_couch::replicated_revision(key, tree, id, body);
         let document = document.map_err(serde_json::Error::io)?;
         Ok(Self { value: Some(serde_json::from_slice(&document)?), ..Self::new("revise") })
     }
 
     /// Creates an effect whose value is the whole string of `text`.
-    pub(crate) fn of_text(operation: &'static str, text: &TextState) -> Result<Self, ExportError> {
+    pub(crate) fn of_text(
+        operation: &'static str,
+        text: &TextState,
+    ) -> Result<Self, UnshippedError> {
         match Yrs.load(text, 0).and_then(|document| document.string()) {
             Ok(string) => Self::with_value(operation, &string),
             Err(error) => Ok(Self { incomplete: Some(error.to_string()), ..Self::new(operation) }),
@@ -114,11 +117,11 @@ impl Effect {
     pub(crate) fn of_table(
         operation: &'static str,
         table: &TableDefinition,
-    ) -> Result<Self, ExportError> {
+    ) -> Result<Self, UnshippedError> {
         Self::with_json(operation, &bodies::write_definition(&table.shape)?)
     }
 
-    pub(crate) fn of_function(function: &Function) -> Result<Self, ExportError> {
+    pub(crate) fn of_function(function: &Function) -> Result<Self, UnshippedError> {
         let value = json!({"name": function.name.as_str(), "source": &*function.source});
         Self::with_value("install_function", &value)
     }

@@ -9,34 +9,38 @@ use tombolo_replication::{Body, Change, ItemKey, TableDefinition, TableId, Table
 use tombolo_storage::View;
 
 use crate::counters::Amounts;
-use crate::coverage::Coverage;
-use crate::delta::ItemWrite;
-use crate::effect::Effect;
-use crate::output::{Header, Output, Source};
-use crate::{Cluster, ExportError, changes};
+use crate::coverage::ExportCoverage;
+use crate::delta::UnshippedWrite;
+use crate::effect::ExportedEffect;
+use crate::output::{ExportWriter, LineHeader, LineSource};
+use crate::{LivingCluster, UnshippedError, changes};
 
 pub(crate) fn export(
     region: &StoppedRegion,
-    coverage: &Coverage,
-    cluster: &mut dyn Cluster,
-    output: &mut Output<'_>,
-) -> Result<(), ExportError> {
+    coverage: &ExportCoverage,
+    cluster: &mut dyn LivingCluster,
+    output: &mut ExportWriter<'_>,
+) -> Result<(), UnshippedError> {
     let view = &*region.view;
     let amounts = Amounts::new(view, coverage, cluster);
-    let mut walk = Walk { view, coverage, amounts, dropped: BTreeMap::new() };
+    let mut walk = JournalScan { view, coverage, amounts, dropped: BTreeMap::new() };
     changes::for_each(region, &mut |change| walk.visit(change, output))
 }
 
-struct Walk<'a> {
+struct JournalScan<'a> {
     view: &'a View,
-    coverage: &'a Coverage,
+    coverage: &'a ExportCoverage,
     amounts: Amounts<'a>,
     /// The tables that the journal defines, and the last catalog lacks.
     dropped: BTreeMap<TableId, TableName>,
 }
 
-impl Walk<'_> {
-    fn visit(&mut self, change: &Change, output: &mut Output<'_>) -> Result<(), ExportError> {
+impl JournalScan<'_> {
+    fn visit(
+        &mut self,
+        change: &Change,
+        output: &mut ExportWriter<'_>,
+    ) -> Result<(), UnshippedError> {
         if let Body::Define(table) = &change.body
             && self.view.catalog().by_id(&table.id).is_none()
         {
@@ -55,7 +59,7 @@ impl Walk<'_> {
         self.write_items(change, output)?;
         for (table, effect) in catalog_effects(&change.body)? {
             let name = table.map(|table| self.name(&table));
-            output.write(Header { table: name.as_deref(), ..header(change) }, &effect)?;
+            output.write(LineHeader { table: name.as_deref(), ..header(change) }, &effect)?;
         }
         if output.summary.writes == lines_before {
             output.summary.internal_changes += 1;
@@ -63,13 +67,17 @@ impl Walk<'_> {
         Ok(())
     }
 
-    fn write_items(&mut self, change: &Change, output: &mut Output<'_>) -> Result<(), ExportError> {
+    fn write_items(
+        &mut self,
+        change: &Change,
+        output: &mut ExportWriter<'_>,
+    ) -> Result<(), UnshippedError> {
         let written = WriteId { stamp: change.stamp, dot: change.dot };
         for (index, item) in change.deltas().iter().enumerate() {
             // Only a tentative change states its amounts.
             let stated = change.tentative.as_ref().map(|mark| mark.item(index).increment);
             let increment = self.amounts.record(change.dot, item, stated)?;
-            let write = ItemWrite {
+            let write = UnshippedWrite {
                 item: &ItemKey { table: item.table, key: item.key.clone() },
                 delta: &item.delta,
                 dot: change.dot,
@@ -77,7 +85,7 @@ impl Walk<'_> {
                 increment,
             };
             let name = self.name(&item.table);
-            let header = Header {
+            let header = LineHeader {
                 table: Some(&name),
                 item: Some((item.key.as_str(), item.delta.body.data_type())),
                 change_items: change.deltas().len(),
@@ -100,32 +108,32 @@ impl Walk<'_> {
     }
 }
 
-fn header(change: &Change) -> Header<'static> {
-    Header { stamp: Some(change.stamp), ..Header::new(Source::Journal, change.dot) }
+fn header(change: &Change) -> LineHeader<'static> {
+    LineHeader { stamp: Some(change.stamp), ..LineHeader::new(LineSource::Journal, change.dot) }
 }
 
 /// Describes a change of the catalog. Each effect comes with its table, if it has one.
-fn catalog_effects(body: &Body) -> Result<Vec<(Option<TableId>, Effect)>, ExportError> {
-    let altered = |table: &TableDefinition| -> Result<_, ExportError> {
-        Ok((Some(table.id), Effect::of_table("alter_table", table)?))
+fn catalog_effects(body: &Body) -> Result<Vec<(Option<TableId>, ExportedEffect)>, UnshippedError> {
+    let altered = |table: &TableDefinition| -> Result<_, UnshippedError> {
+        Ok((Some(table.id), ExportedEffect::of_table("alter_table", table)?))
     };
     let effect = match body {
-        Body::Define(table) => (Some(table.id), Effect::of_table("define_table", table)?),
+        Body::Define(table) => (Some(table.id), ExportedEffect::of_table("define_table", table)?),
         Body::Redefine(table) => altered(table)?,
         Body::RedefineMany(tables) => return tables.iter().map(altered).collect(),
         Body::Alter { table, consistency } => {
             let value = json!({"consistency": consistency.name()});
-            (Some(*table), Effect::with_value("alter_table", &value)?)
+            (Some(*table), ExportedEffect::with_value("alter_table", &value)?)
         }
-        Body::Drop(table) => (Some(*table), Effect::new("drop_table")),
-        Body::Install(function) => (None, Effect::of_function(function)?),
+        Body::Drop(table) => (Some(*table), ExportedEffect::new("drop_table")),
+        Body::Install(function) => (None, ExportedEffect::of_function(function)?),
         Body::DeleteFunction(name) => {
-            (None, Effect::with_value("delete_function", &json!({"name": name.as_str()}))?)
+            (None, ExportedEffect::with_value("delete_function", &json!({"name": name.as_str()}))?)
         }
         Body::Members(members) => {
             let names: Vec<_> =
                 members.listed().iter().map(|member| member.region.as_str()).collect();
-            (None, Effect::with_value("change_members", &names)?)
+            (None, ExportedEffect::with_value("change_members", &names)?)
         }
         Body::Items(_)
         | Body::Collect(..)

@@ -25,25 +25,25 @@ use tombolo_actors::{StartError, StoppedRegion};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_storage::StorageError;
 
-use self::coverage::Coverage;
-use self::output::Output;
-pub use self::output::Summary;
+use self::coverage::ExportCoverage;
+pub use self::output::ExportSummary;
+use self::output::ExportWriter;
 
 /// Each replica's contribution to a counter.
-pub type Totals = BTreeMap<ReplicaId, i128>;
+pub type CounterTotals = BTreeMap<ReplicaId, i128>;
 
 /// The living members of the stopped region's cluster.
-pub trait Cluster {
+pub trait LivingCluster {
     /// Returns the changes that at least one member has.
     fn vector(&self) -> &VersionVector;
 
     /// Returns the totals of a counter, which are empty if it does not exist. Returns `None` if no member tells.
-    fn totals(&mut self, table: &str, key: &str) -> Option<Totals>;
+    fn totals(&mut self, table: &str, key: &str) -> Option<CounterTotals>;
 }
 
 /// The reason why an export failed. Its output is then incomplete.
 #[derive(Debug, thiserror::Error)]
-pub enum ExportError {
+pub enum UnshippedError {
     /// The region's data cannot be opened.
     #[error(transparent)]
     Open(#[from] StartError),
@@ -66,11 +66,11 @@ pub enum ExportError {
 /// Lines from the state come first. Those from the journal follow in causal order.
 pub fn export(
     region: &StoppedRegion,
-    cluster: &mut dyn Cluster,
+    cluster: &mut dyn LivingCluster,
     out: &mut dyn io::Write,
-) -> Result<Summary, ExportError> {
-    let coverage = Coverage::read(region, cluster.vector())?;
-    let mut output = Output::new(out, &coverage);
+) -> Result<ExportSummary, UnshippedError> {
+    let coverage = ExportCoverage::read(region, cluster.vector())?;
+    let mut output = ExportWriter::new(out, &coverage);
     if output.summary.changes_not_in_journal > 0 {
         state::export(&region.view, &coverage, cluster, &mut output)?;
     }

@@ -10,13 +10,13 @@ use tombolo_causality::{Dot, HybridTimestamp};
 use tombolo_datatypes::redis::key_bytes;
 use tombolo_datatypes::{DataType, WriteId};
 
-use crate::ExportError;
-use crate::coverage::Coverage;
-use crate::effect::Effect;
+use crate::UnshippedError;
+use crate::coverage::ExportCoverage;
+use crate::effect::ExportedEffect;
 
 /// The counts of an export.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Summary {
+pub struct ExportSummary {
     /// The changes that the cluster lacks.
     pub changes: u64,
     /// Those that the journal no longer holds.
@@ -36,14 +36,14 @@ pub struct Summary {
 /// The part of the region's data that a line comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Source {
+pub(crate) enum LineSource {
     Journal,
     State,
 }
 
 /// The place, the author and the status of a write.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Header<'a> {
+pub(crate) struct LineHeader<'a> {
     pub(crate) table: Option<&'a str>,
     pub(crate) item: Option<(&'a str, DataType)>,
     pub(crate) change: Dot,
@@ -51,13 +51,13 @@ pub(crate) struct Header<'a> {
     pub(crate) stamp: Option<HybridTimestamp>,
     /// The number of items that its change writes.
     pub(crate) change_items: usize,
-    pub(crate) source: Source,
+    pub(crate) source: LineSource,
     pub(crate) is_void: bool,
 }
 
-impl Header<'_> {
+impl LineHeader<'_> {
     /// Creates the header of a change that names no table.
-    pub(crate) fn new(source: Source, change: Dot) -> Self {
+    pub(crate) fn new(source: LineSource, change: Dot) -> Self {
         Self {
             table: None,
             item: None,
@@ -76,7 +76,7 @@ impl Header<'_> {
 }
 
 #[derive(Serialize)]
-struct Line<'a> {
+struct ExportLine<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     table: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -86,9 +86,9 @@ struct Line<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     r#type: Option<&'static str>,
     #[serde(flatten)]
-    effect: &'a Effect,
+    effect: &'a ExportedEffect,
     void: bool,
-    source: Source,
+    source: LineSource,
     #[serde(skip_serializing_if = "Option::is_none")]
     written_at: Option<String>,
     written_in: &'a str,
@@ -97,25 +97,29 @@ struct Line<'a> {
     change_items: Option<usize>,
 }
 
-pub(crate) struct Output<'a> {
+pub(crate) struct ExportWriter<'a> {
     out: &'a mut dyn Write,
-    pub(crate) summary: Summary,
+    pub(crate) summary: ExportSummary,
 }
 
-impl<'a> Output<'a> {
-    pub(crate) fn new(out: &'a mut dyn Write, coverage: &Coverage) -> Self {
-        let summary = Summary {
+impl<'a> ExportWriter<'a> {
+    pub(crate) fn new(out: &'a mut dyn Write, coverage: &ExportCoverage) -> Self {
+        let summary = ExportSummary {
             changes: coverage.unshipped(),
             changes_not_in_journal: coverage.released(),
-            ..Summary::default()
+            ..ExportSummary::default()
         };
         Self { out, summary }
     }
 
-    pub(crate) fn write(&mut self, header: Header<'_>, effect: &Effect) -> Result<(), ExportError> {
+    pub(crate) fn write(
+        &mut self,
+        header: LineHeader<'_>,
+        effect: &ExportedEffect,
+    ) -> Result<(), UnshippedError> {
         let (key, data_type) = header.item.unzip();
         let redis_key = key.filter(|_| data_type.is_some_and(DataType::is_redis));
-        let line = Line {
+        let line = ExportLine {
             table: header.table,
             key,
             key_base64: redis_key.and_then(base64_if_escaped),
@@ -130,11 +134,11 @@ impl<'a> Output<'a> {
         };
         let mut bytes = serde_json::to_vec(&line)?;
         bytes.push(b'\n');
-        self.out.write_all(&bytes).map_err(ExportError::Output)?;
+        self.out.write_all(&bytes).map_err(UnshippedError::Output)?;
 
         self.summary.writes += 1;
         self.summary.void += u64::from(header.is_void);
-        self.summary.from_state += u64::from(header.source == Source::State);
+        self.summary.from_state += u64::from(header.source == LineSource::State);
         self.summary.incomplete += u64::from(effect.incomplete.is_some());
         Ok(())
     }

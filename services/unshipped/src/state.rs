@@ -9,41 +9,41 @@ use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{ItemKey, TableDefinition};
 use tombolo_storage::{KeyRange, View};
 
-use crate::coverage::Coverage;
-use crate::delta::ItemWrite;
-use crate::effect::Effect;
-use crate::output::{Header, Output, Source};
-use crate::{Cluster, ExportError, counters};
+use crate::coverage::ExportCoverage;
+use crate::delta::UnshippedWrite;
+use crate::effect::ExportedEffect;
+use crate::output::{ExportWriter, LineHeader, LineSource};
+use crate::{LivingCluster, UnshippedError, counters};
 
 pub(crate) fn export(
     view: &View,
-    coverage: &Coverage,
-    cluster: &mut dyn Cluster,
-    output: &mut Output<'_>,
-) -> Result<(), ExportError> {
+    coverage: &ExportCoverage,
+    cluster: &mut dyn LivingCluster,
+    output: &mut ExportWriter<'_>,
+) -> Result<(), UnshippedError> {
     for function in view.catalog().functions() {
         if coverage.is_released(&function.installed_by) {
-            let header = Header::new(Source::State, function.installed_by);
-            output.write(header, &Effect::of_function(function)?)?;
+            let header = LineHeader::new(LineSource::State, function.installed_by);
+            output.write(header, &ExportedEffect::of_function(function)?)?;
         }
     }
     for table in view.catalog().iter() {
-        Scan { view, coverage, table, cluster, output }.run()?;
+        TableScan { view, coverage, table, cluster, output }.run()?;
     }
     Ok(())
 }
 
 /// The export of one table.
-struct Scan<'a, 'out> {
+struct TableScan<'a, 'out> {
     view: &'a View,
-    coverage: &'a Coverage,
+    coverage: &'a ExportCoverage,
     table: &'a TableDefinition,
-    cluster: &'a mut dyn Cluster,
-    output: &'a mut Output<'out>,
+    cluster: &'a mut dyn LivingCluster,
+    output: &'a mut ExportWriter<'out>,
 }
 
-impl Scan<'_, '_> {
-    fn run(&mut self) -> Result<(), ExportError> {
+impl TableScan<'_, '_> {
+    fn run(&mut self) -> Result<(), UnshippedError> {
         let view = self.view;
         let table = self.table;
         self.write_definition()?;
@@ -60,7 +60,7 @@ impl Scan<'_, '_> {
         Ok(())
     }
 
-    fn write_definition(&mut self) -> Result<(), ExportError> {
+    fn write_definition(&mut self) -> Result<(), UnshippedError> {
         let (operation, change) = if self.coverage.is_released(&self.table.id.0) {
             ("define_table", self.table.id.0)
         } else if self.coverage.is_released(&self.table.last_changed_by()) {
@@ -69,11 +69,11 @@ impl Scan<'_, '_> {
             return Ok(());
         };
         let table = Some(self.table.name.as_str());
-        let header = Header { table, ..Header::new(Source::State, change) };
-        self.output.write(header, &Effect::of_table(operation, self.table)?)
+        let header = LineHeader { table, ..LineHeader::new(LineSource::State, change) };
+        self.output.write(header, &ExportedEffect::of_table(operation, self.table)?)
     }
 
-    fn write_item(&mut self, item: &ItemKey, state: &ItemState) -> Result<(), ExportError> {
+    fn write_item(&mut self, item: &ItemKey, state: &ItemState) -> Result<(), UnshippedError> {
         let committed = state.committed();
         let mut last_writes =
             committed.context().iter().map(|(replica, seq)| Dot::new(replica, seq));
@@ -92,13 +92,14 @@ impl Scan<'_, '_> {
         item: &ItemKey,
         state: &ItemState,
         change: Dot,
-    ) -> Result<(), ExportError> {
+    ) -> Result<(), UnshippedError> {
         let header = header(self.table, item, change);
         // An expired item is shown too, with its deadline.
         let shown = Item::at(item.clone(), state, self.table.shape.resolver, 0);
         if let Some(tree) = state.revisions() {
             for leaf in tree.leaves().filter(|leaf| self.coverage.is_released(&leaf.written.dot)) {
-                let effect = Effect::of_revision(item.key.as_str(), tree, &leaf.id, &leaf.body)?;
+                let effect =
+                    ExportedEffect::of_revision(item.key.as_str(), tree, &leaf.id, &leaf.body)?;
                 self.output.write(header.written(leaf.written), &effect)?;
             }
         } else if state.register().is_some() {
@@ -106,39 +107,43 @@ impl Scan<'_, '_> {
             writes.retain(|write| self.coverage.is_released(&write.written.dot));
             for write in writes {
                 let effect = if let datatypes::Effect::Value(value) = write.effect {
-                    Effect::with_json("put", value.to_json().as_str())?
+                    ExportedEffect::with_json("put", value.to_json().as_str())?
                         .expiring(shown.expires_at_ms)
                 } else {
-                    Effect::new("delete")
+                    ExportedEffect::new("delete")
                 };
                 self.output.write(header.written(write.written), &effect)?;
             }
         } else {
             let effect = self.whole_value(&shown, state)?.expiring(shown.expires_at_ms);
-            self.output.write(Header { stamp: state.latest_stamp(), ..header }, &effect)?;
+            self.output.write(LineHeader { stamp: state.latest_stamp(), ..header }, &effect)?;
         }
         Ok(())
     }
 
-    fn whole_value(&mut self, shown: &Item, state: &ItemState) -> Result<Effect, ExportError> {
+    fn whole_value(
+        &mut self,
+        shown: &Item,
+        state: &ItemState,
+    ) -> Result<ExportedEffect, UnshippedError> {
         let json = match &shown.value {
             Some(ItemValue::Json(json, _)) => json.clone(),
             Some(ItemValue::Clamped(nearest, _)) => (*nearest).into(),
             // Only a register has siblings.
-            Some(ItemValue::Siblings(_)) | None => return Ok(Effect::new("delete")),
+            Some(ItemValue::Siblings(_)) | None => return Ok(ExportedEffect::new("delete")),
         };
         if let Some(text) = state.text() {
-            return Effect::of_text("put", text);
+            return ExportedEffect::of_text("put", text);
         }
         if state.redis().is_some() {
-            return Effect::of_redis_value(&json);
+            return ExportedEffect::of_redis_value(&json);
         }
         if let Some(bounds) = &shown.bounds {
             let creation = format!(r#"{{"floor":{},"value":{}}}"#, bounds.floor, json.as_str());
             // The cluster shows no author's total of a bounded counter.
-            return Ok(Effect::with_json("put", &creation)?.missing(None));
+            return Ok(ExportedEffect::with_json("put", &creation)?.missing(None));
         }
-        let effect = Effect::with_json("put", json.as_str())?;
+        let effect = ExportedEffect::with_json("put", json.as_str())?;
         if state.shares().is_none() {
             return Ok(effect);
         }
@@ -154,14 +159,16 @@ impl Scan<'_, '_> {
         item: &ItemKey,
         tentative: &TentativeWrite,
         is_void: bool,
-    ) -> Result<(), ExportError> {
+    ) -> Result<(), UnshippedError> {
         let TentativeWrite { written, delta, increment } = tentative;
         if !self.coverage.is_released(&written.dot) {
             return Ok(());
         }
         let deps = &VersionVector::new();
-        let write = ItemWrite { item, delta, dot: written.dot, deps, increment: Some(*increment) };
-        let header = Header { is_void, ..header(self.table, item, written.dot).written(*written) };
+        let write =
+            UnshippedWrite { item, delta, dot: written.dot, deps, increment: Some(*increment) };
+        let header =
+            LineHeader { is_void, ..header(self.table, item, written.dot).written(*written) };
         for effect in write.effects(self.view)? {
             self.output.write(header, &effect)?;
         }
@@ -169,10 +176,10 @@ impl Scan<'_, '_> {
     }
 }
 
-fn header<'a>(table: &'a TableDefinition, item: &'a ItemKey, change: Dot) -> Header<'a> {
-    Header {
+fn header<'a>(table: &'a TableDefinition, item: &'a ItemKey, change: Dot) -> LineHeader<'a> {
+    LineHeader {
         table: Some(table.name.as_str()),
         item: Some((item.key.as_str(), table.shape.data_type)),
-        ..Header::new(Source::State, change)
+        ..LineHeader::new(LineSource::State, change)
     }
 }

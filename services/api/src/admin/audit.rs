@@ -76,14 +76,14 @@ fn page_of(
     AuditBody { entries, next, unreachable }
 }
 
-type Cursor = (u64, RegionId);
+type LogCursor = (u64, RegionId);
 
 /// Returns a text that sorts as the cursor does.
-pub(super) fn encode_cursor((at_us, region): Cursor) -> String {
+pub(super) fn encode_cursor((at_us, region): LogCursor) -> String {
     format!("{at_us:016x}-{region}")
 }
 
-pub(super) fn parse_cursor(text: &str) -> Result<Cursor, Problem> {
+pub(super) fn parse_cursor(text: &str) -> Result<LogCursor, Problem> {
     let parts = text.split_once('-');
     let cursor =
         parts.and_then(|(at, region)| u64::from_str_radix(at, 16).ok().zip(region.parse().ok()));
@@ -91,7 +91,11 @@ pub(super) fn parse_cursor(text: &str) -> Result<Cursor, Problem> {
     cursor.ok_or(Problem::BadCursor(DecodeError::Malformed { what: "cursor" }))
 }
 
-async fn read(cx: &ApiContext, cursor: Option<Cursor>, limit: usize) -> Result<AuditBody, Problem> {
+async fn read(
+    cx: &ApiContext,
+    cursor: Option<LogCursor>,
+    limit: usize,
+) -> Result<AuditBody, Problem> {
     let audit = Arc::clone(cx.region.audit());
     let region = cx.region.name();
     let before_us =
@@ -110,7 +114,7 @@ async fn read(cx: &ApiContext, cursor: Option<Cursor>, limit: usize) -> Result<A
 async fn ask_peer(
     cx: &ApiContext,
     peer: RegionId,
-    cursor: Option<Cursor>,
+    cursor: Option<LogCursor>,
     limit: usize,
 ) -> Option<AuditBody> {
     let cursor = cursor.map(encode_cursor).unwrap_or_default();

@@ -16,7 +16,7 @@ use futures_util::stream::{LocalBoxStream, StreamExt as _};
 use tokio::sync::{Semaphore, watch};
 use tombolo_actors::SubmitError;
 use tombolo_console::{
-    Access as Permission, Backend, Console, ENDED_EVENT, Request, Response, ResponseBody,
+    Backend, Console, ConsoleAccess, ConsoleRequest, ConsoleResponse, ENDED_EVENT, ResponseContent,
 };
 use tombolo_settings::Settings;
 
@@ -44,9 +44,9 @@ impl ConsoleMount {
     /// Streams get at most half of `connections_max`, so that open tabs cannot block health checks.
     pub(crate) fn new(settings: &Settings, connections_max: usize) -> Self {
         let access = if settings.admin.console_read_only {
-            Permission::ReadOnly
+            ConsoleAccess::ReadOnly
         } else {
-            Permission::ReadWrite
+            ConsoleAccess::ReadWrite
         };
         Self {
             console: Console::new(settings.region.name.to_string(), access),
@@ -126,13 +126,13 @@ impl ConsoleMount {
         &self,
         cx: &ApiContext,
         method: &Method,
-        response: Response,
+        response: ConsoleResponse,
     ) -> Result<HttpResponse, Problem> {
-        let is_stream = matches!(response.body, ResponseBody::Events(_));
+        let is_stream = matches!(response.body, ResponseContent::Events(_));
         let body = match response.body {
-            ResponseBody::Full(bytes) => BoxBody::new(bytes),
-            ResponseBody::Events(_) if method == Method::HEAD => BoxBody::new(()),
-            ResponseBody::Events(events) => self.stream(events)?,
+            ResponseContent::Full(bytes) => BoxBody::new(bytes),
+            ResponseContent::Events(_) if method == Method::HEAD => BoxBody::new(()),
+            ResponseContent::Events(events) => self.stream(events)?,
         };
         let status =
             StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -167,8 +167,8 @@ impl ConsoleMount {
 }
 
 /// Describes a request to the console, without its form and its principal.
-fn describe(request: &ApiRequest<'_>) -> Request {
-    Request {
+fn describe(request: &ApiRequest<'_>) -> ConsoleRequest {
+    ConsoleRequest {
         path: request.uri.path().to_owned(),
         query: request.uri.query().unwrap_or_default().to_owned(),
         host: text(request.headers, &header::HOST).unwrap_or_default().to_owned(),

@@ -28,12 +28,12 @@ const ITEMS_DUTY_DIVISOR: u32 = 10;
 const CONFLICTS_DUTY_DIVISOR: u32 = 4;
 
 #[derive(Debug)]
-pub(crate) struct Counts {
+pub(crate) struct CountCache {
     items: TableCounter,
     conflicts: TableCounter,
 }
 
-impl Counts {
+impl CountCache {
     pub(crate) fn new() -> Self {
         Self {
             items: TableCounter::new(slice::items, ITEMS_DUTY_DIVISOR),

@@ -16,8 +16,8 @@ use tombolo_bodies::events::EventsBody;
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, Backend};
 
+use self::log::EventKind;
 pub(crate) use self::log::EventLog;
-use self::log::Kind;
 use super::audit::parse_cursor;
 use crate::data::scan;
 use crate::problem::{Problem, excerpt};
@@ -38,7 +38,7 @@ pub(crate) async fn list(
     let limit = scan::limit(query)?;
     let cursor = query.non_empty("cursor")?;
     cursor.as_deref().map(parse_cursor).transpose()?;
-    let kind = query.non_empty("kind")?.as_deref().map(Kind::parse).transpose()?;
+    let kind = query.non_empty("kind")?.as_deref().map(EventKind::parse).transpose()?;
     let mut regions: Vec<_> = cx.region.links().iter().map(|link| link.peer).chain([own]).collect();
     if let Some(name) = query.non_empty("region")? {
         regions.retain(|region| region.as_str() == name);
@@ -51,7 +51,7 @@ pub(crate) async fn list(
                 ..EventsBody::default()
             });
         }
-        let kind = kind.map_or("", Kind::name);
+        let kind = kind.map_or("", EventKind::name);
         let cursor = cursor.as_deref().unwrap_or_default();
         let target =
             format!("/v1/events?region={region}&kind={kind}&limit={limit}&cursor={cursor}");

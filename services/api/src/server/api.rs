@@ -30,7 +30,7 @@ use tombolo_settings::{AdminUrl, Listener};
 
 use crate::access::Access;
 use crate::admin::console::ConsoleMount;
-use crate::admin::counts::Counts;
+use crate::admin::counts::CountCache;
 use crate::admin::events::{self, EventLog};
 use crate::data::changes::Streams;
 use crate::http::connections::{ClientConnection, Connections};
@@ -111,7 +111,7 @@ struct Shared {
     access: Arc<Access>,
     streams: Streams,
     console: ConsoleMount,
-    counts: Counts,
+    counts: CountCache,
     events: EventLog,
     series: Series,
     capacity: Capacity,
@@ -141,7 +141,7 @@ impl Api {
             console: ConsoleMount::new(settings, admin_connections.limit),
             access,
             streams: Streams::new(settings),
-            counts: Counts::new(),
+            counts: CountCache::new(),
             events: EventLog::new(region.name()),
             series: Series::default(),
             capacity: Capacity::new(),

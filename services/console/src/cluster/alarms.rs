@@ -5,7 +5,7 @@
 mod badge;
 
 use tombolo_bodies::tables::{TableBody, TablesBody};
-use tombolo_findings::{Action, Finding, Remedy};
+use tombolo_findings::{Finding, Remedy, RemedyAction};
 
 pub(crate) use self::badge::AlarmBadge;
 use super::status;
@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::url::with_query;
 
 /// A link to a page that asks for confirmation.
-pub(super) struct Review {
+pub(super) struct RemedyLink {
     pub(super) label: String,
     pub(super) href: String,
 }
@@ -37,27 +37,29 @@ pub(super) async fn tables(cx: &Context) -> Result<Vec<TableBody>, Error> {
 }
 
 /// The page for `remedy`, if it has one and the viewer may take it.
-pub(super) fn review(cx: &Context, remedy: &Remedy) -> Option<Review> {
-    let link = |label: String, href: String| Review { label, href };
+pub(super) fn review(cx: &Context, remedy: &Remedy) -> Option<RemedyLink> {
+    let link = |label: String, href: String| RemedyLink { label, href };
     let review = match &remedy.action {
-        Action::FailOver { table, to, kind } if cx.may_move_home(table) => link(
+        RemedyAction::FailOver { table, to, kind } if cx.may_move_home(table) => link(
             format!("Fail over {table}…"),
             with_query("failover", &[("table", table), ("to", to), ("kind", kind)]),
         ),
-        Action::FailOverAll if cx.may_operate() => link("Fail over…".into(), "failover".into()),
-        Action::Promote if cx.may_operate() => {
+        RemedyAction::FailOverAll if cx.may_operate() => {
+            link("Fail over…".into(), "failover".into())
+        }
+        RemedyAction::Promote if cx.may_operate() => {
             link(format!("Promote {}…", cx.region()), "members/promote".into())
         }
-        Action::Remove { member } if cx.may_administer_cluster() => {
+        RemedyAction::Remove { member } if cx.may_administer_cluster() => {
             link(format!("Remove {member}…"), with_query("members/remove", &[("region", member)]))
         }
-        Action::Alter { table } if cx.may_alter(table) => {
+        RemedyAction::Alter { table } if cx.may_alter(table) => {
             link(format!("Change {table}…"), with_query("tables/edit", &[("table", table)]))
         }
-        Action::Increment { table, key } if cx.may_read(table, key) => {
+        RemedyAction::Increment { table, key } if cx.may_read(table, key) => {
             link("Open the counter".into(), key::link(table, key))
         }
-        Action::Install { function, table } if cx.may_administer_cluster() => link(
+        RemedyAction::Install { function, table } if cx.may_administer_cluster() => link(
             format!("Edit {function}…"),
             with_query("resolvers/edit", &[("name", function), ("table", table)]),
         ),

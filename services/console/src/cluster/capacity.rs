@@ -16,18 +16,18 @@ pub(super) struct CapacityPanel {
     /// The regions with a current report.
     pub(super) regions: Vec<String>,
     /// Worst first.
-    pub(super) rows: Vec<Row>,
+    pub(super) rows: Vec<CapacityRow>,
     /// The list of the regions that report only disk and memory.
     pub(super) partial: String,
 }
 
-pub(super) struct Row {
+pub(super) struct CapacityRow {
     /// The resource as the first region that has it describes it.
     pub(super) first: CapacityResourceBody,
-    pub(super) cells: Vec<Cell>,
+    pub(super) cells: Vec<CapacityCell>,
 }
 
-pub(super) struct Cell {
+pub(super) struct CapacityCell {
     pub(super) region: String,
     pub(super) resource: Option<CapacityResourceBody>,
 }
@@ -37,14 +37,14 @@ impl CapacityPanel {
         let reports = status.reports.iter();
         let columns: Vec<_> =
             reports.filter_map(|report| Some((report, report.current_capacity()?))).collect();
-        let mut rows = Vec::<Row>::new();
+        let mut rows = Vec::<CapacityRow>::new();
         for first in columns.iter().flat_map(|(_, capacity)| &capacity.resources) {
             if rows.iter().all(|row| row.first.name != first.name) {
-                let cells = columns.iter().map(|(report, capacity)| Cell {
+                let cells = columns.iter().map(|(report, capacity)| CapacityCell {
                     region: report.name.clone(),
                     resource: capacity.resource(&first.name).cloned(),
                 });
-                rows.push(Row { first: first.clone(), cells: cells.collect() });
+                rows.push(CapacityRow { first: first.clone(), cells: cells.collect() });
             }
         }
         rows.sort_by_key(|row| Reverse(row.worst()));
@@ -54,17 +54,17 @@ impl CapacityPanel {
         Self { regions, rows, partial: format::list(&partial) }
     }
 
-    pub(super) fn fullest(&self) -> &[Row] {
+    pub(super) fn fullest(&self) -> &[CapacityRow] {
         let warning = self.rows.iter().filter(|row| row.worst().0 > CapacityLevel::Ok).count();
         self.rows.get(..warning.max(ROWS_SHOWN)).unwrap_or(&self.rows)
     }
 
-    pub(super) fn others(&self) -> &[Row] {
+    pub(super) fn others(&self) -> &[CapacityRow] {
         &self.rows[self.fullest().len()..]
     }
 }
 
-impl Row {
+impl CapacityRow {
     /// The level and the percentage of the fullest region.
     fn worst(&self) -> (CapacityLevel, u64) {
         let resources = self.cells.iter().filter_map(|cell| cell.resource.as_ref());
@@ -72,7 +72,7 @@ impl Row {
     }
 }
 
-impl Cell {
+impl CapacityCell {
     /// The time that is left, if the resource grows.
     pub(super) fn outlook(&self) -> Option<String> {
         let left_s = self.resource.as_ref()?.full_in_s.filter(|left_s| *left_s > 0)?;

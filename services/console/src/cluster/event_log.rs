@@ -15,7 +15,7 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "cluster/event_log.html")]
-struct EventLog {
+struct EventsPage {
     regions: Vec<Choice>,
     kinds: Vec<Choice>,
     events: Vec<EventBody>,
@@ -29,7 +29,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let target =
         with_filled("/v1/events", &[cursor, region, kind, ("limit", &ROWS_MAX.to_string())]);
     let EventsBody { events, next, unreachable } = cx.get(&target).await?;
-    let page = EventLog {
+    let page = EventsPage {
         regions: choices(cx.members().await?, region.1),
         kinds: choices(["link", "failover", "member", "alarm"], kind.1),
         events,

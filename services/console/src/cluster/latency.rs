@@ -16,7 +16,7 @@ use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
 
 /// One value per interval; `None` if nothing was measured.
-type Samples = Vec<Option<f64>>;
+type ChartLine = Vec<Option<f64>>;
 
 #[derive(Template)]
 #[template(path = "cluster/latency.html")]
@@ -93,7 +93,7 @@ impl RouteRow for RouteSeriesBody {
 
     fn figures(&self) -> [String; 5] {
         let latest =
-            |samples: &Samples| format::latency_ms(samples.iter().rev().find_map(|it| *it));
+            |samples: &ChartLine| format::latency_ms(samples.iter().rev().find_map(|it| *it));
         let worst = format::latency_ms(self.p99_ms.iter().flatten().copied().reduce(f64::max));
         [
             format::count(self.total()),

@@ -12,7 +12,7 @@ use tombolo_findings::PauseImpact;
 use super::status;
 use super::tone::Tone;
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
 use crate::url;
@@ -20,7 +20,7 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 /// An action on a link.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Action {
+pub(super) enum LinkOperation {
     Pause,
     Resume,
     Resync,
@@ -46,7 +46,7 @@ struct PausePage<'a> {
 
 /// An action that the region `at` takes on its link to `peer`.
 struct LinkControl<'a> {
-    action: Action,
+    action: LinkOperation,
     at: &'a str,
     peer: &'a str,
 }
@@ -71,22 +71,23 @@ pub(super) async fn confirm_pause(cx: &Context) -> PageResult {
     }
     let TablesBody { tables } = cx.get("/v1/tables").await?;
     let impact = PauseImpact::new(&status, [at, peer], &tables);
-    let page = PausePage { cx, control: LinkControl { action: Action::Pause, at, peer }, impact };
+    let page =
+        PausePage { cx, control: LinkControl { action: LinkOperation::Pause, at, peer }, impact };
     Rendered::page(NavSection::Links, format!("Pause the link from {at} to {peer}?"), &page)
         .map(Rendered::live)
 }
 
-pub(super) async fn act(cx: &Context, action: Action) -> PageResult {
+pub(super) async fn act(cx: &Context, action: LinkOperation) -> PageResult {
     let at = cx.shown();
     let peer = cx.required("peer")?;
     let target = format!("/v1/links/{}/{}", url::encode(peer), action.word());
     cx.send(AdminCall::new("POST", target).at(at)).await?;
     let notice = match action {
-        Action::Pause => format!("You paused the link from {at} to {peer}."),
-        Action::Resume => {
+        LinkOperation::Pause => format!("You paused the link from {at} to {peer}."),
+        LinkOperation::Resume => {
             format!("You resumed the link from {at} to {peer}. Reconnecting takes a moment.")
         }
-        Action::Resync => format!(
+        LinkOperation::Resync => format!(
             "The resync of {at} with {peer} has begun. The Convergence page shows the result."
         ),
     };
@@ -97,7 +98,7 @@ pub(super) async fn act(cx: &Context, action: Action) -> PageResult {
     Rendered::done(back, notice)
 }
 
-impl Action {
+impl LinkOperation {
     /// Its word in the REST path and in the command.
     fn word(self) -> String {
         self.label().to_ascii_lowercase()
@@ -121,7 +122,7 @@ impl Action {
 }
 
 impl LinkControl<'_> {
-    fn command(&self, cx: &Context) -> Command {
+    fn command(&self, cx: &Context) -> ShellCommand {
         cx.command_at(self.at, &["links", &self.action.word()]).arg(self.peer)
     }
 }
@@ -133,11 +134,13 @@ impl LinksPage<'_> {
         let near = |action| LinkControl { action, at: shown, peer: other };
         let far = |action| LinkControl { action, at: other, peer: shown };
         match link.state() {
-            LinkState::Paused if link.is_paused_here() => vec![near(Action::Resume)],
-            LinkState::Paused => vec![far(Action::Resume)],
+            LinkState::Paused if link.is_paused_here() => vec![near(LinkOperation::Resume)],
+            LinkState::Paused => vec![far(LinkOperation::Resume)],
             // This region pauses its own links, so that its console can always resume them.
-            _ if other == self.cx.region() => vec![far(Action::Pause), near(Action::Resync)],
-            _ => vec![near(Action::Pause), near(Action::Resync)],
+            _ if other == self.cx.region() => {
+                vec![far(LinkOperation::Pause), near(LinkOperation::Resync)]
+            }
+            _ => vec![near(LinkOperation::Pause), near(LinkOperation::Resync)],
         }
     }
 }

@@ -5,7 +5,7 @@
 use askama::Template;
 use tombolo_bodies::links::LinkState;
 use tombolo_findings::LinkFigures;
-use tombolo_findings::{ClusterStatus, Report};
+use tombolo_findings::{ClusterStatus, RegionReport};
 
 use super::status;
 use super::tone::Tone;
@@ -17,7 +17,7 @@ use crate::view::{NavSection, PageResult, Rendered};
 /// Width over height, as in the style sheet.
 const ASPECT: f64 = 2.4;
 
-type Point = (f64, f64);
+type MapPoint = (f64, f64);
 
 /// The part of the world that is shown, in degrees.
 struct Viewport {
@@ -28,11 +28,11 @@ struct Viewport {
 }
 
 struct Marker<'a> {
-    report: &'a Report,
+    report: &'a RegionReport,
     tone: &'static str,
-    point: Point,
+    point: MapPoint,
     /// The position in percent, so that labels keep their size at any width.
-    percent: Point,
+    percent: MapPoint,
     /// The label's distance below the marker, in pixels.
     label_offset: i32,
 }
@@ -42,7 +42,7 @@ struct Edge {
     tone: &'static str,
     path: String,
     label: String,
-    percent: Point,
+    percent: MapPoint,
 }
 
 #[derive(Template)]
@@ -67,18 +67,18 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     Rendered::page(NavSection::Map, "Map", &page).map(Rendered::live)
 }
 
-fn age(report: &Report) -> String {
+fn age(report: &RegionReport) -> String {
     format!("under {} old", format::counted(report.age.as_secs().max(1) + 1, "second"))
 }
 
-fn project(report: &Report) -> Option<Point> {
+fn project(report: &RegionReport) -> Option<MapPoint> {
     report.coordinates().map(|(latitude, longitude)| (longitude, -latitude))
 }
 
 impl Viewport {
     /// A view of `points` with a margin, or of the world if there are none.
-    fn around(points: &[Point]) -> Self {
-        let span = |axis: fn(&Point) -> f64| {
+    fn around(points: &[MapPoint]) -> Self {
+        let span = |axis: fn(&MapPoint) -> f64| {
             let values = || points.iter().map(axis);
             values().reduce(f64::min).zip(values().reduce(f64::max))
         };
@@ -94,7 +94,7 @@ impl Viewport {
         }
     }
 
-    fn percent(&self, (x, y): Point) -> Point {
+    fn percent(&self, (x, y): MapPoint) -> MapPoint {
         let share = |part: f64, whole: f64| (part / whole * 10_000.0).round() / 100.0;
         (share(x - self.left, self.width), share(y - self.top, self.height))
     }

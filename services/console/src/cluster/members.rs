@@ -7,7 +7,7 @@ use tombolo_bodies::members::{
 };
 
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -15,37 +15,38 @@ use crate::{format, url};
 
 #[derive(Template)]
 #[template(path = "cluster/members.html")]
-struct Members<'a> {
+struct MembersPage<'a> {
     cx: &'a Context,
     membership: MembersBody,
-    command: Command,
+    command: ShellCommand,
 }
 
 #[derive(Template)]
 #[template(path = "cluster/remove.html")]
-struct Removal<'a> {
+struct RemoveMemberPage<'a> {
     cx: &'a Context,
     region: &'a str,
     is_silent: bool,
-    command: Command,
+    command: ShellCommand,
 }
 
 #[derive(Template)]
 #[template(path = "cluster/promote.html")]
-struct Promotion<'a> {
+struct PromotionPage<'a> {
     cx: &'a Context,
     agreement: AgreementBody,
-    command: Command,
+    command: ShellCommand,
 }
 
 #[derive(Template)]
 #[template(path = "cluster/command.html")]
 struct CommandFragment {
-    command: Command,
+    command: ShellCommand,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let page = Members { cx, membership: cx.get("/v1/members").await?, command: add_command(cx) };
+    let page =
+        MembersPage { cx, membership: cx.get("/v1/members").await?, command: add_command(cx) };
     Rendered::page(NavSection::Members, "Members", &page).map(Rendered::live)
 }
 
@@ -56,13 +57,13 @@ pub(super) fn command(cx: &Context) -> PageResult {
     Rendered::fragment(&CommandFragment { command })
 }
 
-fn add_command(cx: &Context) -> Command {
+fn add_command(cx: &Context) -> ShellCommand {
     cx.command(&["members", "add"])
         .arg(cx.filled("region").map_or("REGION", str::trim))
         .arg(cx.filled("replication").map_or("HOST:PORT", str::trim))
 }
 
-fn remove_command(cx: &Context) -> Result<Command, Error> {
+fn remove_command(cx: &Context) -> Result<ShellCommand, Error> {
     let command = cx.command(&["members", "remove"]).arg(cx.required("region")?);
     Ok(if is_lost(cx) { command.flag("--lost") } else { command })
 }
@@ -91,7 +92,7 @@ pub(super) async fn confirm_removal(cx: &Context) -> PageResult {
         return Err(Error::Input(format!("“{region}” is not a member.")));
     }
     let is_silent = agreement.is_silent(region);
-    let page = Removal { cx, region, is_silent, command: remove_command(cx)? };
+    let page = RemoveMemberPage { cx, region, is_silent, command: remove_command(cx)? };
     Rendered::page(NavSection::Members, format!("Remove {region}"), &page)
 }
 
@@ -109,7 +110,7 @@ pub(super) async fn remove(cx: &Context) -> PageResult {
 
 pub(super) async fn confirm_promotion(cx: &Context) -> PageResult {
     let MembersBody { agreement, .. } = cx.get("/v1/members").await?;
-    let page = Promotion { cx, agreement, command: cx.command(&["members", "promote"]) };
+    let page = PromotionPage { cx, agreement, command: cx.command(&["members", "promote"]) };
     Rendered::page(NavSection::Members, format!("Promote {}", cx.region()), &page)
         .map(Rendered::live)
 }

@@ -5,7 +5,7 @@ use tombolo_bodies::links::{LinkBody, LinkState};
 use tombolo_bodies::tables::CountsBody;
 use tombolo_findings::CapacityFigures;
 use tombolo_findings::LinkFigures;
-use tombolo_findings::{Action, ClusterStatus, Finding};
+use tombolo_findings::{ClusterStatus, Finding, RemedyAction};
 
 use super::alarms;
 use super::capacity::CapacityPanel;
@@ -21,7 +21,7 @@ const RISKS_LISTED: usize = 20;
 
 #[derive(Template)]
 #[template(path = "cluster/overview.html")]
-struct Overview<'a> {
+struct OverviewPage<'a> {
     cx: &'a Context,
     status: ClusterStatus,
     alarms: Vec<Finding>,
@@ -39,11 +39,11 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let alarms = tombolo_findings::by_cause(tombolo_findings::alarms(&status, &tables));
     let risks = tombolo_findings::risks(&status, &tables);
     let capacity = CapacityPanel::new(&status);
-    let page = Overview { cx, status, alarms, risks, capacity, counts };
+    let page = OverviewPage { cx, status, alarms, risks, capacity, counts };
     Rendered::page(NavSection::Overview, "Overview", &page).map(Rendered::live)
 }
 
-impl Overview<'_> {
+impl OverviewPage<'_> {
     fn leader(&self) -> Option<&str> {
         self.status.agreement()?.leader.as_deref()
     }

@@ -9,7 +9,7 @@ use crate::peer_cache::Cached;
 use crate::view::{NavSection, PageResult, Rendered};
 
 /// A setting whose value differs between regions.
-struct Difference<'a> {
+struct SettingDifference<'a> {
     own: &'a SettingBody,
     /// The setting in each peer; `None` if the peer's release lacks it.
     others: Vec<Option<&'a SettingBody>>,
@@ -23,8 +23,8 @@ struct SettingsPage<'a> {
     peers: Vec<&'a str>,
     /// Notes on peers whose settings are missing or old.
     gaps: Vec<String>,
-    unexpected: Vec<Difference<'a>>,
-    expected: Vec<Difference<'a>>,
+    unexpected: Vec<SettingDifference<'a>>,
+    expected: Vec<SettingDifference<'a>>,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
@@ -40,7 +40,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         let others = peers.iter().map(|(_, theirs)| theirs.iter().find(|it| it.key == own.key));
         let others: Vec<_> = others.collect();
         let differs = others.iter().any(|other| other.is_none_or(|it| it.value != own.value));
-        differs.then_some(Difference { own, others })
+        differs.then_some(SettingDifference { own, others })
     });
     let (expected, unexpected) = differences.partition(|it| {
         it.own.per_region || it.others.iter().flatten().any(|other| other.per_region)

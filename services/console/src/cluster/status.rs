@@ -6,7 +6,7 @@ use tombolo_bodies::capacity::CapacityBody;
 use tombolo_bodies::links::{LinkBody, LinksBody};
 use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::settings::SettingsBody;
-use tombolo_findings::{ClusterStatus, Report};
+use tombolo_findings::{ClusterStatus, RegionReport};
 
 use crate::context::Context;
 use crate::error::Error;
@@ -24,7 +24,10 @@ pub(super) async fn read(cx: &Context) -> Result<ClusterStatus, Error> {
     let mut reports: Vec<_> = links.iter().map(|link| of_peer(cx, link)).collect();
     let admin_url = Some(cx.url().to_owned());
     let name = own.clone();
-    reports.insert(0, Report { name, region: Some(region), links, admin_url, ..Report::default() });
+    reports.insert(
+        0,
+        RegionReport { name, region: Some(region), links, admin_url, ..RegionReport::default() },
+    );
     Ok(ClusterStatus { own, reports })
 }
 
@@ -64,15 +67,15 @@ fn fresh<T>(cached: Cached<T>) -> Option<T> {
     cached.value.filter(|_| cached.age < STALE_AFTER)
 }
 
-fn of_peer(cx: &Context, link: &LinkBody) -> Report {
+fn of_peer(cx: &Context, link: &LinkBody) -> RegionReport {
     let Cached { value, age, fault } = cx.cached::<LinksBody>(&link.peer, "/v1/links");
     let region = cx.cached::<RegionBody>(&link.peer, "/v1/region");
-    let mut report = Report {
+    let mut report = RegionReport {
         name: link.peer.clone(),
         region: region.value,
         admin_url: cx.admin_url(&link.peer),
         age,
-        ..Report::default()
+        ..RegionReport::default()
     };
     // A report that knows of the cut has come through a third region.
     let knows_cut = |it: &LinkBody| it.peer == cx.region() && !it.is_connected();

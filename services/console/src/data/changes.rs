@@ -13,7 +13,7 @@ use super::json::Json;
 use super::key;
 use super::model::{Table, label};
 use super::paging::{ROWS_MAX, with_filled};
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -22,16 +22,16 @@ use crate::view::{NavSection, PageResult, Rendered};
 const NOW: &str = "now";
 
 /// The end of the feed, as far as one page has read it.
-pub(crate) struct Tail {
+pub(crate) struct RecentChanges {
     position: String,
-    rows: VecDeque<Row>,
+    rows: VecDeque<ChangeRow>,
     /// The number of entries read. It gives each row an id.
     entries: u64,
     has_skipped: bool,
 }
 
 /// An entry with only excerpts of its values.
-struct Row {
+struct ChangeRow {
     number: u64,
     entry: ChangeBody<Json>,
     excerpts: Vec<String>,
@@ -39,20 +39,20 @@ struct Row {
 
 #[derive(Template)]
 #[template(path = "data/changes.html")]
-struct List<'a> {
+struct ChangesPage<'a> {
     cx: &'a Context,
     tables: Vec<Choice>,
-    tail: &'a Tail,
-    command: Command,
+    tail: &'a RecentChanges,
+    command: ShellCommand,
 }
 
-impl Row {
+impl ChangeRow {
     fn label(&self) -> Option<String> {
         label(self.entry.r#type.as_deref(), self.entry.encoding.as_deref())
     }
 }
 
-impl Tail {
+impl RecentChanges {
     async fn advance(&mut self, cx: &Context, target: &str) -> Result<(), Error> {
         let read = async |since: &str| {
             cx.get::<ChangesBody<ChangeBody<Json>>>(&with_filled(target, &[("since", since)])).await
@@ -67,7 +67,11 @@ impl Tail {
             let siblings = core::mem::take(&mut entry.siblings).into_iter().map(|it| it.value);
             let excerpts = entry.value.take().into_iter().chain(siblings).map(|it| it.excerpt());
             self.entries += 1;
-            self.rows.push_front(Row { number: self.entries, excerpts: excerpts.collect(), entry });
+            self.rows.push_front(ChangeRow {
+                number: self.entries,
+                excerpts: excerpts.collect(),
+                entry,
+            });
             self.rows.truncate(ROWS_MAX);
         }
         Ok(())
@@ -86,13 +90,13 @@ pub(super) async fn list(cx: &Context) -> PageResult {
     let tables = choices(Table::names(cx).await?, table);
     let mut tail = cx.tail.take().unwrap_or_else(|| {
         let position = cx.filled("since").unwrap_or(NOW).to_owned();
-        Tail { position, rows: VecDeque::new(), entries: 0, has_skipped: false }
+        RecentChanges { position, rows: VecDeque::new(), entries: 0, has_skipped: false }
     });
     let read = tail
         .advance(cx, &with_filled("/v1/changes?limit=1000&consistency=eventual", &filters))
         .await;
     let page = read.and_then(|()| {
-        let list = List { cx, tables, tail: &tail, command };
+        let list = ChangesPage { cx, tables, tail: &tail, command };
         Ok(Rendered::page(NavSection::Changes, "Changes", &list)?.live_since(&tail.position))
     });
     cx.tail.set(Some(tail));

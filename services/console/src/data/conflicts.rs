@@ -9,7 +9,7 @@ pub(super) mod settle;
 
 use askama::Template;
 
-use self::action::Action;
+use self::action::SettlementKind;
 use self::selection::Selected;
 use super::choice::{Choice, choices};
 use super::key;
@@ -25,7 +25,7 @@ const TABS: [(&str, &str); 4] =
 
 /// The operator's place in the inbox. A review carries it along and returns there.
 #[derive(Clone, Copy)]
-struct Filter<'a> {
+struct ConflictFilter<'a> {
     table: &'a str,
     /// The key as it was typed.
     key: &'a str,
@@ -35,9 +35,9 @@ struct Filter<'a> {
 
 #[derive(Template)]
 #[template(path = "data/conflicts.html")]
-struct Inbox<'a> {
+struct ConflictsPage<'a> {
     cx: &'a Context,
-    filter: Filter<'a>,
+    filter: ConflictFilter<'a>,
     tables: Vec<Choice>,
     /// The number of open conflicts, if it is known.
     open: Option<String>,
@@ -45,7 +45,7 @@ struct Inbox<'a> {
     pager: Pager,
 }
 
-impl<'a> Filter<'a> {
+impl<'a> ConflictFilter<'a> {
     fn of(cx: &'a Context) -> Self {
         let [table, key, cursor] =
             ["table", "key", "cursor"].map(|name| cx.param(name).unwrap_or_default());
@@ -76,11 +76,11 @@ impl<'a> Filter<'a> {
 }
 
 pub(super) async fn list(cx: &Context) -> PageResult {
-    let filter = Filter::of(cx);
+    let filter = ConflictFilter::of(cx);
     let state = if filter.state == "all" { "" } else { filter.state };
-    let target =
-        Filter { key: &key::typed(filter.key), state, cursor: "", ..filter }.link("/v1/conflicts");
-    let first = Filter { cursor: "", ..filter }.link("conflicts");
+    let target = ConflictFilter { key: &key::typed(filter.key), state, cursor: "", ..filter }
+        .link("/v1/conflicts");
+    let first = ConflictFilter { cursor: "", ..filter }.link("conflicts");
     let Paged { rows: conflicts, pager, refresh } = paging::fetch(cx, &target, &first).await?;
     let tables = choices(Table::names(cx).await?, filter.table);
     let counts = read_counts(cx).await?.tables.into_iter();
@@ -90,7 +90,7 @@ pub(super) async fn list(cx: &Context) -> PageResult {
     let view = Rendered::page(
         NavSection::Conflicts,
         "Conflicts",
-        &Inbox { cx, filter, tables, open, conflicts, pager },
+        &ConflictsPage { cx, filter, tables, open, conflicts, pager },
     )?;
     Ok(view.live_every(refresh))
 }

@@ -13,7 +13,7 @@ use super::choice::{Choice, choices};
 use super::model::Table;
 use super::paging::{self, Paged};
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -30,7 +30,7 @@ struct PastComparison {
 
 #[derive(Template)]
 #[template(path = "data/convergence.html")]
-struct Overview<'a> {
+struct ConvergencePage<'a> {
     cx: &'a Context,
     tables: Vec<Choice>,
     compares_at_once: bool,
@@ -38,7 +38,7 @@ struct Overview<'a> {
     page: Paged<PastComparison>,
     /// The peers whose logs are missing or old, each with the reason.
     faults: Vec<(String, String)>,
-    command: Command,
+    command: ShellCommand,
 }
 
 #[derive(Template)]
@@ -92,7 +92,8 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let tables = choices(names, cx.param("table").unwrap_or_default());
     let compares_at_once = digests::are_cheap(cx).await?;
     let command = cx.command(&["verify"]);
-    let overview = Overview { cx, tables, compares_at_once, is_running, page, faults, command };
+    let overview =
+        ConvergencePage { cx, tables, compares_at_once, is_running, page, faults, command };
     Rendered::page(NavSection::Convergence, "Convergence", &overview).map(Rendered::live)
 }
 

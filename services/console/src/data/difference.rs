@@ -14,7 +14,7 @@ const CONTEXT_CHARS: usize = 40;
 
 /// The fields in which two values differ.
 #[derive(Debug, Default)]
-pub struct Difference {
+pub struct ValueDifference {
     /// The first fields that differ.
     pub fields: Vec<FieldDifference>,
     /// The number of further fields that differ.
@@ -32,7 +32,7 @@ pub struct FieldDifference {
     pub right: Option<String>,
 }
 
-impl Difference {
+impl ValueDifference {
     /// Lists up to `rows` differing fields, and counts the rest.
     pub(super) fn between(left: Option<&Json>, right: Option<&Json>, rows: usize) -> Self {
         let mut difference = Self::default();
@@ -80,10 +80,10 @@ impl FieldDifference {
     }
 }
 
-type Member<'a> = (String, Option<&'a str>, Option<&'a str>);
+type ComparedMember<'a> = (String, Option<&'a str>, Option<&'a str>);
 
 /// Pairs the members of two objects by name, or those of two arrays by index.
-fn members<'a>(left: &'a str, right: &'a str) -> Option<Vec<Member<'a>>> {
+fn members<'a>(left: &'a str, right: &'a str) -> Option<Vec<ComparedMember<'a>>> {
     let text = |member: Option<&&'a RawValue>| member.map(|raw| raw.get());
     match (left.as_bytes().first()?, right.as_bytes().first()?) {
         (b'{', b'{') => {
@@ -116,7 +116,8 @@ mod tests {
 
     fn rows(left: &str, right: &str) -> (Vec<String>, u64) {
         let [left, right] = [left, right].map(|text| Json::parse(text).ok());
-        let Difference { fields, more } = Difference::between(left.as_ref(), right.as_ref(), 3);
+        let ValueDifference { fields, more } =
+            ValueDifference::between(left.as_ref(), right.as_ref(), 3);
         let row = |it: FieldDifference| {
             [it.path, it.left.unwrap_or_default(), it.right.unwrap_or_default()].join("|")
         };

@@ -15,7 +15,7 @@ use super::key;
 use super::model::Table;
 use super::paging::{self, Paged, with_filled};
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
 use crate::format;
@@ -33,7 +33,7 @@ struct Move<'a> {
 }
 
 /// What this region knows of the health of all regions.
-struct Reachability {
+struct RegionStates {
     links: Vec<LinkBody>,
     /// This region's own impairment.
     own: Option<String>,
@@ -41,10 +41,10 @@ struct Reachability {
 
 #[derive(Template)]
 #[template(path = "data/homes.html")]
-struct Homes<'a> {
+struct HomesPage<'a> {
     cx: &'a Context,
     page: Paged<Table>,
-    links: Reachability,
+    links: RegionStates,
 }
 
 #[derive(Template)]
@@ -52,7 +52,7 @@ struct Homes<'a> {
 struct Planner<'a> {
     cx: &'a Context,
     table: &'a Table,
-    links: Reachability,
+    links: RegionStates,
     regions: Vec<Choice>,
     kind: &'a str,
     is_preview: bool,
@@ -68,7 +68,7 @@ struct Stranded<'a> {
     /// The move, if this is its preview.
     plan: Option<Move<'a>>,
     report: HomeBody,
-    links: Reachability,
+    links: RegionStates,
     total: String,
     page: Paged<StrandedWriteBody>,
 }
@@ -92,7 +92,7 @@ impl<'a> Move<'a> {
         json!({"region": self.to, "kind": kind, "force": self.kind == "forced"})
     }
 
-    fn command(&self, cx: &Context, table: &str) -> Command {
+    fn command(&self, cx: &Context, table: &str) -> ShellCommand {
         let command = cx.command(&["failover"]).arg(table).option("--to", self.to);
         match self.kind {
             "unplanned" => command.flag("--unplanned"),
@@ -102,7 +102,7 @@ impl<'a> Move<'a> {
     }
 }
 
-impl Reachability {
+impl RegionStates {
     /// Returns true if this region reaches both regions. It has no link to itself.
     fn reach(&self, home: &str, to: &str) -> bool {
         self.links.iter().all(|link| link.state == "up" || (link.peer != home && link.peer != to))
@@ -144,12 +144,12 @@ impl Planner<'_> {
 pub(super) async fn show(cx: &Context) -> PageResult {
     let RegionBody { impairment, .. } = cx.get("/v1/region").await?;
     let LinksBody { links } = cx.get("/v1/links").await?;
-    let links = Reachability { links, own: impairment };
+    let links = RegionStates { links, own: impairment };
     if cx.filled("table").is_none() {
         let mut tables = Table::all(cx).await?;
         tables.retain(|table| table.home().is_some());
         let page = paging::slice(tables, cx.filled("cursor"), "failover")?;
-        return Rendered::page(NavSection::Failover, "Failover", &Homes { cx, page, links })
+        return Rendered::page(NavSection::Failover, "Failover", &HomesPage { cx, page, links })
             .map(Rendered::live);
     }
     let table = &Table::requested(cx).await?;
@@ -187,7 +187,7 @@ pub(super) async fn stranded(cx: &Context) -> PageResult {
     let total = format::counted(writes.len() as u64, "write");
     let page = paging::slice(writes, cx.filled("cursor"), &link("failover", table, plan))?;
     let LinksBody { links } = cx.get("/v1/links").await?;
-    let links = Reachability { links, own: None };
+    let links = RegionStates { links, own: None };
     Rendered::fragment(&Stranded { cx, table, plan, report, links, total, page })
 }
 

@@ -11,7 +11,7 @@ use super::key;
 use super::model::index::shown_fields;
 use super::model::{Item, ItemExt, Labelled, Table};
 use super::paging::{self, Pager, with_filled};
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
 use crate::url::encode;
@@ -19,20 +19,20 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/items.html")]
-struct List<'a> {
+struct ItemsPage<'a> {
     cx: &'a Context,
     tables: Vec<Choice>,
     table: &'a str,
     /// The table's definition, if it has indexes.
     indexed: Option<&'a Table>,
-    search: Search<'a>,
+    search: SearchForm<'a>,
     items: Vec<Item>,
     pager: Pager,
     is_refused: bool,
 }
 
 /// The fields of the two search forms.
-struct Search<'a> {
+struct SearchForm<'a> {
     /// The prefix as it was typed.
     text: &'a str,
     prefix: String,
@@ -44,7 +44,7 @@ struct Search<'a> {
     is_reverse: bool,
 }
 
-impl<'a> Search<'a> {
+impl<'a> SearchForm<'a> {
     fn of(cx: &'a Context) -> Self {
         let [text, index, from, to] =
             ["prefix", "index", "from", "to"].map(|name| cx.param(name).unwrap_or_default());
@@ -83,7 +83,7 @@ impl<'a> Search<'a> {
         paging::fetch(cx, &target, &link).await.map(|page| (page.rows, page.pager))
     }
 
-    fn command(&self, cx: &Context, table: &str) -> Command {
+    fn command(&self, cx: &Context, table: &str) -> ShellCommand {
         let command = cx.command(&["scan"]).arg(table).option("--consistency", "eventual");
         let options =
             [("prefix", &*self.prefix), ("index", self.index)].into_iter().chain(self.bounds());
@@ -109,7 +109,7 @@ impl<'a> Search<'a> {
 pub(super) async fn list(cx: &Context) -> PageResult {
     let all = Table::all(cx).await?;
     let table = cx.filled("table").or(all.first().map(|it| &*it.name)).unwrap_or_default();
-    let search = Search::of(cx);
+    let search = SearchForm::of(cx);
     let may_search = !table.is_empty() && cx.may_read_items();
     let found = if may_search { search.fetch(cx, table).await } else { Ok(Default::default()) };
     // A refused look-up, as in an index that is being built, keeps its form.
@@ -121,7 +121,15 @@ pub(super) async fn list(cx: &Context) -> PageResult {
     };
     let indexed = all.iter().find(|it| may_search && it.name == table && !it.indexes.is_empty());
     let tables = choices(all.iter().map(|it| &it.name), table);
-    let list =
-        List { cx, tables, table, indexed, search, items, pager, is_refused: refusal.is_some() };
+    let list = ItemsPage {
+        cx,
+        tables,
+        table,
+        indexed,
+        search,
+        items,
+        pager,
+        is_refused: refusal.is_some(),
+    };
     Ok(refusal.iter().fold(Rendered::page(NavSection::Items, "Items", &list)?, Rendered::failed))
 }

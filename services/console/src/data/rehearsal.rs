@@ -2,7 +2,7 @@
 
 use tombolo_bodies::resolvers::RehearsedItemBody;
 
-use super::difference::{Difference, FieldDifference};
+use super::difference::{FieldDifference, ValueDifference};
 use super::json::{Json, excerpt};
 
 /// A contested item as it reads now, and as it would read with a function.
@@ -12,7 +12,7 @@ pub type RehearsedItem = RehearsedItemBody<Json>;
 pub trait RehearsedItemExt {
     /// Up to `rows` fields that would change, with their present content on the left. Siblings and deletions
     /// differ as a whole. An item with an error has no differences.
-    fn difference(&self, rows: usize) -> Difference;
+    fn difference(&self, rows: usize) -> ValueDifference;
     /// Returns true if the function would change what the item reads as.
     fn changes(&self) -> bool;
     /// An excerpt of the present value or siblings; none if the item is deleted.
@@ -20,19 +20,22 @@ pub trait RehearsedItemExt {
 }
 
 impl RehearsedItemExt for RehearsedItem {
-    fn difference(&self, rows: usize) -> Difference {
+    fn difference(&self, rows: usize) -> ValueDifference {
         let is_among = |some: &[Json], all: &[Json]| some.iter().all(|value| all.contains(value));
         let now = &self.now_siblings;
         let would_be = &self.would_be_siblings;
         if now.is_empty() && would_be.is_empty() && self.error.is_none() {
-            return Difference::between(self.now.as_ref(), self.would_be.as_ref(), rows);
+            return ValueDifference::between(self.now.as_ref(), self.would_be.as_ref(), rows);
         }
         if self.error.is_some() || is_among(now, would_be) && is_among(would_be, now) {
-            return Difference::default();
+            return ValueDifference::default();
         }
         let left = self.now();
         let right = summary(self.would_be.as_ref(), would_be);
-        Difference { fields: vec![FieldDifference { path: String::new(), left, right }], more: 0 }
+        ValueDifference {
+            fields: vec![FieldDifference { path: String::new(), left, right }],
+            more: 0,
+        }
     }
 
     fn changes(&self) -> bool {

@@ -7,7 +7,7 @@ use tombolo_bodies::resolvers::{ResolverBody, ResolversBody};
 
 use super::paging::{self, Paged};
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
 use crate::url::encode;
@@ -15,18 +15,18 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/resolvers.html")]
-struct List<'a> {
+struct ResolversPage<'a> {
     cx: &'a Context,
     page: Paged<ResolverBody>,
-    command: Command,
+    command: ShellCommand,
 }
 
 #[derive(Template)]
 #[template(path = "data/resolver_delete.html")]
-struct Deletion<'a> {
+struct DeleteResolverPage<'a> {
     cx: &'a Context,
     function: ResolverBody,
-    command: Command,
+    command: ShellCommand,
 }
 
 fn target(name: &str) -> String {
@@ -40,7 +40,7 @@ async fn all(cx: &Context) -> Result<Vec<ResolverBody>, Error> {
 pub(super) async fn list(cx: &Context) -> PageResult {
     let page = paging::slice(all(cx).await?, cx.filled("cursor"), "resolvers")?;
     let refresh = page.refresh;
-    let list = List { cx, page, command: cx.command(&["resolvers"]) };
+    let list = ResolversPage { cx, page, command: cx.command(&["resolvers"]) };
     Ok(Rendered::page(NavSection::Resolvers, "Resolvers", &list)?.live_every(refresh))
 }
 
@@ -51,7 +51,7 @@ pub(super) async fn delete_form(cx: &Context) -> PageResult {
     Rendered::page(
         NavSection::Resolvers,
         format!("Delete {name}"),
-        &Deletion { cx, function, command },
+        &DeleteResolverPage { cx, function, command },
     )
 }
 

@@ -9,22 +9,22 @@ use askama::Template;
 use tombolo_bodies::problem::ProblemBody;
 use tombolo_bodies::tables::{IndexStatusBody, TableCountBody};
 
-use self::form::Form;
+use self::form::TableForm;
 use super::condition::{explained, if_match};
 use super::model::index::{self, progress, shown_fields};
 use super::model::{CountExt, Table, count_of, read_counts};
 use super::paging::{self, Paged, Pager};
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;
 use crate::format;
-use crate::notices::Notice;
+use crate::notices::SuccessNotice;
 use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/tables.html")]
-struct List<'a> {
+struct TablesPage<'a> {
     cx: &'a Context,
     rows: Vec<(TableCountBody, Vec<IndexStatusBody>, Table)>,
     counted_at: Option<String>,
@@ -33,22 +33,22 @@ struct List<'a> {
 
 #[derive(Template)]
 #[template(path = "data/table_form.html")]
-struct Editor<'a> {
+struct TableEditor<'a> {
     cx: &'a Context,
     /// The table to change; none for a new one.
     table: Option<Table>,
-    form: Form,
+    form: TableForm,
     members: Vec<String>,
     indexes: Vec<IndexStatusBody>,
 }
 
 #[derive(Template)]
 #[template(path = "data/table_drop.html")]
-struct Removal<'a> {
+struct DropTablePage<'a> {
     cx: &'a Context,
     table: Table,
     count: TableCountBody,
-    command: Command,
+    command: ShellCommand,
 }
 
 pub(super) async fn list(cx: &Context) -> PageResult {
@@ -62,26 +62,26 @@ pub(super) async fn list(cx: &Context) -> PageResult {
     let view = Rendered::page(
         NavSection::Tables,
         "Tables",
-        &List { cx, rows, counted_at: counts.counted_at, pager },
+        &TablesPage { cx, rows, counted_at: counts.counted_at, pager },
     )?;
     Ok(view.live_every(refresh))
 }
 
-pub(super) fn command(cx: &Context) -> Command {
-    Form::submitted(cx).command(cx)
+pub(super) fn command(cx: &Context) -> ShellCommand {
+    TableForm::submitted(cx).command(cx)
 }
 
 pub(super) async fn create_form(cx: &Context) -> PageResult {
-    let form = Form::submitted(cx);
+    let form = TableForm::submitted(cx);
     let members = cx.members().await?;
-    let editor = Editor { cx, table: None, form, members, indexes: Vec::new() };
+    let editor = TableEditor { cx, table: None, form, members, indexes: Vec::new() };
     Rendered::page(NavSection::Tables, "New table", &editor)
 }
 
 pub(super) async fn create(cx: &Context) -> PageResult {
     let name = cx.required("name")?;
     let call = AdminCall::new("PUT", Table::target(name));
-    match async { cx.send(call.json(&Form::submitted(cx).body()?)).await }.await {
+    match async { cx.send(call.json(&TableForm::submitted(cx).body()?)).await }.await {
         Ok(reply) if reply.status == 201 => {
             Rendered::done("tables", format!("Table {name} was created."))
         }
@@ -95,18 +95,18 @@ pub(super) async fn alter_form(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
     // A refused form keeps its input, unless the table has changed: then it shows the change.
     let is_current = cx.filled("version") == Some(&table.etag);
-    let form = if is_current { Form::submitted(cx) } else { Form::of(&table)? };
+    let form = if is_current { TableForm::submitted(cx) } else { TableForm::of(&table)? };
     let title = format!("Table {}", table.name);
     let members = table.regions.clone();
     let indexes = index::all(cx, &table).await?;
-    let editor = Editor { cx, table: Some(table), form, members, indexes };
+    let editor = TableEditor { cx, table: Some(table), form, members, indexes };
     Ok(Rendered::page(NavSection::Tables, title, &editor)?.live_every(Duration::from_secs(1)))
 }
 
 pub(super) async fn alter(cx: &Context) -> PageResult {
     let name = cx.required("table")?;
     let call = if_match(AdminCall::new("PATCH", Table::target(name)), cx.required("version")?)?;
-    match async { cx.send(call.json(&Form::submitted(cx).body()?)).await }.await {
+    match async { cx.send(call.json(&TableForm::submitted(cx).body()?)).await }.await {
         Ok(_) => Rendered::done("tables", format!("Table {name} was changed.")),
         Err(Error::Refused(it)) if is_pending(&it) => Ok(pending(name, "changed", &it)),
         Err(error) => Rendered::refused(alter_form(cx).await, explained(error)),
@@ -118,7 +118,7 @@ pub(super) async fn drop_form(cx: &Context) -> PageResult {
     let count = count_of(&read_counts(cx).await?, &table.name);
     let command = cx.command(&["tables", "drop"]).arg(&table.name);
     let title = format!("Drop {}", table.name);
-    Rendered::page(NavSection::Tables, title, &Removal { cx, table, count, command })
+    Rendered::page(NavSection::Tables, title, &DropTablePage { cx, table, count, command })
         .map(Rendered::live)
 }
 
@@ -146,6 +146,7 @@ fn pending(name: &str, done: &str, problem: &ProblemBody) -> Rendered {
         "The change is not yet confirmed by {}. A region that is away applies it when it returns.",
         format::list(problem.regions.as_deref().unwrap_or_default())
     );
-    let notice = Notice { text: format!("Table {name} was {done}."), warning: Some(warning) };
+    let notice =
+        SuccessNotice { text: format!("Table {name} was {done}."), warning: Some(warning) };
     Rendered::Done { target: "tables".into(), notice }
 }

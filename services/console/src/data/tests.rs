@@ -7,7 +7,9 @@ use futures_util::future::{LocalBoxFuture, ready};
 use serde_json::{Value, json};
 
 use crate::url::with_query;
-use crate::{Access, AdminCall, AdminReply, Backend, Console, Request, ResponseBody};
+use crate::{
+    AdminCall, AdminReply, Backend, Console, ConsoleAccess, ConsoleRequest, ResponseContent,
+};
 
 const KEY: &str = "a/b\r\n<i>&+%";
 const ENCODED_KEY: &str = "a%2Fb%0D%0A%3Ci%3E%26%2B%25";
@@ -68,7 +70,7 @@ impl Backend for Region {
 fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<AdminCall>) {
     let (path, query) = target.split_once('?').unwrap();
     let form = with_query("", fields).strip_prefix('?').map(|form| form.as_bytes().to_vec());
-    let request = Request {
+    let request = ConsoleRequest {
         path: format!("/console/{path}"),
         query: query.into(),
         host: "h".into(),
@@ -77,9 +79,9 @@ fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<AdminCall
         principal: None,
     };
     let region = Arc::new(Region::default());
-    let console = Console::new("a".into(), Access::ReadWrite);
+    let console = Console::new("a".into(), ConsoleAccess::ReadWrite);
     let response = console.respond(region.clone(), request).now_or_never().unwrap();
-    let ResponseBody::Full(page) = response.body else { panic!("a page is no stream") };
+    let ResponseContent::Full(page) = response.body else { panic!("a page is no stream") };
     let writes = region.writes.lock().unwrap().clone();
     (response.status, String::from_utf8(page).unwrap(), writes)
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::error::Error;
 
 /// Reads a filled field: milliseconds, or null for `none`.
@@ -17,7 +17,7 @@ pub(super) fn parse(text: &str) -> Result<Value, Error> {
 }
 
 /// Adds the field to `command`, if it is filled.
-pub(super) fn with_option(command: Command, text: &str) -> Command {
+pub(super) fn with_option(command: ShellCommand, text: &str) -> ShellCommand {
     match text {
         "" => command,
         "none" => command.option("--ttl", text),

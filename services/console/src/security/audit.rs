@@ -5,7 +5,7 @@
 use askama::Template;
 use tombolo_bodies::audit::{AuditBody, AuditEntryBody};
 
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::choice::{Choice, choices};
 use crate::data::paging::{Pager, ROWS_MAX, with_filled};
@@ -14,12 +14,12 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "security/audit.html")]
-struct Audit {
+struct AuditPage {
     regions: Vec<Choice>,
     entries: Vec<AuditEntryBody>,
     unreachable: String,
     pager: Pager,
-    command: Command,
+    command: ShellCommand,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
@@ -29,7 +29,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let query = [("cursor", cursor.unwrap_or_default()), ("limit", &limit), ("region", region)];
     let AuditBody { entries, next, unreachable } =
         cx.get(&with_filled("/v1/audit", &query)).await?;
-    let page = Audit {
+    let page = AuditPage {
         regions: choices(cx.members().await?, region),
         entries,
         unreachable: format::list(&unreachable),

@@ -8,7 +8,7 @@ use tombolo_bodies::tokens::{NewTokenBody, TokenBody, TokensBody};
 use tombolo_replication::access::Scope;
 
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::paging::{self, Paged};
 use crate::error::Error;
@@ -21,31 +21,31 @@ const NUMBERS: [&str; 3] = ["expires_in_s", "requests_per_s_max", "connections_m
 
 #[derive(Template)]
 #[template(path = "security/tokens.html")]
-struct List<'a> {
+struct TokensPage<'a> {
     cx: &'a Context,
     page: Paged<TokenBody>,
-    command: Command,
+    command: ShellCommand,
 }
 
 #[derive(Template)]
 #[template(path = "security/token_new.html")]
-struct Creation<'a> {
+struct NewTokenPage<'a> {
     cx: &'a Context,
-    command: Command,
+    command: ShellCommand,
 }
 
 #[derive(Template)]
 #[template(path = "security/token_created.html")]
-struct Created {
+struct CreatedTokenPage {
     new: NewTokenBody,
 }
 
 #[derive(Template)]
 #[template(path = "security/token_revoke.html")]
-struct Revocation<'a> {
+struct RevokeTokenPage<'a> {
     cx: &'a Context,
     token: TokenBody,
-    command: Command,
+    command: ShellCommand,
 }
 
 /// The token that the request's `id` names.
@@ -67,7 +67,7 @@ fn limits(token: &TokenBody) -> Vec<String> {
     requests.into_iter().chain(connections).collect()
 }
 
-impl Creation<'_> {
+impl NewTokenPage<'_> {
     /// Each scope's name and meaning, and whether it is chosen.
     fn scopes(&self) -> [(&'static str, &'static str, bool); Scope::ALL.len()] {
         Scope::ALL.map(|scope| {
@@ -93,19 +93,25 @@ pub(super) async fn list(cx: &Context) -> PageResult {
     Rendered::page(
         NavSection::Tokens,
         "Tokens",
-        &List { cx, page, command: cx.command(&["tokens"]) },
+        &TokensPage { cx, page, command: cx.command(&["tokens"]) },
     )
 }
 
 pub(super) fn create_form(cx: &Context) -> PageResult {
-    Rendered::page(NavSection::Tokens, "New token", &Creation { cx, command: create_command(cx) })
+    Rendered::page(
+        NavSection::Tokens,
+        "New token",
+        &NewTokenPage { cx, command: create_command(cx) },
+    )
 }
 
 pub(super) async fn create(cx: &Context) -> PageResult {
     match async { cx.send(AdminCall::new("POST", TOKENS).json(&body(cx)?)).await }.await {
-        Ok(reply) => {
-            Rendered::page(NavSection::Tokens, "New token", &Created { new: reply.json()? })
-        }
+        Ok(reply) => Rendered::page(
+            NavSection::Tokens,
+            "New token",
+            &CreatedTokenPage { new: reply.json()? },
+        ),
         Err(error) => Rendered::refused(create_form(cx), error),
     }
 }
@@ -135,7 +141,7 @@ fn body(cx: &Context) -> Result<Value, Error> {
     Ok(body)
 }
 
-pub(super) fn create_command(cx: &Context) -> Command {
+pub(super) fn create_command(cx: &Context) -> ShellCommand {
     let scopes = cx.params("scopes").join(",");
     let mut command = cx
         .command(&["tokens", "create"])
@@ -157,7 +163,7 @@ pub(super) async fn revoke_form(cx: &Context) -> PageResult {
     let token = requested(cx).await?;
     let command = cx.command(&["tokens", "revoke"]).arg(&token.id);
     let title = format!("Revoke {}", token.name);
-    Rendered::page(NavSection::Tokens, title, &Revocation { cx, token, command })
+    Rendered::page(NavSection::Tokens, title, &RevokeTokenPage { cx, token, command })
 }
 
 pub(super) async fn revoke(cx: &Context) -> PageResult {

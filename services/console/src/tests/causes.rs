@@ -7,7 +7,7 @@ use tombolo_replication::access::Scope;
 
 use super::alarms::alarms;
 use super::{Mock, OWN, assert_has, grant, run, text};
-use crate::ResponseBody;
+use crate::ResponseContent;
 
 const AP: &str = "ap-southeast";
 const EU: &str = "eu-west";
@@ -99,7 +99,7 @@ fn the_number_waits_for_no_peer_and_needs_the_monitor_scope() {
 fn a_page_without_updates_gets_each_new_number_once() {
     run(async {
         let mock = Mock::healthy();
-        let ResponseBody::Events(mut events) = mock.request("/console/events", None).await.body
+        let ResponseContent::Events(mut events) = mock.request("/console/events", None).await.body
         else {
             panic!("the body is no stream")
         };

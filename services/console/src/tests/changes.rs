@@ -4,7 +4,7 @@ use futures_util::StreamExt;
 use serde_json::{Value, json};
 
 use super::{Mock, OWN, SINCE, assert_has, run, text};
-use crate::ResponseBody;
+use crate::ResponseContent;
 
 fn entry(key: &str) -> Value {
     json!({"table": "users", "key": key, "value": "<i>", "region": OWN, "written_at": SINCE})
@@ -26,7 +26,7 @@ fn the_stream_continues_from_the_page_and_keeps_the_latest_rows() {
             &["Waiting for changes", "since=p1"],
         );
         let response = mock.request("/console/events?live=changes&since=p1", None).await;
-        let ResponseBody::Events(mut events) = response.body else { panic!("no stream") };
+        let ResponseContent::Events(mut events) = response.body else { panic!("no stream") };
 
         let deletion = json!({"table": "users", "key": "<b>", "deleted": true, "region": OWN, "written_at": SINCE});
         answer(json!({"changes": [entry("first"), deletion], "next": "p2"}));

@@ -8,12 +8,12 @@ use serde_json::json;
 
 use super::{Mock, OWN, assert_has, header, run, text};
 use crate::events::EVENT_STREAMS_MAX;
-use crate::{Access, ResponseBody};
+use crate::{ConsoleAccess, ResponseContent};
 
 async fn events(mock: &Arc<Mock>) -> LocalBoxStream<'static, String> {
     match mock.request("/console/events?live=links", None).await.body {
-        ResponseBody::Events(events) => events,
-        ResponseBody::Full(_) => panic!("the body is no stream"),
+        ResponseContent::Events(events) => events,
+        ResponseContent::Full(_) => panic!("the body is no stream"),
     }
 }
 
@@ -68,7 +68,7 @@ fn a_refusal_shows_its_detail_and_an_unknown_outcome() {
 #[test]
 fn a_read_only_console_refuses_every_form_and_still_shows_commands() {
     run(async {
-        let mock = Mock::new(Access::ReadOnly);
+        let mock = Mock::new(ConsoleAccess::ReadOnly);
         for path in ["links/pause", "members/add", "tables", "conflicts/settle", "events"] {
             let response = mock.request(&format!("/console/{path}"), Some("peer=eu-west")).await;
             assert_eq!(response.status, 403, "{path}");

@@ -5,7 +5,7 @@ use serde_json::json;
 use tombolo_replication::access::{Grant, Scope};
 
 use super::{Mock, OWN, assert_has, grant, header, request, run, text};
-use crate::{Access, Request, ResponseBody};
+use crate::{ConsoleAccess, ConsoleRequest, ResponseContent};
 
 #[test]
 fn only_a_get_of_an_embedded_file_is_an_asset() {
@@ -31,7 +31,7 @@ fn the_login_stands_alone_and_echoes_no_token() {
 #[test]
 fn only_a_principal_can_sign_out_even_of_a_read_only_console() {
     run(async {
-        let mock = Mock::new(Access::ReadOnly);
+        let mock = Mock::new(ConsoleAccess::ReadOnly);
         assert!(!mock.page("/console").await.contains("id=\"logout\""));
         mock.sign_in("ada", Grant::ALL);
         let page = mock.page("/console").await;
@@ -59,7 +59,7 @@ fn the_entrance_leads_to_the_first_allowed_page() {
 fn commands_use_https_over_tls() {
     run(async {
         let mock = Mock::healthy();
-        let request = Request { is_tls: true, ..request("/console/links", None) };
+        let request = ConsoleRequest { is_tls: true, ..request("/console/links", None) };
         let page = text(mock.console.respond(mock.clone(), request).await);
         assert_has(&page, &["--admin-url https://localhost:7402"]);
     });
@@ -87,7 +87,7 @@ fn the_end_of_a_session_ends_its_streams_and_shows_the_login() {
         let mock = Mock::healthy();
         mock.sign_in("ada", Grant::ALL);
         let response = mock.request("/console/events?live=map", None).await;
-        let ResponseBody::Events(mut events) = response.body else {
+        let ResponseContent::Events(mut events) = response.body else {
             panic!("the body is no stream")
         };
         events.next().await.unwrap();

@@ -4,7 +4,7 @@ use super::*;
 
 /// Parses `text` and returns each item as JSON.
 fn read(text: &str, key: Option<&str>) -> Result<Vec<String>, String> {
-    let mut document = Document::new(BufReader::new(text.as_bytes()), key.map(str::to_owned));
+    let mut document = JsonItems::new(BufReader::new(text.as_bytes()), key.map(str::to_owned));
     let mut items = Vec::new();
     loop {
         match document.next_item() {
@@ -53,7 +53,7 @@ fn arrays_and_pages_hold_items() {
 #[test]
 fn a_page_may_begin_with_its_cursor_and_stand_in_an_array() {
     let is_truncated = |text: &str| {
-        let mut document = Document::new(BufReader::new(text.as_bytes()), None);
+        let mut document = JsonItems::new(BufReader::new(text.as_bytes()), None);
         let mut keys = String::new();
         while let Some(item) = document.next_item().unwrap() {
             keys.push_str(&item.key);

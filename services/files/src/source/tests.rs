@@ -12,7 +12,7 @@ fn read(name: &str, bytes: &[u8], options: ReadOptions) -> (Vec<String>, Option<
     let file = folder.path().join(name);
     std::fs::write(&file, bytes).unwrap();
     let source = ItemFile::open(&file, options, |_| ProgressBar::hidden()).unwrap();
-    let message = |failure: SourceError| {
+    let message = |failure: NamedFileError| {
         let message = failure.to_string();
         message.split_once(": ").map(|(_, rest)| rest.to_owned())
     };

@@ -4,7 +4,7 @@ use std::io;
 
 use super::*;
 
-fn open<'a>(text: &'a str, key: &str, cells: Cells) -> Result<CsvTable<&'a [u8]>, FileError> {
+fn open<'a>(text: &'a str, key: &str, cells: Cells) -> Result<CsvTable<&'a [u8]>, LocatedFault> {
     let table = |cells| {
         let mut text = BufReader::new(text.as_bytes());
         io::BufRead::fill_buf(&mut text).unwrap();

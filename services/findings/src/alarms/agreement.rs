@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use tombolo_bodies::members::AgreementBody;
 
-use crate::cause::Fault;
-use crate::finding::{Action, Finding, Remedy};
+use crate::cause::AlarmSubject;
+use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::format;
 use crate::status::ClusterStatus;
 
@@ -32,7 +32,7 @@ fn of_missing_leader(status: &ClusterStatus, agreement: &AgreementBody) -> Findi
     let alarm = if !silent.is_empty() && silent.len() * 2 >= agreement.voters.len() {
         let command = status.command(&["members", "promote"]);
         Finding {
-            remedies: vec![Remedy { action: Action::Promote, command }],
+            remedies: vec![Remedy { action: RemedyAction::Promote, command }],
             ..Finding::error(
                 "agreement",
                 format!("{problem}; there is no majority without {}", format::list(&silent)),
@@ -48,7 +48,7 @@ fn of_missing_leader(status: &ClusterStatus, agreement: &AgreementBody) -> Findi
     };
     Finding {
         id: "agreement".into(),
-        fault: Fault::Absent(silent),
+        fault: AlarmSubject::Absent(silent),
         title: "The cluster has no Raft leader".into(),
         effect: "Strong reads, scope=global writes, failovers and changes to tables or members \
                  fail here. Writes to multi-leader tables continue."
@@ -60,7 +60,7 @@ fn of_missing_leader(status: &ClusterStatus, agreement: &AgreementBody) -> Findi
 fn of_witness(witness: &str) -> Finding {
     Finding {
         id: format!("witness-{witness}"),
-        fault: Fault::Absent(vec![witness.to_owned()]),
+        fault: AlarmSubject::Absent(vec![witness.to_owned()]),
         title: format!("The witness {witness} is unreachable"),
         effect: "No effect, as long as a majority of the voters is reachable.".into(),
         ..Finding::error(

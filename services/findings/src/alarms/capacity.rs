@@ -13,9 +13,9 @@ use tombolo_bodies::members::AgreementBody;
 use tombolo_bodies::region::FeedBody;
 
 use crate::capacity::{DISK, MEMORY, of_disk};
-use crate::cause::Fault;
+use crate::cause::AlarmSubject;
 use crate::figures::CapacityFigures;
-use crate::finding::{Action, Finding, Remedy, Severity};
+use crate::finding::{Finding, Remedy, RemedyAction, Severity};
 use crate::format;
 use crate::status::ClusterStatus;
 
@@ -111,7 +111,7 @@ fn of_refusals(name: &str, refusals: &RefusalsBody) -> Option<Finding> {
     );
     Some(Finding {
         id: format!("refusals-{name}"),
-        fault: Fault::Refusals(name.into()),
+        fault: AlarmSubject::Refusals(name.into()),
         title: format!("{name} refuses requests for lack of room"),
         effect: "Those requests get 429, 503 or 507.".into(),
         ..Finding::new(
@@ -172,7 +172,7 @@ fn of_absence(
     let removable = held.members.iter().filter(|member| can_remove && status.is_lost(member));
     let condition = if lacks_leader { " The agreement must have a leader first." } else { "" };
     let remove = |member: &String| Remedy {
-        action: Action::Remove { member: member.clone() },
+        action: RemedyAction::Remove { member: member.clone() },
         command: status.command(&["members", "remove"]).arg(member),
     };
     Finding {

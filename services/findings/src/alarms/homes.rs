@@ -10,8 +10,8 @@ use tombolo_bodies::members::AgreementBody;
 use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
-use crate::cause::Fault;
-use crate::finding::{Action, Finding, Remedy};
+use crate::cause::AlarmSubject;
+use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::format;
 use crate::impact;
 use crate::status::ClusterStatus;
@@ -50,7 +50,7 @@ fn of_lost_home(status: &ClusterStatus, home: &str, tables: &[TableBody]) -> Opt
     let remedies = if homed.len() > TABLES_OFFERED {
         let command = status.command(&["failover"]).option("--from", home).option("--to", to);
         let command = command.flag(if is_forced { "--force" } else { "--unplanned" });
-        vec![Remedy { action: Action::FailOverAll, command }]
+        vec![Remedy { action: RemedyAction::FailOverAll, command }]
     } else {
         let kind = |table| if needs_force(status, table) { "forced" } else { "unplanned" };
         homed.iter().map(|&table| failover(status, table, to, kind(table))).collect()
@@ -62,7 +62,7 @@ fn of_lost_home(status: &ClusterStatus, home: &str, tables: &[TableBody]) -> Opt
     };
     Some(Finding {
         id: format!("home-{home}"),
-        fault: Fault::Absent(vec![home.to_owned()]),
+        fault: AlarmSubject::Absent(vec![home.to_owned()]),
         title: format!("Tables have lost their home {home}"),
         remedies,
         ..Finding::error(
@@ -107,7 +107,7 @@ fn of_lost_followers(
         offered.filter_map(|table| Some(failover(status, table, table.home()?, "forced")));
     Some(Finding {
         id: "followers".into(),
-        fault: Fault::Absent(peers),
+        fault: AlarmSubject::Absent(peers),
         title: "Tables have lost followers that they need".into(),
         remedies: remedies.collect(),
         ..Finding::error(
@@ -124,7 +124,7 @@ fn of_lost_followers(
 fn failover(status: &ClusterStatus, table: &TableBody, to: &str, kind: &'static str) -> Remedy {
     let command = status.command(&["failover"]).arg(&table.name).option("--to", to);
     Remedy {
-        action: Action::FailOver { table: table.name.clone(), to: to.to_owned(), kind },
+        action: RemedyAction::FailOver { table: table.name.clone(), to: to.to_owned(), kind },
         command: command.flag(if kind == "forced" { "--force" } else { "--unplanned" }),
     }
 }
@@ -140,7 +140,7 @@ fn of_copies(tables: &[TableBody], members: usize) -> Option<Finding> {
     let problem = format!("writes to {names} do not wait for {}", format::list(&deposed));
     Some(Finding {
         id: "copies".into(),
-        fault: Fault::Absent(deposed),
+        fault: AlarmSubject::Absent(deposed),
         title: format!("Writes to {names} have fewer copies than usual"),
         effect: "Writes continue, but the loss of another disk can lose acknowledged ones.".into(),
         ..Finding::warning(

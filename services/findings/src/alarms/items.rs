@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tombolo_bodies::region::{DeficitBody, DeficitsBody};
 use tombolo_bodies::resolvers::ResolverFailureBody;
 
-use crate::finding::{Action, Finding, Remedy};
+use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::format;
 use crate::status::ClusterStatus;
 
@@ -28,7 +28,7 @@ pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
 
 fn of_deficits(status: &ClusterStatus, DeficitsBody { count, items }: &DeficitsBody) -> Finding {
     let remedy = |DeficitBody { table, key, amount }: &DeficitBody| Remedy {
-        action: Action::Increment { table: table.clone(), key: key.clone() },
+        action: RemedyAction::Increment { table: table.clone(), key: key.clone() },
         command: status
             .command(&["patch"])
             .arg(table)
@@ -79,7 +79,7 @@ fn of_failures(status: &ClusterStatus, failures: &[&ResolverFailureBody]) -> Fin
         title: format!("Version {version} of the function {function} fails in {tables}"),
         effect: "These items read as siblings instead of one value. No write is lost.".into(),
         remedies: vec![Remedy {
-            action: Action::Install { function: function.clone(), table: table.clone() },
+            action: RemedyAction::Install { function: function.clone(), table: table.clone() },
             command: status.command(&["resolvers", "install"]).arg(function).arg("FILE"),
         }],
         ..Finding::warning(

@@ -6,12 +6,12 @@ use std::time::Duration;
 use tombolo_bodies::links::{LinkBody, LinkState};
 use tombolo_bodies::tables::TableBody;
 
-use crate::cause::Fault;
+use crate::cause::AlarmSubject;
 use crate::figures::LinkFigures;
-use crate::finding::{Action, Finding, Remedy, Severity};
+use crate::finding::{Finding, Remedy, RemedyAction, Severity};
 use crate::format;
 use crate::impact;
-use crate::status::{ClusterStatus, Report};
+use crate::status::{ClusterStatus, RegionReport};
 
 /// The lag from which a link raises an alarm. Shorter ones pass by themselves.
 const LAG_REPORTED_MS: u64 = 10_000;
@@ -48,7 +48,7 @@ fn of_isolation(status: &ClusterStatus) -> Option<Finding> {
         links.iter().map(|link| format!("{}{}", link.peer, cause(status, own, link))).collect();
     Some(Finding {
         id: format!("isolated-{own}"),
-        fault: Fault::Isolated,
+        fault: AlarmSubject::Isolated,
         title: format!("{own} cannot reach any other region"),
         since: links.iter().map(|link| link.since.clone()).max(),
         waiting: links.iter().map(|link| waiting(status, own, link)).collect::<Vec<_>>().join("\n"),
@@ -134,7 +134,7 @@ fn describe(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
     let ends = BTreeSet::from([from, peer]).into_iter().filter(|end| *end != status.own);
     Finding {
         id: format!("link-{}", ends.collect::<Vec<_>>().join("_")),
-        fault: Fault::of_link(status, from, link),
+        fault: AlarmSubject::of_link(status, from, link),
         since: Some(link.since.clone()),
         waiting: waiting(status, from, link),
         ..alarm
@@ -148,7 +148,7 @@ fn of_pause(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
     Finding {
         title: format!("The link from {from} to {} is paused", with_city(status, peer)),
         remedies: vec![Remedy {
-            action: Action::Resume { at: at.into(), peer: other.into() },
+            action: RemedyAction::Resume { at: at.into(), peer: other.into() },
             command: status.command_at(at, &["links", "resume"]).arg(other),
         }],
         ..Finding::warning(
@@ -232,7 +232,7 @@ fn cause(status: &ClusterStatus, from: &str, link: &LinkBody) -> String {
 }
 
 fn with_city(status: &ClusterStatus, region: &str) -> String {
-    let city = status.report(region).and_then(Report::city);
+    let city = status.report(region).and_then(RegionReport::city);
     city.map_or(region.to_owned(), |city| format!("{region} ({city})"))
 }
 
@@ -264,7 +264,7 @@ fn of_breakers(from: &str, link: &LinkBody) -> Option<Finding> {
     let reason = breaker.reason.as_deref().unwrap_or("no answer");
     Some(Finding {
         id: format!("breaker-{peer}"),
-        fault: Fault::Breaker(peer.clone()),
+        fault: AlarmSubject::Breaker(peer.clone()),
         title: format!("The {open}"),
         since: Some(breaker.since.clone()),
         effect: format!("Requests in {from} that need {peer} may get 503. Replication continues."),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
-use crate::cause::Fault;
+use crate::cause::AlarmSubject;
 use crate::finding::Finding;
 use crate::format;
 use crate::status::ClusterStatus;
@@ -47,7 +47,7 @@ fn stopping_writes(name: &str, region: &RegionBody) -> Vec<Finding> {
     if region.storage_full {
         alarms.push(Finding {
             id: format!("storage-{name}"),
-            fault: Fault::Disk(name.into()),
+            fault: AlarmSubject::Disk(name.into()),
             title: format!("The disk of {name} is full"),
             waiting: "The other regions hold their changes until space is free.".into(),
             effect: format!("Writes in {name} fail with 507. Reads work, but grow stale."),
@@ -62,7 +62,7 @@ fn stopping_writes(name: &str, region: &RegionBody) -> Vec<Finding> {
     if region.impairment.as_deref() == Some("disk_stalled") {
         alarms.push(Finding {
             id: format!("disk-{name}"),
-            fault: Fault::Disk(name.into()),
+            fault: AlarmSubject::Disk(name.into()),
             title: format!("The disk of {name} does not respond"),
             effect: format!(
                 "Writes in {name} hang or fail. Its tables with automatic failover move."
@@ -113,7 +113,7 @@ fn out_of_descriptors(name: &str) -> Finding {
 fn catching_up(name: &str) -> Finding {
     Finding {
         id: format!("catching-up-{name}"),
-        fault: Fault::CatchingUp(name.into()),
+        fault: AlarmSubject::CatchingUp(name.into()),
         title: format!("{name} is catching up"),
         effect: format!("Requests for items in {name} get 503."),
         ..Finding::error(

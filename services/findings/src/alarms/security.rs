@@ -7,7 +7,7 @@ use tombolo_bodies::region::CertificateBody;
 
 use crate::finding::Finding;
 use crate::format;
-use crate::status::Report;
+use crate::status::RegionReport;
 
 /// The notice of a region before 0.4.0, which reports none.
 const NOTICE_DAYS: f64 = 60.0;
@@ -17,7 +17,7 @@ pub const RENEW: &str =
     "Issue a new one with `tombolo certs issue`; see docs/operating/rotate-certificates.md.";
 
 /// An old report counts too, because an expired certificate may be the reason why no newer one comes.
-pub(super) fn alarms(report: &Report) -> Vec<Finding> {
+pub(super) fn alarms(report: &RegionReport) -> Vec<Finding> {
     let Some(region) = &report.region else { return Vec::new() };
     let security = &region.security;
     let certificate = match (&security.certificates[..], security.certificate_days_left) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::finding::Finding;
 use crate::format;
-use crate::status::{ClusterStatus, Report};
+use crate::status::{ClusterStatus, RegionReport};
 
 /// The age from which an unscheduled backup is overdue: a day, and time for the next one to finish.
 const OVERDUE: Duration = Duration::from_hours(26);
@@ -32,7 +32,7 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
     risks
 }
 
-fn interval_s(report: &Report) -> Option<u64> {
+fn interval_s(report: &RegionReport) -> Option<u64> {
     report.settings.iter().find(|setting| setting.key == "backup.interval_s")?.value.parse().ok()
 }
 

@@ -7,7 +7,7 @@
 use tombolo_bodies::links::LinkBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
-use crate::finding::{Action, Finding, Remedy};
+use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::status::ClusterStatus;
 
 /// The fewest voters of which a majority is left after a loss.
@@ -37,7 +37,7 @@ fn check_table(status: &ClusterStatus, table: &TableBody, voters: usize) -> Opti
     };
     let altering = |risk: Finding, option: &str, value: &str| {
         let command = status.command(&["tables", "alter"]).arg(name).option(option, value);
-        let action = Action::Alter { table: name.clone() };
+        let action = RemedyAction::Alter { table: name.clone() };
         Finding { remedies: vec![Remedy { action, command }], ..risk }
     };
     Some(match &table.strategy {

@@ -23,9 +23,9 @@ pub trait Repository {
 
 /// A repository on this machine. It ignores symbolic links.
 #[derive(Debug)]
-pub struct Directory<'a>(pub &'a Path);
+pub struct LocalRepository<'a>(pub &'a Path);
 
-impl Repository for Directory<'_> {
+impl Repository for LocalRepository<'_> {
     fn folders(&self) -> anyhow::Result<Vec<String>> {
         let failed = || format!("cannot list {}", self.0.display());
         let mut names = Vec::new();

@@ -17,8 +17,8 @@ use tombolo_settings::Settings;
 use tombolo_storage::backup::LastBackups;
 use tombolo_storage::{lower_thread_priority, with_causes};
 
-use super::series::{ScheduledBackup, Series};
-use super::{Bucket, Directory};
+use super::series::{BackupSeries, ScheduledBackup};
+use super::{Bucket, LocalRepository};
 
 /// The pause after a failure. It doubles with each further one.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ const FINISHED: &str = "finished";
 pub(crate) struct Schedule {
     settings: Backup,
     directory: PathBuf,
-    series: Series,
+    series: BackupSeries,
 }
 
 impl Schedule {
@@ -45,7 +45,7 @@ impl Schedule {
         Ok(Self {
             settings: backup.clone(),
             directory: backup.directory.path().map(Path::to_owned).unwrap_or_default(),
-            series: Series::new(cluster.id.as_str(), region.name.as_str()),
+            series: BackupSeries::new(cluster.id.as_str(), region.name.as_str()),
         })
     }
 
@@ -79,7 +79,8 @@ impl Schedule {
 
     /// Ensures that a recent backup is finished, and returns it.
     async fn round(&self, region: &Region) -> anyhow::Result<ScheduledBackup> {
-        let backups = self.in_background(|it| it.series.sweep(&Directory(&it.directory))).await?;
+        let backups =
+            self.in_background(|it| it.series.sweep(&LocalRepository(&it.directory))).await?;
         let now_ms = region.now_ms();
         let is_recent = |it: &_| !time_left(it, self.settings.interval, now_ms).is_zero();
         let newest = if let Some(recent) = backups.into_iter().rfind(is_recent) {
@@ -107,7 +108,7 @@ impl Schedule {
             return Ok(false);
         }
         // This comes first, so that an outage of the bucket does not fill the disk.
-        self.series.prune(&Directory(&self.directory), folder, *keep)?;
+        self.series.prune(&LocalRepository(&self.directory), folder, *keep)?;
         if let Some(url) = s3_url {
             // Opening it anew picks up rotated credentials.
             let bucket = Bucket::open(url, &self.settings)?;

@@ -12,7 +12,7 @@ use super::Repository;
 const TIME: &str = "00000000T000000Z";
 
 #[derive(Clone, Debug)]
-pub(super) struct Series {
+pub(super) struct BackupSeries {
     prefix: String,
 }
 
@@ -23,7 +23,7 @@ pub(super) struct ScheduledBackup {
     pub(super) folder: String,
 }
 
-impl Series {
+impl BackupSeries {
     pub(super) fn new(cluster: &str, region: &str) -> Self {
         Self { prefix: scheduled_prefix(cluster, region) }
     }
@@ -92,13 +92,13 @@ mod tests {
 
     #[test]
     fn a_series_owns_only_the_names_that_it_gives() {
-        let series = Series::new("shop", "us");
+        let series = BackupSeries::new("shop", "us");
         let own = series.folder_at(86_401_999);
         assert_eq!(own, "scheduled.shop.us.19700102T000001Z");
         assert!(series.owns(&own));
         for other in [
-            Series::new("shop", "us-east").folder_at(0),
-            Series::new("test", "us").folder_at(0),
+            BackupSeries::new("shop", "us-east").folder_at(0),
+            BackupSeries::new("test", "us").folder_at(0),
             format!("{own}.kept"),
             "monday".to_owned(),
         ] {

@@ -18,17 +18,17 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A handle on a stream's queue. The thread lives as long as the process.
 #[derive(Debug)]
-pub(super) struct Outlet(Arc<Shared>);
+pub(super) struct Outlet(Arc<OutletState>);
 
 #[derive(Debug)]
-struct Shared {
-    queue: Mutex<Queue>,
+struct OutletState {
+    queue: Mutex<LineQueue>,
     changed: Condvar,
     dropped: &'static AtomicU64,
 }
 
 #[derive(Debug, Default)]
-struct Queue {
+struct LineQueue {
     lines: VecDeque<Vec<u8>>,
     bytes: usize,
     /// The start of the write that is under way.
@@ -45,7 +45,8 @@ impl Outlet {
         dropped: &'static AtomicU64,
         on_recovery: fn(u64),
     ) -> io::Result<Self> {
-        let shared = Arc::new(Shared { queue: Mutex::default(), changed: Condvar::new(), dropped });
+        let shared =
+            Arc::new(OutletState { queue: Mutex::default(), changed: Condvar::new(), dropped });
         let writer = Arc::clone(&shared);
         thread::Builder::new()
             .name("log".to_owned())
@@ -66,19 +67,19 @@ impl Outlet {
 
     /// Waits until all lines are written, unless the reader stalls.
     pub(super) fn flush(&self) {
-        let is_busy = |queue: &mut Queue| {
+        let is_busy = |queue: &mut LineQueue| {
             (queue.writing_since.is_some() || !queue.lines.is_empty()) && !queue.is_stalled()
         };
         drop(self.0.changed.wait_timeout_while(self.0.queue(), STALL_TIMEOUT, is_busy));
     }
 }
 
-impl Shared {
-    fn queue(&self) -> MutexGuard<'_, Queue> {
+impl OutletState {
+    fn queue(&self) -> MutexGuard<'_, LineQueue> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn count_dropped(&self, queue: &mut Queue) {
+    fn count_dropped(&self, queue: &mut LineQueue) {
         queue.unreported += 1;
         self.dropped.fetch_add(1, Ordering::Relaxed);
     }
@@ -119,7 +120,7 @@ impl Shared {
     }
 }
 
-impl Queue {
+impl LineQueue {
     fn is_stalled(&self) -> bool {
         self.writing_since.is_some_and(|since| since.elapsed() >= STALL_TIMEOUT)
     }

@@ -49,7 +49,7 @@ struct Roles {
 }
 
 /// The reason why a node stopped holding the lease without a fault.
-enum Ended {
+enum LeaseEnd {
     Lease,
     Signal,
 }
@@ -121,8 +121,8 @@ impl Roles {
             match started {
                 Ok(region) => {
                     match self.hold(region.with_text(Arc::new(Yrs)), &lease, signals).await? {
-                        Ended::Lease => {}
-                        Ended::Signal => return Ok(()),
+                        LeaseEnd::Lease => {}
+                        LeaseEnd::Signal => return Ok(()),
                     }
                 }
                 Err(error) if self.may_pass(&error) => {
@@ -173,7 +173,7 @@ impl Roles {
         region: Region,
         lease: &Lease,
         signals: &mut Signals,
-    ) -> anyhow::Result<Ended> {
+    ) -> anyhow::Result<LeaseEnd> {
         let (mounts, service) = mounts(&region, self.pages.clone());
         let served = self.servers.serve(region.clone(), mounts, service);
         self.servers.set_starting(false);
@@ -198,7 +198,7 @@ impl Roles {
             timeout(FAILED_STOP_TIMEOUT, served.stop())
                 .await
                 .context("the database did not respond during the stop")?;
-            return Ok(Ended::Signal);
+            return Ok(LeaseEnd::Signal);
         };
         drop(served);
         let Err(cause) = lease.check() else {
@@ -211,8 +211,8 @@ impl Roles {
         };
         tracing::warn!(%cause, "this node no longer holds the lease");
         tokio::select! {
-            () = region.stop() => Ok(Ended::Lease),
-            () = signals.next() => Ok(Ended::Signal),
+            () = region.stop() => Ok(LeaseEnd::Lease),
+            () = signals.next() => Ok(LeaseEnd::Signal),
         }
     }
 

@@ -13,7 +13,7 @@ pub(crate) struct Backup {
 
 /// List the backups in a directory or in S3-compatible storage, oldest first.
 #[derive(Debug, Args)]
-pub(crate) struct Backups {
+pub(crate) struct BackupsArgs {
     /// The folder that holds the backups: a directory on this machine, or `s3://BUCKET/PREFIX`.
     #[arg(value_name = "DIR|URL")]
     pub(crate) location: PathBuf,

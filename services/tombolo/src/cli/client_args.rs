@@ -43,11 +43,11 @@ pub(crate) struct ClientArgs {
         long,
         global = true,
         value_enum,
-        default_value_t = Format::Table,
+        default_value_t = OutputFormat::Table,
         value_name = "FORMAT",
         help_heading = HEADING
     )]
-    pub(crate) output: Format,
+    pub(crate) output: OutputFormat,
 }
 
 const HEADING: &str = "Client options";
@@ -99,7 +99,7 @@ fn without_token<'a>(mut arguments: &'a [OsString], token: &str) -> Vec<&'a OsSt
 
 /// The output format of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Format {
+pub(crate) enum OutputFormat {
     /// Aligned text.
     Table,
     /// JSON, for scripts.

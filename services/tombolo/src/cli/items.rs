@@ -83,7 +83,7 @@ fn encoding(name: &str) -> Result<&'static Encoding, String> {
 
 /// The item to change, and the operations.
 #[derive(Debug, Args)]
-pub(crate) struct Patch {
+pub(crate) struct PatchArgs {
     /// The table's name.
     pub(crate) table: String,
     /// The item's key.
@@ -126,9 +126,9 @@ pub(crate) struct Transact {
 
 /// The items to list, and their order.
 #[derive(Debug, Args)]
-pub(crate) struct Scan {
+pub(crate) struct ScanArgs {
     #[command(flatten)]
-    pub(crate) items: Selection,
+    pub(crate) items: RangeArgs,
     /// List the items in descending order.
     #[arg(long)]
     pub(crate) reverse: bool,
@@ -146,7 +146,7 @@ pub(crate) struct Scan {
 
 /// A range of a table's items.
 #[derive(Debug, Args)]
-pub(crate) struct Selection {
+pub(crate) struct RangeArgs {
     /// The table's name.
     pub(crate) table: String,
     /// Include only keys with this prefix.
@@ -169,7 +169,7 @@ pub(crate) struct Selection {
 #[derive(Debug, Args)]
 pub(crate) struct Export {
     #[command(flatten)]
-    pub(crate) items: Selection,
+    pub(crate) items: RangeArgs,
     /// The file format.
     #[arg(long, value_enum, default_value_t = FileFormat::Json, value_name = "FORMAT")]
     pub(crate) format: FileFormat,

@@ -124,7 +124,7 @@ pub(crate) enum ConflictsSubcommand {
 /// Polls each region's status and links once per interval, and redraws the screen. If standard output is not
 /// a terminal, each result is appended.
 #[derive(Debug, Args)]
-pub(crate) struct Watch {
+pub(crate) struct WatchArgs {
     /// The admin listeners of the regions. Defaults to --admin-url.
     #[arg(value_name = "URL")]
     pub(crate) urls: Vec<Address>,

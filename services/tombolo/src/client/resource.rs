@@ -7,12 +7,12 @@ use core::fmt::Write as _;
 
 /// An encoded path and query.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Resource {
+pub(crate) struct RestTarget {
     path: String,
     query: String,
 }
 
-impl Resource {
+impl RestTarget {
     /// Starts from `path`, which must need no escaping.
     pub(crate) fn at(path: &str) -> Self {
         Self { path: path.to_owned(), query: String::new() }
@@ -89,7 +89,7 @@ mod tests {
             ("é", "/v1/tables/t/items/%C3%A9"),
             ("v1.2", "/v1/tables/t/items/v1.2"),
         ] {
-            assert_eq!(Resource::item("t", key).target(), target);
+            assert_eq!(RestTarget::item("t", key).target(), target);
         }
     }
 
@@ -102,15 +102,15 @@ mod tests {
             ("a\\b;c\n", "/v1/tables/t/item?key=a%5Cb%3Bc%0A"),
             ("", "/v1/tables/t/item?key="),
         ] {
-            assert_eq!(Resource::item("t", key).target(), target);
+            assert_eq!(RestTarget::item("t", key).target(), target);
         }
     }
 
     #[test]
     fn parameters_follow_in_their_order() {
         let parameters = [("w", "2".to_owned()), ("x", "a&b".to_owned())];
-        let resource = Resource::item("t", "a/b").with_all(&parameters);
+        let resource = RestTarget::item("t", "a/b").with_all(&parameters);
         assert_eq!(resource.target(), "/v1/tables/t/item?key=a%2Fb&w=2&x=a%26b");
-        assert_eq!(Resource::at("/v1/tables").segment("a/b").target(), "/v1/tables/a%2Fb");
+        assert_eq!(RestTarget::at("/v1/tables").segment("a/b").target(), "/v1/tables/a%2Fb");
     }
 }

@@ -5,8 +5,8 @@ use tombolo_server::logging::print_note;
 
 use super::CommandContext;
 use super::pages::Paginator;
-use crate::cli::{AuditArgs, Format};
-use crate::client::Resource;
+use crate::cli::{AuditArgs, OutputFormat};
+use crate::client::RestTarget;
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -15,13 +15,13 @@ const PAGE_ITEMS: u64 = 1_000;
 
 /// Prints entries as they arrive; with `-o json`, one per line.
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &AuditArgs) -> Result<(), CliError> {
-    let all = Resource::at("/v1/audit");
+    let all = RestTarget::at("/v1/audit");
     let all = arguments.region.iter().fold(all, |all, region| all.with("region", region.as_str()));
     let mut grid = Grid::new(["AT", "REGION", "WHO", "OUTCOME", "ACTION", "TARGET"]);
     let mut pages = Paginator::new(all, PAGE_ITEMS, Some(arguments.limit));
     while let Some(page) = pages.next_page(&cx.client, &cx.options.admin())? {
         for entry in page {
-            if cx.printer.format == Format::Json {
+            if cx.printer.format == OutputFormat::Json {
                 cx.printer.line(entry.get())?;
                 continue;
             }
@@ -33,7 +33,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &AuditArgs) -> Result<
                 serde_json::from_str(entry.get()).map_err(invalid)?;
             grid.row([at, region, who, outcome, action, target].map(|cell| plain(&cell)));
         }
-        if cx.printer.format == Format::Table {
+        if cx.printer.format == OutputFormat::Table {
             cx.printer.grid(&mut grid)?;
         }
     }

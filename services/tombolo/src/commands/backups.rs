@@ -16,10 +16,10 @@ use tombolo_settings::Settings;
 use tombolo_storage::Identity;
 use tombolo_storage::backup::BackupManifest;
 
-use self::table::Target;
+use self::table::TargetTable;
 use super::CommandContext;
-use crate::cli::{Backup, Backups, Format, Restore};
-use crate::client::{Resource, RestCall};
+use crate::cli::{Backup, BackupsArgs, OutputFormat, Restore};
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain, with_spinner};
 
@@ -27,9 +27,9 @@ pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
     let admin = cx.options.admin();
     let body = json!({"path": arguments.path}).to_string();
     let call =
-        RestCall::new("POST", &admin, Resource::at("/v1/backups")).json(body).without_timeout();
+        RestCall::new("POST", &admin, RestTarget::at("/v1/backups")).json(body).without_timeout();
     let reply = cx.client.send(call)?;
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let BackupBody { path, items, bytes, taken_at, duration_ms, .. } = reply.read()?;
@@ -40,7 +40,7 @@ pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
     Ok(cx.printer.grid(&mut grid)?)
 }
 
-pub(super) fn list(cx: &mut CommandContext<'_>, arguments: &Backups) -> Result<(), CliError> {
+pub(super) fn list(cx: &mut CommandContext<'_>, arguments: &BackupsArgs) -> Result<(), CliError> {
     let settings = load_settings(arguments.config.as_deref())?;
     let mut grid = Grid::new(["TAKEN AT", "CLUSTER", "REGION", "ITEMS", "BYTES", "PATH"]);
     let mut objects = Vec::new();
@@ -64,8 +64,8 @@ pub(super) fn list(cx: &mut CommandContext<'_>, arguments: &Backups) -> Result<(
         ]);
     }
     match cx.printer.format {
-        Format::Json => Ok(cx.printer.line(&json!({"backups": objects}).to_string())?),
-        Format::Table => Ok(cx.printer.grid(&mut grid)?),
+        OutputFormat::Json => Ok(cx.printer.line(&json!({"backups": objects}).to_string())?),
+        OutputFormat::Table => Ok(cx.printer.grid(&mut grid)?),
     }
 }
 
@@ -73,7 +73,8 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
     let Restore { from, to, config, foreign, table, new_name, .. } = arguments;
     let settings = load_settings(config.as_deref())?;
     let settings = settings.as_ref();
-    let target = new_name.as_ref().map(|name| Target::check(cx, name, arguments)).transpose()?;
+    let target =
+        new_name.as_ref().map(|name| TargetTable::check(cx, name, arguments)).transpose()?;
     let from = if arguments.latest { latest(arguments, settings)? } else { from.clone() };
     let download = source::download(&from, settings)?;
     let local = download.as_ref().map_or(&*from, TempDir::path);
@@ -145,7 +146,7 @@ fn print_restored(
 ) -> Result<(), CliError> {
     let replica = identity.replica;
     let taken_at = tombolo_api::rfc3339(manifest.taken_at_ms);
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         let seqs = manifest.vector.iter().map(|(replica, seq)| (replica.to_string(), json!(seq)));
         let line = json!({
             member: to.display().to_string(),

@@ -7,7 +7,7 @@ use tombolo_server::logging::print_note;
 use tombolo_tls::{Authority, IssuedFiles, Validity};
 
 use super::CommandContext;
-use crate::cli::{CertsArgs, CertsSubcommand, Format};
+use crate::cli::{CertsArgs, CertsSubcommand, OutputFormat};
 use crate::failure::CliError;
 
 pub(super) fn run(
@@ -21,7 +21,7 @@ pub(super) fn run(
     match action {
         CertsSubcommand::Init { cluster, days } => {
             Authority::create(&directory, cluster, Validity::days(*days))?;
-            if cx.printer.format == Format::Json {
+            if cx.printer.format == OutputFormat::Json {
                 return Ok(cx.printer.line(
                     &json!({"ca_file": text(&own.certificate), "key_file": text(&own.key)})
                         .to_string(),
@@ -49,7 +49,7 @@ pub(super) fn run(
                 authority.issue(*region, hosts, Validity::days(*days))?;
             let [ca, certificate, key] =
                 [&own.certificate, &certificate, &key].map(|path| text(path));
-            if cx.printer.format == Format::Json {
+            if cx.printer.format == OutputFormat::Json {
                 return Ok(cx.printer.line(
                     &json!({"ca_file": ca, "cert_file": certificate, "key_file": key}).to_string(),
                 )?);

@@ -12,8 +12,8 @@ use tombolo_bodies::items::{ChangeBody, ChangesBody};
 
 use super::CommandContext;
 use super::item_row::{self, TYPE, ValueLength};
-use crate::cli::{Changes, Format};
-use crate::client::{ProblemReply, Resource, RestCall, RestReply};
+use crate::cli::{Changes, OutputFormat};
+use crate::client::{ProblemReply, RestCall, RestReply, RestTarget};
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
@@ -35,12 +35,12 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Changes) -> Result<()
         remaining = remaining.saturating_sub(changes.len() as u64);
         for entry in changes.into_iter().map(RawValue::get) {
             match cx.printer.format {
-                Format::Json => cx.printer.line(entry)?,
-                Format::Table => grid.row(row(&reply, entry)?),
+                OutputFormat::Json => cx.printer.line(entry)?,
+                OutputFormat::Table => grid.row(row(&reply, entry)?),
             }
         }
         let is_last = remaining == 0 || !(more || arguments.follow);
-        if cx.printer.format == Format::Table {
+        if cx.printer.format == OutputFormat::Table {
             cx.printer.grid(&mut grid)?;
             if is_last {
                 cx.printer.line(&format!("continue with --since {}", plain(&next)))?;
@@ -59,10 +59,10 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Changes) -> Result<()
     }
 }
 
-fn resource(arguments: &Changes, since: Option<&str>, remaining: u64) -> Resource {
+fn resource(arguments: &Changes, since: Option<&str>, remaining: u64) -> RestTarget {
     let (table, prefix) = (arguments.table.as_deref(), arguments.prefix.as_deref());
     let mut page =
-        Resource::at("/v1/changes").with("limit", &remaining.min(PAGE_ENTRIES).to_string());
+        RestTarget::at("/v1/changes").with("limit", &remaining.min(PAGE_ENTRIES).to_string());
     for (name, value) in [("table", table), ("prefix", prefix), ("since", since)] {
         page = value.iter().fold(page, |page, value| page.with(name, value));
     }
@@ -70,7 +70,7 @@ fn resource(arguments: &Changes, since: Option<&str>, remaining: u64) -> Resourc
 }
 
 /// Repeats a request until it succeeds or is refused for good. Reports the first failure.
-fn wait_for(cx: &CommandContext<'_>, page: &Resource) -> Result<RestReply, CliError> {
+fn wait_for(cx: &CommandContext<'_>, page: &RestTarget) -> Result<RestReply, CliError> {
     let mut is_reported = false;
     loop {
         let failure = match cx.client.send(RestCall::new("GET", &cx.options.url, page.clone())) {

@@ -5,8 +5,8 @@ use tombolo_bodies::conflicts::{ConflictBody, ConflictSideBody};
 
 use super::CommandContext;
 use super::pages::Paginator;
-use crate::cli::{ConflictsArgs, ConflictsSubcommand, Format};
-use crate::client::{Resource, RestCall};
+use crate::cli::{ConflictsArgs, ConflictsSubcommand, OutputFormat};
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
 
@@ -43,9 +43,9 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ConflictsArgs) -> Res
         Some(ConflictsSubcommand::Undo { id }) => (id, "undo"),
         Some(ConflictsSubcommand::Dismiss { id }) => (id, "dismiss"),
     };
-    let resource = Resource::at("/v1/conflicts").segment(id).segment(verb);
+    let resource = RestTarget::at("/v1/conflicts").segment(id).segment(verb);
     let reply = cx.client.send(RestCall::new("POST", &cx.options.url, resource).json(""))?;
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let mut grid = grid();
@@ -55,7 +55,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ConflictsArgs) -> Res
 
 /// Prints conflicts as they arrive; with `-o json`, one per line.
 fn list(cx: &mut CommandContext<'_>, arguments: &ConflictsArgs) -> Result<(), CliError> {
-    let mut all = Resource::at("/v1/conflicts");
+    let mut all = RestTarget::at("/v1/conflicts");
     let ConflictsArgs { table, key, state, .. } = arguments;
     for (name, only) in [("table", table), ("key", key), ("state", state)] {
         all = only.iter().fold(all, |all, only| all.with(name, only));
@@ -65,11 +65,11 @@ fn list(cx: &mut CommandContext<'_>, arguments: &ConflictsArgs) -> Result<(), Cl
     while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
         for conflict in page {
             match cx.printer.format {
-                Format::Json => cx.printer.line(conflict.get())?,
-                Format::Table => grid.row(row(&conflict)?),
+                OutputFormat::Json => cx.printer.line(conflict.get())?,
+                OutputFormat::Table => grid.row(row(&conflict)?),
             }
         }
-        if cx.printer.format == Format::Table {
+        if cx.printer.format == OutputFormat::Table {
             cx.printer.grid(&mut grid)?;
         }
         cx.printer.flush()?;

@@ -11,8 +11,8 @@ use tombolo_findings::format::{counted, period};
 use tombolo_findings::{ClusterStatus, Finding, alarms, risks};
 
 use super::CommandContext;
-use crate::cli::{Doctor, Format};
-use crate::client::{Resource, RestCall};
+use crate::cli::{Doctor, OutputFormat};
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::plain;
 
@@ -29,7 +29,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Doctor) -> Result<(),
         (None, None) => examine_running(cx).map_err(with_advice)?,
     };
     findings.sort_by_key(|finding| (finding.severity, finding.check));
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         let findings: Vec<_> = findings.iter().map(to_json).collect();
         cx.printer.line(&json!({"examined": subject, "findings": findings}).to_string())?;
     } else {
@@ -62,7 +62,7 @@ fn to_json(finding: &Finding) -> Value {
 
 fn examine_running(cx: &CommandContext<'_>) -> Result<Examination, CliError> {
     let admin = cx.options.admin();
-    let get = |path| cx.client.send(RestCall::new("GET", &admin, Resource::at(path)));
+    let get = |path| cx.client.send(RestCall::new("GET", &admin, RestTarget::at(path)));
     let admin_url = admin.or_https_if(cx.options.ca.is_some()).to_string();
     let status = ClusterStatus::gathered(get("/v1/cluster")?.read()?, admin_url);
     let tables = match get("/v1/tables") {

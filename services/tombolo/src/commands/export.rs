@@ -15,7 +15,7 @@ use tombolo_files::{Columns, FileItem, ItemExpiry, TextPosition};
 use super::tables;
 use super::{CommandContext, scan};
 use crate::cli::{Export, FileFormat};
-use crate::client::Resource;
+use crate::client::RestTarget;
 use crate::failure::CliError;
 use crate::output::{print_note, progress};
 
@@ -65,7 +65,7 @@ fn for_each_item(
             return Err(CliError::Usage { detail: detail.to_owned() });
         }
     }
-    let mut pages = scan::pages(&arguments.items, Resource::table(table).segment("items"));
+    let mut pages = scan::pages(&arguments.items, RestTarget::table(table).segment("items"));
     while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
         seen += page.len();
         for item in page {

@@ -8,8 +8,8 @@ use serde_json::json;
 use tombolo_bodies::homes::{FailoverBody, HomeBody, StrandedWriteBody};
 
 use super::CommandContext;
-use crate::cli::{Failover, Format};
-use crate::client::{Address, Resource, RestCall};
+use crate::cli::{Failover, OutputFormat};
+use crate::client::{Address, RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
 
@@ -17,7 +17,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
     let Failover { table, from, to, dry_run, unplanned, force, restore } = arguments;
     let admin = cx.options.admin();
     let kind = if *unplanned || *force { "unplanned" } else { "planned" };
-    let home = |table| Resource::table(table).segment("home");
+    let home = |table| RestTarget::table(table).segment("home");
     let call = match (table, to) {
         (Some(table), None) => RestCall::new("GET", &admin, home(table)),
         (Some(table), Some(to)) => {
@@ -27,14 +27,14 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
         (None, _) => {
             let body =
                 json!({"from": from, "to": to, "kind": kind, "dry_run": dry_run, "force": force});
-            RestCall::new("POST", &admin, Resource::at("/v1/failover")).json(body.to_string())
+            RestCall::new("POST", &admin, RestTarget::at("/v1/failover")).json(body.to_string())
         }
     };
     let reply = cx.client.send(call).map_err(|failure| advise(failure, arguments, &admin))?;
     if let Some(change) = restore {
         return restore::run(cx, reply.read()?, change);
     }
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let reigns =

@@ -5,7 +5,7 @@ use tombolo_actors::{LeftOver, recover_fork};
 use tombolo_settings::Settings;
 
 use super::CommandContext;
-use crate::cli::{Format, RecoverFork};
+use crate::cli::{OutputFormat, RecoverFork};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -26,7 +26,7 @@ pub(super) fn recover(
     let recovered =
         recovered.map_err(|error| CliError::Recover { directory, source: Box::new(error) })?;
     let old_directory = recovered.old_directory.display().to_string();
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         let left_over: Vec<_> = recovered.left_over.iter().map(as_json).collect();
         let line = json!({
             "replica": recovered.from.to_string(),

@@ -11,11 +11,11 @@ mod key;
 use serde_json::json;
 use tombolo_resp::Reply;
 
-use self::connection::Connection;
+use self::connection::RespConnection;
 use self::copier::Copier;
-use self::endpoint::Endpoint;
+use self::endpoint::RedisEndpoint;
 use super::CommandContext;
-use crate::cli::{Format, Import};
+use crate::cli::{Import, OutputFormat};
 use crate::failure::CliError;
 use crate::output::print_note;
 
@@ -24,15 +24,16 @@ const DATABASES: u32 = 16;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Import) -> Result<(), CliError> {
     let usage = |detail: &str| Err(CliError::Usage { detail: detail.to_owned() });
-    let from = Endpoint::parse("the source", &arguments.source, arguments.source_ca.as_deref())?;
-    let mut to = Endpoint::parse("--to", &arguments.to, cx.options.ca.as_deref())?;
+    let from =
+        RedisEndpoint::parse("the source", &arguments.source, arguments.source_ca.as_deref())?;
+    let mut to = RedisEndpoint::parse("--to", &arguments.to, cx.options.ca.as_deref())?;
     if to.database.is_some() && from.database.is_none() {
         return usage("--to names a database, so the source must name one too");
     }
     if let Some(token) = cx.options.token.as_ref().filter(|_| to.password.is_empty()) {
         to.password = token.read()?.into_bytes();
     }
-    let (mut source, mut target) = (Connection::open(&from)?, Connection::open(&to)?);
+    let (mut source, mut target) = (RespConnection::open(&from)?, RespConnection::open(&to)?);
     let (info, target_info) = (source.info()?, target.info()?);
     let is_shared = |line: &str| line.starts_with("run_id:") && target_info.contains(line);
     let is_one_server = source.peer == target.peer || info.lines().any(is_shared);
@@ -51,11 +52,11 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Import) -> Result<(),
     let Copier { written, gone, failed, bar, .. } = copier;
     bar.finish_and_clear();
     cx.printer.line(&match cx.printer.format {
-        Format::Json => {
+        OutputFormat::Json => {
             json!({"written": written, "not_written": failed, "gone": gone}).to_string()
         }
-        Format::Table if gone == 0 => format!("{written} written, {failed} not written"),
-        Format::Table => format!(
+        OutputFormat::Table if gone == 0 => format!("{written} written, {failed} not written"),
+        OutputFormat::Table => format!(
             "{written} written, {failed} not written; {gone} expired or were deleted meanwhile"
         ),
     })?;
@@ -70,7 +71,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Import) -> Result<(),
 }
 
 /// Returns the databases that `info` lists, or else those that the source can select.
-fn databases(source: &mut Connection, info: &str) -> Result<Vec<u32>, CliError> {
+fn databases(source: &mut RespConnection, info: &str) -> Result<Vec<u32>, CliError> {
     let number = |line: &str| line.strip_prefix("db")?.split_once(':')?.0.parse().ok();
     let listed: Vec<u32> = info.lines().filter_map(number).collect();
     if !listed.is_empty() {

@@ -17,9 +17,9 @@ use tombolo_settings::Settings;
 use tombolo_tls::{Authority, IssuedFiles, Validity};
 
 pub(crate) use self::placement::Placement;
-use self::plan::Plan;
+use self::plan::ClusterPlan;
 use super::CommandContext;
-use crate::cli::{Format, Init};
+use crate::cli::{Init, OutputFormat};
 use crate::failure::CliError;
 use crate::output::{Grid, quoted};
 
@@ -34,7 +34,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Init) -> Result<(), C
     let given = arguments.regions.iter().chain(&arguments.witnesses).cloned();
     let placed = Placement::arrange(given).map_err(|error| usage(error.to_string()))?;
     let dir = &arguments.dir;
-    let plan = Plan::new(arguments, placed).map_err(cannot_write(dir))?;
+    let plan = ClusterPlan::new(arguments, placed).map_err(cannot_write(dir))?;
     check(&plan)?;
     let folders = || plan.placed.iter().map(|it| it.name.as_str()).chain([ADMIN]);
     if let Some(path) = folders().map(|it| dir.join(it)).find(|it| it.symlink_metadata().is_ok()) {
@@ -58,7 +58,7 @@ fn cannot_write(path: &Path) -> impl Fn(io::Error) -> CliError {
 }
 
 /// Checks that every region would start.
-fn check(plan: &Plan<'_>) -> Result<(), CliError> {
+fn check(plan: &ClusterPlan<'_>) -> Result<(), CliError> {
     for own in &plan.placed {
         let name = own.name.as_str();
         if name == ADMIN {
@@ -76,7 +76,7 @@ fn check(plan: &Plan<'_>) -> Result<(), CliError> {
     Ok(())
 }
 
-fn write(plan: &Plan<'_>, staging: &Path) -> Result<(), CliError> {
+fn write(plan: &ClusterPlan<'_>, staging: &Path) -> Result<(), CliError> {
     let admin = staging.join(ADMIN);
     let failed = cannot_write(&plan.arguments.dir);
     write_admin(plan, &admin).map_err(&failed)?;
@@ -91,7 +91,7 @@ fn write(plan: &Plan<'_>, staging: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
-fn write_admin(plan: &Plan<'_>, folder: &Path) -> io::Result<()> {
+fn write_admin(plan: &ClusterPlan<'_>, folder: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(folder)?;
     write_secret(&folder.join(TOKEN), &format!("{}\n", plan.token.reveal()))?;
     let destination = path::absolute(plan.arguments.dir.join(ADMIN))?;
@@ -123,7 +123,7 @@ fn url(region: &Placement, listener: Listener) -> String {
     format!("https://{}", region.address(listener))
 }
 
-fn print(cx: &mut CommandContext<'_>, plan: &Plan<'_>) -> io::Result<()> {
+fn print(cx: &mut CommandContext<'_>, plan: &ClusterPlan<'_>) -> io::Result<()> {
     let dir = plan.arguments.dir.strip_prefix(".").unwrap_or(&plan.arguments.dir);
     let admin = dir.join(ADMIN);
     let mut grid = Grid::new(["REGION", "FOLDER", "API", "CONSOLE"]);
@@ -138,7 +138,7 @@ fn print(cx: &mut CommandContext<'_>, plan: &Plan<'_>) -> io::Result<()> {
         let [api, console] = [api, console].map(|it| it.unwrap_or("-".to_owned()));
         grid.row([name, quoted(&folder), api, console]);
     }
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         let ca = Authority::files(&admin).certificate;
         let token = admin.join(TOKEN);
         let [ca, token] = [&ca, &token].map(|path| path.to_string_lossy());

@@ -6,17 +6,17 @@ use tombolo_bodies::items::WrittenBody;
 use super::item_row::{self, EXPIRES_AT, ValueLength};
 use super::value::{self, ValueKind};
 use super::{CommandContext, load};
-use crate::cli::{Delete, Format, Get, Patch, Put, TimeToLive};
-use crate::client::{Resource, RestCall};
+use crate::cli::{Delete, Get, OutputFormat, PatchArgs, Put, TimeToLive};
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::plain;
 
 pub(super) fn get(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), CliError> {
     let [key] = &arguments.keys[..] else { return get_several(cx, arguments) };
-    let resource = Resource::item(&arguments.table, key);
+    let resource = RestTarget::item(&arguments.table, key);
     let resource = resource.with_all(&arguments.reading.parameters());
     let reply = cx.client.send(RestCall::new("GET", &cx.options.url, resource))?;
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let mut grid = item_row::items();
@@ -35,13 +35,13 @@ fn get_several(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), CliEr
     for (key, item) in keys.iter().zip(reply.items(keys.len())?) {
         match (item.get(), cx.printer.format) {
             ("null", _) => missing.push(key.clone()),
-            (item, Format::Json) => cx.printer.line(item)?,
-            (item, Format::Table) => {
+            (item, OutputFormat::Json) => cx.printer.line(item)?,
+            (item, OutputFormat::Table) => {
                 grid.row(item_row::row(reply.parse(item)?, ValueLength::Whole));
             }
         }
     }
-    if cx.printer.format == Format::Table {
+    if cx.printer.format == OutputFormat::Table {
         cx.printer.grid(&mut grid)?;
     }
     if missing.is_empty() {
@@ -61,11 +61,12 @@ pub(super) fn put(cx: &mut CommandContext<'_>, arguments: &Put) -> Result<(), Cl
     };
     let value =
         value::read(value, if arguments.string { ValueKind::Text } else { ValueKind::Json })?;
-    let resource = Resource::item(&arguments.table, key).with_all(&arguments.writing.parameters());
+    let resource =
+        RestTarget::item(&arguments.table, key).with_all(&arguments.writing.parameters());
     let resource = resource.with_all(arguments.ttl.map(TimeToLive::parameter).as_slice());
     let call = RestCall::new("PUT", &cx.options.url, resource).headers(arguments.writing.headers());
     let reply = cx.client.send(call.json(value))?;
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let WrittenBody { key, version, expires_at } = reply.read()?;
@@ -74,16 +75,16 @@ pub(super) fn put(cx: &mut CommandContext<'_>, arguments: &Put) -> Result<(), Cl
     Ok(cx.printer.line(&format!("{} {done}{expiry}, version {}", plain(&key), plain(&version)))?)
 }
 
-pub(super) fn patch(cx: &mut CommandContext<'_>, arguments: &Patch) -> Result<(), CliError> {
-    let Patch { table, key, operations, merge, ttl, writing } = arguments;
-    let resource = Resource::item(table, key).with_all(&writing.parameters());
+pub(super) fn patch(cx: &mut CommandContext<'_>, arguments: &PatchArgs) -> Result<(), CliError> {
+    let PatchArgs { table, key, operations, merge, ttl, writing } = arguments;
+    let resource = RestTarget::item(table, key).with_all(&writing.parameters());
     let resource = resource.with_all(ttl.map(TimeToLive::parameter).as_slice());
     let media = if *merge { "application/merge-patch+json" } else { "application/json" };
     let call = RestCall::new("PATCH", &cx.options.url, resource)
         .headers(writing.headers())
         .body(media, value::read(operations, ValueKind::Structure)?);
     let reply = cx.client.send(call)?;
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     // The response to a patch omits the time and the region.
@@ -95,12 +96,12 @@ pub(super) fn patch(cx: &mut CommandContext<'_>, arguments: &Patch) -> Result<()
 
 pub(super) fn delete(cx: &mut CommandContext<'_>, arguments: &Delete) -> Result<(), CliError> {
     let Delete { table, key, writing } = arguments;
-    let resource = Resource::item(table, key).with_all(&writing.parameters());
+    let resource = RestTarget::item(table, key).with_all(&writing.parameters());
     let call = RestCall::new("DELETE", &cx.options.url, resource).headers(writing.headers());
     cx.client.send(call)?;
     let line = match cx.printer.format {
-        Format::Json => json!({"key": key, "deleted": true}).to_string(),
-        Format::Table => format!("{} deleted", plain(key)),
+        OutputFormat::Json => json!({"key": key, "deleted": true}).to_string(),
+        OutputFormat::Table => format!("{} deleted", plain(key)),
     };
     Ok(cx.printer.line(&line)?)
 }

@@ -3,8 +3,8 @@
 use tombolo_bodies::links::{BreakerBody, BreakerTransitionBody, LinkBody, LinksBody};
 
 use super::CommandContext;
-use crate::cli::{Format, LinksArgs, LinksSubcommand};
-use crate::client::{Address, CliClient, Resource, RestCall, RestReply};
+use crate::cli::{LinksArgs, LinksSubcommand, OutputFormat};
+use crate::client::{Address, CliClient, RestCall, RestReply, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -51,7 +51,7 @@ fn clocks(link: &LinkBody) -> Option<String> {
 }
 
 pub(super) fn fetch(client: &CliClient, admin: &Address) -> Result<RestReply, CliError> {
-    client.send(RestCall::new("GET", admin, Resource::at("/v1/links")))
+    client.send(RestCall::new("GET", admin, RestTarget::at("/v1/links")))
 }
 
 pub(super) fn read(reply: &RestReply) -> Result<Vec<LinkBody>, CliError> {
@@ -61,7 +61,7 @@ pub(super) fn read(reply: &RestReply) -> Result<Vec<LinkBody>, CliError> {
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &LinksArgs) -> Result<(), CliError> {
     let admin = cx.options.admin();
     let act = |peer: &str, action| {
-        let resource = Resource::at("/v1/links").segment(peer).segment(action);
+        let resource = RestTarget::at("/v1/links").segment(peer).segment(action);
         cx.client.send(RestCall::new("POST", &admin, resource).json(""))
     };
     let (reply, is_list) = match arguments.action.as_ref().unwrap_or(&LinksSubcommand::List) {
@@ -72,7 +72,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &LinksArgs) -> Result<
         LinksSubcommand::Resume { peer } => (act(peer, "resume")?, false),
         LinksSubcommand::Resync { peer } => (act(peer, "resync")?, false),
     };
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let links = if is_list { read(&reply)? } else { vec![reply.read()?] };

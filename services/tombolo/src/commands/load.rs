@@ -23,7 +23,7 @@ use tombolo_files::{ItemFile, SeenKeys};
 use self::batch::BatchWriter;
 use self::lanes::Lanes;
 use self::progress::LoadProgress;
-use self::writer::{WriteMode, Writer};
+use self::writer::{ItemWriter, WriteMode};
 use super::CommandContext;
 use super::tables;
 use crate::cli::Put;
@@ -51,7 +51,7 @@ pub(super) fn run(
     let progress = LoadProgress::new(source.bar());
     let jobs = if cx.options.session.is_some() { 1 } else { JOBS };
     let single =
-        Writer { client: &cx.client, url: &cx.options.url, arguments, mode, has_default_ttl };
+        ItemWriter { client: &cx.client, url: &cx.options.url, arguments, mode, has_default_ttl };
     let writer = BatchWriter::new(single, &progress);
     let read = thread::scope(|scope| {
         let mut lanes = Lanes::new((0..jobs).map(|_| {

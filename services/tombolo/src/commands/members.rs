@@ -7,8 +7,8 @@ use tombolo_bodies::members::{
 };
 
 use super::CommandContext;
-use crate::cli::{Format, MembersArgs, MembersSubcommand};
-use crate::client::{Address, Resource, RestCall};
+use crate::cli::{MembersArgs, MembersSubcommand, OutputFormat};
+use crate::client::{Address, RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain, print_note};
 
@@ -76,7 +76,7 @@ fn is_responsive(
     admin: &Address,
     region: &str,
 ) -> Result<bool, CliError> {
-    let reply = cx.client.send(RestCall::new("GET", admin, Resource::at("/v1/links")))?;
+    let reply = cx.client.send(RestCall::new("GET", admin, RestTarget::at("/v1/links")))?;
     let LinksBody { links } = reply.read()?;
     let is_cut = |link: &LinkBody| {
         link.state == "paused" || link.last_heard_ms.is_some_and(|ago_ms| ago_ms > SILENCE_MS)
@@ -92,8 +92,8 @@ fn warn(warnings: &[String]) {
 }
 
 fn promote(cx: &mut CommandContext<'_>, admin: &Address) -> Result<(), CliError> {
-    let reply = cx.client.send(RestCall::new("POST", admin, Resource::at("/v1/promotion")))?;
-    if cx.printer.format == Format::Json {
+    let reply = cx.client.send(RestCall::new("POST", admin, RestTarget::at("/v1/promotion")))?;
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let PromotionBody { without, agreement } = reply.read()?;
@@ -107,14 +107,14 @@ fn promote(cx: &mut CommandContext<'_>, admin: &Address) -> Result<(), CliError>
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Result<(), CliError> {
     let admin = cx.options.admin();
-    let all = Resource::at("/v1/members");
+    let all = RestTarget::at("/v1/members");
     match arguments.action.as_ref().unwrap_or(&MembersSubcommand::List) {
         MembersSubcommand::List => {
             let reply = cx.client.send(RestCall::new("GET", &admin, all))?;
             let MembersBody { orderer, members, removed, agreement, warnings, .. } =
                 reply.read()?;
             warn(&warnings);
-            if cx.printer.format == Format::Json {
+            if cx.printer.format == OutputFormat::Json {
                 return Ok(cx.printer.line(&reply.body)?);
             }
             let (orderer, witnesses) = if agreement.begun {
@@ -137,8 +137,10 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             let reply = cx.client.send(RestCall::new("POST", &admin, all).json(body))?;
             warn(&reply.read::<MemberBody>()?.warnings);
             match cx.printer.format {
-                Format::Json => Ok(cx.printer.line(&reply.body)?),
-                Format::Table => Ok(cx.printer.line(&format!("{} is a member", plain(region)))?),
+                OutputFormat::Json => Ok(cx.printer.line(&reply.body)?),
+                OutputFormat::Table => {
+                    Ok(cx.printer.line(&format!("{} is a member", plain(region)))?)
+                }
             }
         }
         MembersSubcommand::Remove { region, lost } => {
@@ -148,7 +150,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             }
             let is_heard = *lost || is_responsive(cx, &admin, region)?;
             cx.client.send(RestCall::new("DELETE", &admin, member))?;
-            let list = cx.client.send(RestCall::new("GET", &admin, Resource::at("/v1/members")))?;
+            let list =
+                cx.client.send(RestCall::new("GET", &admin, RestTarget::at("/v1/members")))?;
             warn(&list.read::<MembersBody>()?.warnings);
             if !is_heard {
                 let warning = "is unreachable, so its unreplicated writes remain only in its data \
@@ -156,11 +159,11 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
                 print_note(&format!("{} {warning}", plain(region)));
             }
             match cx.printer.format {
-                Format::Json => {
+                OutputFormat::Json => {
                     let removed = json!({"region": region, "removed": true}).to_string();
                     Ok(cx.printer.line(&removed)?)
                 }
-                Format::Table => {
+                OutputFormat::Table => {
                     cx.printer.line(&format!("{} is removed", plain(region)))?;
                     Ok(cx.printer.line(BEFORE_DELETION)?)
                 }

@@ -5,21 +5,21 @@ use std::collections::BTreeSet;
 use serde_json::value::RawValue;
 use tombolo_bodies::items::PageBody;
 
-use crate::client::{Address, CliClient, Resource, RestCall};
+use crate::client::{Address, CliClient, RestCall, RestTarget};
 use crate::failure::CliError;
 
 #[derive(Debug)]
 pub(super) struct Paginator {
-    resource: Resource,
+    resource: RestTarget,
     page_items: u64,
     remaining: u64,
-    next: Next,
+    next: NextPage,
     /// The regions whose entries were missing from a page.
     pub(super) unreachable: BTreeSet<String>,
 }
 
 #[derive(Debug)]
-enum Next {
+enum NextPage {
     First,
     At(String),
     End,
@@ -28,12 +28,12 @@ enum Next {
 impl Paginator {
     /// Reads at most `limit` items of `resource`, `page_items` per request. The region refuses a limit of
     /// zero.
-    pub(super) fn new(resource: Resource, page_items: u64, limit: Option<u64>) -> Self {
+    pub(super) fn new(resource: RestTarget, page_items: u64, limit: Option<u64>) -> Self {
         Self {
             resource,
             page_items,
             remaining: limit.unwrap_or(u64::MAX),
-            next: Next::First,
+            next: NextPage::First,
             unreachable: BTreeSet::new(),
         }
     }
@@ -47,17 +47,17 @@ impl Paginator {
         let limit = self.remaining.min(self.page_items).to_string();
         let resource = self.resource.clone().with("limit", &limit);
         let resource = match &self.next {
-            Next::First => resource,
-            Next::At(cursor) => resource.with("cursor", cursor),
-            Next::End => return Ok(None),
+            NextPage::First => resource,
+            NextPage::At(cursor) => resource.with("cursor", cursor),
+            NextPage::End => return Ok(None),
         };
         let page: PageBody<_> = client.send(RestCall::new("GET", url, resource))?.read()?;
         self.unreachable.extend(page.unreachable);
         let items = u64::try_from(page.items.len()).unwrap_or(u64::MAX);
         self.remaining = self.remaining.saturating_sub(items);
         self.next = match page.next {
-            Some(cursor) if self.remaining > 0 => Next::At(cursor),
-            _ => Next::End,
+            Some(cursor) if self.remaining > 0 => NextPage::At(cursor),
+            _ => NextPage::End,
         };
         Ok(Some(page.items))
     }

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use tombolo_bodies::region::RegionBody;
 
 use super::CommandContext;
-use crate::cli::{Format, RegionsArgs};
-use crate::client::{Address, CliClient, Resource, RestCall, RestReply};
+use crate::cli::{OutputFormat, RegionsArgs};
+use crate::client::{Address, CliClient, RestCall, RestReply, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -31,7 +31,7 @@ pub(super) fn row(region: &RegionBody) -> [String; 8] {
 
 /// Fetches the region's description from either listener.
 pub(super) fn fetch(client: &CliClient, address: &Address) -> Result<RestReply, CliError> {
-    client.send(RestCall::new("GET", address, Resource::at("/v1/region")))
+    client.send(RestCall::new("GET", address, RestTarget::at("/v1/region")))
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &RegionsArgs) -> Result<(), CliError> {
@@ -56,8 +56,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &RegionsArgs) -> Resul
         }
     }
     match cx.printer.format {
-        Format::Json => cx.printer.line(&json!({"regions": list}).to_string())?,
-        Format::Table => cx.printer.grid(&mut grid)?,
+        OutputFormat::Json => cx.printer.line(&json!({"regions": list}).to_string())?,
+        OutputFormat::Table => cx.printer.grid(&mut grid)?,
     }
     first.map_or(Ok(()), |code| Err(CliError::Reported { code }))
 }

@@ -5,8 +5,8 @@ use tombolo_bodies::settings::{SettingBody, SettingsBody};
 use tombolo_bodies::tables::{CountsBody, TableCountBody};
 
 use super::CommandContext;
-use crate::cli::Format;
-use crate::client::{Resource, RestCall};
+use crate::cli::OutputFormat;
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -39,11 +39,11 @@ pub(super) fn print<T: DeserializeOwned, const N: usize>(
     path: &str,
     tabulate: impl FnOnce(T) -> Grid<N>,
 ) -> Result<(), CliError> {
-    let reply = cx.client.send(RestCall::new("GET", &cx.options.admin(), Resource::at(path)))?;
+    let reply = cx.client.send(RestCall::new("GET", &cx.options.admin(), RestTarget::at(path)))?;
     let report = reply.read()?;
     match cx.printer.format {
-        Format::Json => cx.printer.line(&reply.body)?,
-        Format::Table => cx.printer.grid(&mut tabulate(report))?,
+        OutputFormat::Json => cx.printer.line(&reply.body)?,
+        OutputFormat::Table => cx.printer.grid(&mut tabulate(report))?,
     }
     Ok(())
 }

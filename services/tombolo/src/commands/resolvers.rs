@@ -9,8 +9,8 @@ use serde_json::json;
 use tombolo_bodies::resolvers::{ResolverBody, ResolversBody};
 
 use super::{CommandContext, reports, value};
-use crate::cli::{Format, Install, ResolversArgs, ResolversSubcommand};
-use crate::client::{Resource, RestCall, RestReply};
+use crate::cli::{Install, OutputFormat, ResolversArgs, ResolversSubcommand};
+use crate::client::{RestCall, RestReply, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -37,8 +37,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ResolversArgs) -> Res
         ResolversSubcommand::Delete { name } => {
             send(cx, "DELETE", name)?;
             let line = match cx.printer.format {
-                Format::Json => json!({"name": name, "deleted": true}).to_string(),
-                Format::Table => format!("{} deleted", plain(name)),
+                OutputFormat::Json => json!({"name": name, "deleted": true}).to_string(),
+                OutputFormat::Table => format!("{} deleted", plain(name)),
             };
             Ok(cx.printer.line(&line)?)
         }
@@ -51,7 +51,7 @@ pub(super) fn put(
     source: impl Into<Vec<u8>>,
 ) -> Result<RestReply, CliError> {
     let admin = cx.options.admin();
-    let resource = Resource::at(PATH).segment(name);
+    let resource = RestTarget::at(PATH).segment(name);
     cx.client.send(RestCall::new("PUT", &admin, resource).body(MEDIA, source))
 }
 
@@ -60,13 +60,13 @@ pub(super) fn send(
     method: &'static str,
     name: &str,
 ) -> Result<RestReply, CliError> {
-    cx.client.send(RestCall::new(method, &cx.options.admin(), Resource::at(PATH).segment(name)))
+    cx.client.send(RestCall::new(method, &cx.options.admin(), RestTarget::at(PATH).segment(name)))
 }
 
 /// Prints the source alone. A file or a pipe gets it byte for byte, and a terminal gets no control characters.
 fn show(cx: &mut CommandContext<'_>, name: &str) -> Result<(), CliError> {
     let reply = send(cx, "GET", name)?;
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let source = reply.read::<ResolverBody>()?.source.unwrap_or_default();
@@ -104,7 +104,7 @@ fn install(cx: &mut CommandContext<'_>, arguments: &Install) -> Result<(), CliEr
     for table in tables {
         let body = json!({"resolver": "custom", "function": name}).to_string();
         let moved =
-            cx.client.send(RestCall::new("PATCH", &admin, Resource::table(table)).json(body));
+            cx.client.send(RestCall::new("PATCH", &admin, RestTarget::table(table)).json(body));
         moved.map_err(|failure| CliError::Advised {
             failure: Box::new(failure),
             advice: format!("The function is installed, but the move of {} failed.", plain(table)),
@@ -114,8 +114,8 @@ fn install(cx: &mut CommandContext<'_>, arguments: &Install) -> Result<(), CliEr
         reply = send(cx, "GET", name)?;
     }
     let line = match (cx.printer.format, reply.read::<ResolverBody>()?) {
-        (Format::Json, _) => reply.body,
-        (Format::Table, ResolverBody { name, version, tables, .. }) => {
+        (OutputFormat::Json, _) => reply.body,
+        (OutputFormat::Table, ResolverBody { name, version, tables, .. }) => {
             let users = if tables.is_empty() { "no table".to_owned() } else { tables.join(", ") };
             plain(&format!("{name} installed, version {version}, used by {users}"))
         }

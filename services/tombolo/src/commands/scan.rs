@@ -7,15 +7,15 @@ use serde_json::value::RawValue;
 use super::CommandContext;
 use super::item_row::{self, ListedItem, ValueLength};
 use super::pages::Paginator;
-use crate::cli::{Format, Scan, Selection};
-use crate::client::Resource;
+use crate::cli::{OutputFormat, RangeArgs, ScanArgs};
+use crate::client::RestTarget;
 use crate::failure::CliError;
 use crate::output::{Grid, progress};
 
 /// The number of items per request.
 const PAGE_ITEMS: u64 = 1_000;
 
-pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Scan) -> Result<(), CliError> {
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ScanArgs) -> Result<(), CliError> {
     let mut grid = item_row::items();
     let mut keys = Grid::new(["KEY"]);
     // A progress count would garble items printed to the same terminal.
@@ -26,18 +26,18 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Scan) -> Result<(), C
         seen += page.len();
         for item in page {
             match cx.printer.format {
-                Format::Json => cx.printer.line(item.get())?,
-                Format::Table if arguments.keys_only => {
+                OutputFormat::Json => cx.printer.line(item.get())?,
+                OutputFormat::Table if arguments.keys_only => {
                     let [key, ..] = row(&item)?;
                     keys.row([key]);
                 }
-                Format::Table => grid.row(row(&item)?),
+                OutputFormat::Table => grid.row(row(&item)?),
             }
         }
         match cx.printer.format {
-            Format::Json => {}
-            Format::Table if arguments.keys_only => cx.printer.grid(&mut keys)?,
-            Format::Table => cx.printer.grid(&mut grid)?,
+            OutputFormat::Json => {}
+            OutputFormat::Table if arguments.keys_only => cx.printer.grid(&mut keys)?,
+            OutputFormat::Table => cx.printer.grid(&mut grid)?,
         }
         cx.printer.flush()?;
         if let Some(bar) = &bar {
@@ -52,8 +52,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Scan) -> Result<(), C
 }
 
 /// Addresses the table's items or its index, in the order and the form that `arguments` ask for.
-fn listing(arguments: &Scan) -> Resource {
-    let table = Resource::table(&arguments.items.table);
+fn listing(arguments: &ScanArgs) -> RestTarget {
+    let table = RestTarget::table(&arguments.items.table);
     let list = match &arguments.index {
         Some(index) => table.segment("indexes").segment(index),
         None => table.segment("items"),
@@ -67,7 +67,7 @@ fn listing(arguments: &Scan) -> Resource {
 }
 
 /// Returns the pages of the items of `resource` that `arguments` select.
-pub(super) fn pages(arguments: &Selection, mut resource: Resource) -> Paginator {
+pub(super) fn pages(arguments: &RangeArgs, mut resource: RestTarget) -> Paginator {
     let bounds = [("prefix", &arguments.prefix), ("from", &arguments.from), ("to", &arguments.to)];
     for (name, bound) in bounds {
         resource = bound.iter().fold(resource, |resource, bound| resource.with(name, bound));

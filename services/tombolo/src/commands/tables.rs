@@ -8,28 +8,30 @@ use serde_json::{Map, Value, json};
 use tombolo_bodies::tables::{TableBody, TablesBody};
 
 use super::CommandContext;
-use crate::cli::{Alter, Define, Format, TablesArgs, TablesSubcommand, TimeToLive};
-use crate::client::{Resource, RestCall, RestReply};
+use crate::cli::{Alter, Define, OutputFormat, TablesArgs, TablesSubcommand, TimeToLive};
+use crate::client::{RestCall, RestReply, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
 pub(super) fn fetch(cx: &CommandContext<'_>, table: &str) -> Result<TableBody, CliError> {
-    send(cx, "GET", Resource::table(table))?.read()
+    send(cx, "GET", RestTarget::table(table))?.read()
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result<(), CliError> {
-    let indexes = |name| Resource::table(name).segment("indexes");
+    let indexes = |name| RestTarget::table(name).segment("indexes");
     match arguments.action.as_ref().unwrap_or(&TablesSubcommand::List) {
         TablesSubcommand::List => {
-            let reply = send(cx, "GET", Resource::at("/v1/tables"))?;
+            let reply = send(cx, "GET", RestTarget::at("/v1/tables"))?;
             match cx.printer.format {
-                Format::Json => Ok(cx.printer.line(&reply.body)?),
-                Format::Table => print_rows(cx, &reply.read::<TablesBody>()?.tables),
+                OutputFormat::Json => Ok(cx.printer.line(&reply.body)?),
+                OutputFormat::Table => print_rows(cx, &reply.read::<TablesBody>()?.tables),
             }
         }
         TablesSubcommand::Show { name } => {
-            let reply = send(cx, "GET", Resource::table(name))?;
-            if cx.printer.format == Format::Json || reply.read::<TableBody>()?.indexes.is_empty() {
+            let reply = send(cx, "GET", RestTarget::table(name))?;
+            if cx.printer.format == OutputFormat::Json
+                || reply.read::<TableBody>()?.indexes.is_empty()
+            {
                 return show(cx, &reply, None);
             }
             let progress = send(cx, "GET", indexes(name))?;
@@ -38,25 +40,25 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result
         TablesSubcommand::Indexes { name } => {
             let reply = send(cx, "GET", indexes(name))?;
             match cx.printer.format {
-                Format::Json => Ok(cx.printer.line(&reply.body)?),
-                Format::Table => schema::print_progress(&mut cx.printer, &reply),
+                OutputFormat::Json => Ok(cx.printer.line(&reply.body)?),
+                OutputFormat::Table => schema::print_progress(&mut cx.printer, &reply),
             }
         }
         TablesSubcommand::Define(define) => {
-            let call = RestCall::new("PUT", &cx.options.url, Resource::table(&define.name));
+            let call = RestCall::new("PUT", &cx.options.url, RestTarget::table(&define.name));
             let reply = cx.client.send(call.json(definition(define)?.to_string()))?;
             show(cx, &reply, None)
         }
         TablesSubcommand::Alter(alter) => {
-            let call = RestCall::new("PATCH", &cx.options.url, Resource::table(&alter.name));
+            let call = RestCall::new("PATCH", &cx.options.url, RestTarget::table(&alter.name));
             let reply = cx.client.send(call.json(alteration(alter)?.to_string()))?;
             show(cx, &reply, None)
         }
         TablesSubcommand::Drop { name } => {
-            send(cx, "DELETE", Resource::table(name))?;
+            send(cx, "DELETE", RestTarget::table(name))?;
             let line = match cx.printer.format {
-                Format::Json => json!({"name": name, "dropped": true}).to_string(),
-                Format::Table => format!("{} dropped", plain(name)),
+                OutputFormat::Json => json!({"name": name, "dropped": true}).to_string(),
+                OutputFormat::Table => format!("{} dropped", plain(name)),
             };
             Ok(cx.printer.line(&line)?)
         }
@@ -66,7 +68,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result
 fn send(
     cx: &CommandContext<'_>,
     method: &'static str,
-    resource: Resource,
+    resource: RestTarget,
 ) -> Result<RestReply, CliError> {
     cx.client.send(RestCall::new(method, &cx.options.url, resource))
 }
@@ -123,7 +125,7 @@ fn show(
     reply: &RestReply,
     progress: Option<&RestReply>,
 ) -> Result<(), CliError> {
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let table: TableBody = reply.read()?;

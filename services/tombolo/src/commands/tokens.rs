@@ -17,8 +17,8 @@ use tombolo_settings::Settings;
 use tombolo_storage::{token_file, with_causes};
 
 use super::{CommandContext, reports};
-use crate::cli::{CreateToken, Format, TokensArgs, TokensSubcommand};
-use crate::client::{Resource, RestCall};
+use crate::cli::{CreateToken, OutputFormat, TokensArgs, TokensSubcommand};
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -37,7 +37,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TokensArgs) -> Result
             cx.client.send(RestCall::new(
                 "DELETE",
                 &cx.options.admin(),
-                Resource::at(PATH).segment(id),
+                RestTarget::at(PATH).segment(id),
             ))?;
             Ok(())
         }
@@ -71,8 +71,9 @@ fn create(cx: &mut CommandContext<'_>, arguments: &CreateToken) -> Result<(), Cl
         "connections_max": arguments.connections_max,
     });
     let admin = cx.options.admin();
-    let reply =
-        cx.client.send(RestCall::new("POST", &admin, Resource::at(PATH)).json(body.to_string()))?;
+    let reply = cx
+        .client
+        .send(RestCall::new("POST", &admin, RestTarget::at(PATH)).json(body.to_string()))?;
     print(cx, &reply.read()?)
 }
 
@@ -80,7 +81,7 @@ fn print(
     cx: &mut CommandContext<'_>,
     NewTokenBody { id, token }: &NewTokenBody,
 ) -> Result<(), CliError> {
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&json!({"id": id, "token": token}).to_string())?);
     }
     print_note(&format!("created token {}; it is not shown again", plain(id)));

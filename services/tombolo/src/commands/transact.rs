@@ -4,8 +4,8 @@ use tombolo_bodies::items::{PageBody, TransactionResultBody};
 
 use super::CommandContext;
 use super::value::{self, ValueKind};
-use crate::cli::{Format, Transact};
-use crate::client::{Resource, RestCall};
+use crate::cli::{OutputFormat, Transact};
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -14,11 +14,11 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Transact) -> Result<(
     if body.trim_ascii_start().starts_with(b"[") {
         body = [b"{\"writes\":", &body[..], b"}"].concat();
     }
-    let resource = Resource::at("/v1/transactions").with_all(&arguments.concern.parameters());
+    let resource = RestTarget::at("/v1/transactions").with_all(&arguments.concern.parameters());
     let call =
         RestCall::new("POST", &cx.options.url, resource).headers(arguments.concern.headers());
     let reply = cx.client.send(call.json(body))?;
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     let mut grid = Grid::new(["KEY", "VERSION"]);

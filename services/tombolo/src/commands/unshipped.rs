@@ -16,11 +16,11 @@ use tombolo_settings::Settings;
 use tombolo_storage::StorageError;
 use tombolo_storage::database::{Database as _, DatabaseError};
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
-use tombolo_unshipped::{ExportError, Summary, export};
+use tombolo_unshipped::{ExportSummary, UnshippedError, export};
 
-use self::cluster::Members;
+use self::cluster::ReportedCluster;
 use super::CommandContext;
-use crate::cli::{ExportUnshipped, Format};
+use crate::cli::{ExportUnshipped, OutputFormat};
 use crate::failure::CliError;
 use crate::output::{plain, print_note, with_spinner};
 
@@ -36,7 +36,7 @@ pub(super) fn run(
     let (place, region) =
         with_spinner("opening the region's data", || open(arguments, settings.as_ref()))?;
     let region = region.ok_or_else(|| CliError::NoRegionData { place: place.clone() })?;
-    let mut members = Members::ask(&cx.client, cx.options.admin(), &region)?;
+    let mut members = ReportedCluster::ask(&cx.client, cx.options.admin(), &region)?;
 
     let mut write = || export(&region, &mut members, cx.printer.out());
     // A spinner would mix with lines on the same terminal.
@@ -112,17 +112,22 @@ fn still_runs(place: &str) -> CliError {
     CliError::ExportRefused { detail: format!("a region still runs on {place}; stop it first") }
 }
 
-fn failed(place: &str, error: impl Into<ExportError>) -> CliError {
+fn failed(place: &str, error: impl Into<UnshippedError>) -> CliError {
     match error.into() {
-        ExportError::Output(error) => CliError::Output(error),
+        UnshippedError::Output(error) => CliError::Output(error),
         error => CliError::Export { place: place.to_owned(), source: Box::new(error) },
     }
 }
 
 /// Prints the summary on standard error, because standard output holds the lines.
-fn report(format: Format, region: &StoppedRegion, summary: &Summary, warnings: &[String]) {
+fn report(
+    format: OutputFormat,
+    region: &StoppedRegion,
+    summary: &ExportSummary,
+    warnings: &[String],
+) {
     let name = region.identity.replica.region;
-    if format == Format::Json {
+    if format == OutputFormat::Json {
         let mut report = json!(summary);
         report["region"] = name.as_str().into();
         report["warnings"] = warnings.into();
@@ -132,8 +137,9 @@ fn report(format: Format, region: &StoppedRegion, summary: &Summary, warnings: &
     for warning in warnings {
         print_note(&plain(warning));
     }
-    let Summary { changes, changes_not_in_journal, writes, void, from_state, incomplete, .. } =
-        *summary;
+    let ExportSummary {
+        changes, changes_not_in_journal, writes, void, from_state, incomplete, ..
+    } = *summary;
     if changes == 0 {
         return print_note(&format!("the cluster has every change of {name}"));
     }

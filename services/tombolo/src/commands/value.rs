@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read};
 
 use serde_json::value::RawValue;
-use tombolo_files::{Detection, FileError, Text};
+use tombolo_files::{DecodingReader, Detection, LocatedFault};
 
 use crate::failure::CliError;
 
@@ -67,9 +67,9 @@ fn input(what: &str, source: io::Error) -> CliError {
 
 fn read_all(source: impl Read, what: &str, detection: Detection) -> Result<String, CliError> {
     let mut text = Vec::new();
-    let decoded = Text::new(source, None, detection);
+    let decoded = DecodingReader::new(source, None, detection);
     let read = decoded.and_then(|decoded| decoded.take(BYTES_MAX + 1).read_to_end(&mut text));
-    let read = read.map_err(|error| match error.downcast::<FileError>() {
+    let read = read.map_err(|error| match error.downcast::<LocatedFault>() {
         Ok(error) => usage(format!("{what}, {error}")),
         Err(error) => input(what, error),
     })?;

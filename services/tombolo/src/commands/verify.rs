@@ -6,8 +6,8 @@ use tombolo_bodies::convergence::{
 };
 
 use super::{CommandContext, reports};
-use crate::cli::Format;
-use crate::client::{Resource, RestCall};
+use crate::cli::OutputFormat;
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -36,12 +36,13 @@ fn row(peer: &ComparedRegionBody) -> [String; 7] {
 
 pub(super) fn run(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
     let admin = cx.options.admin();
-    let call = RestCall::new("POST", &admin, Resource::at("/v1/verify")).json("").without_timeout();
+    let call =
+        RestCall::new("POST", &admin, RestTarget::at("/v1/verify")).json("").without_timeout();
     let reply = cx.client.send(call)?;
     let VerificationBody { regions } = reply.read()?;
     match cx.printer.format {
-        Format::Json => cx.printer.line(&reply.body)?,
-        Format::Table => {
+        OutputFormat::Json => cx.printer.line(&reply.body)?,
+        OutputFormat::Table => {
             let names = [
                 "REGION",
                 "IDENTICAL",

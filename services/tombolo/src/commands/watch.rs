@@ -10,7 +10,7 @@ use tombolo_bodies::region::RegionBody;
 use tombolo_server::Signals;
 
 use super::{CommandContext, links, regions};
-use crate::cli::{Format, Watch};
+use crate::cli::{OutputFormat, WatchArgs};
 use crate::client::{Address, CliClient, RestReply};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
@@ -18,7 +18,7 @@ use crate::output::{Grid, plain};
 /// One region's description and links.
 type PollResult = Result<(RestReply, RestReply), CliError>;
 
-pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Watch) -> Result<(), CliError> {
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &WatchArgs) -> Result<(), CliError> {
     let admin = [cx.options.admin()];
     let urls = if arguments.urls.is_empty() { &admin[..] } else { &arguments.urls };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -64,7 +64,7 @@ fn show(
     urls: &[Address],
     seen: &[PollResult],
 ) -> Result<(), CliError> {
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         let mut list = Vec::new();
         for (url, seen) in urls.iter().zip(seen) {
             list.push(match seen {

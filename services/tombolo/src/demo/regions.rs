@@ -22,7 +22,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A change in the state of a process.
 #[derive(Debug)]
-enum Event {
+enum ProcessEvent {
     Ready { nth: usize, pid: u32 },
     Ended { nth: usize, exit: String },
 }
@@ -32,8 +32,8 @@ pub(super) struct DemoProcesses<'a> {
     credentials: Option<DemoCredentials>,
     pids: Vec<Option<u32>>,
     running: JoinSet<()>,
-    events: mpsc::Receiver<Event>,
-    sender: mpsc::Sender<Event>,
+    events: mpsc::Receiver<ProcessEvent>,
+    sender: mpsc::Sender<ProcessEvent>,
 }
 
 impl<'a> DemoProcesses<'a> {
@@ -82,17 +82,17 @@ impl<'a> DemoProcesses<'a> {
         loop {
             let Some(event) = self.events.recv().await else { return Ok(()) };
             match event {
-                Event::Ready { nth, pid } if starting > 0 => {
+                ProcessEvent::Ready { nth, pid } if starting > 0 => {
                     starting -= usize::from(!core::mem::replace(&mut ready[nth], true));
                     self.pids[nth] = Some(pid);
                     if starting == 0 {
                         self.announce();
                     }
                 }
-                Event::Ready { nth, pid } => {
+                ProcessEvent::Ready { nth, pid } => {
                     print_status(&line(self.plan, &self.plan.processes[nth], pid));
                 }
-                Event::Ended { nth, exit } => {
+                ProcessEvent::Ended { nth, exit } => {
                     let name = self.plan.processes[nth].label();
                     self.pids[nth] = None;
                     if !ready[nth] {
@@ -166,11 +166,11 @@ async fn supervise(
     pid: u32,
     mut child: Child,
     mut lines: Lines<BufReader<ChildStdout>>,
-    sender: mpsc::Sender<Event>,
+    sender: mpsc::Sender<ProcessEvent>,
 ) {
     while let Ok(Some(line)) = lines.next_line().await {
         let is_ready = line.split(' ').nth(1) == Some(READY);
-        if is_ready && sender.send(Event::Ready { nth, pid }).await.is_err() {
+        if is_ready && sender.send(ProcessEvent::Ready { nth, pid }).await.is_err() {
             break;
         }
     }
@@ -179,7 +179,7 @@ async fn supervise(
         Err(error) => format!("an unknown status: {error}"),
     };
     // The receiver may be gone during shutdown.
-    sender.send(Event::Ended { nth, exit }).await.ok();
+    sender.send(ProcessEvent::Ended { nth, exit }).await.ok();
 }
 
 fn line(plan: &DemoPlan, region: &DemoRegion, pid: u32) -> String {

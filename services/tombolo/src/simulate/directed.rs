@@ -9,7 +9,7 @@ use tombolo_simulation::{Coverage, HuntResult, Mutant, Scenario, direct, hunt_mu
 
 use super::{brief, cores, count_bar};
 use crate::cli::Simulate;
-use crate::output::{Grid, Report};
+use crate::output::{Grid, LossyStdout};
 
 /// Runs the scenarios of the chosen workload, and adds their counts to `coverage`. Returns true if each has
 /// reached its goal and broken nothing.
@@ -24,9 +24,9 @@ pub(super) fn scenarios(arguments: &Simulate, coverage: &mut Coverage) -> io::Re
         if let Some((seed, why)) = broken.or(missed) {
             all = false;
             let name = scenario.name;
-            writeln!(Report, "{name}: {why}")?;
+            writeln!(LossyStdout, "{name}: {why}")?;
             writeln!(
-                Report,
+                LossyStdout,
                 "to reproduce: tombolo simulate --seed {seed} --scenario {name:?} --tell"
             )?;
         }
@@ -46,7 +46,7 @@ pub(super) fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bo
         };
         grid.row([mutant.name().to_owned(), caught.worlds.to_string(), by, how]);
     }
-    let mut out = Report;
+    let mut out = LossyStdout;
     grid.write(&mut out)?;
     writeln!(
         out,

@@ -8,14 +8,14 @@ use tombolo_datatypes::redis::{Action, ElementWrite, Kind, LeafRole, Share, Valu
 use tombolo_datatypes::{JsonText, Path, RedisDelta, VisibleValue};
 use tombolo_storage::View;
 
-use super::ItemWrite;
-use crate::ExportError;
-use crate::effect::{Effect, RedisValue};
+use super::UnshippedWrite;
+use crate::UnshippedError;
+use crate::effect::{ExportedEffect, RedisValue};
 use crate::output::base64_if_escaped;
 
 /// A write to a field, a member or a list's element, or an increment of a string.
 #[derive(Default, Serialize)]
-struct Element {
+struct ExportedElement {
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -34,18 +34,18 @@ struct Element {
 }
 
 pub(super) fn effects(
-    write: &ItemWrite<'_>,
+    write: &UnshippedWrite<'_>,
     delta: &RedisDelta,
     view: &View,
-) -> Result<Vec<Effect>, ExportError> {
+) -> Result<Vec<ExportedEffect>, UnshippedError> {
     let Some(key) = delta.key.as_deref() else { return Ok(Vec::new()) };
     let mut effects = Vec::new();
     match &key.action {
         Action::Set(value) => {
             let string = json(Value::Element(Kind::String, value));
-            effects.push(Effect::of_redis_value(&string)?.expiring(key.deadline));
+            effects.push(ExportedEffect::of_redis_value(&string)?.expiring(key.deadline));
         }
-        Action::Delete if key.kind.is_some() => effects.push(Effect::new("delete")),
+        Action::Delete if key.kind.is_some() => effects.push(ExportedEffect::new("delete")),
         Action::Delete | Action::Expire(_) | Action::Update => {}
     }
     let is_cleared = !effects.is_empty();
@@ -59,10 +59,13 @@ pub(super) fn effects(
             continue;
         }
         let element = match &touch.content {
-            Some(content) => Element::written(element_kind, &name, content)?,
+            Some(content) => ExportedElement::written(element_kind, &name, content)?,
             None if is_cleared || part == LeafRole::Increments => None,
             None if key.kind.is_some() && keeps_earlier_value(write, path, view)? => None,
-            None => Some(Element { deleted: true, ..Element::named(element_kind, &name) }),
+            None => Some(ExportedElement {
+                deleted: true,
+                ..ExportedElement::named(element_kind, &name)
+            }),
         };
         if let Some(element) = element {
             kind = Some(element_kind);
@@ -74,12 +77,13 @@ pub(super) fn effects(
         let redis_type = kind.map(|kind| kind.name().to_owned());
         // The removal of the last element is a deletion too, so a deletion names its elements.
         let operation = if key.kind.is_some() { "update" } else { "delete" };
-        let effect = Effect { redis_type, ..Effect::with_value(operation, &elements)? };
+        let effect =
+            ExportedEffect { redis_type, ..ExportedEffect::with_value(operation, &elements)? };
         effects.push(effect.expiring(key.deadline));
     } else if key.kind.is_none() {
-        effects.push(Effect::new("delete"));
+        effects.push(ExportedEffect::new("delete"));
     } else if matches!(key.action, Action::Expire(_)) {
-        effects.push(Effect::new("expire").expiring(key.deadline));
+        effects.push(ExportedEffect::new("expire").expiring(key.deadline));
     }
     Ok(effects)
 }
@@ -87,10 +91,10 @@ pub(super) fn effects(
 /// Returns true if the element still has a value that the author had seen. The write then dropped only values that
 /// had lost a conflict, which looks like a removal.
 fn keeps_earlier_value(
-    write: &ItemWrite<'_>,
+    write: &UnshippedWrite<'_>,
     path: &Path,
     view: &View,
-) -> Result<bool, ExportError> {
+) -> Result<bool, UnshippedError> {
     let state = view.get(write.item)?;
     let Some(cell) = state.as_deref().and_then(|state| state.cell(Some(path))) else {
         return Ok(false);
@@ -101,7 +105,7 @@ fn keeps_earlier_value(
     }))
 }
 
-impl Element {
+impl ExportedElement {
     fn named(kind: Kind, name: &[u8]) -> Self {
         match kind {
             Kind::String => Self::default(),
@@ -118,7 +122,7 @@ impl Element {
         kind: Kind,
         name: &[u8],
         content: &ElementWrite,
-    ) -> Result<Option<Self>, ExportError> {
+    ) -> Result<Option<Self>, UnshippedError> {
         let mut element = Self::named(kind, name);
         match content {
             ElementWrite::Value(_) if kind == Kind::Set => {}

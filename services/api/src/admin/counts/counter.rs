@@ -13,7 +13,7 @@ use tombolo_actors::host::blocking;
 use tombolo_replication::{TableDefinition, TableId};
 use tombolo_storage::View;
 
-use super::slice::{CountSlice, Slice, Tally};
+use super::slice::{CountSlice, CountedSlice, RowCount};
 use crate::problem::Problem;
 
 /// A background count and its latest result.
@@ -22,24 +22,24 @@ pub(super) struct TableCounter {
     count_slice: CountSlice,
     duty_divisor: u32,
     demand: Notify,
-    latest: watch::Sender<Option<Arc<Count>>>,
+    latest: watch::Sender<Option<Arc<CountingPass>>>,
 }
 
 /// The result of one pass over all tables.
 #[derive(Debug)]
-pub(super) struct Count {
+pub(super) struct CountingPass {
     /// The time at which the pass began, in ms since 1970.
     pub(super) at_ms: u64,
     /// The view at that time. Unlike the vector, it also changes with a repair.
     view: Weak<View>,
     /// The time at which the first counted item expires.
     valid_until_ms: u64,
-    tables: BTreeMap<TableId, Tally>,
+    tables: BTreeMap<TableId, RowCount>,
 }
 
-impl Count {
+impl CountingPass {
     /// The count of `table`, unless it is newer than the pass or could not be read.
-    pub(super) fn for_table(&self, table: &TableId) -> Option<Tally> {
+    pub(super) fn for_table(&self, table: &TableId) -> Option<RowCount> {
         self.tables.get(table).copied()
     }
 
@@ -54,14 +54,14 @@ impl TableCounter {
         Self { count_slice, duty_divisor, demand: Notify::new(), latest: watch::Sender::new(None) }
     }
 
-    pub(super) fn latest(&self) -> Option<Arc<Count>> {
+    pub(super) fn latest(&self) -> Option<Arc<CountingPass>> {
         self.latest.borrow().clone()
     }
 
     /// Asks for a count of `view` and waits for it. It may never come if the view is replaced.
     pub(super) async fn refresh(&self, view: &Arc<View>, expiry_ms: u64) {
         self.demand.notify_one();
-        let is_fresh = |count: &Option<Arc<Count>>| {
+        let is_fresh = |count: &Option<Arc<CountingPass>>| {
             count.as_ref().is_some_and(|count| count.is_current(view, expiry_ms))
         };
         // The sender lives as long as the counter.
@@ -86,12 +86,12 @@ impl TableCounter {
         }
     }
 
-    async fn count_tables(&self, region: &Region, busy: &mut Duration) -> Count {
+    async fn count_tables(&self, region: &Region, busy: &mut Duration) -> CountingPass {
         let (view, catalog) = {
             let view = region.view();
             (Arc::downgrade(&view), Arc::clone(view.catalog()))
         };
-        let mut count = Count {
+        let mut count = CountingPass {
             at_ms: region.now_ms(),
             view,
             valid_until_ms: u64::MAX,
@@ -117,8 +117,8 @@ impl TableCounter {
         region: &Region,
         table: &Arc<TableDefinition>,
         busy: &mut Duration,
-    ) -> Result<(Tally, u64), Problem> {
-        let mut total = Tally::default();
+    ) -> Result<(RowCount, u64), Problem> {
+        let mut total = RowCount::default();
         let mut earliest_ms = u64::MAX;
         let mut after = None;
         loop {
@@ -132,7 +132,7 @@ impl TableCounter {
             });
             let (slice, took) = counted.await.map_err(|_| Problem::Stopping)?;
             *busy += took;
-            let Slice { count, resume_after, valid_until_ms } = slice?;
+            let CountedSlice { count, resume_after, valid_until_ms } = slice?;
             earliest_ms = earliest_ms.min(valid_until_ms);
             total += count;
             if resume_after.is_none() {

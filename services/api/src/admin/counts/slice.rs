@@ -15,16 +15,16 @@ const ROWS_MAX: usize = 1_024;
 
 /// Counts the slice that begins after a key, or the first slice, without what has expired at a time.
 pub(super) type CountSlice =
-    fn(&View, &Arc<TableDefinition>, Option<Key>, u64) -> Result<Slice, StorageError>;
+    fn(&View, &Arc<TableDefinition>, Option<Key>, u64) -> Result<CountedSlice, StorageError>;
 
 /// A number of things, and the size of their rows if it is measured.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct RowCount {
     pub(super) number: u64,
     pub(super) bytes: u64,
 }
 
-impl AddAssign for Tally {
+impl AddAssign for RowCount {
     fn add_assign(&mut self, other: Self) {
         self.number += other.number;
         self.bytes += other.bytes;
@@ -32,8 +32,8 @@ impl AddAssign for Tally {
 }
 
 #[derive(Debug)]
-pub(super) struct Slice {
-    pub(super) count: Tally,
+pub(super) struct CountedSlice {
+    pub(super) count: RowCount,
     /// The last key of the slice, if more rows may follow.
     pub(super) resume_after: Option<Key>,
     /// The earliest deadline among the counted rows, or `u64::MAX`.
@@ -46,14 +46,14 @@ pub(super) fn items(
     table: &Arc<TableDefinition>,
     after: Option<Key>,
     expiry_ms: u64,
-) -> Result<Slice, StorageError> {
+) -> Result<CountedSlice, StorageError> {
     let range = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key));
     let resolver = table.shape.resolver.resolver();
     sum(view.scan(&table.id, &range)?.map(|row| {
         let (key, state) = row?;
         let bytes = (key.as_str().len() + encode_row(&state)?.len()) as u64;
         let number = u64::from(resolver.exists_at(&state, expiry_ms));
-        Ok((key, Tally { number, bytes }, resolver.deadline(&state)))
+        Ok((key, RowCount { number, bytes }, resolver.deadline(&state)))
     }))
 }
 
@@ -63,23 +63,23 @@ pub(super) fn open_conflicts(
     table: &Arc<TableDefinition>,
     after: Option<Key>,
     expiry_ms: u64,
-) -> Result<Slice, StorageError> {
+) -> Result<CountedSlice, StorageError> {
     let counted = after.map(|key| ItemKey { table: table.id, key });
     sum(view.contested(Some(table), counted.as_ref())?.map(|row| {
         let row = row?;
         // The index starts at the last item of the previous slice.
         let records = (counted.as_ref() != Some(&row.item)).then(|| records(&row, expiry_ms));
         let open = records.iter().flatten().filter(|record| record.outcome == Outcome::Open);
-        let count = Tally { number: open.count() as u64, bytes: 0 };
+        let count = RowCount { number: open.count() as u64, bytes: 0 };
         Ok((row.item.key, count, row.state.and_then(|state| state.collectable_at())))
     }))
 }
 
 /// Adds up rows of a key, a count and the deadline of that count.
 fn sum(
-    rows: impl Iterator<Item = Result<(Key, Tally, Option<u64>), StorageError>>,
-) -> Result<Slice, StorageError> {
-    let mut count = Tally::default();
+    rows: impl Iterator<Item = Result<(Key, RowCount, Option<u64>), StorageError>>,
+) -> Result<CountedSlice, StorageError> {
+    let mut count = RowCount::default();
     let mut valid_until_ms = u64::MAX;
     for (read, row) in (1..).zip(rows) {
         let (key, row_count, deadline_ms) = row?;
@@ -88,8 +88,8 @@ fn sum(
         }
         count += row_count;
         if read == ROWS_MAX {
-            return Ok(Slice { count, resume_after: Some(key), valid_until_ms });
+            return Ok(CountedSlice { count, resume_after: Some(key), valid_until_ms });
         }
     }
-    Ok(Slice { count, resume_after: None, valid_until_ms })
+    Ok(CountedSlice { count, resume_after: None, valid_until_ms })
 }

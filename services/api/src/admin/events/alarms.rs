@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use tombolo_console::AlarmSummary;
 
-use super::log::{Event, Kind, Severity};
+use super::log::{ClusterEvent, EventKind, EventSeverity};
 
 #[derive(Debug, Default)]
 pub(crate) struct AlarmRecorder {
@@ -16,22 +16,28 @@ pub(crate) struct AlarmRecorder {
 }
 
 impl AlarmRecorder {
-    pub(crate) fn update(&mut self, alarms: Vec<AlarmSummary>) -> Vec<Event> {
+    pub(crate) fn update(&mut self, alarms: Vec<AlarmSummary>) -> Vec<ClusterEvent> {
         let ids = alarms.iter().map(|alarm| (alarm.id.clone(), alarm.is_critical)).collect();
         let before = core::mem::replace(&mut self.seen, ids);
         let mut events = Vec::new();
         self.raised.retain(|id, alarm| {
             let lasts = self.seen.contains_key(id);
             if !lasts {
-                events.push(Kind::Alarm.event(Severity::Info, format!("Cleared: {}", alarm.title)));
+                events.push(
+                    EventKind::Alarm
+                        .event(EventSeverity::Info, format!("Cleared: {}", alarm.title)),
+                );
             }
             lasts
         });
         for alarm in alarms.into_iter().filter(|it| before.get(&it.id) == Some(&it.is_critical)) {
             if self.raised.get(&alarm.id).is_none_or(|it| alarm.is_critical && !it.is_critical) {
-                let severity =
-                    if alarm.is_critical { Severity::Critical } else { Severity::Warning };
-                events.push(Kind::Alarm.event(severity, format!("Raised: {}", alarm.title)));
+                let severity = if alarm.is_critical {
+                    EventSeverity::Critical
+                } else {
+                    EventSeverity::Warning
+                };
+                events.push(EventKind::Alarm.event(severity, format!("Raised: {}", alarm.title)));
                 self.raised.insert(alarm.id.clone(), alarm);
             }
         }

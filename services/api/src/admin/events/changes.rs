@@ -12,13 +12,13 @@ use tombolo_actors::{LinkState, Region};
 use tombolo_causality::RegionId;
 use tombolo_replication::Catalog;
 
-use super::log::Severity::{Critical, Info, Warning};
-use super::log::{Event, EventLog, Kind};
+use super::log::EventSeverity::{Critical, Info, Warning};
+use super::log::{ClusterEvent, EventKind, EventLog};
 
 const INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Default)]
-struct Sample {
+struct ClusterSample {
     /// Each link's state, and the reason for it.
     links: BTreeMap<RegionId, (LinkState, String)>,
     members: BTreeSet<RegionId>,
@@ -29,12 +29,12 @@ struct Sample {
 /// Records the start of `region`, and then its changes until the future is dropped.
 pub(crate) async fn record(region: &Region, log: &EventLog) {
     let started = format!("{} started with version {}", region.name(), env!("CARGO_PKG_VERSION"));
-    log.record(region.started_at_ms(), [Kind::Member.event(Info, started)]);
-    let mut sample = Sample::read(region);
+    log.record(region.started_at_ms(), [EventKind::Member.event(Info, started)]);
+    let mut sample = ClusterSample::read(region);
     let mut catalog = Arc::clone(region.view().catalog());
     loop {
         sleep(INTERVAL).await;
-        let before = core::mem::replace(&mut sample, Sample::read(region));
+        let before = core::mem::replace(&mut sample, ClusterSample::read(region));
         log.record(
             region.now_ms(),
             sample.link_events(&before).chain(sample.member_events(&before)),
@@ -46,16 +46,16 @@ pub(crate) async fn record(region: &Region, log: &EventLog) {
     }
 }
 
-fn failovers(before: &Catalog, now: &Catalog) -> impl Iterator<Item = Event> {
+fn failovers(before: &Catalog, now: &Catalog) -> impl Iterator<Item = ClusterEvent> {
     now.iter().filter_map(|table| {
         let earlier = before.by_name(table.name.as_str()).filter(|it| it.id == table.id)?;
         let (former, home) = (earlier.shape.strategy.home()?, table.shape.strategy.home()?);
         let message = || format!("The home of {} moved from {former} to {home}", table.name);
-        (former != home).then(|| Kind::Failover.event(Warning, message()))
+        (former != home).then(|| EventKind::Failover.event(Warning, message()))
     })
 }
 
-impl Sample {
+impl ClusterSample {
     fn read(region: &Region) -> Self {
         let links = region.links().into_iter();
         let members = region.members();
@@ -68,7 +68,7 @@ impl Sample {
     }
 
     /// Lag is left to the alarms, which ignore a short one.
-    fn link_events(&self, before: &Self) -> impl Iterator<Item = Event> {
+    fn link_events(&self, before: &Self) -> impl Iterator<Item = ClusterEvent> {
         use LinkState::{Down, Lagging, NeedsSnapshot, Paused, Up};
         self.links.iter().filter_map(|(peer, (state, reason))| {
             let (severity, news) = match (before.links.get(peer).map_or(Down, |it| it.0), *state) {
@@ -81,11 +81,11 @@ impl Sample {
                 (_, NeedsSnapshot) => (Critical, "needs a snapshot".to_owned()),
                 (_, state) => (Warning, format!("is {state}")),
             };
-            Some(Kind::Link.event(severity, format!("The link to {peer} {news}")))
+            Some(EventKind::Link.event(severity, format!("The link to {peer} {news}")))
         })
     }
 
-    fn member_events<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = Event> {
+    fn member_events<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = ClusterEvent> {
         let added = self.members.difference(&before.members).map(|it| format!("{it} was added"));
         let joined =
             before.joining.difference(&self.joining).filter(|it| self.members.contains(it));
@@ -94,7 +94,7 @@ impl Sample {
             before.members.difference(&self.members).map(|it| format!("{it} was removed"));
         let leader = self.leader.filter(|_| self.leader != before.leader);
         let leader = leader.map(|it| format!("{it} is the Raft leader"));
-        added.chain(joined).chain(removed).chain(leader).map(|it| Kind::Member.event(Info, it))
+        added.chain(joined).chain(removed).chain(leader).map(|it| EventKind::Member.event(Info, it))
     }
 }
 
@@ -105,9 +105,9 @@ mod tests {
 
     #[test]
     fn a_link_has_an_event_for_each_new_state_except_lag() {
-        let sample = |state, reason: &str| Sample {
+        let sample = |state, reason: &str| ClusterSample {
             links: [(RegionId::new("b").unwrap(), (state, reason.to_owned()))].into(),
-            ..Sample::default()
+            ..ClusterSample::default()
         };
         for (before, state, reason, expected) in [
             (Up, Lagging, "", ""),
@@ -124,8 +124,13 @@ mod tests {
     #[test]
     fn a_member_that_is_removed_while_it_joins_has_not_caught_up() {
         let [a, b, c] = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap());
-        let before = Sample { members: [a, b].into(), joining: [a, b].into(), ..Sample::default() };
-        let now = Sample { members: [a, c].into(), leader: Some(a), ..Sample::default() };
+        let before = ClusterSample {
+            members: [a, b].into(),
+            joining: [a, b].into(),
+            ..ClusterSample::default()
+        };
+        let now =
+            ClusterSample { members: [a, c].into(), leader: Some(a), ..ClusterSample::default() };
         assert_eq!(
             now.member_events(&before).map(|it| it.message).collect::<Vec<_>>(),
             [

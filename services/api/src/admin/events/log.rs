@@ -15,7 +15,7 @@ use crate::problem::Problem;
 const EVENTS_PER_KIND_MAX: usize = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum EventKind {
     Link,
     Failover,
     Member,
@@ -23,16 +23,16 @@ pub(super) enum Kind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Severity {
+pub(super) enum EventSeverity {
     Info,
     Warning,
     Critical,
 }
 
 #[derive(Debug)]
-pub(crate) struct Event {
-    pub(super) kind: Kind,
-    pub(super) severity: Severity,
+pub(crate) struct ClusterEvent {
+    pub(super) kind: EventKind,
+    pub(super) severity: EventSeverity,
     pub(super) message: String,
 }
 
@@ -46,10 +46,10 @@ pub(crate) struct EventLog {
 struct Kept {
     latest_us: u64,
     /// Each kind's entries, newest first.
-    by_kind: [VecDeque<EventBody>; Kind::ALL.len()],
+    by_kind: [VecDeque<EventBody>; EventKind::ALL.len()],
 }
 
-impl Kind {
+impl EventKind {
     const ALL: [Self; 4] = [Self::Link, Self::Failover, Self::Member, Self::Alarm];
 
     pub(super) fn name(self) -> &'static str {
@@ -70,12 +70,12 @@ impl Kind {
         })
     }
 
-    pub(super) fn event(self, severity: Severity, message: String) -> Event {
-        Event { kind: self, severity, message }
+    pub(super) fn event(self, severity: EventSeverity, message: String) -> ClusterEvent {
+        ClusterEvent { kind: self, severity, message }
     }
 }
 
-impl Severity {
+impl EventSeverity {
     fn name(self) -> &'static str {
         match self {
             Self::Info => "info",
@@ -90,9 +90,9 @@ impl EventLog {
         Self { region, kept: Mutex::default() }
     }
 
-    pub(crate) fn record(&self, now_ms: u64, events: impl IntoIterator<Item = Event>) {
+    pub(crate) fn record(&self, now_ms: u64, events: impl IntoIterator<Item = ClusterEvent>) {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        for Event { kind, severity, message } in events {
+        for ClusterEvent { kind, severity, message } in events {
             // Ids must ascend, also after the clock was set back.
             kept.latest_us = (kept.latest_us + 1).max(now_ms * 1_000);
             let id = encode_cursor((kept.latest_us, self.region));
@@ -109,13 +109,13 @@ impl EventLog {
     /// Returns the newest `limit` entries before `cursor`, of `kind` or else of each kind.
     pub(super) fn read(
         &self,
-        kind: Option<Kind>,
+        kind: Option<EventKind>,
         cursor: Option<&str>,
         limit: usize,
     ) -> Vec<EventBody> {
         let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let is_before = |entry: &&EventBody| cursor.is_none_or(|cursor| entry.id.as_str() < cursor);
-        let kinds = Kind::ALL.into_iter().filter(|it| kind.is_none_or(|kind| kind == *it));
+        let kinds = EventKind::ALL.into_iter().filter(|it| kind.is_none_or(|kind| kind == *it));
         kinds
             .flat_map(|it| kept.by_kind[it as usize].iter().filter(is_before).take(limit))
             .cloned()
@@ -130,12 +130,13 @@ mod tests {
     #[test]
     fn a_flood_of_events_drops_only_the_oldest_of_its_kind() {
         let log = EventLog::new(RegionId::new("a").unwrap());
-        log.record(9, [Kind::Failover.event(Severity::Warning, "moved".into())]);
+        log.record(9, [EventKind::Failover.event(EventSeverity::Warning, "moved".into())]);
         log.record(
             5,
-            (0..=EVENTS_PER_KIND_MAX).map(|nth| Kind::Link.event(Severity::Info, nth.to_string())),
+            (0..=EVENTS_PER_KIND_MAX)
+                .map(|nth| EventKind::Link.event(EventSeverity::Info, nth.to_string())),
         );
-        let links = log.read(Some(Kind::Link), None, usize::MAX);
+        let links = log.read(Some(EventKind::Link), None, usize::MAX);
         let oldest = links.last().unwrap();
         assert_eq!((links.len(), &*oldest.message), (EVENTS_PER_KIND_MAX, "1"));
         let earlier = log.read(None, Some(&oldest.id), 9);

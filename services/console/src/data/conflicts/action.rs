@@ -6,7 +6,7 @@ use crate::data::model::{Conflict, ConflictExt, Labelled, Replaced};
 use crate::error::Error;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Action {
+pub(super) enum SettlementKind {
     Restore,
     Dismiss,
     Undo,
@@ -14,13 +14,13 @@ pub(super) enum Action {
 
 /// The preview of a settlement.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Effect {
+pub(super) struct SettlementPreview {
     pub(super) words: &'static str,
     /// The value that the words introduce.
     pub(super) value: Option<Json>,
 }
 
-impl Action {
+impl SettlementKind {
     const ALL: [Self; 3] = [Self::Restore, Self::Dismiss, Self::Undo];
 
     pub(super) fn requested(cx: &Context) -> Result<Self, Error> {
@@ -75,7 +75,7 @@ impl Action {
         }
     }
 
-    pub(super) fn effect(self, conflict: &Conflict, replaced: &[Replaced]) -> Effect {
+    pub(super) fn effect(self, conflict: &Conflict, replaced: &[Replaced]) -> SettlementPreview {
         let returning: Vec<_> = replaced.iter().filter(|it| it.conflict == conflict.id).collect();
         let (lost, kept) = (conflict.lost.value.as_ref(), conflict.kept.value.as_ref());
         let is_element = conflict.element().is_some();
@@ -115,7 +115,7 @@ impl Action {
                 ("The conflict reopens, and the resolver considers the lost write again.", None)
             }
         };
-        Effect { words, value: value.cloned() }
+        SettlementPreview { words, value: value.cloned() }
     }
 }
 
@@ -125,7 +125,7 @@ mod tests {
     use crate::data::tests::conflict;
 
     fn restoring(conflict: &Conflict) -> String {
-        let Effect { words, value } = Action::Restore.effect(conflict, &[]);
+        let SettlementPreview { words, value } = SettlementKind::Restore.effect(conflict, &[]);
         format!("{words}{}", value.as_ref().map_or("", Json::as_str))
     }
 
@@ -153,19 +153,28 @@ mod tests {
             {"conflict":"1","value":6.0,"region":"a","written_at":""}]"#;
         let replaced: Vec<Replaced> = serde_json::from_str(replaced).unwrap();
         let conflict = Conflict { state: "restored".into(), ..open() };
-        assert_eq!(Action::Undo.effect(&conflict, &replaced).value.unwrap().as_str(), "6.0");
-        assert_eq!(Action::Undo.effect(&conflict, &replaced[..1]).value, None);
+        assert_eq!(
+            SettlementKind::Undo.effect(&conflict, &replaced).value.unwrap().as_str(),
+            "6.0"
+        );
+        assert_eq!(SettlementKind::Undo.effect(&conflict, &replaced[..1]).value, None);
     }
 
     #[test]
     fn only_actions_that_can_succeed_are_offered() {
         for (conflict, expected) in [
-            (open(), &[Action::Restore, Action::Dismiss][..]),
-            (Conflict { state: "dismissed".into(), ..open() }, &[Action::Undo]),
-            (Conflict { resolver: "first_write_wins".into(), ..open() }, &[Action::Dismiss]),
-            (Conflict { reason: "lower_than_standing".into(), ..open() }, &[Action::Dismiss]),
+            (open(), &[SettlementKind::Restore, SettlementKind::Dismiss][..]),
+            (Conflict { state: "dismissed".into(), ..open() }, &[SettlementKind::Undo]),
+            (
+                Conflict { resolver: "first_write_wins".into(), ..open() },
+                &[SettlementKind::Dismiss],
+            ),
+            (
+                Conflict { reason: "lower_than_standing".into(), ..open() },
+                &[SettlementKind::Dismiss],
+            ),
         ] {
-            assert_eq!(Action::possible(&conflict), expected);
+            assert_eq!(SettlementKind::possible(&conflict), expected);
         }
     }
 }

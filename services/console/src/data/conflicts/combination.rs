@@ -17,14 +17,14 @@ const ROWS: usize = 100;
 
 /// The fields in which the writes differ.
 #[derive(Default)]
-pub(super) struct Combination {
+pub(super) struct FieldPicks {
     /// Each field, and whether it comes from the lost write.
     pub(super) fields: Vec<(FieldDifference, bool)>,
     /// The number of further fields. They come from the kept write.
     pub(super) more: u64,
 }
 
-impl Combination {
+impl FieldPicks {
     /// Combines two values. `takes_lost` gets the position of each differing field.
     pub(super) fn of(
         kept: &Json,
@@ -66,10 +66,10 @@ impl Combination {
     }
 }
 
-type Member<'a> = (String, [Option<&'a str>; 2]);
+type PickedMember<'a> = (String, [Option<&'a str>; 2]);
 
 /// Pairs the members of two objects: first those of `kept` in its order, then the others.
-fn members<'a>(kept: &'a str, lost: &'a str) -> Option<Vec<Member<'a>>> {
+fn members<'a>(kept: &'a str, lost: &'a str) -> Option<Vec<PickedMember<'a>>> {
     let read = |side| serde_json::from_str::<BTreeMap<String, &'a RawValue>>(side).ok();
     let mut kept = Vec::from_iter(read(kept)?);
     let mut lost = read(lost)?;
@@ -93,8 +93,8 @@ mod tests {
         let kept = r#"{"z":1.10,"é":{"b":1,"a":[1,2]},"old":null}"#;
         let lost = r#"{"new":18446744073709551617,"\u00e9":{"a":[3],"b":2},"z":1.1}"#;
         let [kept, lost] = [kept, lost].map(|text| Json::parse(text).unwrap());
-        assert_eq!(Combination::of(&kept, &lost, &|_| false).unwrap().1, kept);
-        let (combination, value) = Combination::of(&kept, &lost, &|at| at > 0).unwrap();
+        assert_eq!(FieldPicks::of(&kept, &lost, &|_| false).unwrap().1, kept);
+        let (combination, value) = FieldPicks::of(&kept, &lost, &|at| at > 0).unwrap();
         let paths: Vec<_> = combination.fields.iter().map(|(field, _)| &field.path).collect();
         assert_eq!(paths, ["/é/b", "/é/a", "/old", "/new"]);
         assert_eq!(value.as_str(), r#"{"z":1.10,"é":{"b":1,"a":[3]},"new":18446744073709551617}"#);
@@ -104,7 +104,7 @@ mod tests {
     fn fields_beyond_the_rows_are_kept() {
         let kept: Value = (0..=ROWS).map(|at| (format!("{at:03}"), 0)).collect();
         let [kept, lost] = [&kept.to_string(), "{}"].map(|text| Json::parse(text).unwrap());
-        let (combination, value) = Combination::of(&kept, &lost, &|_| true).unwrap();
+        let (combination, value) = FieldPicks::of(&kept, &lost, &|_| true).unwrap();
         assert_eq!((combination.more, value.as_str()), (1, r#"{"100":0}"#));
     }
 }

@@ -4,12 +4,12 @@
 
 use askama::Template;
 
-use super::Filter;
-use super::combination::Combination;
+use super::ConflictFilter;
+use super::combination::FieldPicks;
 use super::review;
 use super::selection::Selected;
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::condition::{changed, explained, if_match};
 use crate::data::json::Json;
@@ -24,10 +24,10 @@ use crate::view::{NavSection, PageResult, Rendered};
 #[template(path = "data/conflict_pick.html")]
 struct Picker<'a> {
     cx: &'a Context,
-    filter: Filter<'a>,
+    filter: ConflictFilter<'a>,
     conflict: Conflict,
     item: Item,
-    combination: Combination,
+    combination: FieldPicks,
     value: Json,
     /// The item's other open conflicts, which the write closes too.
     others: u64,
@@ -50,7 +50,7 @@ pub(in crate::data) async fn write(cx: &Context) -> PageResult {
     };
     match written.await {
         Ok(_) => Rendered::done(
-            Filter::of(cx).link("conflicts"),
+            ConflictFilter::of(cx).link("conflicts"),
             "The picked fields were written, and the conflict is closed.",
         ),
         Err(error) => Rendered::refused(super::list(cx).await, explained(error)),
@@ -74,9 +74,9 @@ impl<'a> Picker<'a> {
             )
         })?;
         let takes_lost = |at| cx.param(&format!("field-{at}")) == Some("lost");
-        let (combination, value) = Combination::of(kept, lost, &takes_lost)?;
+        let (combination, value) = FieldPicks::of(kept, lost, &takes_lost)?;
         let others = item.conflicts.saturating_sub(1);
-        Ok(Self { cx, filter: Filter::of(cx), conflict, item, combination, value, others })
+        Ok(Self { cx, filter: ConflictFilter::of(cx), conflict, item, combination, value, others })
     }
 
     /// A write replaces the deadline, so the operator gives an expiring item a new one.
@@ -91,7 +91,7 @@ impl<'a> Picker<'a> {
         Selected::token(&self.conflict, &self.item.version)
     }
 
-    fn command(&self) -> Command {
+    fn command(&self) -> ShellCommand {
         let Conflict { table, key, .. } = &self.conflict;
         let command = self.cx.command(&["put"]).arg(table).arg(key).arg(self.value.as_str());
         ttl::with_option(command, self.ttl()).option("--if-match", &self.item.version)

@@ -3,10 +3,10 @@
 use askama::Template;
 use tombolo_bodies::items::PageBody;
 
-use super::Filter;
-use super::action::{Action, Effect};
+use super::ConflictFilter;
+use super::action::{SettlementKind, SettlementPreview};
 use super::selection::{Omission, Selected};
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::key;
 use crate::data::model::{Conflict, ConflictExt, History, Labelled, item};
@@ -17,24 +17,24 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/conflict_review.html")]
-struct Review<'a> {
+struct ReviewPage<'a> {
     cx: &'a Context,
-    filter: Filter<'a>,
-    action: Action,
+    filter: ConflictFilter<'a>,
+    action: SettlementKind,
     title: &'a str,
-    steps: Vec<Step>,
+    steps: Vec<ReviewedConflict>,
     omissions: Vec<Omission>,
 }
 
-struct Step {
+struct ReviewedConflict {
     conflict: Conflict,
-    effect: Effect,
+    effect: SettlementPreview,
     token: String,
-    command: Command,
+    command: ShellCommand,
 }
 
 pub(in crate::data) async fn show(cx: &Context) -> PageResult {
-    let action = Action::requested(cx)?;
+    let action = SettlementKind::requested(cx)?;
     let selection = match Selected::all(cx) {
         Ok(selection) => selection,
         Err(error) => return Rendered::refused(super::list(cx).await, error),
@@ -51,16 +51,16 @@ pub(in crate::data) async fn show(cx: &Context) -> PageResult {
     Rendered::page(
         NavSection::Conflicts,
         title,
-        &Review { cx, filter: Filter::of(cx), action, title, steps, omissions },
+        &ReviewPage { cx, filter: ConflictFilter::of(cx), action, title, steps, omissions },
     )
 }
 
 async fn plan(
     cx: &Context,
-    action: Action,
+    action: SettlementKind,
     selected: &Selected,
-    earlier: &[Step],
-) -> Result<Step, Error> {
+    earlier: &[ReviewedConflict],
+) -> Result<ReviewedConflict, Error> {
     let refused = |reason: &str| Error::Input(reason.to_owned());
     let History { version, conflicts, replaced, .. } =
         item::read_history(cx, &selected.table, &selected.key).await?;
@@ -68,15 +68,15 @@ async fn plan(
     if let Some(obstacle) = action.obstacle(&conflict) {
         return Err(refused(obstacle));
     }
-    let competes = |Step { conflict: other, .. }: &Step| {
+    let competes = |ReviewedConflict { conflict: other, .. }: &ReviewedConflict| {
         other.table == conflict.table && other.key == conflict.key && other.path == conflict.path
     };
-    if action == Action::Restore && earlier.iter().any(competes) {
+    if action == SettlementKind::Restore && earlier.iter().any(competes) {
         return Err(refused(
             "Another selected conflict restores this item. Only one value can be restored.",
         ));
     }
-    Ok(Step {
+    Ok(ReviewedConflict {
         effect: action.effect(&conflict, &replaced),
         token: Selected::token(&conflict, &version),
         command: cx.command(&["conflicts", action.name()]).arg(&conflict.id),

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 
-use super::Filter;
-use super::action::Action;
+use super::ConflictFilter;
+use super::action::SettlementKind;
 use super::selection::{Omission, Selected};
 use crate::backend::AdminCall;
 use crate::context::Context;
@@ -18,14 +18,14 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/conflict_report.html")]
-struct Report {
+struct SettlementReport {
     summary: String,
     omissions: Vec<Omission>,
     back: String,
 }
 
 #[derive(Default)]
-struct Batch {
+struct Settlements {
     /// Maps each reviewed table, key and version to the version that this batch last wrote.
     versions: BTreeMap<[String; 3], String>,
     /// Tables that did not answer. Each further call would wait as long again.
@@ -33,8 +33,8 @@ struct Batch {
 }
 
 pub(in crate::data) async fn run(cx: &Context) -> PageResult {
-    let action = Action::requested(cx)?;
-    let mut batch = Batch::default();
+    let action = SettlementKind::requested(cx)?;
+    let mut batch = Settlements::default();
     let mut settled = 0;
     let mut omissions = Vec::new();
     for selected in Selected::all(cx)? {
@@ -48,18 +48,22 @@ pub(in crate::data) async fn run(cx: &Context) -> PageResult {
         }
     }
     let summary = format!("{} {}.", format::counted(settled, "conflict"), action.past());
-    let back = Filter::of(cx).link("conflicts");
+    let back = ConflictFilter::of(cx).link("conflicts");
     if omissions.is_empty() {
         return Rendered::done(back, summary);
     }
-    Rendered::page(NavSection::Conflicts, "Conflicts", &Report { summary, omissions, back })
+    Rendered::page(
+        NavSection::Conflicts,
+        "Conflicts",
+        &SettlementReport { summary, omissions, back },
+    )
 }
 
-impl Batch {
+impl Settlements {
     async fn settle(
         &mut self,
         cx: &Context,
-        action: Action,
+        action: SettlementKind,
         selected: &Selected,
     ) -> Result<(), Error> {
         let Selected { id, table, key, version } = selected;

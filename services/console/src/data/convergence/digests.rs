@@ -19,7 +19,7 @@ const DIGEST_TIMEOUT: Duration = Duration::from_secs(100);
 /// After more changes than this, digests wait until the operator asks for them.
 const CHEAP_CHANGES: u64 = 100_000;
 
-struct Row {
+struct DigestRow {
     region: String,
     answer: Result<DigestBody, Error>,
 }
@@ -27,7 +27,7 @@ struct Row {
 #[derive(Template)]
 #[template(path = "data/digests.html")]
 struct Digests {
-    rows: Vec<Row>,
+    rows: Vec<DigestRow>,
 }
 
 impl Digests {
@@ -103,7 +103,7 @@ pub(in crate::data) async fn compare(cx: &Context) -> PageResult {
     let asked = cx.members().await?.into_iter().map(|region| async move {
         let call = AdminCall::get(target).timeout(DIGEST_TIMEOUT);
         let call = if region == cx.region() { call } else { call.at(&region) };
-        Row { region, answer: cx.send(call).await.and_then(|reply| reply.json()) }
+        DigestRow { region, answer: cx.send(call).await.and_then(|reply| reply.json()) }
     });
     Rendered::fragment(&Digests { rows: join_all(asked).await })
 }
@@ -117,7 +117,7 @@ mod tests {
             let version_vector = [("a".to_owned(), sequence)].into();
             let digest =
                 DigestBody { version_vector, digest: hash.into(), items: 0, exceptions: vec![] };
-            Row { region: String::new(), answer: Ok(digest) }
+            DigestRow { region: String::new(), answer: Ok(digest) }
         };
         Digests { rows: answers.map(row).into() }
     }

@@ -4,7 +4,7 @@ use askama::Template;
 
 use super::write::ItemForm;
 use crate::context::Context;
-use crate::data::difference::Difference;
+use crate::data::difference::ValueDifference;
 use crate::data::key;
 use crate::data::model::{History, Item, ItemExt, Labelled, Table, item};
 use crate::error::Error;
@@ -35,26 +35,26 @@ struct Detail<'a> {
 struct PeerCopy<'a> {
     region: &'a str,
     copy: Result<Option<Item>, Error>,
-    comparison: Comparison,
+    comparison: CopyComparison,
 }
 
 /// A peer's copy, measured against the copy that the page shows.
-enum Comparison {
+enum CopyComparison {
     Same,
     /// The values differ in these fields.
-    OtherValue(Difference),
+    OtherValue(ValueDifference),
     /// The versions differ, and the values are not known to.
     OtherVersion,
     Unreachable,
 }
 
-impl Comparison {
+impl CopyComparison {
     /// `shown` is the version on the page. This region's copy `own` may have moved on since.
     fn of(shown: Option<&str>, own: Option<&Item>, peer: Option<&Item>) -> Self {
         let is_shown = |item: Option<&Item>| item.map(|item| item.version.as_str()) == shown;
         if is_shown(own) && own.map(Item::values) != peer.map(Item::values) {
             let [own, peer] = [own, peer].map(|item| item?.value.as_ref());
-            Self::OtherValue(Difference::between(own, peer, FIELDS))
+            Self::OtherValue(ValueDifference::between(own, peer, FIELDS))
         } else if is_shown(peer) {
             Self::Same
         } else {
@@ -130,8 +130,8 @@ pub(in crate::data) async fn peer(cx: &Context) -> PageResult {
     let own = item::read(cx, cx.region(), table, key).await?;
     let copy = item::read(cx, region, table, key).await;
     let comparison = match &copy {
-        Ok(copy) => Comparison::of(cx.filled("version"), own.as_ref(), copy.as_ref()),
-        Err(_) => Comparison::Unreachable,
+        Ok(copy) => CopyComparison::of(cx.filled("version"), own.as_ref(), copy.as_ref()),
+        Err(_) => CopyComparison::Unreachable,
     };
     Rendered::fragment(&PeerCopy { region, copy, comparison })
 }
@@ -157,7 +157,7 @@ mod tests {
             (&later, Some(&later), "Other version"),
             (&later, Some(&shown), "Same"),
         ] {
-            assert_eq!(Comparison::of(Some("1"), Some(own), peer).words().2, expected);
+            assert_eq!(CopyComparison::of(Some("1"), Some(own), peer).words().2, expected);
         }
     }
 }

@@ -3,7 +3,7 @@
 use askama::Template;
 
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::json::Json;
 use crate::data::paging::with_filled;
@@ -11,17 +11,17 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/transaction.html")]
-struct Editor<'a> {
+struct TransactionPage<'a> {
     cx: &'a Context,
     /// The table whose items the operator came from.
     table: &'a str,
-    command: Command,
+    command: ShellCommand,
 }
 
 pub(in crate::data) fn form(cx: &Context) -> PageResult {
     let table = cx.param("table").unwrap_or_default();
     let command = cx.command(&["transact"]).arg("@writes.json");
-    Rendered::page(NavSection::Items, "Transaction", &Editor { cx, table, command })
+    Rendered::page(NavSection::Items, "Transaction", &TransactionPage { cx, table, command })
 }
 
 pub(in crate::data) async fn commit(cx: &Context) -> PageResult {

@@ -4,7 +4,7 @@ use askama::Template;
 
 use super::detail;
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::condition::{explained, if_match, reworded};
 use crate::data::json::Json;
@@ -36,18 +36,18 @@ pub(super) struct ItemForm<'a> {
 
 #[derive(Template)]
 #[template(path = "data/item_new.html")]
-struct Creation<'a> {
+struct NewItemPage<'a> {
     cx: &'a Context,
     draft: ItemForm<'a>,
 }
 
 #[derive(Template)]
 #[template(path = "data/item_delete.html")]
-struct Deletion<'a> {
+struct DeleteItemPage<'a> {
     cx: &'a Context,
     draft: ItemForm<'a>,
     item: Option<&'a Item>,
-    command: Command,
+    command: ShellCommand,
 }
 
 impl<'a> ItemForm<'a> {
@@ -95,7 +95,7 @@ impl<'a> ItemForm<'a> {
         with_query(path, &[("table", &self.table.name), ("key", &self.key)])
     }
 
-    pub(super) fn command(&self, cx: &Context) -> Command {
+    pub(super) fn command(&self, cx: &Context) -> ShellCommand {
         let body = match self.body() {
             Ok(body) if body.len() <= INLINE_BYTES => body,
             Ok(_) => "@value.json".to_owned(),
@@ -159,7 +159,7 @@ impl<'a> ItemForm<'a> {
     }
 }
 
-pub(in crate::data) async fn command(cx: &Context) -> Result<Command, Error> {
+pub(in crate::data) async fn command(cx: &Context) -> Result<ShellCommand, Error> {
     Ok(ItemForm::submitted(cx, &Table::requested(cx).await?).command(cx))
 }
 
@@ -169,7 +169,7 @@ pub(in crate::data) async fn create_form(cx: &Context) -> PageResult {
     Rendered::page(
         NavSection::Items,
         title,
-        &Creation { cx, draft: ItemForm::submitted(cx, &table) },
+        &NewItemPage { cx, draft: ItemForm::submitted(cx, &table) },
     )
 }
 
@@ -205,7 +205,7 @@ pub(in crate::data) async fn delete_form(cx: &Context) -> PageResult {
     Rendered::page(
         NavSection::Items,
         "Delete an item",
-        &Deletion { cx, draft, item: item.as_ref(), command },
+        &DeleteItemPage { cx, draft, item: item.as_ref(), command },
     )
 }
 

@@ -11,7 +11,7 @@ use tombolo_bodies::items::ItemBody;
 use super::Table;
 use crate::backend::AdminCall;
 use crate::context::Context;
-use crate::data::difference::Difference;
+use crate::data::difference::ValueDifference;
 use crate::data::json::{Json, excerpt};
 use crate::data::key;
 use crate::error::Error;
@@ -128,7 +128,7 @@ pub(in crate::data) fn summary(write: &HistoryWriteBody<Json>, table: &Table) ->
 
 /// What pages show of a conflict.
 pub(in crate::data) trait ConflictExt {
-    fn difference(&self, rows: usize) -> Difference;
+    fn difference(&self, rows: usize) -> ValueDifference;
     fn element(&self) -> Option<String>;
     /// The path as a page shows it; empty for the item itself.
     fn shown_path(&self) -> String;
@@ -142,8 +142,8 @@ pub(in crate::data) trait ConflictExt {
 }
 
 impl ConflictExt for Conflict {
-    fn difference(&self, rows: usize) -> Difference {
-        Difference::between(self.kept.value.as_ref(), self.lost.value.as_ref(), rows)
+    fn difference(&self, rows: usize) -> ValueDifference {
+        ValueDifference::between(self.kept.value.as_ref(), self.lost.value.as_ref(), rows)
     }
 
     fn element(&self) -> Option<String> {

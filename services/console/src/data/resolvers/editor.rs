@@ -11,7 +11,7 @@ use tombolo_bodies::problem::ProblemBody;
 use tombolo_bodies::resolvers::{RehearsalBody, ResolverBody};
 
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::choice::{Choice, choices};
 use crate::data::json::Json;
@@ -39,7 +39,7 @@ function resolve(writes) {
 
 #[derive(Template)]
 #[template(path = "data/resolver_form.html")]
-struct Editor<'a> {
+struct ResolverEditor<'a> {
     cx: &'a Context,
     name: &'a str,
     source: String,
@@ -56,7 +56,7 @@ struct Editor<'a> {
     line: Option<usize>,
 }
 
-impl<'a> Editor<'a> {
+impl<'a> ResolverEditor<'a> {
     async fn read(cx: &'a Context) -> Result<Self, Error> {
         let name = cx.param("name").unwrap_or_default().trim();
         let installed = super::all(cx).await?.into_iter().find(|it| it.name == name);
@@ -168,22 +168,22 @@ impl<'a> Editor<'a> {
         Some((line, self.source.lines().nth(line.checked_sub(1)?).unwrap_or_default()))
     }
 
-    fn install_command(&self) -> Command {
+    fn install_command(&self) -> ShellCommand {
         self.cx.command(&["resolvers", "install"]).arg(self.name).arg("FILE")
     }
 
-    fn move_command(&self) -> Command {
+    fn move_command(&self) -> ShellCommand {
         self.cx.command(&["tables", "alter"]).arg(&self.table).option("--function", self.name)
     }
 }
 
 pub(in crate::data) async fn show(cx: &Context) -> PageResult {
-    Editor::read(cx).await?.page()
+    ResolverEditor::read(cx).await?.page()
 }
 
 /// Rehearses the form's source, or installs it after its rehearsal.
 pub(in crate::data) async fn submit(cx: &Context) -> PageResult {
-    let mut editor = Editor::read(cx).await?;
+    let mut editor = ResolverEditor::read(cx).await?;
     let wants_install = cx.filled("install").is_some();
     let error = if wants_install && cx.param("rehearsed") == Some(&editor.fingerprint()) {
         match editor.install().await {

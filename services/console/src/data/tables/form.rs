@@ -7,7 +7,7 @@ use tombolo_bodies::tables::StrategyBody;
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::choice::{Choice, choices};
 use crate::data::model::Table;
@@ -23,9 +23,9 @@ const OTHERS: [&str; 7] =
     ["table", "name", "mode", "fields", "ttl_ms", "conflict_retention_s", "former_group"];
 
 /// The filled fields. `table` names a table to change, and `name` a new one.
-pub(super) struct Form(BTreeMap<&'static str, String>);
+pub(super) struct TableForm(BTreeMap<&'static str, String>);
 
-impl Form {
+impl TableForm {
     pub(super) fn submitted(cx: &Context) -> Self {
         let names = OTHERS.into_iter().chain(DEFINITION).chain(LEADER_FOLLOWER).chain(QUORUM);
         Self(names.filter_map(|name| Some((name, cx.filled(name)?.trim().to_owned()))).collect())
@@ -126,7 +126,7 @@ impl Form {
         Ok(body)
     }
 
-    pub(super) fn command(&self, cx: &Context) -> Command {
+    pub(super) fn command(&self, cx: &Context) -> ShellCommand {
         self.with_options(match self.0.get("table") {
             Some(name) => cx.command(&["tables", "alter"]).arg(name),
             None => cx
@@ -135,7 +135,7 @@ impl Form {
         })
     }
 
-    fn with_options(&self, command: Command) -> Command {
+    fn with_options(&self, command: ShellCommand) -> ShellCommand {
         let options =
             self.filled(&DEFINITION).chain([("strategy", self.get("mode"))]).chain(self.strategy());
         let options = options
@@ -189,9 +189,9 @@ fn parse_retention(text: &str) -> Result<Value, Error> {
 mod tests {
     use super::*;
 
-    fn form(fields: &'static str) -> Form {
+    fn form(fields: &'static str) -> TableForm {
         let pairs = fields.split(' ').filter_map(|pair| pair.split_once('='));
-        Form(pairs.map(|(name, text)| (name, text.to_owned())).collect())
+        TableForm(pairs.map(|(name, text)| (name, text.to_owned())).collect())
     }
 
     #[test]
@@ -213,7 +213,7 @@ mod tests {
             form("mode=leader_follower home=a acks=sync followers=2 failover_after_ms=off w=x");
         let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "sync", "failover_after_ms": null});
         assert_eq!(form.body().unwrap(), json!({"type": "register", "strategy": strategy}));
-        let command = form.with_options(Command::new("u", &[])).to_string();
+        let command = form.with_options(ShellCommand::new("u", &[])).to_string();
         let options = "--strategy leader_follower --home a --acks sync --failover-after-ms off";
         assert!(command.starts_with(&format!("tombolo --type register {options} --")), "{command}");
     }
@@ -225,7 +225,7 @@ mod tests {
             "regions": [], "strategy": {"mode": "quorum", "n": 3, "w": 3, "r": 1, "ordered": false},
         });
         let table = Table { body: serde_json::from_value(table).unwrap(), etag: String::new() };
-        let body = Form::of(&table).unwrap().body().unwrap();
+        let body = TableForm::of(&table).unwrap().body().unwrap();
         assert_eq!(body, json!({"strategy": {"mode": "quorum", "w": 3, "r": 1, "ordered": false}}));
     }
 
@@ -238,7 +238,7 @@ mod tests {
         assert_eq!(new.body().unwrap(), body);
         let options = r#"--ttl 5ms --type document --strategy leader_follower --group g --fields '{"/n":{}}'"#;
         assert_eq!(
-            new.with_options(Command::new("u", &[])).to_string(),
+            new.with_options(ShellCommand::new("u", &[])).to_string(),
             format!("tombolo {options} --url u")
         );
         let changed = form("table=t ttl_ms=none mode=leader_follower former_group=g");
@@ -253,7 +253,7 @@ mod tests {
             ("table=t conflict_retention_s=default", Value::Null, "--conflict-retention default"),
         ] {
             assert_eq!(form(fields).body().unwrap().get("conflict_retention_s"), Some(&member));
-            let command = form(fields).with_options(Command::new("u", &[])).to_string();
+            let command = form(fields).with_options(ShellCommand::new("u", &[])).to_string();
             assert!(command.contains(option), "{command}");
         }
         assert!(form("conflict_retention_s=0").body().is_err());

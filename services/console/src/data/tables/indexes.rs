@@ -6,7 +6,7 @@ use tombolo_bodies::tables::{IndexBody, TableBody};
 
 use super::alter_form;
 use crate::backend::AdminCall;
-use crate::command::Command;
+use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::model::Table;
 use crate::data::model::index::shown_fields;
@@ -16,12 +16,12 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/index_drop.html")]
-struct Removal<'a> {
+struct DropIndexPage<'a> {
     cx: &'a Context,
     table: &'a str,
     name: &'a str,
     index: &'a IndexBody,
-    command: Command,
+    command: ShellCommand,
 }
 
 /// The pointers of the form, one per line.
@@ -30,11 +30,11 @@ fn fields(cx: &Context) -> Vec<&str> {
     lines.filter(|line| !line.is_empty()).collect()
 }
 
-fn alter_command(cx: &Context) -> Command {
+fn alter_command(cx: &Context) -> ShellCommand {
     cx.command(&["tables", "alter"]).arg(cx.param("table").unwrap_or_default())
 }
 
-pub(in crate::data) fn add_command(cx: &Context) -> Command {
+pub(in crate::data) fn add_command(cx: &Context) -> ShellCommand {
     let fields = match fields(cx) {
         fields if fields.is_empty() => "FIELDS".to_owned(),
         fields if fields.iter().any(|field| field.contains(',')) => json!(fields).to_string(),
@@ -71,7 +71,7 @@ pub(in crate::data) async fn drop_form(cx: &Context) -> PageResult {
     Rendered::page(
         NavSection::Tables,
         format!("Drop index {name}"),
-        &Removal { cx, table, name, index, command },
+        &DropIndexPage { cx, table, name, index, command },
     )
 }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use tempfile::TempDir;
-use tombolo_server::backups::{Bucket, Directory, Repository};
+use tombolo_server::backups::{Bucket, LocalRepository, Repository};
 use tombolo_settings::S3Url;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::BackupManifest;
@@ -31,7 +31,7 @@ pub(super) fn list(
     settings: Option<&Settings>,
 ) -> Result<Vec<(PathBuf, BackupManifest)>, CliError> {
     let bucket = bucket(location, settings)?;
-    let directory = Directory(location);
+    let directory = LocalRepository(location);
     let repository = bucket.as_ref().map_or(&directory as &dyn Repository, |bucket| bucket);
     let mut backups = Vec::new();
     for folder in repository.folders().map_err(CliError::Repository)? {

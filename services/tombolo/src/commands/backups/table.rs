@@ -15,19 +15,19 @@ use tombolo_replication::{Function, TableName, TableShape};
 
 use super::{source, table_export};
 use crate::cli::{Put, Restore};
-use crate::client::{ProblemReply, Resource, RestCall};
+use crate::client::{ProblemReply, RestCall, RestTarget};
 use crate::commands::tables;
 use crate::commands::{CommandContext, export, load, resolvers};
 use crate::failure::CliError;
 use crate::output::print_note;
 
 /// The table that receives the items.
-pub(super) struct Target<'a> {
+pub(super) struct TargetTable<'a> {
     name: &'a str,
     existing: Option<TableBody>,
 }
 
-impl<'a> Target<'a> {
+impl<'a> TargetTable<'a> {
     /// Checks the name, before any long work.
     pub(super) fn check(
         cx: &CommandContext<'_>,
@@ -83,7 +83,7 @@ impl<'a> Target<'a> {
     fn define(&self, cx: &CommandContext<'_>, shape: &TableShape) -> Result<(), CliError> {
         let body = tombolo_api::bodies::write_definition(shape)
             .map_err(|error| CliError::Repository(error.into()))?;
-        let call = RestCall::new("PUT", &cx.options.url, Resource::table(self.name));
+        let call = RestCall::new("PUT", &cx.options.url, RestTarget::table(self.name));
         match cx
             .client
             .send(call.headers(vec![("if-none-match", "*".to_owned())]).json(body.clone()))

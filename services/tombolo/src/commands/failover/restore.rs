@@ -6,14 +6,14 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tombolo_bodies::homes::HomeBody;
 
-use crate::cli::Format;
-use crate::client::{Resource, RestCall};
+use crate::cli::OutputFormat;
+use crate::client::{RestCall, RestTarget};
 use crate::commands::CommandContext;
 use crate::failure::CliError;
 use crate::output::plain;
 
 /// The part of a void change that concerns one item.
-struct VoidWrite<'a> {
+struct RepeatedWrite<'a> {
     table: &'a str,
     key: &'a str,
     method: &'static str,
@@ -31,7 +31,7 @@ pub(super) fn run(
     let admin = cx.options.admin();
     let mut reigns = Vec::new();
     for other in reign.group_tables.iter().filter(|table| **table != reign.table) {
-        let home = Resource::table(other).segment("home");
+        let home = RestTarget::table(other).segment("home");
         reigns.push(cx.client.send(RestCall::new("GET", &admin, home))?.read()?);
     }
     let table = plain(&reign.table);
@@ -47,23 +47,23 @@ pub(super) fn run(
             );
             return Err(CliError::Usage { detail });
         }
-        [VoidWrite { table, key, method, body, ttl_ms, if_match, if_none_match }] => {
+        [RepeatedWrite { table, key, method, body, ttl_ms, if_match, if_none_match }] => {
             let ttl = ttl_ms.map(|ttl| ("ttl_ms", ttl.to_string().replace('"', "")));
-            let item = Resource::item(table, key).with_all(ttl.as_slice());
+            let item = RestTarget::item(table, key).with_all(ttl.as_slice());
             let mut conditions = Vec::new();
             conditions.extend(if_match.map(|version| ("If-Match", format!("\"{version}\""))));
             conditions.extend(if_none_match.map(|any| ("If-None-Match", any.to_owned())));
             let call = RestCall::new(method, &cx.options.url, item).headers(conditions);
             body.iter().fold(call, |call, body| call.json(body.get()))
         }
-        _ => RestCall::new("POST", &cx.options.url, Resource::at("/v1/transactions"))
+        _ => RestCall::new("POST", &cx.options.url, RestTarget::at("/v1/transactions"))
             .json(transaction(&writes)),
     };
     cx.client.send(call.headers(vec![("Idempotency-Key", format!("restore-{change}"))]))?;
-    for VoidWrite { key, .. } in writes {
+    for RepeatedWrite { key, .. } in writes {
         cx.printer.line(&match cx.printer.format {
-            Format::Json => json!({"key": key, "restored": change}).to_string(),
-            Format::Table => format!("{} restored", plain(key)),
+            OutputFormat::Json => json!({"key": key, "restored": change}).to_string(),
+            OutputFormat::Table => format!("{} restored", plain(key)),
         })?;
     }
     Ok(())
@@ -100,12 +100,12 @@ fn refusal(reigns: &[HomeBody], change: &str) -> CliError {
 }
 
 /// Returns the void writes of `change`, or `None` if one of them cannot be repeated.
-fn void_writes<'a>(reigns: &'a [HomeBody], change: &str) -> Option<Vec<VoidWrite<'a>>> {
+fn void_writes<'a>(reigns: &'a [HomeBody], change: &str) -> Option<Vec<RepeatedWrite<'a>>> {
     let all = reigns.iter().flat_map(|it| it.stranded.iter().map(|write| (&it.table, write)));
     all.filter(|(_, write)| write.void && write.change == change)
         .map(|(table, write)| {
             let listed = write.method.as_deref()?;
-            Some(VoidWrite {
+            Some(RepeatedWrite {
                 table,
                 key: &write.key,
                 method: ["PUT", "PATCH", "DELETE"].into_iter().find(|method| *method == listed)?,
@@ -118,9 +118,9 @@ fn void_writes<'a>(reigns: &'a [HomeBody], change: &str) -> Option<Vec<VoidWrite
         .collect()
 }
 
-fn transaction(writes: &[VoidWrite<'_>]) -> String {
-    let entry = |write: &VoidWrite<'_>| {
-        let VoidWrite { table, key, method, body, ttl_ms, if_match, if_none_match } = write;
+fn transaction(writes: &[RepeatedWrite<'_>]) -> String {
+    let entry = |write: &RepeatedWrite<'_>| {
+        let RepeatedWrite { table, key, method, body, ttl_ms, if_match, if_none_match } = write;
         let operation = method.to_lowercase();
         let operand = body.map_or("true", RawValue::get);
         let mut options = String::new();

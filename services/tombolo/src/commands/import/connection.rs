@@ -7,27 +7,27 @@ use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use tombolo_resp::{Bytes, Reply, encode_request};
 use tombolo_settings::SslMode;
 
-use super::endpoint::Endpoint;
+use super::endpoint::RedisEndpoint;
 use crate::client::{ANSWER_BYTES_MAX, ANSWER_TIMEOUT, CONNECT_TIMEOUT};
 use crate::failure::CliError;
 use crate::output::plain;
 
-trait Stream: Read + Write {}
+trait ReadWrite: Read + Write {}
 
-impl<T: Read + Write> Stream for T {}
+impl<T: Read + Write> ReadWrite for T {}
 
-pub(super) struct Connection {
+pub(super) struct RespConnection {
     url: String,
     pub(super) peer: SocketAddr,
     pub(super) database: u32,
     pub(super) queued: Vec<u8>,
-    stream: BufReader<Box<dyn Stream>>,
+    stream: BufReader<Box<dyn ReadWrite>>,
 }
 
-impl Connection {
+impl RespConnection {
     /// Connects and authenticates.
-    pub(super) fn open(endpoint: &Endpoint<'_>) -> Result<Self, CliError> {
-        let Endpoint { url, has_tls, ca, user, password, .. } = endpoint;
+    pub(super) fn open(endpoint: &RedisEndpoint<'_>) -> Result<Self, CliError> {
+        let RedisEndpoint { url, has_tls, ca, user, password, .. } = endpoint;
         let tls = has_tls.then(|| tombolo_tls::database_config(*ca, SslMode::VerifyFull));
         let mut connection = Self::connect(endpoint, tls.transpose()?).map_err(|error| {
             CliError::RedisUnreachable { url: url.clone(), cause: error.to_string() }
@@ -44,7 +44,7 @@ impl Connection {
         Ok(connection)
     }
 
-    fn connect(endpoint: &Endpoint<'_>, tls: Option<ClientConfig>) -> anyhow::Result<Self> {
+    fn connect(endpoint: &RedisEndpoint<'_>, tls: Option<ClientConfig>) -> anyhow::Result<Self> {
         let mut socket = Err(io::ErrorKind::AddrNotAvailable.into());
         for address in (endpoint.host.as_str(), endpoint.port).to_socket_addrs()? {
             socket = socket.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
@@ -54,7 +54,7 @@ impl Connection {
         socket.set_read_timeout(Some(ANSWER_TIMEOUT))?;
         socket.set_write_timeout(Some(ANSWER_TIMEOUT))?;
         let peer = socket.peer_addr()?;
-        let stream: Box<dyn Stream> = if let Some(tls) = tls {
+        let stream: Box<dyn ReadWrite> = if let Some(tls) = tls {
             let mut tls = ClientConnection::new(tls.into(), endpoint.host.clone().try_into()?)?;
             tls.complete_io(&mut socket)?;
             Box::new(StreamOwned::new(tls, socket))

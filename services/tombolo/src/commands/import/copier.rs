@@ -10,8 +10,8 @@ use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Parser, Reply};
 
 use super::DATABASES;
-use super::connection::{Connection, reason, strings};
-use super::key::{Key, PIECE_ELEMENTS, Transaction};
+use super::connection::{RespConnection, reason, strings};
+use super::key::{EncodedTransaction, ImportedKey, PIECE_ELEMENTS};
 use crate::failure::CliError;
 use crate::output::{plain, print_note, progress};
 
@@ -24,8 +24,8 @@ const ATTEMPTS: usize = 60;
 const PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct Copier {
-    source: Connection,
-    target: Connection,
+    source: RespConnection,
+    target: RespConnection,
     /// False before Redis 7, which tells only the remaining time.
     has_deadlines: bool,
     pub(super) bar: ProgressBar,
@@ -56,7 +56,10 @@ impl From<CliError> for Miss {
 }
 
 impl Copier {
-    pub(super) fn new(mut source: Connection, target: Connection) -> Result<Self, CliError> {
+    pub(super) fn new(
+        mut source: RespConnection,
+        target: RespConnection,
+    ) -> Result<Self, CliError> {
         let has_deadlines = matches!(source.call(&[b"PEXPIRETIME", b"key"])?, Reply::Integer(_));
         let bar = progress(None);
         bar.enable_steady_tick(Duration::from_millis(100));
@@ -65,7 +68,7 @@ impl Copier {
 
     /// Copies the source's database `from` to the target's database `to`.
     pub(super) fn copy(&mut self, from: u32, to: u32) -> Result<(), CliError> {
-        let select = |server: &mut Connection, database| match server.select(database)? {
+        let select = |server: &mut RespConnection, database| match server.select(database)? {
             Reply::Error(error) => Err(server.refused(&format!("database {database}"), &error)),
             _ => Ok(()),
         };
@@ -117,7 +120,7 @@ impl Copier {
     }
 
     /// Returns the keys whose types a region has, with their lengths.
-    fn measure(&mut self, names: &[Bytes]) -> Result<Vec<(Key, usize)>, CliError> {
+    fn measure(&mut self, names: &[Bytes]) -> Result<Vec<(ImportedKey, usize)>, CliError> {
         let mut keys = Vec::new();
         for name in names {
             self.source.queue(&[b"TYPE", name]);
@@ -130,7 +133,7 @@ impl Copier {
                 other => Err(reason(&other).into()),
             };
             match kind {
-                Ok(kind) => keys.push((Key { name: name.clone(), kind }, 0)),
+                Ok(kind) => keys.push((ImportedKey { name: name.clone(), kind }, 0)),
                 Err(miss) => self.count(name, Err(miss))?,
             }
         }
@@ -147,7 +150,7 @@ impl Copier {
     }
 
     /// Copies keys that one command can read.
-    fn copy_whole(&mut self, keys: &[Key]) -> Result<(), CliError> {
+    fn copy_whole(&mut self, keys: &[ImportedKey]) -> Result<(), CliError> {
         let asked_at = SystemTime::now();
         for key in keys {
             self.source.queue(&key.read());
@@ -169,7 +172,7 @@ impl Copier {
                 (Ok(all), Ok(deadline)) => {
                     let write = key.write(&all);
                     let expire = key.expire(deadline.as_deref());
-                    let write = Transaction::new(&[&[b"DEL", &key.name], &write, &expire]);
+                    let write = EncodedTransaction::new(&[&[b"DEL", &key.name], &write, &expire]);
                     bytes += write.bytes.len();
                     writes.push((key, write));
                 }
@@ -183,7 +186,7 @@ impl Copier {
         large.into_iter().try_for_each(|key| self.copy_large(key))
     }
 
-    fn ask_deadline(&mut self, key: &Key) {
+    fn ask_deadline(&mut self, key: &ImportedKey) {
         self.source.queue(&[if self.has_deadlines { b"PEXPIRETIME" } else { b"PTTL" }, &key.name]);
     }
 
@@ -201,7 +204,7 @@ impl Copier {
         }
     }
 
-    fn write_all(&mut self, writes: &[(&Key, Transaction)]) -> Result<(), CliError> {
+    fn write_all(&mut self, writes: &[(&ImportedKey, EncodedTransaction)]) -> Result<(), CliError> {
         let mut errors = Vec::new();
         for (_, write) in writes {
             self.target.queued.extend_from_slice(&write.bytes);
@@ -218,7 +221,7 @@ impl Copier {
     }
 
     /// Writes one transaction, and waits for a region that is busy.
-    fn write(&mut self, write: &Transaction) -> Result<(), Miss> {
+    fn write(&mut self, write: &EncodedTransaction) -> Result<(), Miss> {
         let mut attempts = 0;
         loop {
             attempts += 1;
@@ -234,7 +237,7 @@ impl Copier {
     }
 
     /// Reads all replies to a transaction.
-    fn first_error(&mut self, write: &Transaction) -> Result<Option<String>, CliError> {
+    fn first_error(&mut self, write: &EncodedTransaction) -> Result<Option<String>, CliError> {
         let mut replies = Vec::new();
         for _ in 0..write.replies {
             match self.target.reply()? {

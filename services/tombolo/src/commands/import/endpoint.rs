@@ -9,7 +9,7 @@ use crate::failure::CliError;
 
 const PORT_DEFAULT: u16 = 6379;
 
-pub(super) struct Endpoint<'a> {
+pub(super) struct RedisEndpoint<'a> {
     /// The scheme, the host and the port.
     pub(super) url: String,
     pub(super) host: String,
@@ -21,7 +21,7 @@ pub(super) struct Endpoint<'a> {
     pub(super) database: Option<u32>,
 }
 
-impl<'a> Endpoint<'a> {
+impl<'a> RedisEndpoint<'a> {
     pub(super) fn parse(what: &str, text: &str, ca: Option<&'a Path>) -> Result<Self, CliError> {
         Self::read(text, ca).ok_or_else(|| CliError::Usage {
             detail: format!(
@@ -68,12 +68,12 @@ mod tests {
             ("redis://p@h/", ("redis://h:6379", "h", b"", b"p", None)),
             ("rediss://u:a%2F+@[::1]:7/3", ("rediss://[::1]:7", "::1", b"u", b"a/+", Some(3))),
         ] {
-            let it = Endpoint::read(text, None).unwrap();
+            let it = RedisEndpoint::read(text, None).unwrap();
             assert_eq!((&*it.url, &*it.host, &*it.user, &*it.password, it.database), expected);
         }
         for text in ["", "http://h", "redis://h/x", "redis://h?db=1", "redis://u:12#4@h", "u:1/2@h"]
         {
-            assert!(Endpoint::read(text, None).is_none(), "{text}");
+            assert!(RedisEndpoint::read(text, None).is_none(), "{text}");
         }
     }
 }

@@ -7,18 +7,18 @@ use tombolo_resp::{Bytes, encode_request};
 pub(super) const PIECE_ELEMENTS: usize = 1_000;
 
 #[derive(Clone)]
-pub(super) struct Key {
+pub(super) struct ImportedKey {
     pub(super) name: Bytes,
     pub(super) kind: Kind,
 }
 
 /// Encoded commands between `MULTI` and `EXEC`.
-pub(super) struct Transaction {
+pub(super) struct EncodedTransaction {
     pub(super) bytes: Vec<u8>,
     pub(super) replies: usize,
 }
 
-impl Transaction {
+impl EncodedTransaction {
     pub(super) fn new(commands: &[&[&[u8]]]) -> Self {
         let mut bytes = Vec::new();
         for command in [&[&[&b"MULTI"[..]][..]], commands, &[&[b"EXEC"]]].concat() {
@@ -28,7 +28,7 @@ impl Transaction {
     }
 }
 
-impl Key {
+impl ImportedKey {
     /// Asks for the bytes of a string, or the number of elements.
     pub(super) fn length(&self) -> [&[u8]; 2] {
         let command = match self.kind {

@@ -11,7 +11,7 @@ use super::Placement;
 use crate::cli::Init;
 
 /// A new cluster. It has no `Debug`, because it holds secrets.
-pub(super) struct Plan<'a> {
+pub(super) struct ClusterPlan<'a> {
     pub(super) arguments: &'a Init,
     /// The regions, and then the witnesses.
     pub(super) placed: Vec<Placement>,
@@ -20,7 +20,7 @@ pub(super) struct Plan<'a> {
     session_secret: String,
 }
 
-impl<'a> Plan<'a> {
+impl<'a> ClusterPlan<'a> {
     /// Draws the secrets. `placed` has at least one region.
     pub(super) fn new(arguments: &'a Init, placed: Vec<Placement>) -> io::Result<Self> {
         let mut bits = [0; 32];

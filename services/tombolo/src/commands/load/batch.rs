@@ -2,7 +2,7 @@
 //!
 //! Only the entries that found the region overloaded are repeated. A batch that is refused as a whole has
 //! written nothing. It is halved until the refusal names one item, so a region's limits need not be known.
-//! Single items, siblings, and all items for a release without batches go to the [`Writer`].
+//! Single items, siblings, and all items for a release without batches go to the [`ItemWriter`].
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -11,9 +11,9 @@ use tombolo_files::{FileItem, ItemContent, push_quoted};
 
 use super::progress::LoadProgress;
 use super::retry::with_retries;
-use super::writer::{ItemOutcome, WriteMode, Writer};
+use super::writer::{ItemOutcome, ItemWriter, WriteMode};
 use crate::cli::TimeToLive;
-use crate::client::{ProblemReply, Resource, RestCall};
+use crate::client::{ProblemReply, RestCall, RestTarget};
 use crate::failure::CliError;
 
 /// The length of an entry without its table, key and value, rounded up.
@@ -22,13 +22,13 @@ const ENTRY_OVERHEAD_BYTES: usize = 96;
 /// The writer that all threads of a load share.
 #[derive(Debug)]
 pub(super) struct BatchWriter<'a> {
-    single: Writer<'a>,
+    single: ItemWriter<'a>,
     progress: &'a LoadProgress,
     takes_batches: AtomicBool,
 }
 
 impl<'a> BatchWriter<'a> {
-    pub(super) fn new(single: Writer<'a>, progress: &'a LoadProgress) -> Self {
+    pub(super) fn new(single: ItemWriter<'a>, progress: &'a LoadProgress) -> Self {
         // The regions agree on each global claim alone, so a batch of them would outlast its timeout.
         let are_claims = single.arguments.writing.global || single.mode == WriteMode::CreateBounded;
         let takes_batches = AtomicBool::new(!are_claims);
@@ -83,8 +83,8 @@ impl<'a> BatchWriter<'a> {
         if items.is_empty() {
             return Ok(());
         }
-        let Writer { client, url, arguments, .. } = self.single;
-        let resource = Resource::at("/v1/batch").with_all(&arguments.writing.parameters());
+        let ItemWriter { client, url, arguments, .. } = self.single;
+        let resource = RestTarget::at("/v1/batch").with_all(&arguments.writing.parameters());
         let reply = client.send(RestCall::new("POST", url, resource).json(body))?;
         let results = reply.items(items.len())?.into_iter().map(|result| {
             let BatchResultBody { status } = reply.parse(result.get())?;
@@ -108,7 +108,7 @@ impl<'a> BatchWriter<'a> {
 
     /// Removes and counts the items that would lose against the current values.
     fn skip_redundant(&self, items: &mut Vec<FileItem>) -> Result<(), CliError> {
-        let Writer { client, url, arguments, mode, .. } = self.single;
+        let ItemWriter { client, url, arguments, mode, .. } = self.single;
         if !matches!(mode, WriteMode::Exceed(_)) {
             return Ok(());
         }
@@ -129,7 +129,7 @@ impl<'a> BatchWriter<'a> {
 
     /// Builds the request from the items' own text. Removes and counts the items that have expired.
     fn body(&self, items: &mut Vec<FileItem>) -> String {
-        let Writer { arguments, mode, .. } = self.single;
+        let ItemWriter { arguments, mode, .. } = self.single;
         let mut head = String::from("{\"table\":");
         push_quoted(&mut head, &arguments.table);
         if mode.keeps_the_first() || arguments.writing.if_absent {

@@ -15,11 +15,11 @@ const BATCH_ITEMS_MAX: usize = 1_000;
 const BATCH_BYTES_MAX: usize = 512 << 10;
 
 #[derive(Debug)]
-pub(super) struct Lanes(Vec<Lane>);
+pub(super) struct Lanes(Vec<LoadLane>);
 
 /// A queue, and the batch that it gets next.
 #[derive(Debug)]
-struct Lane {
+struct LoadLane {
     queue: SyncSender<Vec<FileItem>>,
     items: Vec<FileItem>,
     key_hashes: HashSet<u64>,
@@ -29,7 +29,8 @@ struct Lane {
 impl Lanes {
     /// Creates a lane for each of `queues`, which must not be empty.
     pub(super) fn new(queues: impl Iterator<Item = SyncSender<Vec<FileItem>>>) -> Self {
-        let lane = |queue| Lane { queue, items: Vec::new(), key_hashes: HashSet::new(), bytes: 0 };
+        let lane =
+            |queue| LoadLane { queue, items: Vec::new(), key_hashes: HashSet::new(), bytes: 0 };
         Self(queues.map(lane).collect())
     }
 
@@ -56,11 +57,11 @@ impl Lanes {
 
     /// Sends the batches that are not full.
     pub(super) fn flush(&mut self) {
-        self.0.iter_mut().for_each(Lane::flush);
+        self.0.iter_mut().for_each(LoadLane::flush);
     }
 }
 
-impl Lane {
+impl LoadLane {
     fn flush(&mut self) {
         if self.items.is_empty() {
             return;

@@ -3,7 +3,7 @@
 
 use tombolo_files::ItemFile;
 
-use crate::cli::Format;
+use crate::cli::OutputFormat;
 use crate::commands::CommandContext;
 use crate::commands::item_row::{self, EXPIRES_AT, FLOOR};
 use crate::failure::CliError;
@@ -34,7 +34,7 @@ pub(super) fn show(cx: &mut CommandContext<'_>, source: &mut ItemFile) -> Result
     for note in notes {
         print_note(&note);
     }
-    if cx.printer.format == Format::Json {
+    if cx.printer.format == OutputFormat::Json {
         let first = first.iter().map(|item| item.to_json().as_str().to_owned());
         let first = first.collect::<Vec<_>>().join(",");
         let line = format!("{{\"first\":[{first}],\"would_write\":{count}}}");

@@ -9,7 +9,7 @@ use serde_json::json;
 use tombolo_files::{FileItem, TextPosition};
 
 use super::writer::ItemOutcome;
-use crate::cli::Format;
+use crate::cli::OutputFormat;
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
@@ -121,13 +121,13 @@ impl LoadProgress {
         }
     }
 
-    pub(super) fn summary(&self, format: Format) -> String {
+    pub(super) fn summary(&self, format: OutputFormat) -> String {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let (created, replaced) = (count(&self.created), count(&self.replaced));
         let (skipped, failed) = (count(&self.skipped), count(&self.failed));
         let written = created + replaced;
         let expired = count(&self.expired);
-        if format == Format::Json {
+        if format == OutputFormat::Json {
             let mut summary = json!({
                 "written": written, "created": created, "replaced": replaced, "not_written": failed
             });
@@ -236,13 +236,13 @@ mod tests {
         progress.wrote(&item("a"), ItemOutcome::Created);
         progress.wrote(&item("b"), ItemOutcome::Replaced);
         let summary = "2 written (1 created, 1 replaced), 0 not written";
-        assert_eq!(progress.summary(Format::Table), summary);
+        assert_eq!(progress.summary(OutputFormat::Table), summary);
         progress.wrote(&item("d"), ItemOutcome::Skipped);
         progress.wrote(&item("c"), ItemOutcome::Skipped);
         let summary = format!("{summary}; 2 skipped because they already exist: c, d");
-        assert_eq!(progress.summary(Format::Table), summary);
+        assert_eq!(progress.summary(OutputFormat::Table), summary);
         let json: serde_json::Value =
-            serde_json::from_str(&progress.summary(Format::Json)).unwrap();
+            serde_json::from_str(&progress.summary(OutputFormat::Json)).unwrap();
         assert_eq!((&json["written"], &json["left_as_they_were"]), (&2.into(), &2.into()));
         assert!(progress.outcome().is_ok());
     }

@@ -11,11 +11,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use tombolo_bodies::items::WrittenBody;
 use tombolo_bodies::tables::TableBody;
 use tombolo_datatypes::JsonText;
-use tombolo_files::{FLOOR_MEMBER, FileError, FileFault, FileItem, ItemContent, ItemExpiry};
+use tombolo_files::{FLOOR_MEMBER, FileFault, FileItem, ItemContent, ItemExpiry, LocatedFault};
 
 use super::parts;
 use crate::cli::{Put, TimeToLive};
-use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
+use crate::client::{Address, CliClient, ProblemReply, RestCall, RestTarget};
 use crate::commands::item_row::ListedItem;
 use crate::failure::CliError;
 
@@ -62,7 +62,7 @@ pub(super) enum ItemOutcome {
 pub(super) struct PastDeadline;
 
 #[derive(Debug)]
-pub(super) struct Writer<'a> {
+pub(super) struct ItemWriter<'a> {
     pub(super) client: &'a CliClient,
     pub(super) url: &'a Address,
     pub(super) arguments: &'a Put,
@@ -112,7 +112,7 @@ impl WriteMode {
     }
 
     /// Refuses an item that this table cannot hold.
-    pub(super) fn check(self, item: &FileItem) -> Result<(), FileError> {
+    pub(super) fn check(self, item: &FileItem) -> Result<(), LocatedFault> {
         if matches!(item.content, ItemContent::Siblings(_)) && self != Self::ReplaceSiblings {
             return Err(FileFault::UnsupportedSiblings.at(item.at));
         }
@@ -135,7 +135,7 @@ impl WriteMode {
     }
 }
 
-impl<'a> Writer<'a> {
+impl<'a> ItemWriter<'a> {
     /// The time to live that a write of `item` names now. A deadline in the file precedes `--ttl`.
     pub(super) fn ttl(&self, item: &FileItem) -> Result<Option<TimeToLive>, PastDeadline> {
         let ItemExpiry::At(deadline_ms) = item.expiry else {
@@ -152,7 +152,7 @@ impl<'a> Writer<'a> {
     /// Writes or skips `item`, according to the mode.
     pub(super) fn write(&self, item: &FileItem) -> Result<ItemOutcome, CliError> {
         let Ok(ttl) = self.ttl(item) else { return Ok(ItemOutcome::Expired) };
-        let target = Resource::item(&self.arguments.table, &item.key)
+        let target = RestTarget::item(&self.arguments.table, &item.key)
             .with_all(&self.arguments.writing.parameters())
             .with_all(ttl.map(TimeToLive::parameter).as_slice());
         match &item.content {
@@ -171,14 +171,16 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn call(&self, method: &'static str, target: &Resource) -> RestCall<'a> {
+    fn call(&self, method: &'static str, target: &RestTarget) -> RestCall<'a> {
         RestCall::new(method, self.url, target.clone())
     }
 
     /// Returns true if the current value equals or beats that of `item`.
     fn is_redundant(&self, item: &FileItem) -> Result<bool, CliError> {
         let WriteMode::Exceed(_) = self.mode else { return Ok(false) };
-        match self.client.send(self.call("GET", &Resource::item(&self.arguments.table, &item.key)))
+        match self
+            .client
+            .send(self.call("GET", &RestTarget::item(&self.arguments.table, &item.key)))
         {
             Ok(reply) => Ok(self.mode.prefers(&reply.read()?, item)),
             Err(CliError::Refused(ProblemReply { status: 404, .. })) => Ok(false),
@@ -188,7 +190,7 @@ impl<'a> Writer<'a> {
 
     fn create(
         &self,
-        target: &Resource,
+        target: &RestTarget,
         value: &JsonText,
         floor: Option<i64>,
     ) -> Result<ItemOutcome, CliError> {
@@ -213,7 +215,7 @@ impl<'a> Writer<'a> {
     /// Replaces the item, or one version of it. Returns the outcome and the new version.
     fn replace(
         &self,
-        target: &Resource,
+        target: &RestTarget,
         value: &JsonText,
         version: Option<&str>,
     ) -> Result<(ItemOutcome, String), CliError> {
@@ -230,7 +232,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Replaces a set with its first part, and adds the others. Readers may see it before it is complete.
-    fn replace_set(&self, target: &Resource, value: &JsonText) -> Result<ItemOutcome, CliError> {
+    fn replace_set(&self, target: &RestTarget, value: &JsonText) -> Result<ItemOutcome, CliError> {
         let mut parts = parts::of_set(value, PART_BYTES_MAX).into_iter();
         let (outcome, _) = self.replace(target, parts.next().as_ref().unwrap_or(value), None)?;
         parts.try_for_each(|part| self.patch(target, format!("{{\"add\":{}}}", part.as_str())))?;
@@ -240,7 +242,7 @@ impl<'a> Writer<'a> {
     /// Replaces a document. One that is too long for a request is emptied and then filled, which readers may see.
     fn replace_document(
         &self,
-        target: &Resource,
+        target: &RestTarget,
         value: &JsonText,
     ) -> Result<ItemOutcome, CliError> {
         match self.replace(target, value, None) {
@@ -256,7 +258,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn patch(&self, target: &Resource, operations: String) -> Result<(), CliError> {
+    fn patch(&self, target: &RestTarget, operations: String) -> Result<(), CliError> {
         let minimal = vec![("prefer", "return=minimal".to_owned())];
         self.client.send(self.call("PATCH", target).headers(minimal).json(operations)).map(drop)
     }
@@ -264,7 +266,7 @@ impl<'a> Writer<'a> {
     /// Replaces the item with siblings. All of them replace one version, so that none replaces another.
     fn replace_siblings(
         &self,
-        target: &Resource,
+        target: &RestTarget,
         values: &[JsonText],
     ) -> Result<ItemOutcome, CliError> {
         let (outcome, before) = self.replace(target, &values[0], None)?;

@@ -5,11 +5,11 @@
 use serde_json::Value;
 use serde_json::value::RawValue;
 use tombolo_bodies::items::PageBody;
-use tombolo_console::{Difference, FieldDifference, RehearsedItem, RehearsedItemExt};
+use tombolo_console::{FieldDifference, RehearsedItem, RehearsedItemExt, ValueDifference};
 
 use super::MEDIA;
-use crate::cli::Format;
-use crate::client::{Resource, RestCall};
+use crate::cli::OutputFormat;
+use crate::client::{RestCall, RestTarget};
 use crate::commands::CommandContext;
 use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
@@ -26,7 +26,7 @@ pub(super) fn print(
     source: &str,
 ) -> Result<u64, CliError> {
     let admin = cx.options.admin();
-    let first = Resource::table(table).segment("rehearsal");
+    let first = RestTarget::table(table).segment("rehearsal");
     let first = first.with("limit", PAGE_ITEMS);
     let mut grid = Grid::new(["KEY", "PATH", "NOW", "WOULD BE"]).optional("PATH");
     let mut contested = 0_u64;
@@ -43,23 +43,23 @@ pub(super) fn print(
             changing += u64::from(item.changes());
             failing += u64::from(item.error.is_some());
             match cx.printer.format {
-                Format::Json => {
+                OutputFormat::Json => {
                     cx.printer.line(&format!(
                         r#"{{"table":{},{}"#,
                         Value::from(table),
                         &json[1..]
                     ))?;
                 }
-                Format::Table => rows(&item).into_iter().for_each(|row| grid.row(row)),
+                OutputFormat::Table => rows(&item).into_iter().for_each(|row| grid.row(row)),
             }
         }
-        if cx.printer.format == Format::Table && changing + failing > 0 {
+        if cx.printer.format == OutputFormat::Table && changing + failing > 0 {
             cx.printer.grid(&mut grid)?;
         }
         cx.printer.flush()?;
         next = page.next.map(|after| first.clone().with("after", &after));
     }
-    if cx.printer.format == Format::Table {
+    if cx.printer.format == OutputFormat::Table {
         let counts =
             format!("{contested} contested, {changing} would change, {failing} would fail");
         cx.printer.line(&format!("{}: {counts}", plain(table)))?;
@@ -76,7 +76,7 @@ fn rows(item: &RehearsedItem) -> Vec<[String; 4]> {
         let now = brief(item.now().as_deref().unwrap_or("-"));
         return vec![[key(), String::new(), now, format!("error: {}", plain(error))]];
     }
-    let Difference { fields, more } = item.difference(FIELDS);
+    let ValueDifference { fields, more } = item.difference(FIELDS);
     let row =
         |FieldDifference { path, left, right }| [key(), plain(&path), cell(left), cell(right)];
     let rest = (more > 0).then(|| [key(), format!("({more} more)"), String::new(), String::new()]);

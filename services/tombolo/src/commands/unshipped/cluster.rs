@@ -4,15 +4,15 @@ use serde::de::IgnoredAny;
 use tombolo_actors::StoppedRegion;
 use tombolo_bodies::conflicts::HistoryBody;
 use tombolo_causality::VersionVector;
-use tombolo_unshipped::{Cluster, Totals};
+use tombolo_unshipped::{CounterTotals, LivingCluster};
 
-use super::survey::Survey;
-use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
+use super::survey::ShippingSurvey;
+use crate::client::{Address, CliClient, ProblemReply, RestCall, RestTarget};
 use crate::failure::CliError;
 
 /// The members, as one of them reports them.
 #[derive(Debug)]
-pub(super) struct Members<'a> {
+pub(super) struct ReportedCluster<'a> {
     client: &'a CliClient,
     admin: Address,
     vector: VersionVector,
@@ -22,20 +22,21 @@ pub(super) struct Members<'a> {
     pub(super) warnings: Vec<String>,
 }
 
-impl<'a> Members<'a> {
+impl<'a> ReportedCluster<'a> {
     /// Refuses a region at `admin` that is no member of the cluster of `stopped`.
     pub(super) fn ask(
         client: &'a CliClient,
         admin: Address,
         stopped: &StoppedRegion,
     ) -> Result<Self, CliError> {
-        let get = |path| client.send(RestCall::new("GET", &admin, Resource::at(path)));
+        let get = |path| client.send(RestCall::new("GET", &admin, RestTarget::at(path)));
         let called = get("/v1/region")?.read()?;
         let cluster = get("/v1/cluster")?.read()?;
-        let survey =
-            Survey::new(&stopped.identity, stopped.view.vector(), called, cluster).map_err(
-                |error| CliError::BadResponse { url: admin.to_string(), detail: error.to_string() },
-            )?;
+        let survey = ShippingSurvey::new(&stopped.identity, stopped.view.vector(), called, cluster)
+            .map_err(|error| CliError::BadResponse {
+                url: admin.to_string(),
+                detail: error.to_string(),
+            })?;
         if let Some(detail) = survey.refusal() {
             return Err(CliError::ExportRefused { detail });
         }
@@ -48,13 +49,16 @@ impl<'a> Members<'a> {
         })
     }
 
-    fn read_totals(&self, table: &str, key: &str) -> Result<Totals, CliError> {
-        let history = Resource::item(table, key).segment("history").with("consistency", "eventual");
+    fn read_totals(&self, table: &str, key: &str) -> Result<CounterTotals, CliError> {
+        let history =
+            RestTarget::item(table, key).segment("history").with("consistency", "eventual");
         let reply = match self.client.send(RestCall::new("GET", &self.admin, history)) {
-            Err(CliError::Refused(ProblemReply { status: 404, .. })) => return Ok(Totals::new()),
+            Err(CliError::Refused(ProblemReply { status: 404, .. })) => {
+                return Ok(CounterTotals::new());
+            }
             reply => reply?,
         };
-        let mut totals = Totals::new();
+        let mut totals = CounterTotals::new();
         for (replica, total) in reply.read::<HistoryBody<IgnoredAny>>()?.totals.unwrap_or_default()
         {
             let (Ok(replica), Ok(total)) = (replica.parse(), total.parse()) else {
@@ -67,12 +71,12 @@ impl<'a> Members<'a> {
     }
 }
 
-impl Cluster for Members<'_> {
+impl LivingCluster for ReportedCluster<'_> {
     fn vector(&self) -> &VersionVector {
         &self.vector
     }
 
-    fn totals(&mut self, table: &str, key: &str) -> Option<Totals> {
+    fn totals(&mut self, table: &str, key: &str) -> Option<CounterTotals> {
         if !self.tells_totals {
             return None;
         }

@@ -12,7 +12,7 @@ use tombolo_storage::Identity;
 type BadReplica = <ReplicaId as std::str::FromStr>::Err;
 
 #[derive(Debug)]
-pub(super) struct Survey<'a> {
+pub(super) struct ShippingSurvey<'a> {
     stopped: &'a Identity,
     /// The changes of the stopped region.
     held: &'a VersionVector,
@@ -23,7 +23,7 @@ pub(super) struct Survey<'a> {
     pub(super) vector: VersionVector,
 }
 
-impl<'a> Survey<'a> {
+impl<'a> ShippingSurvey<'a> {
     pub(super) fn new(
         stopped: &'a Identity,
         held: &'a VersionVector,
@@ -161,7 +161,7 @@ mod tests {
     }
 
     /// Checks the survey of a region that has made 9 changes. The first report is that of the called region.
-    fn check(reports: &[Value], check: impl Fn(&Survey<'_>)) {
+    fn check(reports: &[Value], check: impl Fn(&ShippingSurvey<'_>)) {
         let stopped = Identity { cluster: "shop".to_owned(), replica: STOPPED.parse().unwrap() };
         let mut regions = Vec::new();
         for report in reports {
@@ -174,7 +174,7 @@ mod tests {
         let called = serde_json::from_value(reports[0].clone()).unwrap();
         let cluster =
             serde_json::from_value(json!({"regions": regions, "unreachable": []})).unwrap();
-        check(&Survey::new(&stopped, &held, called, cluster).unwrap());
+        check(&ShippingSurvey::new(&stopped, &held, called, cluster).unwrap());
     }
 
     #[test]

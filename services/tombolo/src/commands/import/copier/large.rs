@@ -9,7 +9,7 @@ use tombolo_resp::{Bytes, Parser, Reply};
 
 use super::{BATCH_BYTES, Copier, Miss};
 use crate::commands::import::connection::{reason, strings};
-use crate::commands::import::key::{Key, PIECE_ELEMENTS, Transaction};
+use crate::commands::import::key::{EncodedTransaction, ImportedKey, PIECE_ELEMENTS};
 use crate::failure::CliError;
 
 /// A temporary name begins with this much of the key, so that a token's key prefix covers it.
@@ -18,19 +18,21 @@ const PREFIX_BYTES: usize = 256;
 const TEMPORARY_S: &[u8] = b"600";
 
 impl Copier {
-    pub(super) fn copy_large(&mut self, key: &Key) -> Result<(), CliError> {
+    pub(super) fn copy_large(&mut self, key: &ImportedKey) -> Result<(), CliError> {
         let now_ns = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
         let prefix = key.name.get(..PREFIX_BYTES).unwrap_or(&key.name);
         let name = [prefix, format!(":tombolo-import:{now_ns}").as_bytes()].concat().into();
-        let temporary = Key { name, kind: key.kind };
+        let temporary = ImportedKey { name, kind: key.kind };
         let outcome = self.copy_through(key, &temporary);
         self.count(&key.name, outcome)
     }
 
-    fn copy_through(&mut self, key: &Key, temporary: &Key) -> Result<(), Miss> {
+    fn copy_through(&mut self, key: &ImportedKey, temporary: &ImportedKey) -> Result<(), Miss> {
         let deadline = self.build(key, temporary, &[b"EXPIRE", &temporary.name, TEMPORARY_S])?;
         let expire = key.expire(deadline.as_deref());
-        match self.write(&Transaction::new(&[&[b"RENAME", &temporary.name, &key.name], &expire])) {
+        match self
+            .write(&EncodedTransaction::new(&[&[b"RENAME", &temporary.name, &key.name], &expire]))
+        {
             Err(Miss::Refused(_)) => self.delete(temporary)?,
             outcome => return outcome,
         }
@@ -40,7 +42,12 @@ impl Copier {
     }
 
     /// Copies all elements, or deletes the copy. `expire` goes with each piece. Returns the source's deadline.
-    fn build(&mut self, key: &Key, copy: &Key, expire: &[&[u8]]) -> Result<Option<String>, Miss> {
+    fn build(
+        &mut self,
+        key: &ImportedKey,
+        copy: &ImportedKey,
+        expire: &[&[u8]],
+    ) -> Result<Option<String>, Miss> {
         let outcome = self.fill(key, copy, expire).and_then(|()| self.compare(key, copy));
         if matches!(outcome, Err(Miss::Gone | Miss::Refused(_))) {
             self.delete(copy)?;
@@ -48,11 +55,16 @@ impl Copier {
         outcome
     }
 
-    fn delete(&mut self, key: &Key) -> Result<(), Miss> {
-        self.write(&Transaction::new(&[&[b"DEL", &key.name]]))
+    fn delete(&mut self, key: &ImportedKey) -> Result<(), Miss> {
+        self.write(&EncodedTransaction::new(&[&[b"DEL", &key.name]]))
     }
 
-    fn fill(&mut self, key: &Key, copy: &Key, expire: &[&[u8]]) -> Result<(), Miss> {
+    fn fill(
+        &mut self,
+        key: &ImportedKey,
+        copy: &ImportedKey,
+        expire: &[&[u8]],
+    ) -> Result<(), Miss> {
         let Some(scan) = key.scan() else { return self.fill_list(key, copy, expire) };
         let mut cursor = Bytes::from(*b"0");
         let count = PIECE_ELEMENTS.to_string();
@@ -73,7 +85,12 @@ impl Copier {
         }
     }
 
-    fn fill_list(&mut self, key: &Key, copy: &Key, expire: &[&[u8]]) -> Result<(), Miss> {
+    fn fill_list(
+        &mut self,
+        key: &ImportedKey,
+        copy: &ImportedKey,
+        expire: &[&[u8]],
+    ) -> Result<(), Miss> {
         let mut start = 0;
         loop {
             let [first, last] = [start, start + PIECE_ELEMENTS - 1].map(|it| it.to_string());
@@ -92,7 +109,12 @@ impl Copier {
     }
 
     /// Halves `strings` until they fit a command. It keeps pairs together.
-    fn append(&mut self, copy: &Key, expire: &[&[u8]], strings: &[Bytes]) -> Result<(), Miss> {
+    fn append(
+        &mut self,
+        copy: &ImportedKey,
+        expire: &[&[u8]],
+        strings: &[Bytes],
+    ) -> Result<(), Miss> {
         if strings.is_empty() {
             return Ok(());
         }
@@ -102,10 +124,10 @@ impl Copier {
                 .append(copy, expire, first)
                 .and_then(|()| self.append(copy, expire, second));
         }
-        self.write(&Transaction::new(&[&copy.write(strings), expire]))
+        self.write(&EncodedTransaction::new(&[&copy.write(strings), expire]))
     }
 
-    fn compare(&mut self, key: &Key, copy: &Key) -> Result<Option<String>, Miss> {
+    fn compare(&mut self, key: &ImportedKey, copy: &ImportedKey) -> Result<Option<String>, Miss> {
         let lengths = (self.source.call(&key.length())?, self.target.call(&copy.length())?);
         self.ask_deadline(key);
         let deadline = self.deadline(SystemTime::now())?;
