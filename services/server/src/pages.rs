@@ -58,12 +58,12 @@ impl FromStr for PageRegion {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Pages {
+pub(crate) struct DemoPages {
     regions_json: Bytes,
     policy: String,
 }
 
-impl Pages {
+impl DemoPages {
     /// Lets the pages of all `regions` call this one. Returns `None` outside a demo, where `regions` is empty.
     pub(crate) fn enable(
         regions: &[PageRegion],
@@ -108,7 +108,7 @@ impl Pages {
     }
 }
 
-impl Mount for Pages {
+impl Mount for DemoPages {
     fn prefix(&self) -> &'static str {
         "/demo"
     }

@@ -31,7 +31,7 @@ use crate::disk;
 use crate::logging;
 use crate::memory;
 use crate::open_files;
-use crate::pages::{PageRegion, Pages};
+use crate::pages::{DemoPages, PageRegion};
 use crate::reload;
 use crate::signals::Signals;
 use crate::systemd;
@@ -71,7 +71,7 @@ pub fn run(options: ServeOptions<'_>) -> anyhow::Result<()> {
             bail!("the parent process has exited");
         }
     }
-    let pages = Pages::enable(options.demo_regions, &mut settings)?;
+    let pages = DemoPages::enable(options.demo_regions, &mut settings)?;
     actix::System::new().block_on(serve(settings, options.config, pages))
 }
 
@@ -102,7 +102,7 @@ fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
     anyhow!("cannot start from the data directory {directory}{file}: {cause}{advice}")
 }
 
-async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyhow::Result<()> {
+async fn serve(settings: Settings, config: &Path, pages: Option<DemoPages>) -> anyhow::Result<()> {
     let mut signals = Signals::catch().context("cannot install signal handlers")?;
     let tls = Tls::load(&settings)?;
     reload::start(tls.clone(), config.to_owned()).context("cannot watch the certificates")?;
@@ -189,9 +189,9 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
 }
 
 /// The protocols beside REST: those on the API listener, and that of the Redis listener.
-type Protocols = (Vec<Box<dyn Mount>>, Option<Arc<dyn SocketService>>);
+type ProtocolServers = (Vec<Box<dyn Mount>>, Option<Arc<dyn SocketService>>);
 
-fn mounts(region: &Region, pages: Option<Pages>) -> Protocols {
+fn mounts(region: &Region, pages: Option<DemoPages>) -> ProtocolServers {
     let restricted = region.restricted();
     let mut mounts: Vec<Box<dyn Mount>> =
         vec![Box::new(Couch::new(&restricted)), Box::new(Yjs::new(&restricted))];

@@ -29,7 +29,7 @@ use tombolo_tls::Tls;
 
 use super::{FAILED_STOP_TIMEOUT, READY, announce, mounts, redis_field, url};
 use crate::backups::Schedule;
-use crate::pages::Pages;
+use crate::pages::DemoPages;
 use crate::signals::Signals;
 use crate::systemd;
 
@@ -44,7 +44,7 @@ struct Roles {
     servers: NodeServers,
     tls: Tls,
     backups: Schedule,
-    pages: Option<Pages>,
+    pages: Option<DemoPages>,
     has_announced: Cell<bool>,
 }
 
@@ -57,7 +57,7 @@ enum LeaseEnd {
 pub(super) async fn run(
     (mut settings, tls): (Settings, Tls),
     listeners: Listeners,
-    (backups, pages): (Schedule, Option<Pages>),
+    (backups, pages): (Schedule, Option<DemoPages>),
     mut signals: Signals,
 ) -> anyhow::Result<()> {
     let directory = Arc::new(RealDisk::open(&settings.region.data_dir)?);
