@@ -114,8 +114,8 @@ impl Tracer {
         began: Instant,
     ) -> Option<RequestSpan<'_>> {
         self.pipeline.as_ref()?;
-        let (class, verb) = call.filter(|(class, verb)| !class.is_read(*verb))?;
-        let span = request::describe(class, verb, scheme, uri.query());
+        let (route, verb) = call.filter(|(route, verb)| !route.is_read(*verb))?;
+        let span = request::describe(route, verb, scheme, uri.query());
         self.begin_span(span, headers, hop, began)
     }
 

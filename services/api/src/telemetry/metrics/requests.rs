@@ -101,12 +101,12 @@ impl RequestMetrics {
     /// Records an answered request. An unknown route or method is `None`.
     pub(crate) fn record_request(
         &self,
-        class: Option<Route>,
+        route: Option<Route>,
         verb: Option<Verb>,
         status: StatusCode,
         duration: Duration,
     ) {
-        let route = class.map_or(Route::ALL.len(), |class| class as usize);
+        let route = route.map_or(Route::ALL.len(), |route| route as usize);
         self.record(route, verb, status, duration);
     }
 
@@ -133,10 +133,10 @@ impl RequestMetrics {
         endpoint.durations.observe(duration.as_secs_f64());
     }
 
-    /// Counts an application's request if `response` refuses it for lack of room. A mount has no `class`.
-    pub(crate) fn record_shortage(&self, class: Option<Route>, response: &HttpResponse) {
+    /// Counts an application's request if `response` refuses it for lack of room. A mount has no `route`.
+    pub(crate) fn record_shortage(&self, route: Option<Route>, response: &HttpResponse) {
         if let Some(shortage) = Shortage::of_response(response)
-            && class.is_none_or(Route::is_for_applications)
+            && route.is_none_or(Route::is_for_applications)
         {
             self.shortages[shortage.index()].inc();
             if !response.status().is_server_error() {
@@ -158,7 +158,7 @@ impl RequestMetrics {
             refused: self.shortages.each_ref().map(IntCounter::get),
         };
         let routes = Route::ALL.iter().zip(&self.endpoints);
-        let routes = routes.filter(|(class, _)| class.is_for_applications());
+        let routes = routes.filter(|(route, _)| route.is_for_applications());
         let mounts = &self.endpoints[Route::ALL.len() + 1..];
         for endpoint in routes.map(|(_, endpoints)| endpoints).chain(mounts).flatten() {
             let [.., failed] = &endpoint.by_class;

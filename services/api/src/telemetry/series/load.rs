@@ -58,7 +58,7 @@ mod tests {
         let commands = IntCounter::unnamed();
         let metrics = RequestMetrics::new().with_commands(Some(commands.clone()));
         let before = Totals { cpu_s: 1.0, ..Totals::read(metrics.of_applications()) };
-        for (class, status, code) in [
+        for (route, status, code) in [
             (Item, 200_u16, ""),
             (Item, 404, "no_such_item"),
             (Item, 503, "home_unavailable"),
@@ -70,8 +70,8 @@ mod tests {
         ] {
             let mut response = HttpResponse::new(status.try_into().unwrap());
             Shortage::mark(&mut response, Shortage::of_code(code));
-            metrics.record_request(Some(class), None, response.status(), Duration::ZERO);
-            metrics.record_shortage(Some(class), &response);
+            metrics.record_request(Some(route), None, response.status(), Duration::ZERO);
+            metrics.record_shortage(Some(route), &response);
         }
         metrics.record_refused_commands(Shortage::of_code("storage_full").unwrap(), 1);
         commands.inc_by(2);

@@ -28,13 +28,13 @@ pub(crate) struct RequestSpan<'a> {
 
 /// Describes a request by the conventions for HTTP servers.
 pub(super) fn describe(
-    class: Route,
+    route: Route,
     verb: Verb,
     scheme: &'static str,
     query: Option<&str>,
 ) -> SpanBuilder {
     let method = verb.name();
-    let route = class.template();
+    let route = route.template();
     let attributes = [
         KeyValue::new("http.request.method", method),
         KeyValue::new("http.route", route),
