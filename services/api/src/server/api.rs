@@ -103,10 +103,10 @@ struct RoutedCall {
 
 /// The REST API of one region. Cloning shares it.
 #[derive(Clone, Debug)]
-pub(crate) struct Api(Arc<Shared>);
+pub(crate) struct Api(Arc<ApiState>);
 
 #[derive(Debug)]
-struct Shared {
+struct ApiState {
     cx: ApiContext,
     access: Arc<Access>,
     streams: Streams,
@@ -137,7 +137,7 @@ impl Api {
     ) -> Self {
         let settings = region.settings();
         let [_, admin_connections] = &connections;
-        Self(Arc::new(Shared {
+        Self(Arc::new(ApiState {
             console: ConsoleMount::new(settings, admin_connections.limit),
             access,
             streams: Streams::new(settings),
@@ -266,7 +266,7 @@ impl Api {
 
     /// Samples the series and the capacity, records events and counts on demand, until the future is dropped.
     pub(crate) async fn gather_statistics(self) {
-        let Shared { cx, counts, series, requests, .. } = &*self.0;
+        let ApiState { cx, counts, series, requests, .. } = &*self.0;
         tokio::join!(
             series.run(&cx.region, requests),
             self.sample_capacity(),

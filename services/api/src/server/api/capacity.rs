@@ -4,14 +4,14 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use tombolo_actors::metrics::Page;
 
-use super::{Api, Shared};
+use super::{Api, ApiState};
 use crate::telemetry::capacity::{CapacityReport, Resource};
 use crate::telemetry::metrics::{self, catalog};
 
 impl Api {
     /// Assesses the resources now.
     pub(super) fn capacity(&self) -> CapacityReport {
-        let Shared { cx, capacity, requests, .. } = &*self.0;
+        let ApiState { cx, capacity, requests, .. } = &*self.0;
         capacity.report(&cx.region, requests, self.resources())
     }
 
@@ -30,7 +30,7 @@ impl Api {
 
     /// Asks every part for its metrics, in the order of the manual.
     pub(crate) fn scrape(&self) -> Page {
-        let Shared { cx, requests, mounts, redis, .. } = &*self.0;
+        let ApiState { cx, requests, mounts, redis, .. } = &*self.0;
         let region = &cx.region;
         let mut page = Page::default();
         catalog::region::report(region, &mut page);
@@ -58,12 +58,12 @@ impl Api {
 
     /// Samples the resources until the future is dropped.
     pub(super) async fn sample_capacity(&self) {
-        let Shared { cx, capacity, requests, .. } = &*self.0;
+        let ApiState { cx, capacity, requests, .. } = &*self.0;
         capacity.run(&cx.region, requests, || self.resources()).await;
     }
 
     fn resources(&self) -> Vec<Resource> {
-        let Shared { cx, send_budget, mounts, redis, .. } = &*self.0;
+        let ApiState { cx, send_budget, mounts, redis, .. } = &*self.0;
         let [api, admin] = &cx.connections;
         let mut resources = vec![
             Resource::count(

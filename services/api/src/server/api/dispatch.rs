@@ -7,7 +7,7 @@ use actix_web::http::StatusCode;
 use tombolo_datatypes::SettleAction;
 
 use super::console_backend::ConsoleBackend;
-use super::{Api, Shared};
+use super::{Api, ApiState};
 use crate::admin::links::{self, LinkAction};
 use crate::admin::{
     agreement, audit, backups, cluster, digests, events, homes, members, region, rehearsal,
@@ -27,7 +27,7 @@ impl Api {
         route: Route,
         verb: Verb,
     ) -> Result<HttpResponse, Problem> {
-        let Shared { cx, access, console, counts, series, .. } = &*self.0;
+        let ApiState { cx, access, console, counts, series, .. } = &*self.0;
         let is_read = verb.is_safe();
         match route {
             Route::Item | Route::ItemByQuery if is_read => items::get(cx, request).await,

@@ -10,7 +10,7 @@ use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::{Method, StatusCode};
 
-use super::{Api, RequestHead, Shared};
+use super::{Api, ApiState, RequestHead};
 use crate::http::route::{ListenerKind, Verb};
 use crate::http::unread;
 use crate::mount::{Admission, Mount, MountRequest, Socket};
@@ -32,7 +32,7 @@ impl Api {
 
     /// Passes a connection of the Redis listener to its service. Without one it closes the connection.
     pub(crate) async fn serve_socket(&self, socket: Socket, remote: Option<SocketAddr>) {
-        let Shared { cx, access, streams, requests, redis: Some(service), .. } = &*self.0 else {
+        let ApiState { cx, access, streams, requests, redis: Some(service), .. } = &*self.0 else {
             return;
         };
         let admission = Admission {
@@ -54,7 +54,7 @@ impl Api {
         head: RequestHead<'_>,
         payload: Payload,
     ) -> HttpResponse {
-        let Shared { cx, access, streams, cors, requests, .. } = &*self.0;
+        let ApiState { cx, access, streams, cors, requests, .. } = &*self.0;
         let began = Instant::now();
         let prefix = mount.prefix();
         let guard = Guard::default();
@@ -91,7 +91,7 @@ impl Api {
         mount: &dyn Mount,
         request: &mut MountRequest<'_>,
     ) -> Result<HttpResponse, Problem> {
-        let Shared { cx, access, cors, send_budget, .. } = &*self.0;
+        let ApiState { cx, access, cors, send_budget, .. } = &*self.0;
         if access.is_on {
             // A browser opens a socket or posts a form for any site, without a preflight.
             cors.check_own_or_listed(request.headers())?;
