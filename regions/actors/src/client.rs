@@ -12,11 +12,11 @@
 mod access;
 mod answer;
 mod batch;
-mod bounded;
 mod call;
 mod changes;
 mod claim;
 mod commands;
+mod data_types;
 mod folds;
 mod forwarding;
 mod home;
@@ -28,7 +28,6 @@ mod response;
 mod restricted;
 mod scan;
 mod session;
-mod text;
 mod transaction;
 mod view;
 mod write;
@@ -221,7 +220,7 @@ impl<'a> Client<'a> {
     ) -> Result<Written, RequestError> {
         let options = &self.authorize_write(writes, options)?;
         let mut call = self.call(options.guarantees, Some(typed))?;
-        let mut strings = text::Strings::default();
+        let mut strings = data_types::text::Strings::default();
         match call.write_items(writes, options, &mut strings).await? {
             Served::Here(confirmed) => {
                 let mut written = self.respond(confirmed, options.returns)?;

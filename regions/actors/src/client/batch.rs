@@ -11,9 +11,8 @@
 
 #![expect(clippy::result_large_err, reason = "an entry's failure is no larger than its item")]
 
+mod by_key;
 mod part;
-mod singly;
-mod texts;
 
 use core::iter::zip;
 use std::borrow::Cow;
@@ -26,11 +25,11 @@ use tombolo_replication::Strategy;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
 
-use super::bounded::is_bounded;
 use super::call::Served;
+use super::data_types::bounded_counter::is_bounded;
+use super::data_types::text::{Strings, is_text, needs_engine};
 use super::folds::resolve_written;
 use super::forwarding::misdirected;
-use super::text::{Strings, is_text, needs_engine};
 use super::{Client, ClientContext, check_entry_count};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, SubmitError};

@@ -13,12 +13,12 @@ use tombolo_replication::{
     Change, Consistency, ItemKey, Quorum, Strategy, TableDefinition, TableId,
 };
 
-use super::bounded::{is_creation, needs_transfer};
 use super::call::{Call, ConfirmedWrite, Served};
+use super::data_types::bounded_counter::{is_creation, needs_transfer};
+use super::data_types::text::{Strings, needs_engine};
 use super::find_table;
 use super::forwarding::PeerReply;
 use super::session::Demand;
-use super::text::{Strings, needs_engine};
 use crate::error::{RequestError, SubmitError, TableError};
 use crate::host::reads::fetch_items;
 use crate::leader::WriteAnswer;

@@ -196,7 +196,7 @@ impl Call<'_> {
     }
 
     /// Waits until as many regions hold a run's change as its table and the request demand.
-    pub(super) async fn confirm_run(
+    pub(in crate::client) async fn confirm_run(
         &self,
         table: &Arc<TableDefinition>,
         answer: &WriteAnswer,
@@ -221,7 +221,7 @@ impl Call<'_> {
     }
 
     /// Returns the result of each entry of a run. `unconfirmed` is set if the run lacks its guarantees.
-    pub(super) fn results(
+    pub(in crate::client) fn results(
         &mut self,
         table: &TableDefinition,
         items: AnsweredItems,

@@ -3,7 +3,8 @@
 //! The edits of one text take turns, each until it is durable in this region. An edit that does not fit still
 //! goes to the leader, which first looks for its idempotency key and checks its condition.
 
-mod draft;
+mod batch;
+mod editor;
 
 use std::collections::BTreeMap;
 
@@ -12,26 +13,26 @@ use tombolo_replication::ItemKey;
 use tombolo_replication::leader::{WriteCommand, WriteRefusal};
 use tombolo_replication::request::{ItemValue, ItemWrite, Returns, WrittenItem};
 
-pub(super) use self::draft::{Draft, refusal};
-use super::call::{Call, ConfirmedWrite};
-use super::folds::FOLDED_BYTES_MAX;
+pub(in crate::client) use self::editor::{Draft, refusal};
+use crate::client::call::{Call, ConfirmedWrite};
+use crate::client::folds::FOLDED_BYTES_MAX;
 use crate::error::{RequestError, SubmitError};
 use crate::leader::{AnsweredItems, WriteAnswer};
 use crate::region::Region;
 
 /// The values of texts just after a write.
 #[derive(Debug, Default)]
-pub(super) struct Strings {
+pub(in crate::client) struct Strings {
     values: BTreeMap<ItemKey, JsonText>,
     bytes: usize,
 }
 
 /// Returns true if `write` is to a text, and the leader cannot take it as it is.
-pub(super) fn needs_engine(region: &Region, write: &ItemWrite) -> bool {
+pub(in crate::client) fn needs_engine(region: &Region, write: &ItemWrite) -> bool {
     is_drafted(&write.operation) && is_text(region, write)
 }
 
-pub(super) fn is_text(region: &Region, write: &ItemWrite) -> bool {
+pub(in crate::client) fn is_text(region: &Region, write: &ItemWrite) -> bool {
     let view = region.0.views.load();
     view.catalog().by_name(&write.table).is_some_and(|table| table.shape.data_type.is_text())
 }
@@ -50,7 +51,7 @@ fn is_drafted(operation: &Operation) -> bool {
 
 impl Call<'_> {
     /// Writes a command of multi-leader tables that edits texts.
-    pub(super) async fn write_texts(
+    pub(in crate::client) async fn write_texts(
         &mut self,
         command: WriteCommand,
         strings: &mut Strings,
@@ -120,12 +121,12 @@ impl Call<'_> {
 
 impl Strings {
     /// Returns `self` if the response takes another value.
-    pub(super) fn wanted(&mut self, returns: Returns) -> Option<&mut Self> {
+    pub(in crate::client) fn wanted(&mut self, returns: Returns) -> Option<&mut Self> {
         (returns == Returns::Value && self.bytes <= FOLDED_BYTES_MAX).then_some(self)
     }
 
     /// Gives the texts among `items` their values. The write is made, so one that cannot be read has none.
-    pub(super) async fn fill(
+    pub(in crate::client) async fn fill(
         &mut self,
         region: &Region,
         items: impl Iterator<Item = &mut WrittenItem>,

@@ -13,10 +13,10 @@ use tombolo_replication::ItemKey;
 use tombolo_replication::leader::{ItemCommand, WriteCommand};
 use tombolo_replication::request::{EntryResult, ItemValue, ItemWrite, Returns, Ttl, WriteOptions};
 
+use super::{Draft, Strings, refusal};
 use crate::client::Client;
 use crate::client::claim::ONLY_SINGLE;
 use crate::client::folds::FOLDED_BYTES_MAX;
-use crate::client::text::{Draft, Strings, refusal};
 use crate::error::{RequestError, SubmitError};
 use crate::leader::{AnsweredItems, AnsweredSubBatch};
 
@@ -31,7 +31,7 @@ fn plain_edit<'a>((_, write): &Entry<'a>) -> Option<&'a Arc<TextEdit>> {
 
 impl Client<'_> {
     /// Writes the entries on one text. Only the last ones return its value, while the response has room.
-    pub(super) async fn write_text(
+    pub(in crate::client) async fn write_text(
         &mut self,
         entries: Vec<Entry<'_>>,
         options: &WriteOptions,

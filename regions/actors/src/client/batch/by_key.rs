@@ -78,7 +78,7 @@ impl Client<'_> {
         results
     }
 
-    pub(super) async fn write_entry(
+    pub(in crate::client) async fn write_entry(
         &mut self,
         (index, write): (usize, &ItemWrite),
         options: &WriteOptions,

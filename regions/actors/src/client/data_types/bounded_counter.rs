@@ -12,7 +12,7 @@ use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRef
 use tombolo_replication::request::ItemWrite;
 use tombolo_storage::View;
 
-use super::call::Call;
+use crate::client::call::Call;
 use crate::error::{RequestError, SubmitError};
 use crate::region::Region;
 use crate::status::escrow_status::Waiting;
@@ -20,7 +20,7 @@ use crate::status::escrow_status::Waiting;
 const ONLY_CREATION: &str = "a PUT can only create a bounded counter; change it with PATCH";
 
 /// The counters that one call adjusts. Their shares stay in the region until it ends.
-pub(super) struct Borrower<'a> {
+pub(in crate::client) struct Borrower<'a> {
     /// The place of each adjustment among the entries, and the amount that it subtracts.
     entries: Vec<(usize, i128, Waiting<'a>)>,
     deadline: Instant,
@@ -29,18 +29,18 @@ pub(super) struct Borrower<'a> {
 }
 
 /// Returns true if `write` goes to a table of bounded counters.
-pub(super) fn is_bounded(region: &Region, write: &ItemWrite) -> bool {
+pub(in crate::client) fn is_bounded(region: &Region, write: &ItemWrite) -> bool {
     let view = region.0.views.load();
     view.catalog().by_name(&write.table).is_some_and(|table| table.shape.data_type.has_floor())
 }
 
 /// Returns true if `writes` create a bounded counter.
-pub(super) fn is_creation(region: &Region, writes: &[ItemWrite]) -> bool {
+pub(in crate::client) fn is_creation(region: &Region, writes: &[ItemWrite]) -> bool {
     matches!(writes, [write @ ItemWrite { operation: Operation::Put(_), .. }] if is_bounded(region, write))
 }
 
 /// Returns true if the leader has refused a write that a transfer may allow.
-pub(super) fn needs_transfer(error: &RequestError) -> bool {
+pub(in crate::client) fn needs_transfer(error: &RequestError) -> bool {
     match error {
         RequestError::AtEntry { error, .. } => needs_transfer(error),
         RequestError::Submit(SubmitError::Refused(WriteRefusal::Operation(error))) => {
@@ -52,7 +52,10 @@ pub(super) fn needs_transfer(error: &RequestError) -> bool {
 
 impl<'a> Call<'a> {
     /// Turns the creation of a bounded counter into a claim.
-    pub(super) fn claim_counter(&mut self, command: &mut WriteCommand) -> Result<(), RequestError> {
+    pub(in crate::client) fn claim_counter(
+        &mut self,
+        command: &mut WriteCommand,
+    ) -> Result<(), RequestError> {
         for ItemCommand { item, condition, .. } in &mut command.items {
             if *condition.get_or_insert(Condition::Absent) != Condition::Absent {
                 return Err(RequestError::Unsupported(ONLY_CREATION));
@@ -68,7 +71,7 @@ impl<'a> Call<'a> {
 
     /// Activates the counter that a confirmed claim has created, and gives the reachable regions time to get their
     /// shares. The claim stands even if that fails.
-    pub(super) async fn activate_counter(
+    pub(in crate::client) async fn activate_counter(
         &mut self,
         claimed: (&ItemKey, &ItemState),
         leadership: Leadership,
@@ -92,7 +95,7 @@ impl<'a> Call<'a> {
     }
 
     /// Waits until `command` is worth another try, as when this region's shares cover its decrements.
-    pub(super) async fn borrow(
+    pub(in crate::client) async fn borrow(
         &self,
         command: &WriteCommand,
         borrower: &mut Option<Borrower<'a>>,
