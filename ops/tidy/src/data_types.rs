@@ -29,7 +29,7 @@ const OTHER_FILE_NAMES: [(&str, &[&str]); 2] = [
 const ALLOWED: [&str; 15] = [
     TYPES,
     // These hand a write or a read to the type that needs more than the common path.
-    "regions/actors/src/client/batch.rs",
+    "regions/actors/src/client/data_types.rs",
     "regions/actors/src/rendering.rs",
     // It lists each type's resolvers in an exhaustive `match`.
     "shared/resolvers/src/kind.rs",

@@ -1,13 +1,8 @@
 //! A client reads and writes items by their tables' strategies. Every protocol and the simulation use it.
 //!
-//! ```text
-//! multi_leader     session ─▶ write ─▶ w regions
-//! quorum           session ─▶ read N − W + 1 ─▶ write ─▶ W regions
-//! leader_follower  home ─▶ session ─▶ write ─▶ followers of this epoch
-//! ```
-//!
 //! It checks the principal's grant, looks tables up, refuses requests during a state transfer, keeps the session,
 //! and forwards what this region cannot answer. A result is the same whichever region produced it.
+//! Writes take the pipeline in `client/pipeline.rs`.
 
 mod access;
 mod answer;
@@ -21,8 +16,10 @@ mod folds;
 mod forwarding;
 mod home;
 mod local_documents;
+mod pipeline;
 mod read;
 mod reads;
+mod recall;
 mod rehearsal;
 mod response;
 mod restricted;
@@ -41,18 +38,17 @@ use std::sync::Arc;
 use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::{Principal, Scope};
-use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{Condition, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{
-    ENTRIES_MAX, Found, Guarantees, Item, ItemWrite, Returns, WriteOptions, Written,
+    ENTRIES_MAX, Found, Guarantees, Item, ItemWrite, WriteOptions, Written,
 };
 use tombolo_replication::{ItemKey, Key, Quorum, TableDefinition, TableName};
 use tombolo_storage::View;
 
 pub use self::access::GrantedKey;
 pub use self::answer::Answered;
-use self::call::{Call, ConfirmedWrite, Served};
+use self::call::{Call, Served};
 pub use self::changes::Subscription;
 pub use self::commands::{Commands, Executed};
 pub use self::local_documents::LocalDocuments;
@@ -220,32 +216,8 @@ impl<'a> Client<'a> {
     ) -> Result<Written, RequestError> {
         let options = &self.authorize_write(writes, options)?;
         let mut call = self.call(options.guarantees, Some(typed))?;
-        let mut strings = data_types::text::Strings::default();
-        match call.write_items(writes, options, &mut strings).await? {
-            Served::Here(confirmed) => {
-                let mut written = self.respond(confirmed, options.returns)?;
-                strings.fill(self.region, written.items.iter_mut()).await;
-                folds::resolve_written(self.region, written.items.iter_mut()).await;
-                Ok(written)
-            }
-            Served::Elsewhere(reply) => self.receive(reply, |it| match it {
-                ItemResponse::Written(written) => Some(written),
-                _ => None,
-            }),
-        }
-    }
-
-    /// Repeats the response to a request that settled a conflict. Returns `None` if the request is new.
-    pub async fn recall(
-        &mut self,
-        request: RequestIdentity,
-        guarantees: Guarantees,
-    ) -> Result<Option<Written>, RequestError> {
-        self.grant()?.check_scope(Scope::Read)?;
-        self.grant()?.check_scope(Scope::Write)?;
-        let request = self.context.own(request);
-        let recalled = self.call(guarantees, None)?.recall(request).await?;
-        recalled.map(|confirmed| self.respond(confirmed, Returns::Value)).transpose()
+        let served = call.write_items(writes, options).await?;
+        self.receive_written(served)
     }
 
     /// Waits until this region has what a write to `table` would follow: the session's changes and `version`.
@@ -287,16 +259,14 @@ impl<'a> Client<'a> {
         if self.region.is_catching_up() { Err(SubmitError::CatchingUp.into()) } else { Ok(()) }
     }
 
-    fn respond(
-        &mut self,
-        confirmed: ConfirmedWrite,
-        returns: Returns,
-    ) -> Result<Written, RequestError> {
-        let ConfirmedWrite { answer, holders } = confirmed;
-        self.context.times = answer.times;
-        let is_repeated = answer.repetition().is_some();
-        let items = response::respond(self.region, self.context, answer.items, returns)?;
-        Ok(Written { dot: Some(answer.dot), items, holders, is_repeated })
+    fn receive_written(&mut self, served: Served<Written>) -> Result<Written, RequestError> {
+        match served {
+            Served::Here(written) => Ok(written),
+            Served::Elsewhere(reply) => self.receive(reply, |response| match response {
+                ItemResponse::Written(written) => Some(written),
+                _ => None,
+            }),
+        }
     }
 }
 

@@ -149,9 +149,9 @@ pub(crate) fn time_of_view(expiry_ms: Option<u64>) -> Option<u64> {
     expiry_ms.filter(|_| !is_planted(Bug::DeadlineJudgedLate))
 }
 
-/// Replaces each version that matches by the horizon alone with the item's own.
+/// At a home, replaces each version that matches by the horizon alone with the item's own.
 pub(crate) fn alter_conditions(mut command: WriteCommand, view: &View) -> WriteCommand {
-    if !is_planted(Bug::VoidVersionAccepted) {
+    if !is_planted(Bug::VoidVersionAccepted) || command.commit_point.is_none() {
         return command;
     }
     for ItemCommand { item, condition, .. } in &mut command.items {

@@ -25,38 +25,42 @@ use tombolo_replication::Strategy;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
 
-use super::call::Served;
-use super::data_types::bounded_counter::is_bounded;
-use super::data_types::text::{Strings, is_text, needs_engine};
+pub(super) use self::by_key::PlacedWrite;
+pub(super) use self::part::{PartMessage, TableEntries};
+use super::call::Routing;
+use super::data_types::{KeyWriter, TypeSteps};
 use super::folds::resolve_written;
-use super::forwarding::misdirected;
+use super::forwarding::{PeerReply, misdirected};
 use super::{Client, ClientContext, check_entry_count};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, SubmitError};
 
 /// The way that a table's writes take.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Route {
+enum PartRoute {
     Home(RegionId),
     Here(Strategy),
-    /// Each entry is a write of its own.
-    Singly,
-    /// The entries are on texts, and consecutive edits of one text are one write.
-    Texts,
+    /// The tables' data type may write the entries key by key.
+    ByKey(KeyWriter),
 }
 
 /// The entries that take one route.
-struct Part<'a> {
-    route: Route,
+struct BatchPart<'a> {
+    route: PartRoute,
     /// The place of each entry in the batch.
     indices: Vec<usize>,
     writes: Cow<'a, [ItemWrite]>,
 }
 
-/// The results of a part, or `None` if nothing was done because its tables no longer share a route.
-type PartResult = Result<Option<Vec<EntryResult>>, RequestError>;
+/// The end of one attempt to write a part.
+enum PartOutcome {
+    /// Each entry has its result, from this region or from another.
+    Done(Vec<EntryResult>),
+    /// Nothing was done, because the part's tables no longer share its route.
+    Rerouted,
+}
 
-impl Route {
+impl PartRoute {
     fn new(strategy: Strategy, members: usize) -> Self {
         match strategy {
             Strategy::MultiLeader => Self::Here(strategy),
@@ -96,18 +100,20 @@ impl Client<'_> {
                 return Err(misdirected(self.region.name()).relayed());
             }
             let written = self.write_parts(&parts, options, deadline).await;
-            for (Part { indices, .. }, written) in zip(parts, written) {
+            for (BatchPart { indices, .. }, written) in zip(parts, written) {
                 let error = match written {
-                    Ok(Some(written)) if is_whole(&indices, writes) => return Ok(written),
-                    Ok(Some(written)) => {
+                    Ok(PartOutcome::Done(written)) if is_whole(&indices, writes) => {
+                        return Ok(written);
+                    }
+                    Ok(PartOutcome::Done(written)) => {
                         results.extend(zip(indices, written));
                         continue;
                     }
-                    Ok(None) if Instant::now() < deadline => {
+                    Ok(PartOutcome::Rerouted) if Instant::now() < deadline => {
                         pending.extend(indices);
                         continue;
                     }
-                    Ok(None) => SubmitError::Overloaded.into(),
+                    Ok(PartOutcome::Rerouted) => SubmitError::Overloaded.into(),
                     Err(error) => error,
                 };
                 if indices.len() == writes.len() {
@@ -124,16 +130,17 @@ impl Client<'_> {
     }
 
     /// Splits entries by route. An unknown table counts as `multi_leader`: the session may still bring it.
-    fn split<'a>(&self, writes: &'a [ItemWrite], indices: &[usize]) -> Vec<Part<'a>> {
+    fn split<'a>(&self, writes: &'a [ItemWrite], indices: &[usize]) -> Vec<BatchPart<'a>> {
         let view = self.region.view();
         let members = self.region.members().members().len();
-        let mut routes: Vec<(Route, Vec<usize>)> = Vec::new();
+        let mut routes: Vec<(PartRoute, Vec<usize>)> = Vec::new();
         for of_table in indices.chunk_by(|one, other| writes[*one].table == writes[*other].table) {
             let route = match view.catalog().by_name(&writes[of_table[0]].table) {
-                Some(table) if table.shape.data_type.has_floor() => Route::Singly,
-                Some(table) if table.shape.data_type.is_text() => Route::Texts,
-                Some(table) => Route::new(table.shape.strategy, members),
-                None => Route::Here(Strategy::MultiLeader),
+                Some(table) => match KeyWriter::of(table) {
+                    Some(key_writer) => PartRoute::ByKey(key_writer),
+                    None => PartRoute::new(table.shape.strategy, members),
+                },
+                None => PartRoute::Here(Strategy::MultiLeader),
             };
             match routes.iter_mut().find(|(known, _)| *known == route) {
                 Some((_, indices)) => indices.extend(of_table),
@@ -146,7 +153,7 @@ impl Client<'_> {
             } else {
                 indices.iter().map(|index| writes[*index].clone()).collect()
             };
-            Part { route, indices, writes }
+            BatchPart { route, indices, writes }
         });
         parts.collect()
     }
@@ -154,10 +161,10 @@ impl Client<'_> {
     /// Writes all parts at the same time, each with a copy of the client's state.
     async fn write_parts(
         &mut self,
-        parts: &[Part<'_>],
+        parts: &[BatchPart<'_>],
         options: &WriteOptions,
         deadline: Instant,
-    ) -> Vec<PartResult> {
+    ) -> Vec<Result<PartOutcome, RequestError>> {
         let mut contexts = vec![self.context.clone(); parts.len()];
         let written = zip(parts, &mut contexts).map(|(part, context)| {
             let client = Client { region: self.region, context, http: self.http.clone() };
@@ -172,46 +179,62 @@ impl Client<'_> {
 
     async fn write_part(
         mut self,
-        Part { route, writes, .. }: &Part<'_>,
+        BatchPart { route, writes, .. }: &BatchPart<'_>,
         options: &WriteOptions,
         deadline: Instant,
-    ) -> PartResult {
-        if *route == Route::Singly {
-            return Ok(Some(Box::pin(self.write_singly(*route, writes, options, deadline)).await));
-        }
+    ) -> Result<PartOutcome, RequestError> {
         let typed = || ItemRequest::Batch { writes: writes.to_vec(), options: *options };
-        let own_options = &self.own_options(options);
-        let mut call = self.call(options.guarantees, Some(&typed))?;
-        let tables = || writes.chunk_by(|one, other| one.table == other.table).map(|same| &same[0]);
-        let served = match call.prepare_writes(writes).await? {
-            Some(reply) => Served::Elsewhere(reply),
-            // The session has brought the table.
-            None if tables().any(|write| is_bounded(call.region, write)) => Served::Here(None),
-            None if tables().any(|write| is_text(call.region, write))
-                && writes.iter().any(|write| needs_engine(call.region, write)) =>
-            {
-                if *route != Route::Texts {
-                    return Ok(None);
+        let key_writer = match *route {
+            PartRoute::ByKey(key_writer) if key_writer.routes_each_entry() => Some(key_writer),
+            _ => {
+                let mut call = self.call(options.guarantees, Some(&typed))?;
+                if let Some(reply) = call.prepare_writes(writes).await? {
+                    return self.receive_results(reply, writes.len());
                 }
-                return Ok(Some(
-                    Box::pin(self.write_singly(*route, writes, options, deadline)).await,
-                ));
+                self.needed_writer(writes)
             }
-            None => call.write_entries(writes, own_options, deadline).await?,
         };
-        match served {
-            Served::Here(mut results) => {
-                Strings::default().fill(self.region, results.iter_mut().flatten().flatten()).await;
-                resolve_written(self.region, results.iter_mut().flatten().flatten()).await;
-                Ok(results)
+        if let Some(key_writer) = key_writer {
+            if *route != PartRoute::ByKey(key_writer) {
+                // The session has brought a table that was unknown at the split.
+                return Ok(PartOutcome::Rerouted);
             }
-            Served::Elsewhere(reply) => self.receive(reply, |it| match it {
-                ItemResponse::Results(results) if results.len() == writes.len() => {
-                    Some(Some(results))
-                }
-                _ => None,
-            }),
+            let results = Box::pin(self.write_by_key(key_writer, writes, options, deadline)).await;
+            return Ok(PartOutcome::Done(results));
         }
+        let options = &self.own_options(options);
+        let mut call = self.call(options.guarantees, Some(&typed))?;
+        match call.write_entries(writes, options, deadline).await? {
+            Routing::Here(mut results) => {
+                TypeSteps::default().finish(self.region, results.iter_mut().flatten()).await;
+                resolve_written(self.region, results.iter_mut().flatten()).await;
+                Ok(PartOutcome::Done(results))
+            }
+            Routing::Elsewhere(reply) => self.receive_results(reply, writes.len()),
+            Routing::Rerouted => Ok(PartOutcome::Rerouted),
+        }
+    }
+
+    /// Returns the writer that some of `writes` need, if they cannot all share a message to the leader.
+    fn needed_writer(&self, writes: &[ItemWrite]) -> Option<KeyWriter> {
+        let view = self.region.0.views.load();
+        writes.chunk_by(|one, next| one.table == next.table).find_map(|of_table| {
+            let key_writer = KeyWriter::of(view.catalog().by_name(&of_table[0].table)?)?;
+            key_writer.is_needed_by(of_table).then_some(key_writer)
+        })
+    }
+
+    fn receive_results(
+        &mut self,
+        reply: PeerReply,
+        count: usize,
+    ) -> Result<PartOutcome, RequestError> {
+        self.receive(reply, |response| match response {
+            ItemResponse::Results(results) if results.len() == count => {
+                Some(PartOutcome::Done(results))
+            }
+            _ => None,
+        })
     }
 }
 

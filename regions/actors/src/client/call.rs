@@ -2,13 +2,17 @@
 //!
 //! Futures that wait for other regions are boxed, so that a local call does not carry their state.
 
+use std::sync::Arc;
+
 use tombolo_causality::RegionId;
 use tombolo_protocol::ItemRequest;
+use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::request::Guarantees;
+use tombolo_replication::{TableDefinition, TableId};
 
 use super::forwarding::PeerReply;
 use super::{ClientContext, HttpForm};
-use crate::error::{RequestError, RouteError};
+use crate::error::{RequestError, RouteError, SubmitError};
 use crate::leader::WriteAnswer;
 use crate::region::{Region, WaitPermit};
 
@@ -27,14 +31,37 @@ pub(super) enum Served<T> {
     Elsewhere(PeerReply),
 }
 
+/// The end of one attempt to serve a call by its tables' strategy.
+pub(super) enum Routing<T> {
+    Here(T),
+    Elsewhere(PeerReply),
+    /// Nothing was done, because a table has changed since it was looked up.
+    Rerouted,
+}
+
+impl<T> Routing<T> {
+    pub(super) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Routing<U> {
+        match self {
+            Self::Here(result) => Routing::Here(convert(result)),
+            Self::Elsewhere(reply) => Routing::Elsewhere(reply),
+            Self::Rerouted => Routing::Rerouted,
+        }
+    }
+}
+
 /// A write that has met its guarantees.
 pub(super) struct ConfirmedWrite {
     pub(super) answer: WriteAnswer,
-    /// The regions that hold the write, if others than this one may.
+    /// The regions that hold the write, if it has waited for them.
     pub(super) holders: Option<Vec<RegionId>>,
 }
 
 impl Call<'_> {
+    pub(super) fn table(&self, id: TableId) -> Result<Arc<TableDefinition>, SubmitError> {
+        let table = self.region.view().catalog().by_id(&id).cloned();
+        table.ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))
+    }
+
     pub(super) fn members(&self) -> usize {
         self.region.members().members().len()
     }

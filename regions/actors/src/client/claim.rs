@@ -14,7 +14,8 @@ use tombolo_replication::leader::{Condition, WriteCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{ItemKey, majority};
 
-use super::call::{Call, ConfirmedWrite, Served};
+use super::call::{Call, ConfirmedWrite, Routing};
+use super::data_types::ClaimSteps;
 use super::forwarding::{ForwardOutcome, misdirected};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, SubmitError, TableError};
@@ -30,7 +31,7 @@ impl Call<'_> {
     pub(super) async fn claim(
         &mut self,
         command: WriteCommand,
-    ) -> Result<Served<ConfirmedWrite>, RequestError> {
+    ) -> Result<Routing<ConfirmedWrite>, RequestError> {
         let claimed = command.only_item().ok_or(RequestError::Unsupported(ONLY_SINGLE))?;
         if claimed.condition != Some(Condition::Absent) {
             return Err(RequestError::Unsupported(ONLY_CREATION));
@@ -47,16 +48,19 @@ impl Call<'_> {
             let mut cause = NO_MAJORITY.to_owned();
             match catalog_order.leadership() {
                 Some(leadership) if leadership.leader == self.region.name() => {
-                    return self.grant(item, command, leadership, deadline).await.map(Served::Here);
+                    return match self.grant(item, command, leadership, deadline).await {
+                        Err(RequestError::Submit(SubmitError::NotHome(_))) => Ok(Routing::Rerouted),
+                        granted => granted.map(Routing::Here),
+                    };
                 }
                 _ if self.client.hop == Hop::Forwarded => {
-                    return Ok(Served::Elsewhere(misdirected(self.region.name())));
+                    return Ok(Routing::Elsewhere(misdirected(self.region.name())));
                 }
                 Some(Leadership { leader, .. }) => {
                     if let ForwardOutcome::Answered(reply) =
                         self.forward(leader, self.guarantees.timeout).await?
                     {
-                        return Ok(Served::Elsewhere(reply));
+                        return Ok(Routing::Elsewhere(reply));
                     }
                     cause = format!(
                         "Raft leader {leader} is unavailable: {}",
@@ -84,9 +88,7 @@ impl Call<'_> {
         let read = self.read_quorum(Some(item.clone()), majority, deadline).await;
         read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
         self.client.is_decided_globally = true;
-        // The balancer leaves the activation of a bounded counter to this call.
-        let mut waiting = self.region.0.escrow.wait_for(item.clone());
-        waiting.want(1);
+        let steps = ClaimSteps::begin(self.region, &item);
         let is_idempotent = command.request.is_some();
         let found = read_item(&self.region.view(), &item).await?;
         let submitted = self.submit(WriteCommand { claim: leadership.term, ..command }).await;
@@ -118,7 +120,7 @@ impl Call<'_> {
                 },
             )?;
         if let Some(state) = &state {
-            self.activate_counter((&item, state), leadership, deadline).await;
+            steps.finish(self, state, leadership, deadline).await;
         }
         // This call's own rewrite raises the term, and says nothing about who has won.
         let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());

@@ -8,14 +8,16 @@ use tokio::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::Scope;
+use tombolo_replication::leader::PerItem;
 use tombolo_replication::request::Guarantees;
-use tombolo_replication::{Consistency, Strategy, TableDefinition};
+use tombolo_replication::{Consistency, Strategy, TableDefinition, TableId};
 use tombolo_storage::View;
 
-use super::call::{Call, Served};
-use super::home::survives_failover;
+use super::call::{Call, Routing, Served};
+use super::home::{HomeTable, survives_failover};
+use super::pipeline::{Confirmation, WriteMessage, WriteRoute};
 use super::{CheckedView, Client, ClientContext};
-use crate::error::{RequestError, SubmitError};
+use crate::error::RequestError;
 use crate::leader::{Finished, Procedure, ProcedureScope};
 
 /// Commands on one table.
@@ -123,23 +125,10 @@ impl Client<'_> {
         create: &dyn Fn() -> P,
     ) -> Result<Executed<P::Output>, RequestError> {
         self.grant()?.check_scope(Scope::Write)?;
-        let id = self.table(commands.table)?.id;
+        let table = self.table(commands.table)?;
         let typed = || commands.to_request(true);
         let mut call = self.call(Guarantees::default(), Some(&typed))?;
-        let served = loop {
-            let table = call.table(id)?;
-            let served = match table.shape.strategy {
-                Strategy::LeaderFollower(_) => Box::pin(call.run_at_home(&table, create)).await,
-                Strategy::MultiLeader => call.run_after_session(table, create).await,
-                Strategy::Quorum(_) => {
-                    Err(RequestError::Unsupported("a quorum table takes no commands"))
-                }
-            };
-            // The table may have changed since it was looked up.
-            if !matches!(served, Err(RequestError::Submit(SubmitError::NotHome(_)))) {
-                break served?;
-            }
-        };
+        let served = call.run(ProcedureMessage { table, create }).await?;
         self.executed(served)
     }
 
@@ -184,72 +173,79 @@ impl Call<'_> {
         // An `async` home decides without a majority.
         let deadline = Instant::now() + self.guarantees.timeout;
         Ok(match self.reach_home(&[table.id], demand, deadline).await? {
-            Served::Here(_) => {
+            Routing::Here(_) | Routing::Rerouted => {
                 let (view, expiry_ms) = self.region.timed_view()?;
                 self.client.view_expiry_ms = Some(expiry_ms);
                 Served::Here(view)
             }
-            Served::Elsewhere(reply) => Served::Elsewhere(reply),
+            Routing::Elsewhere(reply) => Served::Elsewhere(reply),
         })
     }
 
-    /// Runs a procedure in a region that has what the session has read elsewhere.
-    async fn run_after_session<P: Procedure>(
+    async fn run<P: Procedure>(
         &mut self,
-        table: Arc<TableDefinition>,
-        create: &dyn Fn() -> P,
+        mut message: ProcedureMessage<'_, P>,
     ) -> Result<Served<P::Output>, RequestError> {
-        if !self.client.is_shown_by(self.region.view().vector()) {
-            let demand = self.demand_of_write(Some(&table), None);
-            if let Some(reply) = self.satisfy(demand).await? {
+        loop {
+            let table = &message.table;
+            let strategy = table.shape.strategy;
+            if let Strategy::Quorum(_) = strategy {
+                return Err(RequestError::Unsupported("a quorum table takes no commands"));
+            }
+            if strategy.home().is_none()
+                && !self.client.is_shown_by(self.region.view().vector())
+                && let Some(reply) = self.satisfy(self.demand_of_write(Some(table), None)).await?
+            {
                 return Ok(Served::Elsewhere(reply));
             }
-        }
-        let (procedure, _) = self.run_here(table, create()).await?;
-        Ok(Served::Here(procedure))
-    }
-
-    async fn run_here<P: Procedure>(
-        &mut self,
-        table: Arc<TableDefinition>,
-        procedure: P,
-    ) -> Result<Finished<P::Output>, RequestError> {
-        let commit_point = table.shape.strategy.home().map(|_| self.region.commit_point(&table));
-        let scope =
-            ProcedureScope { table, principal: self.client.principal.clone(), commit_point };
-        let finished = self.region.run_procedure(procedure, scope).await?;
-        if let Some(answer) = &finished.1 {
-            answer.record_in(&mut self.client.session);
-        }
-        Ok(finished)
-    }
-
-    async fn run_at_home<P: Procedure>(
-        &mut self,
-        table: &TableDefinition,
-        create: &dyn Fn() -> P,
-    ) -> Result<Served<P::Output>, RequestError> {
-        let deadline = Instant::now() + self.guarantees.timeout;
-        let moved = || SubmitError::NotHome(Box::default());
-        let tables =
-            match self.reach_home(&[table.id], self.demand_of_write(None, None), deadline).await? {
-                Served::Here(tables) => tables.ok_or_else(moved)?,
-                Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
-            };
-        let _permit = self.wait_permit()?;
-        let (procedure, last) = loop {
-            match self.run_here(Arc::clone(&tables[0]), create()).await {
-                Err(RequestError::Submit(SubmitError::TooManyUnconfirmed)) => {
-                    self.wait_for_room(deadline).await?;
-                }
-                finished => break finished?,
+            match self.send(strategy, &mut message).await? {
+                Routing::Here((output, _)) => return Ok(Served::Here(output)),
+                Routing::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
+                Routing::Rerouted => message.table = self.table(message.table.id)?,
             }
-        };
-        if let Some(answer) = last {
-            self.confirm_write(&tables, &answer, false, deadline).await?;
-        } else if !self.confirm_reading(&tables, None, deadline).await? {
-            return Err(moved().into());
         }
-        Ok(Served::Here(procedure))
+    }
+}
+
+/// The message of a procedure. Each attempt sends a new one from `create`.
+struct ProcedureMessage<'a, P> {
+    table: Arc<TableDefinition>,
+    create: &'a dyn Fn() -> P,
+}
+
+impl<P: Procedure> WriteMessage for ProcedureMessage<'_, P> {
+    type Answer = Finished<P::Output>;
+
+    fn tables(&self) -> PerItem<TableId> {
+        [self.table.id].into()
+    }
+
+    async fn submit(
+        &mut self,
+        call: &mut Call<'_>,
+        home_tables: &[HomeTable],
+    ) -> Result<Self::Answer, RequestError> {
+        let home_table = home_tables.first();
+        let scope = ProcedureScope {
+            table: Arc::clone(home_table.unwrap_or(&self.table)),
+            principal: call.client.principal.clone(),
+            commit_point: home_table.map(|table| call.region.commit_point(table)),
+        };
+        let (output, last_write) = call.region.run_procedure((self.create)(), scope).await?;
+        if let Some(write) = &last_write {
+            write.record_in(&mut call.client.session);
+        }
+        Ok((output, last_write))
+    }
+
+    async fn confirm(
+        &mut self,
+        call: &Call<'_>,
+        route: WriteRoute<'_>,
+        (_, last_write): &Self::Answer,
+    ) -> Result<Confirmation, RequestError> {
+        let Some(write) = last_write else { return call.confirm_read(route, None).await };
+        call.confirm_write(route, write, None).await?;
+        Ok(Confirmation::Stands)
     }
 }

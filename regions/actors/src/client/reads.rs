@@ -16,7 +16,7 @@ use tombolo_replication::request::{Guarantees, Item, ItemValue};
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 use tombolo_storage::{Fetch, View};
 
-use super::call::{Call, Served};
+use super::call::{Call, Routing, Served};
 use super::folds::Folds;
 use super::session::Demand;
 use super::{Client, check_entry_count, find_table};
@@ -112,10 +112,9 @@ impl Call<'_> {
                 }
                 let ids: Vec<_> = strong.iter().map(|(_, table)| table.id).collect();
                 match self.find_home(&ids, deadline).await? {
-                    Served::Here(Some(tables)) => homed = Some(tables),
-                    // A table has moved meanwhile.
-                    Served::Here(None) => continue,
-                    Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
+                    Routing::Here(tables) => homed = Some(tables),
+                    Routing::Rerouted => continue,
+                    Routing::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
                 }
             }
             for (table, level) in &levels {

@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_datatypes::Operation;
+use tombolo_replication::leader::Condition;
 use tombolo_replication::read_router::Hop;
+use tombolo_replication::request::ItemWrite;
 use tombolo_replication::{Consistency, Strategy, TableDefinition};
 
 use super::call::Call;
@@ -51,6 +54,57 @@ impl<'a> Demand<'a> {
 }
 
 impl Call<'_> {
+    /// Does [`Self::prepare_write`] for all `writes`.
+    pub(super) async fn prepare_writes(
+        &mut self,
+        writes: &[ItemWrite],
+    ) -> Result<Option<PeerReply>, RequestError> {
+        let version = named_by(writes.iter().map(|write| write.condition.as_ref()));
+        // An entry that needs its version decides for all.
+        let needs_version = |write: &&ItemWrite| {
+            let view = self.region.0.views.load();
+            let table = view.catalog().by_name(&write.table).map(|table| &**table);
+            matches!(write.condition, Some(Condition::Versions(_))) && Demand::needs_version(table)
+        };
+        let strictest = version.as_ref().and_then(|_| writes.iter().find(needs_version));
+        let Some(write) = strictest.or(writes.first()) else { return Ok(None) };
+        let replaces = !matches!(write.operation, Operation::Settle(_));
+        self.prepare_write(Some(&write.table), version.as_ref(), replaces).await
+    }
+
+    /// Waits for the session's changes and for `version`, which may name the values that the write `replaces`.
+    ///
+    /// Returns the reply of another region if this one is behind. A table with a home waits there instead.
+    pub(super) async fn prepare_write(
+        &mut self,
+        table: Option<&str>,
+        version: Option<&VersionVector>,
+        replaces: bool,
+    ) -> Result<Option<PeerReply>, RequestError> {
+        if self.client.session.is_empty() && version.is_none() {
+            return Ok(None);
+        }
+        let found = table.and_then(|name| self.region.view().catalog().by_name(name).cloned());
+        if found.as_ref().is_some_and(|table| table.shape.strategy.home().is_some()) {
+            return Ok(None);
+        }
+        let demand = self.demand_of_write(found.as_deref(), version);
+        self.satisfy(Demand { needs_version: demand.needs_version && replaces, ..demand }).await
+    }
+
+    pub(super) fn demand_of_write<'d>(
+        &self,
+        table: Option<&'d TableDefinition>,
+        version: Option<&'d VersionVector>,
+    ) -> Demand<'d> {
+        let level = match self.guarantees.consistency {
+            None | Some(Consistency::Session | Consistency::Strong) => Consistency::Session,
+            // The other levels apply only to reads.
+            Some(_) => Consistency::Eventual,
+        };
+        Demand::new(table, level, version)
+    }
+
     /// Returns `None` once this region satisfies `demand`, or the reply of a region that does.
     pub(super) async fn satisfy(
         &mut self,
@@ -116,4 +170,14 @@ impl Call<'_> {
             }
         }
     }
+}
+
+/// Returns the changes that any of the conditions names.
+pub(super) fn named_by<'c>(
+    conditions: impl Iterator<Item = Option<&'c Condition>>,
+) -> Option<VersionVector> {
+    conditions.flatten().filter_map(Condition::named).reduce(|mut all, version| {
+        all.join(&version);
+        all
+    })
 }

@@ -4,11 +4,10 @@
 
 use tokio::time::{Instant, sleep};
 use tombolo_datatypes::Operation;
-use tombolo_protocol::{ItemRequest, ItemResponse};
-use tombolo_replication::leader::WriteRefusal;
+use tombolo_protocol::ItemRequest;
 use tombolo_replication::request::{ItemWrite, WriteOptions, Written};
 
-use super::call::{Call, Served};
+use super::call::{Call, Routing, Served};
 use super::{Client, check_entry_count};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, SubmitError};
@@ -27,7 +26,7 @@ impl Client<'_> {
         let written = self.write_or_check(writes, options).await;
         // The errors of a write name an entry only if there are several.
         written.map_err(|error| match error {
-            error if writes.len() == 1 && concerns_item(&error) => error.at_entry(0),
+            error if writes.len() == 1 && error.concerns_item() => error.at_entry(0),
             error => error,
         })
     }
@@ -43,13 +42,9 @@ impl Client<'_> {
         }
         // No change could record the request, and none is needed to repeat it.
         let options = WriteOptions { identity: None, ..self.authorize_write(writes, options)? };
-        match self.call(options.guarantees, Some(&typed))?.check_items(writes, &options).await? {
-            Served::Here(written) => Ok(written),
-            Served::Elsewhere(reply) => self.receive(reply, |it| match it {
-                ItemResponse::Written(written) => Some(written),
-                _ => None,
-            }),
-        }
+        let served =
+            self.call(options.guarantees, Some(&typed))?.check_items(writes, &options).await?;
+        self.receive_written(served)
     }
 }
 
@@ -60,17 +55,20 @@ impl Call<'_> {
         checks: &[ItemWrite],
         options: &WriteOptions,
     ) -> Result<Served<Written>, RequestError> {
-        if let Some(reply) = self.prepare_writes(checks).await? {
-            return Ok(Served::Elsewhere(reply));
-        }
-        let deadline = Instant::now() + self.guarantees.timeout;
+        let mut deadline = None;
         let results = loop {
+            if let Some(reply) = self.prepare_writes(checks).await? {
+                return Ok(Served::Elsewhere(reply));
+            }
+            let deadline =
+                *deadline.get_or_insert_with(|| Instant::now() + self.guarantees.timeout);
+            // Checks must fit one change, as writes must.
             self.strategy(&self.command(checks, options)?)?;
             match self.write_entries(checks, options, deadline).await? {
-                Served::Here(Some(results)) => break results,
-                Served::Here(None) if Instant::now() < deadline => sleep(RETRY).await,
-                Served::Here(None) => return Err(SubmitError::Overloaded.into()),
-                Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
+                Routing::Here(results) => break results,
+                Routing::Rerouted if Instant::now() < deadline => sleep(RETRY).await,
+                Routing::Rerouted => return Err(SubmitError::Overloaded.into()),
+                Routing::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
             }
         };
         let items = results.into_iter().enumerate().map(|(index, result)| {
@@ -83,22 +81,4 @@ impl Call<'_> {
         let items = items.collect::<Result<_, _>>()?;
         Ok(Served::Here(Written { dot: None, items, holders: None, is_repeated: false }))
     }
-}
-
-/// Returns true if `error` is about an entry's table, key, condition or operation.
-fn concerns_item(error: &RequestError) -> bool {
-    matches!(
-        error,
-        RequestError::Forbidden(_)
-            | RequestError::BelowFloor { .. }
-            | RequestError::AllowanceExhausted { .. }
-            | RequestError::NoSuchTable { .. }
-            | RequestError::BadTableName(_)
-            | RequestError::Submit(SubmitError::Refused(
-                WriteRefusal::NoSuchTable
-                    | WriteRefusal::VersionMismatch
-                    | WriteRefusal::ExpiryUnsupported { .. }
-                    | WriteRefusal::Operation(_)
-            ))
-    )
 }

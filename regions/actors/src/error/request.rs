@@ -6,6 +6,7 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::EncodeError;
 use tombolo_replication::TableNameError;
 use tombolo_replication::access::Denial;
+use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::request::{ENTRIES_MAX, Failure, Shortfall};
 use tombolo_storage::StorageError;
 
@@ -169,6 +170,33 @@ impl RequestError {
     /// Names the entry at `index`, if there are several among `count`.
     pub(crate) fn among(self, index: usize, count: usize) -> Self {
         if count > 1 { self.at_entry(index) } else { self }
+    }
+
+    /// Returns the leader's refusal, whichever entry it concerns.
+    pub(crate) fn refusal(&self) -> Option<&WriteRefusal> {
+        match self {
+            Self::AtEntry { error, .. } => error.refusal(),
+            Self::Submit(SubmitError::Refused(refusal)) => Some(refusal),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the error is about an entry's table, key, condition or operation.
+    pub(crate) fn concerns_item(&self) -> bool {
+        matches!(
+            self,
+            Self::Forbidden(_)
+                | Self::BelowFloor { .. }
+                | Self::AllowanceExhausted { .. }
+                | Self::NoSuchTable { .. }
+                | Self::BadTableName(_)
+                | Self::Submit(SubmitError::Refused(
+                    WriteRefusal::NoSuchTable
+                        | WriteRefusal::VersionMismatch
+                        | WriteRefusal::ExpiryUnsupported { .. }
+                        | WriteRefusal::Operation(_)
+                ))
+        )
     }
 }
 

@@ -7,248 +7,250 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::time::Instant;
-use tombolo_replication::leader::{WriteCommand, WriteRefusal};
-use tombolo_replication::request::{
-    EntryResult, Failure, ItemWrite, RequestOutcome, Returns, WriteOptions,
-};
-use tombolo_replication::{Strategy, TableDefinition};
+use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand, WriteRefusal};
+use tombolo_replication::request::{EntryResult, Failure, ItemWrite, RequestOutcome, WriteOptions};
+use tombolo_replication::{TableDefinition, TableId};
 
-use super::{Route, in_order};
-use crate::client::call::{Call, Served};
-use crate::client::claim::ONLY_SINGLE;
+use super::{PartRoute, in_order};
+use crate::client::call::{Call, Routing};
 use crate::client::find_table;
-use crate::client::home::{MOVING, survives_failover};
-use crate::client::response::respond;
-use crate::client::write::{item_command, named_by};
-use crate::error::{RequestError, SubmitError};
-use crate::leader::{AnsweredItems, AnsweredSubBatch, WriteAnswer};
+use crate::client::home::{HomeTable, HomeTables, MOVING, survives_failover};
+use crate::client::pipeline::{Confirmation, WriteMessage, WriteRoute};
+use crate::client::write::{empty_command, item_command};
+use crate::error::RequestError;
+use crate::leader::AnsweredSubBatch;
 
-/// The entries of a part, by table.
-#[derive(Default)]
-struct Entries {
-    tables: Vec<Arc<TableDefinition>>,
-    /// The entries of each table.
-    commands: Vec<WriteCommand>,
-    /// The places of those entries in the part.
-    indices: Vec<Vec<usize>>,
-    results: Vec<(usize, EntryResult)>,
+/// The message of entries that succeed or fail alone.
+pub(in crate::client) struct PartMessage {
+    pub(in crate::client) tables: Vec<TableEntries>,
+    pub(in crate::client) deadline: Instant,
+}
+
+/// The entries of one table.
+pub(in crate::client) struct TableEntries {
+    table: Arc<TableDefinition>,
+    pub(in crate::client) command: WriteCommand,
+    /// The places of the entries in the part.
+    indices: Vec<usize>,
+    /// The failure of each sub-batch that lacks its guarantees, by the sub-batch's place in the answer.
+    unconfirmed: BTreeMap<usize, Failure>,
 }
 
 impl Call<'_> {
-    /// Writes entries whose tables share a route. Returns `None`, with nothing done, if they no longer do.
+    /// Writes entries whose tables shared a route when the batch was split.
     pub(in crate::client) async fn write_entries(
         &mut self,
         writes: &[ItemWrite],
         options: &WriteOptions,
         deadline: Instant,
-    ) -> Result<Served<Option<Vec<EntryResult>>>, RequestError> {
+    ) -> Result<Routing<Vec<EntryResult>>, RequestError> {
         if options.identity.is_some() {
             self.require_records().await?;
         }
-        let mut entries = self.by_table(writes, options);
+        let mut results = Vec::new();
+        let tables = self.by_table(writes, options, &mut results);
+        let mut strategies = tables.iter().map(|entries| entries.table.shape.strategy);
+        let Some(strategy) = strategies.next() else { return Ok(Routing::Here(in_order(results))) };
         let members = self.members();
-        let mut routes = entries.tables.iter().map(|it| Route::new(it.shape.strategy, members));
-        let Some(route) = routes.next() else {
-            return Ok(Served::Here(Some(in_order(entries.results))));
-        };
-        if routes.any(|other| other != route) {
-            return Ok(Served::Here(None));
+        let route = PartRoute::new(strategy, members);
+        if strategies.any(|other| PartRoute::new(other, members) != route) {
+            return Ok(Routing::Rerouted);
         }
-        self.check_level(entries.tables[0].shape.strategy)?;
-        match self.write_on(route, &mut entries, deadline).await {
-            Err(RequestError::Submit(
-                SubmitError::NotHome(_) | SubmitError::Refused(WriteRefusal::NoSuchTable),
-            )) => Ok(Served::Here(None)),
-            Err(error) => Err(error),
-            Ok(Served::Elsewhere(reply)) => Ok(Served::Elsewhere(reply)),
-            Ok(Served::Here(is_done)) => {
-                Ok(Served::Here(is_done.then(|| in_order(entries.results))))
+        let mut part = PartMessage { tables, deadline };
+        let routing = match self.send(strategy, &mut part).await {
+            // The next attempt refuses only the entries of the dropped table.
+            Err(error) if matches!(error.refusal(), Some(WriteRefusal::NoSuchTable)) => {
+                Routing::Rerouted
             }
-        }
+            sent => sent?,
+        };
+        Ok(routing.map(|answer| {
+            for (entries, sub_batches) in zip(&part.tables, answer) {
+                results.extend(zip(
+                    entries.indices.iter().copied(),
+                    entries.results(self, sub_batches),
+                ));
+            }
+            in_order(results)
+        }))
     }
 
-    /// Looks up the tables. An entry without one has its result already.
-    fn by_table(&self, writes: &[ItemWrite], options: &WriteOptions) -> Entries {
-        let mut named = BTreeMap::<_, Vec<_>>::new();
+    /// Looks up the tables. Adds the entries without one to `results`.
+    fn by_table(
+        &self,
+        writes: &[ItemWrite],
+        options: &WriteOptions,
+        results: &mut Vec<(usize, EntryResult)>,
+    ) -> Vec<TableEntries> {
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
         for (index, write) in writes.iter().enumerate() {
-            named.entry(write.table.as_str()).or_default().push(index);
+            by_name.entry(write.table.as_str()).or_default().push(index);
         }
         let view = self.region.view();
-        let mut entries = Entries::default();
-        for (name, indices) in named {
+        let mut tables = Vec::with_capacity(by_name.len());
+        for (name, indices) in by_name {
             match find_table(&view, name) {
                 Ok(table) => {
                     let own = indices.iter().map(|index| &writes[*index]);
                     let keys = own.clone().map(|write| &write.key);
-                    entries.commands.push(WriteCommand {
+                    let command = WriteCommand {
                         items: own.map(|write| item_command(table.id, write)).collect(),
-                        request: options.identity.map(|it| it.of_table(name, keys)),
-                        returns: options.returns,
-                        span: options.span,
-                        ..WriteCommand::default()
-                    });
-                    entries.tables.push(Arc::clone(table));
-                    entries.indices.push(indices);
+                        request: options.identity.map(|identity| identity.of_table(name, keys)),
+                        ..empty_command(options)
+                    };
+                    tables.push(TableEntries::new(Arc::clone(table), command, indices));
                 }
                 Err(error) => {
-                    let failed = indices.into_iter().map(|index| (index, Err(error.failure())));
-                    entries.results.extend(failed);
+                    results.extend(indices.iter().map(|index| (*index, Err(error.failure()))));
                 }
             }
         }
-        entries
+        tables
+    }
+}
+
+impl WriteMessage for PartMessage {
+    /// The sub-batches of each table.
+    type Answer = Vec<Vec<AnsweredSubBatch>>;
+
+    fn tables(&self) -> PerItem<TableId> {
+        self.tables.iter().map(|entries| entries.table.id).collect()
     }
 
-    /// Adds the results to `entries`. Returns false, with nothing done, if a table has left `route`.
-    async fn write_on(
+    fn items(&self) -> impl Iterator<Item = &ItemCommand> {
+        self.tables.iter().flat_map(|entries| &entries.command.items)
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        Some(self.deadline)
+    }
+
+    async fn submit(
         &mut self,
-        route: Route,
-        entries: &mut Entries,
-        deadline: Instant,
-    ) -> Result<Served<bool>, RequestError> {
-        let items = entries.commands.iter().flat_map(|command| &command.items);
-        match route {
-            Route::Home(_) => {
-                let version = named_by(items.map(|item| item.condition.as_ref()));
-                let demand = self.demand_of_write(None, version.as_ref());
-                let ids: Vec<_> = entries.tables.iter().map(|table| table.id).collect();
-                match self.reach_home(&ids, demand, deadline).await? {
-                    Served::Here(Some(tables)) => entries.tables = tables.into_vec(),
-                    Served::Here(None) => return Ok(Served::Here(false)),
-                    Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
-                }
-            }
-            Route::Here(_) if self.guarantees.is_global => {
-                return Err(RequestError::Unsupported(ONLY_SINGLE));
-            }
-            Route::Here(Strategy::Quorum(quorum)) => {
-                self.read_before_write(items, None, quorum, deadline).await?;
-            }
-            Route::Here(_) | Route::Singly | Route::Texts => {}
+        call: &mut Call<'_>,
+        home_tables: &[HomeTable],
+    ) -> Result<Self::Answer, RequestError> {
+        let mut commands = Vec::with_capacity(self.tables.len());
+        for (nth, entries) in self.tables.iter_mut().enumerate() {
+            commands.push(call.for_leader(&mut entries.command, home_tables.get(nth)));
         }
-        let waits = route != Route::Here(Strategy::MultiLeader) || self.guarantees.w > Some(1);
-        let _permit = waits.then(|| self.wait_permit()).transpose()?;
-        let runs = loop {
-            for (table, command) in zip(&entries.tables, &mut entries.commands) {
-                command.commit_point =
-                    table.shape.strategy.home().map(|_| self.region.commit_point(table));
-            }
-            let commands = entries.commands.iter_mut().map(|command| {
-                // Only a command with a commit point may have to be submitted again.
-                if command.commit_point.is_some() {
-                    return command.clone();
-                }
-                WriteCommand { items: core::mem::take(&mut command.items), ..command.clone() }
-            });
-            match self.region.submit_batch(commands.collect(), deadline).await {
-                Err(SubmitError::TooManyUnconfirmed) => self.wait_for_room(deadline).await?,
-                submitted => break submitted?,
-            }
-        };
-        Ok(Served::Here(self.confirm_runs(entries, runs, deadline).await))
+        Ok(call.region.submit_batch(commands, self.deadline).await?)
     }
 
-    /// Waits until the runs of each table have their guarantees, and adds their results to `entries`. Returns
-    /// false instead if they wrote nothing, and the reign has ended.
-    async fn confirm_runs(
+    async fn confirm(
         &mut self,
-        entries: &mut Entries,
-        runs: Vec<Vec<AnsweredSubBatch>>,
-        deadline: Instant,
-    ) -> bool {
-        // A run without a change is a read, and must be as strong as a write would have been.
-        let is_read = |run: &AnsweredSubBatch| matches!(run, AnsweredSubBatch::Unwritten(_));
-        let read = zip(&entries.tables, &runs).filter(|(_, runs)| runs.iter().any(is_read));
-        let read: Vec<_> = read.map(|(table, _)| Arc::clone(table)).collect();
-        let unread = match self.confirm_reading(&read, None, deadline).await {
-            Ok(true) => None,
-            Ok(false) if runs.iter().flatten().all(is_read) => return false,
-            Ok(false) => Some(self.unavailable(self.region.name(), MOVING.to_owned()).failure()),
+        call: &Call<'_>,
+        route: WriteRoute<'_>,
+        answer: &Self::Answer,
+    ) -> Result<Confirmation, RequestError> {
+        let is_read =
+            |sub_batch: &AnsweredSubBatch| matches!(sub_batch, AnsweredSubBatch::Unwritten(_));
+        let mut read_tables = HomeTables::new();
+        for (nth, table) in route.home_tables.iter().enumerate() {
+            // A takeover may have changed the table since it was looked up.
+            self.tables[nth].table = Arc::clone(table);
+            if answer[nth].iter().any(is_read) {
+                read_tables.push(Arc::clone(table));
+            }
+        }
+        let read_route = WriteRoute { home_tables: &read_tables, ..route };
+        let read_failure = match call.confirm_read(read_route, None).await {
+            Ok(Confirmation::Stands) => None,
+            Ok(Confirmation::ReignEnded) if answer.iter().flatten().all(is_read) => {
+                return Ok(Confirmation::ReignEnded);
+            }
+            Ok(Confirmation::ReignEnded) => {
+                Some(call.unavailable(call.region.name(), MOVING.to_owned()).failure())
+            }
             Err(error) => Some(error.failure()),
         };
-        for (nth, runs) in runs.into_iter().enumerate() {
-            let table = &entries.tables[nth];
-            let command = &entries.commands[nth];
-            let mut results = Vec::with_capacity(entries.indices[nth].len());
-            for run in runs {
-                let (items, failure) = match run {
-                    AnsweredSubBatch::Written(answer) => {
-                        answer.record_in(&mut self.client.session);
-                        self.client.times = answer.times.or(self.client.times);
-                        let is_idempotent = command.request.is_some();
-                        let held = self.confirm_run(table, &answer, is_idempotent, deadline).await;
-                        (answer.items, held.err().map(|error| error.failure()))
+        for (entries, sub_batches) in zip(&mut self.tables, answer) {
+            // The tables of a part need not share a reign or a preset.
+            let route = WriteRoute::of(&entries.table, route.deadline);
+            for (place, sub_batch) in sub_batches.iter().enumerate() {
+                let failure = match sub_batch {
+                    AnsweredSubBatch::Written(write) => {
+                        let held = call.confirm_write(route, write, entries.command.request).await;
+                        held.err().map(|error| error.failure())
                     }
-                    AnsweredSubBatch::Unwritten(items) => {
-                        items.record_in(&mut self.client.session);
-                        (items, unread.clone())
-                    }
-                    AnsweredSubBatch::Undecided(error) => {
-                        results.resize(entries.indices[nth].len(), Err(error.failure()));
-                        continue;
-                    }
+                    AnsweredSubBatch::Unwritten(_) => read_failure.clone(),
+                    AnsweredSubBatch::Undecided(_) => None,
                 };
-                results.extend(self.results(table, items, failure, command.returns));
+                if let Some(failure) = failure {
+                    entries.unconfirmed.insert(place, failure);
+                }
             }
-            entries.results.extend(zip(entries.indices[nth].iter().copied(), results));
         }
-        true
+        Ok(Confirmation::Stands)
+    }
+}
+
+impl TableEntries {
+    pub(in crate::client) fn new(
+        table: Arc<TableDefinition>,
+        command: WriteCommand,
+        indices: Vec<usize>,
+    ) -> Self {
+        Self { table, command, indices, unconfirmed: BTreeMap::new() }
     }
 
-    /// Waits until as many regions hold a run's change as its table and the request demand.
-    pub(in crate::client) async fn confirm_run(
-        &self,
-        table: &Arc<TableDefinition>,
-        answer: &WriteAnswer,
-        is_idempotent: bool,
-        deadline: Instant,
-    ) -> Result<(), RequestError> {
-        let is_leaderless = match table.shape.strategy {
-            Strategy::LeaderFollower(_) => {
-                let tables = core::slice::from_ref(table);
-                return self.confirm_write(tables, answer, is_idempotent, deadline).await.map(drop);
-            }
-            Strategy::MultiLeader if self.copies(table) == 1 => return Ok(()),
-            Strategy::MultiLeader => false,
-            Strategy::Quorum(_) => true,
-        };
-        let timeout = deadline - Instant::now();
-        let held = self.region.wait_for_holders(answer.dot, self.copies(table), timeout).await;
-        held.map(drop).map_err(|shortfall| {
-            self.region.metrics().concerns_unmet.inc();
-            RequestError::ConcernUnmet { shortfall, is_leaderless, is_idempotent }
-        })
-    }
-
-    /// Returns the result of each entry of a run. `unconfirmed` is set if the run lacks its guarantees.
+    /// Adds `sub_batches` to the session, and returns the result of each entry.
     pub(in crate::client) fn results(
-        &mut self,
-        table: &TableDefinition,
-        items: AnsweredItems,
-        unconfirmed: Option<Failure>,
-        returns: Returns,
+        &self,
+        call: &mut Call<'_>,
+        sub_batches: Vec<AnsweredSubBatch>,
     ) -> Vec<EntryResult> {
-        let refusals = items.refusals();
-        let failure = match unconfirmed.map_or_else(
-            || respond(self.region, self.client, items, returns).map_err(|error| applied(&error)),
-            Err,
-        ) {
-            Ok(items) => {
-                return zip(refusals, items).map(|(no, item)| no.map_or(Ok(item), Err)).collect();
+        let mut results = Vec::with_capacity(self.indices.len());
+        for (place, sub_batch) in sub_batches.into_iter().enumerate() {
+            let items = match sub_batch {
+                AnsweredSubBatch::Written(write) => {
+                    call.client.session.record_write(write.dot);
+                    call.client.times = write.times.or(call.client.times);
+                    write.items
+                }
+                AnsweredSubBatch::Unwritten(items) => items,
+                AnsweredSubBatch::Undecided(error) => {
+                    results.resize(self.indices.len(), Err(error.failure()));
+                    continue;
+                }
+            };
+            items.record_in(&mut call.client.session);
+            let refusals = items.refusals().into_iter();
+            let response = match self.unconfirmed.get(&place) {
+                Some(failure) => Err(failure.clone()),
+                None => call.respond(items, self.command.returns).map_err(|error| applied(&error)),
+            };
+            match response {
+                Ok(items) => {
+                    results.extend(
+                        zip(refusals, items).map(|(refusal, item)| refusal.map_or(Ok(item), Err)),
+                    );
+                }
+                Err(failure) => {
+                    results
+                        .extend(refusals.map(|refusal| Err(self.failure(call, refusal, &failure))));
+                }
             }
-            Err(failure) => failure,
-        };
-        let result = |refusal: Option<Failure>| match refusal {
+        }
+        results
+    }
+
+    /// Returns the failure of an entry whose whole sub-batch has failed. The leader may have given it a `refusal` before.
+    fn failure(
+        &self,
+        call: &Call<'_>,
+        refusal: Option<Failure>,
+        of_sub_batch: &Failure,
+    ) -> Failure {
+        match refusal {
             // The refusal may rest on a write that a failover voids.
-            Some(_) if survives_failover(table) => {
-                let home = self.region.name();
-                let cause = failure.detail.clone();
-                Err(RequestError::HomeUnavailable { home, cause }.failure())
+            Some(_) if survives_failover(&self.table) => {
+                let home = call.region.name();
+                RequestError::HomeUnavailable { home, cause: of_sub_batch.detail.clone() }.failure()
             }
-            Some(refusal) => Err(refusal),
-            None => Err(failure.clone()),
-        };
-        refusals.into_iter().map(result).collect()
+            Some(refusal) => refusal,
+            None => of_sub_batch.clone(),
+        }
     }
 }
 

@@ -5,22 +5,26 @@
 use futures_util::future::join_all;
 use tokio::time::Instant;
 use tombolo_agreement::Leadership;
-use tombolo_datatypes::{ItemState, Operation, OperationError};
+use tombolo_datatypes::{DataType, ItemState, Operation, OperationError};
 use tombolo_replication::ItemKey;
 use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRefusal};
-use tombolo_replication::request::ItemWrite;
+use tombolo_replication::request::{EntryResult, ErrorCode, WriteOptions};
 use tombolo_storage::View;
 
+use super::has_type;
+use crate::client::Client;
+use crate::client::batch::PlacedWrite;
 use crate::client::call::Call;
 use crate::error::{RequestError, SubmitError};
+use crate::host::reads::fetch_items;
 use crate::region::Region;
 use crate::status::escrow_status::Waiting;
 
 const ONLY_CREATION: &str = "a PUT can only create a bounded counter; change it with PATCH";
 
 /// The counters that one call adjusts. Their shares stay in the region until it ends.
-pub(in crate::client) struct Borrower<'a> {
+pub(super) struct Borrower<'a> {
     /// The place of each adjustment among the entries, and the amount that it subtracts.
     entries: Vec<(usize, i128, Waiting<'a>)>,
     deadline: Instant,
@@ -28,34 +32,68 @@ pub(in crate::client) struct Borrower<'a> {
     refusal: Option<Box<RequestError>>,
 }
 
-/// Returns true if `write` goes to a table of bounded counters.
-pub(in crate::client) fn is_bounded(region: &Region, write: &ItemWrite) -> bool {
-    let view = region.0.views.load();
-    view.catalog().by_name(&write.table).is_some_and(|table| table.shape.data_type.has_floor())
+/// The steps around a global claim, which may create a bounded counter.
+pub(in crate::client) struct ClaimSteps<'a> {
+    item: &'a ItemKey,
+    /// While a call waits for a counter, the balancer leaves its activation to that call.
+    _waiting: Waiting<'a>,
 }
 
-/// Returns true if `writes` create a bounded counter.
-pub(in crate::client) fn is_creation(region: &Region, writes: &[ItemWrite]) -> bool {
-    matches!(writes, [write @ ItemWrite { operation: Operation::Put(_), .. }] if is_bounded(region, write))
+/// Returns true if `command` creates a bounded counter.
+pub(super) fn is_creation(region: &Region, command: &WriteCommand) -> bool {
+    let Some(ItemCommand { item, operation: Operation::Put(_), .. }) = command.only_item() else {
+        return false;
+    };
+    has_type(region, &item.table, DataType::BoundedCounter)
 }
 
 /// Returns true if the leader has refused a write that a transfer may allow.
-pub(in crate::client) fn needs_transfer(error: &RequestError) -> bool {
-    match error {
-        RequestError::AtEntry { error, .. } => needs_transfer(error),
-        RequestError::Submit(SubmitError::Refused(WriteRefusal::Operation(error))) => {
-            matches!(error, OperationError::ShareTooSmall | OperationError::NotActive)
-        }
-        _ => false,
+pub(super) fn needs_transfer(error: &RequestError) -> bool {
+    let Some(WriteRefusal::Operation(cause)) = error.refusal() else { return false };
+    matches!(cause, OperationError::ShareTooSmall | OperationError::NotActive)
+}
+
+impl<'a> ClaimSteps<'a> {
+    pub(in crate::client) fn begin(region: &'a Region, item: &'a ItemKey) -> Self {
+        let mut waiting = region.0.escrow.wait_for(item.clone());
+        waiting.want(1);
+        Self { item, _waiting: waiting }
+    }
+
+    /// Activates the counter that a confirmed claim has created, and gives the reachable regions time to get their
+    /// shares. The claim stands even if that fails.
+    pub(in crate::client) async fn finish(
+        &self,
+        call: &mut Call<'_>,
+        state: &ItemState,
+        leadership: Leadership,
+        deadline: Instant,
+    ) {
+        let activation = match call.region.activate_counter((self.item, state), leadership).await {
+            Ok(Some(activation)) => activation,
+            Ok(None) => return,
+            Err(error) => {
+                return tracing::debug!(%error, "the balancer must activate a bounded counter");
+            }
+        };
+        call.client.session.record_write(activation);
+        let is_everywhere = |_: &View| {
+            let peers = call.region.holders_of_shares();
+            let mut links = peers.reachable().filter_map(|it| call.region.0.links.get(&it.region));
+            links.all(|link| link.progress().known.contains(&activation)).then_some(())
+        };
+        let deadline = deadline.min(Instant::now() + call.guarantees.wait);
+        call.region.0.replicas.until(deadline, is_everywhere).await;
     }
 }
 
 impl<'a> Call<'a> {
     /// Turns the creation of a bounded counter into a claim.
-    pub(in crate::client) fn claim_counter(
+    pub(super) async fn claim_counter(
         &mut self,
         command: &mut WriteCommand,
     ) -> Result<(), RequestError> {
+        fetch_items(&self.region.view(), command.items.iter().map(|entry| &entry.item)).await?;
         for ItemCommand { item, condition, .. } in &mut command.items {
             if *condition.get_or_insert(Condition::Absent) != Condition::Absent {
                 return Err(RequestError::Unsupported(ONLY_CREATION));
@@ -69,35 +107,10 @@ impl<'a> Call<'a> {
         Ok(())
     }
 
-    /// Activates the counter that a confirmed claim has created, and gives the reachable regions time to get their
-    /// shares. The claim stands even if that fails.
-    pub(in crate::client) async fn activate_counter(
-        &mut self,
-        claimed: (&ItemKey, &ItemState),
-        leadership: Leadership,
-        deadline: Instant,
-    ) {
-        let activation = match self.region.activate_counter(claimed, leadership).await {
-            Ok(Some(activation)) => activation,
-            Ok(None) => return,
-            Err(error) => {
-                return tracing::debug!(%error, "the balancer must activate a bounded counter");
-            }
-        };
-        self.client.session.record_write(activation);
-        let is_everywhere = |_: &View| {
-            let peers = self.region.holders_of_shares();
-            let mut links = peers.reachable().filter_map(|it| self.region.0.links.get(&it.region));
-            links.all(|link| link.progress().known.contains(&activation)).then_some(())
-        };
-        let deadline = deadline.min(Instant::now() + self.guarantees.wait);
-        self.region.0.replicas.until(deadline, is_everywhere).await;
-    }
-
     /// Waits until `command` is worth another try, as when this region's shares cover its decrements.
-    pub(in crate::client) async fn borrow(
+    pub(super) async fn borrow(
         &self,
-        command: &WriteCommand,
+        command: WriteCommand,
         borrower: &mut Option<Borrower<'a>>,
     ) -> Result<(), RequestError> {
         if let Some(refusal) = borrower.as_mut().and_then(|it| it.refusal.take()) {
@@ -109,7 +122,7 @@ impl<'a> Call<'a> {
             return Err(SubmitError::Overloaded.into());
         }
         let Borrower { entries, deadline, refusal } =
-            borrower.get_or_insert_with(|| self.borrower(command));
+            borrower.get_or_insert_with(|| self.borrower(&command));
         let loans = entries.iter_mut().map(async |(index, amount, waiting)| {
             let covered = self.region.borrow(waiting, *amount, *deadline).await;
             covered.map_err(|error| self.hide_amounts(error).among(*index, command.items.len()))
@@ -145,5 +158,37 @@ impl<'a> Call<'a> {
             _ => {}
         }
         error
+    }
+}
+
+impl Client<'_> {
+    /// Writes a batch's entries on one counter. One `below_floor` serves the equal entries after it, which then ask
+    /// no peer.
+    pub(super) async fn write_counter(
+        &mut self,
+        entries: &[PlacedWrite<'_>],
+        options: &WriteOptions,
+        deadline: Instant,
+    ) -> Vec<EntryResult> {
+        let mut results = Vec::with_capacity(entries.len());
+        for equal in entries.chunk_by(|one, next| one.write.operation == next.write.operation) {
+            let mut below_floor = None;
+            for entry in equal {
+                // The leader still sees the entry, because an earlier attempt may have written it.
+                let deadline = if below_floor.is_some() { Instant::now() } else { deadline };
+                let written = self.write_entry(entry, options, deadline).await;
+                let result = match (written, below_floor.take()) {
+                    (Err(RequestError::AllowanceExhausted { .. }), Some(known)) => Err(known),
+                    (written, _) => written.map_err(|error| error.failure()),
+                };
+                if let Err(failure) = &result
+                    && failure.code == ErrorCode::BelowFloor
+                {
+                    below_floor = Some(failure.clone());
+                }
+                results.push(result);
+            }
+        }
+        results
     }
 }

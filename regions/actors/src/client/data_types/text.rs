@@ -8,13 +8,14 @@ mod editor;
 
 use std::collections::BTreeMap;
 
-use tombolo_datatypes::{JsonText, Operation, OperationError, TextOperation};
+use tombolo_datatypes::{DataType, JsonText, Operation, OperationError, TextOperation};
 use tombolo_replication::ItemKey;
-use tombolo_replication::leader::{WriteCommand, WriteRefusal};
-use tombolo_replication::request::{ItemValue, ItemWrite, Returns, WrittenItem};
+use tombolo_replication::leader::{ItemCommand, WriteCommand, WriteRefusal};
+use tombolo_replication::request::{ItemValue, Returns, WrittenItem};
 
-pub(in crate::client) use self::editor::{Draft, refusal};
-use crate::client::call::{Call, ConfirmedWrite};
+use self::editor::TextEditor;
+use super::has_type;
+use crate::client::call::Call;
 use crate::client::folds::FOLDED_BYTES_MAX;
 use crate::error::{RequestError, SubmitError};
 use crate::leader::{AnsweredItems, WriteAnswer};
@@ -22,27 +23,18 @@ use crate::region::Region;
 
 /// The values of texts just after a write.
 #[derive(Debug, Default)]
-pub(in crate::client) struct Strings {
+pub(super) struct TextValues {
     values: BTreeMap<ItemKey, JsonText>,
     bytes: usize,
 }
 
-/// Returns true if `write` is to a text, and the leader cannot take it as it is.
-pub(in crate::client) fn needs_engine(region: &Region, write: &ItemWrite) -> bool {
-    is_drafted(&write.operation) && is_text(region, write)
+/// Returns true if `entry` is on a text, and the leader cannot take it as it is.
+pub(super) fn needs_engine(region: &Region, entry: &ItemCommand) -> bool {
+    is_edit(&entry.operation) && has_type(region, &entry.item.table, DataType::Text)
 }
 
-pub(in crate::client) fn is_text(region: &Region, write: &ItemWrite) -> bool {
-    let view = region.0.views.load();
-    view.catalog().by_name(&write.table).is_some_and(|table| table.shape.data_type.is_text())
-}
-
-fn is_in_text_table(region: &Region, item: &ItemKey) -> bool {
-    let view = region.0.views.load();
-    view.catalog().by_id(&item.table).is_some_and(|table| table.shape.data_type.is_text())
-}
-
-fn is_drafted(operation: &Operation) -> bool {
+/// Returns true if the engine must convert this operation on a text.
+pub(super) fn is_edit(operation: &Operation) -> bool {
     matches!(
         operation,
         Operation::Put(_) | Operation::Text(TextOperation::Edit(_) | TextOperation::Create(_))
@@ -50,51 +42,47 @@ fn is_drafted(operation: &Operation) -> bool {
 }
 
 impl Call<'_> {
-    /// Writes a command of multi-leader tables that edits texts.
-    pub(in crate::client) async fn write_texts(
+    /// Submits a command that edits texts.
+    pub(super) async fn submit_texts(
         &mut self,
         command: WriteCommand,
-        strings: &mut Strings,
-    ) -> Result<ConfirmedWrite, RequestError> {
-        let w = self.guarantees.w.unwrap_or(1);
-        let permit = (w > 1).then(|| self.wait_permit()).transpose()?;
-        let answer = match self.submit_drafts(command.clone(), strings).await {
+        values: &mut TextValues,
+    ) -> Result<WriteAnswer, RequestError> {
+        match self.edit_and_submit(command.clone(), values).await {
             Err(error) if self.may_pass_again(&command, &error).await => {
-                self.submit_drafts(command.clone(), strings).await?
+                self.edit_and_submit(command, values).await
             }
-            answer => answer?,
-        };
-        self.replicate((answer, command.request.is_some()), w, self.guarantees.timeout, permit)
-            .await
+            submitted => submitted,
+        }
     }
 
-    async fn submit_drafts(
+    async fn edit_and_submit(
         &mut self,
         mut command: WriteCommand,
-        strings: &mut Strings,
+        values: &mut TextValues,
     ) -> Result<WriteAnswer, RequestError> {
         let region = self.region;
         let returns = command.returns;
         let mut edited: Vec<_> = command.items.iter_mut().enumerate().collect();
-        edited.retain(|(_, it)| is_drafted(&it.operation) && is_in_text_table(region, &it.item));
+        edited.retain(|(_, entry)| needs_engine(region, entry));
         // All writers take their turns in one order, so none waits for another in a circle.
         edited.sort_by(|(_, one), (_, other)| one.item.cmp(&other.item));
-        let mut drafts = Vec::new();
+        let mut editors = Vec::new();
         for (index, entry) in edited {
-            let mut draft = Draft::begin(region, &entry.item).await?;
+            let mut editor = TextEditor::begin(region, &entry.item).await?;
             // The client of a put knows the value.
             let returns = if matches!(entry.operation, Operation::Put(_)) {
                 Returns::Version
             } else {
                 returns
             };
-            entry.operation = draft.convert(&entry.operation).await?;
-            drafts.push((index, draft, returns));
+            entry.operation = editor.convert(&entry.operation).await?;
+            editors.push((index, editor, returns));
         }
         let answer = self.submit(command).await?;
         if let AnsweredItems::Decided(items) = &answer.items {
-            for (index, draft, returns) in drafts {
-                draft.finish(&items[index], strings.wanted(returns)).await;
+            for (index, editor, returns) in editors {
+                editor.finish(&items[index], values.wanted(returns)).await;
             }
         }
         Ok(answer)
@@ -103,11 +91,7 @@ impl Call<'_> {
     /// Returns true if a text was deleted during its edit, or was full and is compacted now.
     async fn may_pass_again(&self, command: &WriteCommand, error: &RequestError) -> bool {
         let item = &command.items[error.failure().index.unwrap_or(0)].item;
-        let cause = if let RequestError::AtEntry { error, .. } = error { error } else { error };
-        let RequestError::Submit(SubmitError::Refused(WriteRefusal::Operation(cause))) = cause
-        else {
-            return false;
-        };
+        let Some(WriteRefusal::Operation(cause)) = error.refusal() else { return false };
         match cause {
             OperationError::NoSuchItem => true,
             // The compactor meets a failure too, and reports it.
@@ -119,14 +103,14 @@ impl Call<'_> {
     }
 }
 
-impl Strings {
+impl TextValues {
     /// Returns `self` if the response takes another value.
-    pub(in crate::client) fn wanted(&mut self, returns: Returns) -> Option<&mut Self> {
+    fn wanted(&mut self, returns: Returns) -> Option<&mut Self> {
         (returns == Returns::Value && self.bytes <= FOLDED_BYTES_MAX).then_some(self)
     }
 
     /// Gives the texts among `items` their values. The write is made, so one that cannot be read has none.
-    pub(in crate::client) async fn fill(
+    pub(super) async fn fill(
         &mut self,
         region: &Region,
         items: impl Iterator<Item = &mut WrittenItem>,
@@ -134,7 +118,7 @@ impl Strings {
         for written in items {
             let item = &mut written.item;
             let Some(ItemValue::Json(_, write)) = item.value else { continue };
-            if !is_in_text_table(region, &item.id) {
+            if !has_type(region, &item.id.table, DataType::Text) {
                 continue;
             }
             if written.has_current_values

@@ -1,111 +1,152 @@
 //! A batch joins its consecutive edits of one text into one update, unless they have conditions.
 //!
 //! The leader gets a check for each edit that fits, a refusal for each other, and then the update. They form one
-//! run, so its idempotency record repeats the result of each edit.
+//! sub-batch, so its idempotency record repeats the result of each edit.
 
 use core::cell::Cell;
-use core::iter::zip;
 use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_datatypes::{Operation, TextEdit, TextOperation};
-use tombolo_replication::ItemKey;
-use tombolo_replication::leader::{ItemCommand, WriteCommand};
+use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand};
 use tombolo_replication::request::{EntryResult, ItemValue, ItemWrite, Returns, Ttl, WriteOptions};
+use tombolo_replication::{ItemKey, TableId};
 
-use super::{Draft, Strings, refusal};
+use super::TextValues;
+use super::editor::{TextEditor, refusal};
 use crate::client::Client;
+use crate::client::batch::{PartMessage, PlacedWrite, TableEntries};
+use crate::client::call::{Call, Routing};
 use crate::client::claim::ONLY_SINGLE;
 use crate::client::folds::FOLDED_BYTES_MAX;
+use crate::client::home::HomeTable;
+use crate::client::pipeline::{Confirmation, WriteMessage, WriteRoute};
+use crate::client::write::empty_command;
 use crate::error::{RequestError, SubmitError};
 use crate::leader::{AnsweredItems, AnsweredSubBatch};
 
-/// An entry with its place in the part.
-type Entry<'a> = (usize, &'a ItemWrite);
+/// The message of consecutive edits of one text.
+struct JoinedEdits<'a> {
+    item: ItemKey,
+    entries: &'a [PlacedWrite<'a>],
+    /// A part of one table, whose command gets its operations once it is this call's turn to edit.
+    part: PartMessage,
+    values: TextValues,
+}
 
 /// Returns the edit of an entry that asks for nothing else.
-fn plain_edit<'a>((_, write): &Entry<'a>) -> Option<&'a Arc<TextEdit>> {
-    let Operation::Text(TextOperation::Edit(edit)) = &write.operation else { return None };
-    (write.condition.is_none() && write.ttl == Ttl::Unnamed).then_some(edit)
+fn plain_edit<'a>(entry: &PlacedWrite<'a>) -> Option<&'a Arc<TextEdit>> {
+    let ItemWrite { operation, condition, ttl, .. } = entry.write;
+    let Operation::Text(TextOperation::Edit(edit)) = operation else { return None };
+    (condition.is_none() && *ttl == Ttl::Unnamed).then_some(edit)
 }
 
 impl Client<'_> {
     /// Writes the entries on one text. Only the last ones return its value, while the response has room.
-    pub(in crate::client) async fn write_text(
+    pub(in crate::client::data_types) async fn write_text(
         &mut self,
-        entries: Vec<Entry<'_>>,
+        entries: &[PlacedWrite<'_>],
         options: &WriteOptions,
         deadline: Instant,
         returned_bytes: &Cell<usize>,
-    ) -> Vec<(usize, EntryResult)> {
+    ) -> Vec<EntryResult> {
         let mut results = Vec::with_capacity(entries.len());
-        for joined in entries.chunk_by(|one, next| plain_edit(one).and(plain_edit(next)).is_some())
-        {
+        let may_join = |one: &_, next: &_| plain_edit(one).is_some() && plain_edit(next).is_some();
+        for joined in entries.chunk_by(may_join) {
             let is_last = results.len() + joined.len() == entries.len();
             let returns = if is_last { options.returns } else { Returns::Version };
             let options = &WriteOptions { returns, ..*options };
             let written = match joined {
                 _ if options.guarantees.is_global => Err(RequestError::Unsupported(ONLY_SINGLE)),
-                [entry] => self.write_entry(*entry, options, deadline).await.map(|it| vec![Ok(it)]),
+                [entry] => {
+                    self.write_entry(entry, options, deadline).await.map(|item| vec![Ok(item)])
+                }
                 _ => Box::pin(self.write_joined(joined, options, deadline)).await,
             };
-            results.extend(written.unwrap_or_else(|it| vec![Err(it.failure()); joined.len()]));
+            results
+                .extend(written.unwrap_or_else(|error| vec![Err(error.failure()); joined.len()]));
         }
         if let Some(last) = results.iter_mut().flatten().next_back() {
-            last.item.value.take_if(|_| returned_bytes.get() > FOLDED_BYTES_MAX);
-            returned_bytes.update(|it| it + last.item.value.as_ref().map_or(0, ItemValue::bytes));
+            if returned_bytes.get() > FOLDED_BYTES_MAX {
+                last.item.value = None;
+            }
+            returned_bytes.update(|sum| sum + last.item.value.as_ref().map_or(0, ItemValue::bytes));
         }
-        zip(entries.iter().map(|(index, _)| *index), results).collect()
+        results
     }
 
     async fn write_joined(
         &mut self,
-        entries: &[Entry<'_>],
+        entries: &[PlacedWrite<'_>],
         options: &WriteOptions,
         deadline: Instant,
     ) -> Result<Vec<EntryResult>, RequestError> {
-        let region = self.region;
-        let (index, first) = entries[0];
-        let WriteOptions { guarantees, identity, returns, span } = self.own_options(options);
-        let table = self.table(&first.table)?;
-        let mut call = self.call(guarantees, None)?;
-        call.check_level(table.shape.strategy)?;
-        let _permit = (guarantees.w > Some(1)).then(|| call.wait_permit()).transpose()?;
+        let first = &entries[0];
+        let table = self.table(&first.write.table)?;
+        let strategy = table.shape.strategy;
+        let item = ItemKey { table: table.id, key: first.write.key.clone() };
+        let request = first.identity(&self.own_options(options));
+        let command = WriteCommand { request, ..empty_command(options) };
+        // The update follows the edits as one more entry.
+        let tables = vec![TableEntries::new(table, command, (0..=entries.len()).collect())];
+        let part = PartMessage { tables, deadline };
+        let mut joined = JoinedEdits { item, entries, part, values: TextValues::default() };
 
-        let item = ItemKey { table: table.id, key: first.key.clone() };
-        let mut draft = Draft::begin(region, &item).await?;
-        let (update, fits) =
-            draft.edit(entries.iter().filter_map(plain_edit).cloned().collect()).await?;
-        let verdicts = fits.into_iter().map(|it| it.map_or_else(refusal, |()| Operation::Check));
-        let items = verdicts.chain([update]).map(|it| ItemCommand::new(item.clone(), it)).collect();
-        let request = identity
-            .map(|it| it.of_table(&first.table, [&first.key].into_iter()).of_sub_batch(index));
-        let command = WriteCommand { items, request, returns, span, ..WriteCommand::default() };
-        let run = region.submit_batch(vec![command], deadline).await?.into_iter().flatten().next();
-
-        let mut strings = Strings::default();
-        let (items, unconfirmed) = match run.ok_or(SubmitError::Unknown)? {
-            AnsweredSubBatch::Written(answer) => {
-                match &answer.items {
-                    AnsweredItems::Decided(items) => {
-                        draft.finish(&items[entries.len()], strings.wanted(returns)).await;
-                    }
-                    AnsweredItems::Repeated(..) => drop(draft),
-                }
-                call.client.session.record_write(answer.dot);
-                call.client.times = answer.times;
-                let held = call.confirm_run(&table, &answer, request.is_some(), deadline).await;
-                (answer.items, held.err().map(|error| error.failure()))
-            }
-            AnsweredSubBatch::Unwritten(items) => (items, None),
-            AnsweredSubBatch::Undecided(error) => return Err(error.into()),
+        let mut call = self.call(options.guarantees, None)?;
+        // A table of texts is always `multi_leader`, so this region decides.
+        let Routing::Here(mut answer) = call.send(strategy, &mut joined).await? else {
+            return Err(SubmitError::Unknown.into());
         };
-        items.record_in(&mut call.client.session);
-        let mut results = call.results(&table, items, unconfirmed, returns);
+        let sub_batches = answer.pop().ok_or(SubmitError::Unknown)?;
+        let mut results = joined.part.tables[0].results(&mut call, sub_batches);
         let mut update = results.pop().ok_or(SubmitError::Unknown)?;
-        strings.fill(region, update.iter_mut()).await;
+        joined.values.fill(self.region, update.iter_mut()).await;
         share(update, &mut results);
         Ok(results)
+    }
+}
+
+impl WriteMessage for JoinedEdits<'_> {
+    type Answer = <PartMessage as WriteMessage>::Answer;
+
+    fn tables(&self) -> PerItem<TableId> {
+        self.part.tables()
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.part.deadline()
+    }
+
+    async fn submit(
+        &mut self,
+        call: &mut Call<'_>,
+        home_tables: &[HomeTable],
+    ) -> Result<Self::Answer, RequestError> {
+        let mut editor = TextEditor::begin(call.region, &self.item).await?;
+        let edits = self.entries.iter().filter_map(plain_edit).cloned().collect();
+        let (update, fits) = editor.edit(edits).await?;
+        let verdicts = fits.into_iter().map(|fit| fit.map_or_else(refusal, |()| Operation::Check));
+        let on_text = |operation| ItemCommand::new(self.item.clone(), operation);
+        let command = &mut self.part.tables[0].command;
+        command.items = verdicts.chain([update]).map(on_text).collect();
+        let values = self.values.wanted(command.returns);
+
+        let answer = self.part.submit(call, home_tables).await?;
+        if let Some(AnsweredSubBatch::Written(write)) = answer.iter().flatten().next()
+            && let AnsweredItems::Decided(items) = &write.items
+        {
+            editor.finish(&items[self.entries.len()], values).await;
+        }
+        Ok(answer)
+    }
+
+    async fn confirm(
+        &mut self,
+        call: &Call<'_>,
+        route: WriteRoute<'_>,
+        answer: &Self::Answer,
+    ) -> Result<Confirmation, RequestError> {
+        self.part.confirm(call, route, answer).await
     }
 }
 

@@ -1,4 +1,7 @@
-//! A draft is a document with edits that are not stored yet. Only a finished draft returns to the cache.
+//! An edit changes a cached Yjs document before the leader has accepted it.
+//!
+//! If the leader then refuses it, as for a condition, no reader may see that document. So an editor takes the
+//! document out of the cache, and puts it back only once the edits are stored.
 
 use std::sync::Arc;
 
@@ -7,14 +10,14 @@ use tombolo_replication::ItemKey;
 use tombolo_replication::leader::{DecidedItem, Effect, WriteRefusal};
 use tombolo_resolvers::Edited;
 
-use super::Strings;
+use super::TextValues;
 use crate::error::{RequestError, SubmitError};
 use crate::folding::in_time;
 use crate::host::reads::read_item;
 use crate::region::Region;
 use crate::texts::{Loaded, Turn};
 
-pub(in crate::client) struct Draft<'a> {
+pub(super) struct TextEditor<'a> {
     region: &'a Region,
     turn: Turn<'a>,
     state: Arc<ItemState>,
@@ -22,16 +25,13 @@ pub(in crate::client) struct Draft<'a> {
 }
 
 /// Returns the operation that the leader refuses with `error`.
-pub(in crate::client) fn refusal(error: impl Into<OperationError>) -> Operation {
+pub(super) fn refusal(error: impl Into<OperationError>) -> Operation {
     Operation::Text(TextOperation::Refuse(Box::new(error.into())))
 }
 
-impl<'a> Draft<'a> {
+impl<'a> TextEditor<'a> {
     /// Waits for the earlier edits of `item`.
-    pub(in crate::client) async fn begin(
-        region: &'a Region,
-        item: &ItemKey,
-    ) -> Result<Self, RequestError> {
+    pub(super) async fn begin(region: &'a Region, item: &ItemKey) -> Result<Self, RequestError> {
         let turn =
             in_time(async { Ok::<_, SubmitError>(region.0.texts.cache.turn(item).await) }).await?;
         let view = region.feed_view()?;
@@ -66,7 +66,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Makes `edits`, and returns one operation for all that fit, and the result of each.
-    pub(in crate::client) async fn edit(
+    pub(super) async fn edit(
         &mut self,
         edits: Vec<Arc<TextEdit>>,
     ) -> Result<(Operation, Vec<Result<(), EditError>>), SubmitError> {
@@ -109,20 +109,16 @@ impl<'a> Draft<'a> {
         Ok(Operation::Text(TextOperation::Create(update)))
     }
 
-    /// Keeps the document if the leader has written its edits, and adds its value to `strings`.
-    pub(in crate::client) async fn finish(
-        mut self,
-        decided: &DecidedItem,
-        strings: Option<&mut Strings>,
-    ) {
+    /// Keeps the document if the leader has written its edits, and adds its value to `values`.
+    pub(super) async fn finish(mut self, decided: &DecidedItem, values: Option<&mut TextValues>) {
         let Some(edited) = self.edited.filter(|_| decided.effect == Effect::Written) else {
             return;
         };
         *self.turn.slot = Some(edited.stored_in(&decided.state));
-        if let Some(strings) = strings {
+        if let Some(values) = values {
             let value =
                 in_time(self.region.0.texts.value(&mut self.turn.slot, &decided.state)).await;
-            strings.add(&decided.item, value);
+            values.add(&decided.item, value);
         }
     }
 }
