@@ -59,6 +59,8 @@ mod versions;
 mod weakening;
 mod wire;
 mod world;
+#[cfg(test)]
+mod write_pipeline;
 
 pub use campaign::{
     CampaignSummary, FailedWorld, HuntResult, campaign, direct, hunt, hunt_mutant, shrink,
