@@ -1,8 +1,11 @@
-//! A client reads and writes items by their tables' strategies. Every protocol and the simulation use it.
+//! REST, Redis, `/couch` and `/yjs` must all give a table the same guarantees, so all go through [`Client`].
 //!
-//! It checks the principal's grant, looks tables up, refuses requests during a state transfer, keeps the session,
-//! and forwards what this region cannot answer. A result is the same whichever region produced it.
-//! Writes take the pipeline in `client/pipeline.rs`.
+//! For example, a `strong` read that arrives far from its table's home is forwarded there, whichever protocol
+//! has brought it. The client checks the principal's grant, looks tables up, refuses requests during a state
+//! transfer, keeps the session, and forwards what this region cannot answer. A result is the same whichever region
+//! produced it.
+//!
+//! Reads find their view in [`read`], and writes take the [`pipeline`]. Only [`data_types`] knows a data type.
 
 mod access;
 mod answer;
@@ -54,6 +57,7 @@ pub use self::commands::{Commands, Executed};
 pub use self::local_documents::LocalDocuments;
 pub use self::rehearsal::{Rehearsal, Rehearsed};
 pub use self::restricted::{ChangedKeys, RestrictedRegion};
+use self::session::VersionUse;
 pub use self::view::{CheckedView, FeedAccess, FeedRange};
 use crate::error::{RequestError, SubmitError};
 use crate::host::reads::read_item;
@@ -160,7 +164,7 @@ impl<'a> Client<'a> {
         let view = match call.read(Some(table), Some(key), version.as_ref()).await? {
             Served::Here(view) => view,
             Served::Elsewhere(reply) => {
-                return self.receive(reply, |it| match it {
+                return self.receive(reply, |response| match response {
                     ItemResponse::Found(found) => Some(found),
                     _ => None,
                 });
@@ -178,7 +182,9 @@ impl<'a> Client<'a> {
         let view_expiry_ms = self.context.view_expiry_ms;
         let now_ms = view_expiry_ms.unwrap_or_else(|| self.region.expiry_ms_for(&state));
         let mut item = Item::at(id, &state, table.shape.resolver, now_ms);
-        if let (Some(Condition::Versions(versions)), Some(_)) = (condition, &item.value) {
+        if let Some(Condition::Versions(versions)) = condition
+            && item.value.is_some()
+        {
             let horizon = view.catalog().horizon_in(&table.id);
             let matches = |version: &VersionVector| {
                 state.has_version(version, horizon)
@@ -188,10 +194,10 @@ impl<'a> Client<'a> {
                 return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
             }
         }
-        if let Some(fold) = Rendering::of(view.catalog(), table, &item, &state) {
+        if let Some(rendering) = Rendering::of(view.catalog(), table, &item, &state) {
             // A view would keep old state from being freed during the wait.
             drop(view);
-            self.region.resolve(&mut item, &fold).await?;
+            self.region.resolve(&mut item, &rendering).await?;
         }
         Ok(Found { item, applied })
     }
@@ -229,10 +235,14 @@ impl<'a> Client<'a> {
         guarantees: Guarantees,
     ) -> Result<(), RequestError> {
         self.grant()?.check_scope(Scope::Write)?;
-        table.map(|table| self.context.grant().check_table(table)).transpose()?;
-        let reply =
-            self.call(guarantees, None)?.prepare_write(table, version, table.is_some()).await?;
-        reply.map_or(Ok(()), |reply| Err(reply.relayed()))
+        if let Some(table) = table {
+            self.grant()?.check_table(table)?;
+        }
+        let version_use = if table.is_some() { VersionUse::Replace } else { VersionUse::Compare };
+        match self.call(guarantees, None)?.prepare_write(table, version, version_use).await? {
+            Some(reply) => Err(reply.relayed()),
+            None => Ok(()),
+        }
     }
 
     /// Returns the table that has this name in this region now.

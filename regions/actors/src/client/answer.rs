@@ -1,4 +1,7 @@
-//! A region executes a request that a peer has forwarded in typed form.
+//! A forwarded request must give the same result as if the client had sent it here.
+//!
+//! So it carries the client's session and principal, and runs through [`Client`] like any other. The reply takes the
+//! new session back.
 
 use tombolo_causality::Session;
 use tombolo_protocol::{ForwardedRequest, ForwardedResponse, ItemRequest, ItemResponse};
@@ -49,7 +52,8 @@ impl Client<'_> {
         let mut context = ClientContext::new(Hop::Forwarded, Session::new());
         let request = match ForwardedRequest::decode(body) {
             Ok(ForwardedRequest { session, principal, request }) => {
-                (context.session, context.principal) = (session, principal);
+                context.session = session;
+                context.principal = principal;
                 request
             }
             Err(error) => {
@@ -85,26 +89,26 @@ impl Client<'_> {
         span: Option<SpanContext>,
     ) -> Result<ItemResponse, RequestError> {
         let limits = &self.region.settings().http;
-        let bounded = |asked: Guarantees| Guarantees {
+        let capped = |asked: Guarantees| Guarantees {
             wait: asked.wait.min(limits.wait_max),
             timeout: asked.timeout.min(limits.timeout_max),
             ..asked
         };
         let local = |options: WriteOptions| WriteOptions {
-            guarantees: bounded(options.guarantees),
+            guarantees: capped(options.guarantees),
             span: span.or(options.span),
             ..options
         };
         match request {
             ItemRequest::Get { table, key, condition, guarantees } => {
-                let found = self.get(&table, &key, condition.as_ref(), bounded(guarantees)).await;
+                let found = self.get(&table, &key, condition.as_ref(), capped(guarantees)).await;
                 found.map(ItemResponse::Found)
             }
             ItemRequest::Scan { table, range, guarantees } => {
-                self.scan(&table, &range, bounded(guarantees)).await.map(ItemResponse::Page)
+                self.scan(&table, &range, capped(guarantees)).await.map(ItemResponse::Page)
             }
             ItemRequest::ReadMany { reads, guarantees } => {
-                self.read_many(&reads, bounded(guarantees)).await.map(ItemResponse::Items)
+                self.read_many(&reads, capped(guarantees)).await.map(ItemResponse::Items)
             }
             ItemRequest::Write { writes, options } => {
                 self.write(&writes, &local(options)).await.map(ItemResponse::Written)

@@ -1,4 +1,6 @@
-//! A batch writes entries that succeed or fail alone.
+//! The entries of a batch succeed or fail alone, and their tables may be written in different regions.
+//!
+//! So the batch is split into parts by route:
 //!
 //! ```text
 //!          ┌─ multi_leader tables ──▶ this region ─┐
@@ -6,7 +8,7 @@
 //!          └─ tables of one home ───▶ that home ───┘
 //! ```
 //!
-//! Each route takes one part, and the parts run at the same time. All entries of a table take the same route, so
+//! The parts go through the [pipeline](super::pipeline) at the same time. All entries of a table take the same route, so
 //! those on one key apply in order.
 
 #![expect(clippy::result_large_err, reason = "an entry's failure is no larger than its item")]
@@ -99,9 +101,9 @@ impl Client<'_> {
                 // The sender has split them by another catalog.
                 return Err(misdirected(self.region.name()).relayed());
             }
-            let written = self.write_parts(&parts, options, deadline).await;
-            for (BatchPart { indices, .. }, written) in zip(parts, written) {
-                let error = match written {
+            let outcomes = self.write_parts(&parts, options, deadline).await;
+            for (BatchPart { indices, .. }, outcome) in zip(parts, outcomes) {
+                let error = match outcome {
                     Ok(PartOutcome::Done(written)) if is_whole(&indices, writes) => {
                         return Ok(written);
                     }
@@ -179,10 +181,11 @@ impl Client<'_> {
 
     async fn write_part(
         mut self,
-        BatchPart { route, writes, .. }: &BatchPart<'_>,
+        part: &BatchPart<'_>,
         options: &WriteOptions,
         deadline: Instant,
     ) -> Result<PartOutcome, RequestError> {
+        let BatchPart { route, writes, .. } = part;
         let typed = || ItemRequest::Batch { writes: writes.to_vec(), options: *options };
         let key_writer = match *route {
             PartRoute::ByKey(key_writer) if key_writer.routes_each_entry() => Some(key_writer),
@@ -247,7 +250,7 @@ impl ClientContext {
         Self {
             is_decided_globally: self.is_decided_globally && other.is_decided_globally,
             weak_quorum: self.weak_quorum.or(other.weak_quorum),
-            served_by: self.served_by.filter(|_| self.served_by == other.served_by),
+            served_by: if self.served_by == other.served_by { self.served_by } else { None },
             times: self.times.or(other.times),
             ..self
         }

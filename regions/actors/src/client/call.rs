@@ -1,6 +1,7 @@
-//! A call is one request of a client, on its way through a table's strategy and read level.
+//! Each step of a request needs the region, the client's state, the guarantees, and a way to forward the request.
 //!
-//! Futures that wait for other regions are boxed, so that a local call does not carry their state.
+//! A call holds them for one method of the client, such as `get`. Futures that wait for other regions are boxed, so
+//! that a local call does not carry their state.
 
 use std::sync::Arc;
 

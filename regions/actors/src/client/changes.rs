@@ -1,39 +1,29 @@
-//! A client reads the change feed a page at a time, or subscribes to it.
+//! A consumer of the change feed, such as a search index, must be able to continue in any region.
 //!
-//! The region keeps nothing between pages. It never forwards the call: a session or a read level makes it wait
-//! until it has their changes.
+//! So the region keeps nothing between pages, and the consumer brings its position. The region never forwards the
+//! call: a position, a session or a read level makes it wait until it has their changes.
+
+mod page;
 
 use std::sync::Arc;
 
 use tokio::time::{Instant, timeout_at};
-use tombolo_causality::VersionVector;
 use tombolo_protocol::Probe;
 use tombolo_replication::access::Scope;
-use tombolo_replication::feed::{
-    Changed, FeedBatch, FeedEntry, FeedFilter, FeedPage, FeedQuery, Since,
-};
+use tombolo_replication::feed::{FeedBatch, FeedFilter, FeedPage, FeedQuery, Since};
 use tombolo_replication::read_level::ReadSource;
-use tombolo_replication::request::{Guarantees, ItemValue};
+use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Consistency, TableDefinition};
-use tombolo_storage::{Fetch, View};
 
+use self::page::LoadedPage;
 use super::call::Served;
-use super::folds::Folds;
 use super::{Client, find_table};
 use crate::error::{RequestError, RouteError};
 use crate::host::pacer::FramePacer;
-use crate::host::permits::run_blocking;
 use crate::region::{ConsumerPermit, Region};
-use crate::rendering::Rendering;
 
-/// The largest page, unless its first change alone is larger.
-const FEED_PAGE_BYTES_MAX: usize = 4 << 20;
-/// The largest change that a page holds. A stream sends a larger one item by item.
-const FEED_CHANGE_BYTES_MAX: usize = 128 << 20;
 /// The most reads of the journal with which a call looks for a first entry, beyond its wait.
 const FEED_READS_MAX: usize = 16;
-/// The size that an entry adds to a page beside its key and value.
-const ENTRY_BYTES: usize = 512;
 
 /// The start of a stream. Its holder continues with [`Region::read_feed`].
 #[derive(Debug)]
@@ -57,49 +47,9 @@ impl Client<'_> {
         let region = self.region;
         let deadline = Instant::now() + query.wait;
         let known = Arc::clone(region.view().vector());
-        let (filter, mut batch) = self.begin_feed(query, guarantees).await?;
-        let mut reads = 1;
-        let mut waiting = None;
-        let mut pacer = FramePacer::default();
-        while batch.changes.is_empty() {
-            let is_late = Instant::now() >= deadline;
-            if batch.next.descends(region.view().vector()) {
-                if is_late {
-                    break;
-                }
-                if waiting.is_none() {
-                    waiting = Some(region.consumer_permit()?);
-                }
-                let Ok(changed) = timeout_at(deadline, region.await_changes(&batch.next)).await
-                else {
-                    break;
-                };
-                changed?;
-            } else if is_late && reads >= FEED_READS_MAX {
-                break;
-            }
-            pacer.ready().await;
-            pacer.record_send(Instant::now());
-            batch = read_batch(region, Since::After(batch.next), &filter, query.limit).await?;
-            reads += 1;
-        }
-        let (entries, next) = if batch.changes.is_empty() {
-            (Vec::new(), batch.next)
-        } else {
-            let permit = region.0.feed.read_permits.acquire().await?;
-            let view = region.feed_view()?;
-            let handle = region.clone();
-            self.context.session.record_read(view.vector());
-            let expiry_ms = self.context.view_expiry_ms;
-            let (mut entries, next, folds) = run_blocking(permit, move || {
-                let mut folds = Folds::default();
-                let (list, next) = entries(&handle, &view, expiry_ms, batch, &mut folds)?;
-                Ok::<_, RequestError>((list, next, folds))
-            })
-            .await??;
-            let next = resolve(region, &mut entries, folds).await?.unwrap_or(next);
-            (entries, next)
-        };
+        let (filter, first) = self.begin_feed(query, guarantees).await?;
+        let batch = await_entries(region, first, &filter, query.limit, deadline).await?;
+        let LoadedPage { entries, next } = self.load_page(batch).await?;
         region.metrics().feed_entries.inc_by(entries.len() as u64);
         Ok(FeedPage { entries, has_more: !next.descends(&known), next })
     }
@@ -123,7 +73,9 @@ impl Client<'_> {
         let grant = self.grant()?.clone();
         let name = query.table.as_deref();
         grant.check_scope(Scope::Read)?;
-        name.map(|name| grant.check_table(name)).transpose()?;
+        if let Some(name) = name {
+            grant.check_table(name)?;
+        }
         self.check_caught_up()?;
         if let Since::After(position) = &query.since {
             self.region.reach_position(position, guarantees.wait).await?;
@@ -164,21 +116,58 @@ impl Client<'_> {
     }
 }
 
-/// Reads the next changes. Refuses a missing table once no entry is left: its consumer first gets that of the drop.
+/// Reads on from an empty `batch` until one has entries. After `deadline`, it waits for no new change.
+async fn await_entries(
+    region: &Region,
+    mut batch: FeedBatch,
+    filter: &Arc<FeedFilter>,
+    limit: usize,
+    deadline: Instant,
+) -> Result<FeedBatch, RequestError> {
+    let mut reads = 1;
+    let mut permit = None;
+    let mut pacer = FramePacer::default();
+    while batch.changes.is_empty() {
+        let is_late = Instant::now() >= deadline;
+        if batch.next.descends(region.view().vector()) {
+            if is_late {
+                break;
+            }
+            if permit.is_none() {
+                permit = Some(region.consumer_permit()?);
+            }
+            let Ok(changed) = timeout_at(deadline, region.await_changes(&batch.next)).await else {
+                break;
+            };
+            changed?;
+        } else if is_late && reads >= FEED_READS_MAX {
+            break;
+        }
+        pacer.ready().await;
+        pacer.record_send(Instant::now());
+        batch = read_batch(region, Since::After(batch.next), filter, limit).await?;
+        reads += 1;
+    }
+    Ok(batch)
+}
+
+/// Reads the next changes. Refuses a missing table once no entry is left: its consumer first learns of the drop.
 async fn read_batch(
     region: &Region,
     since: Since,
     filter: &Arc<FeedFilter>,
     limit: usize,
 ) -> Result<FeedBatch, RequestError> {
-    let (known, table) = {
-        let view = region.view();
-        let table = filter.table.as_ref().map(|name| find_table(&view, name).map(drop));
-        (Arc::clone(view.vector()), table)
-    };
+    let view = region.view();
+    let known = Arc::clone(view.vector());
+    let missing_table = filter.table.as_ref().and_then(|name| find_table(&view, name).err());
+    drop(view);
     let batch = region.read_feed(since, filter, limit).await?;
-    if batch.changes.is_empty() && batch.next.descends(&known) {
-        table.transpose()?;
+    if let Some(error) = missing_table
+        && batch.changes.is_empty()
+        && batch.next.descends(&known)
+    {
+        return Err(error);
     }
     Ok(batch)
 }
@@ -206,69 +195,4 @@ async fn catch_up_with_home(
     }
     let has_arrived = replicas.wait_until_applied(&reply.vector, deadline).await;
     if has_arrived { Ok(()) } else { Err(RouteError::Stale.into()) }
-}
-
-/// Adds the items of `view` to the first changes of `batch` that fit a page. Returns the position after them too.
-fn entries(
-    region: &Region,
-    view: &View,
-    expiry_ms: Option<u64>,
-    batch: FeedBatch,
-    folds: &mut Folds,
-) -> Result<(Vec<FeedEntry>, VersionVector), RequestError> {
-    let mut entries = Vec::new();
-    let mut bytes = 0;
-    let wanted = batch.changes.iter().flat_map(|it| &it.changed).filter_map(|it| it.item.as_ref());
-    view.missing(wanted.map(|item| (&item.table, &item.key))).map_or(Ok(()), Fetch::run)?;
-    for change in batch.changes {
-        let first = entries.len();
-        let after = change.after();
-        for Changed { table, item } in change.changed {
-            let item = match item.map(|id| region.feed_item(view, &id, expiry_ms)).transpose()? {
-                // The entry of the table's drop follows.
-                Some(None) => continue,
-                Some(Some((item, fold))) => {
-                    bytes += fold.as_ref().map_or(0, Rendering::bytes);
-                    folds.add(entries.len(), fold);
-                    Some(item)
-                }
-                None => None,
-            };
-            bytes += ENTRY_BYTES
-                + item.as_ref().map_or(0, |item| {
-                    item.id.key.as_str().len() + item.value.as_ref().map_or(0, ItemValue::bytes)
-                });
-            if first > 0 && bytes > FEED_PAGE_BYTES_MAX {
-                entries.truncate(first);
-                return Ok((entries, change.before));
-            }
-            if bytes > FEED_CHANGE_BYTES_MAX {
-                return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
-            }
-            let position = change.before.clone();
-            let written = change.written;
-            entries.push(FeedEntry { position, table, written, item });
-        }
-        if let Some(last) = entries[first..].last_mut() {
-            last.position = after;
-        }
-    }
-    Ok((entries, batch.next))
-}
-
-/// Resolves the items of `entries`. Returns the position after them if it had to leave changes out.
-async fn resolve(
-    region: &Region,
-    entries: &mut Vec<FeedEntry>,
-    folds: Folds,
-) -> Result<Option<VersionVector>, RequestError> {
-    let first = entries.chunk_by(|a, b| a.written == b.written).next().map_or(0, <[_]>::len);
-    let items = entries.iter_mut().enumerate().filter_map(|(at, it)| Some((at, it.item.as_mut()?)));
-    let Some(end) = folds.resolve(region, items, first, FEED_CHANGE_BYTES_MAX).await? else {
-        return Ok(None);
-    };
-    let last = entries[..end].iter().rposition(|entry| entry.written != entries[end].written);
-    let last = last.ok_or(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX })?;
-    entries.truncate(last + 1);
-    Ok(Some(entries[last].position.clone()))
 }

@@ -1,4 +1,4 @@
-//! A global claim creates an item once in the world, on a table without a home.
+//! Two regions of a table without a home may both create an item, such as a user name. A global claim lets only one.
 //!
 //! The consensus leader decides it: it reads the item from a majority, writes it to a majority, and confirms
 //! its term again. So the leader of any later term finds the claim. The term is part of the claim's stamp.
@@ -28,6 +28,7 @@ const ONLY_CREATION: &str =
 const NO_MAJORITY: &str = "a majority of the regions is unreachable";
 
 impl Call<'_> {
+    /// Forwards a claim to the consensus leader, or decides it if that is this region.
     pub(super) async fn claim(
         &mut self,
         command: WriteCommand,
@@ -48,9 +49,9 @@ impl Call<'_> {
             let mut cause = NO_MAJORITY.to_owned();
             match catalog_order.leadership() {
                 Some(leadership) if leadership.leader == self.region.name() => {
-                    return match self.grant(item, command, leadership, deadline).await {
+                    return match self.decide_claim(item, command, leadership, deadline).await {
                         Err(RequestError::Submit(SubmitError::NotHome(_))) => Ok(Routing::Rerouted),
-                        granted => granted.map(Routing::Here),
+                        decided => decided.map(Routing::Here),
                     };
                 }
                 _ if self.client.hop == Hop::Forwarded => {
@@ -76,7 +77,8 @@ impl Call<'_> {
         }
     }
 
-    async fn grant(
+    /// Decides a claim in the region that leads the consensus.
+    async fn decide_claim(
         &mut self,
         item: ItemKey,
         command: WriteCommand,
@@ -90,12 +92,13 @@ impl Call<'_> {
         self.client.is_decided_globally = true;
         let steps = ClaimSteps::begin(self.region, &item);
         let is_idempotent = command.request.is_some();
-        let found = read_item(&self.region.view(), &item).await?;
+        let before = read_item(&self.region.view(), &item).await?;
         let submitted = self.submit(WriteCommand { claim: leadership.term, ..command }).await;
         let view = self.region.view();
         let state = view.get(&item)?;
-        let is_open = state.as_deref().is_some_and(|it| view.catalog().open_claim(it).is_some());
-        let mut changes = state.as_deref().map(|it| it.context().clone()).unwrap_or_default();
+        let is_open =
+            state.as_deref().is_some_and(|state| view.catalog().open_claim(state).is_some());
+        let mut changes = state.as_deref().map(|state| state.context().clone()).unwrap_or_default();
         let answer = match submitted {
             Ok(answer) => answer,
             // The claim that refuses this one must stand for good.
@@ -103,31 +106,25 @@ impl Call<'_> {
                 if is_open =>
             {
                 let confirmed =
-                    self.region.confirm_claim((&changes, majority), leadership, deadline).await;
-                return Err(confirmed.map_or_else(
-                    |shortfall| RequestError::ClaimUndecided(shortfall.to_string()),
-                    |_| SubmitError::Refused(WriteRefusal::VersionMismatch).into(),
-                ));
+                    self.region.confirm_claim(&changes, majority, leadership, deadline).await;
+                confirmed
+                    .map_err(|shortfall| RequestError::ClaimUndecided(shortfall.to_string()))?;
+                return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
             }
             Err(error) => return Err(error),
         };
         changes.learn(answer.dot);
-        let holders =
-            self.region.confirm_claim((&changes, w), leadership, deadline).await.map_err(
-                |shortfall| {
-                    self.region.metrics().concerns_unmet.inc();
-                    RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent }
-                },
-            )?;
+        let confirmed = self.region.confirm_claim(&changes, w, leadership, deadline).await;
+        let holders = confirmed.map_err(|shortfall| {
+            self.region.metrics().concerns_unmet.inc();
+            RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent }
+        })?;
         if let Some(state) = &state {
             steps.finish(self, state, leadership, deadline).await;
         }
-        // This call's own rewrite raises the term, and says nothing about who has won.
-        let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());
-        let found =
-            found.filter(|found| state.as_deref().is_some_and(|now| time(now) == time(found)));
-        if let (Some((_, record)), Some(state)) = (answer.repetition(), found.or(state))
-            && self.has_lost(record, &state).await?
+        if let Some((_, record)) = answer.repetition()
+            && let Some(after) = &state
+            && self.has_lost(record, without_rewrite(before.as_deref(), after)).await?
         {
             return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
         }
@@ -144,15 +141,25 @@ impl Call<'_> {
             && latest.stamp.time() == record.stamp
         {
             // A rewrite replaces its claim. One that is still beside the latest write only shares its time.
-            let is_beside = state.write_ids().iter().any(|it| it.dot == record.dot);
+            let is_beside = state.write_ids().iter().any(|write| write.dot == record.dot);
             return Ok(is_beside && latest.dot != record.dot);
         }
         let Some(latest) = state.latest_stamp() else { return Ok(false) };
-        let epoch = self.region.homes().epoch_of(record.dot).await?;
-        // Without the journal, a claim has lost if it is still beside the latest write.
-        Ok(epoch.map_or_else(
-            || state.write_ids().iter().any(|it| it.stamp.time() == record.stamp),
-            |epoch| epoch < latest.epoch(),
-        ))
+        match self.region.homes().epoch_of(record.dot).await? {
+            Some(epoch) => Ok(epoch < latest.epoch()),
+            // Without the journal, a claim has lost if it is still beside the latest write.
+            None => Ok(state.write_ids().iter().any(|write| write.stamp.time() == record.stamp)),
+        }
+    }
+}
+
+/// Returns the state `before` a call if that has only rewritten the claim, and otherwise the state `after` it.
+///
+/// A rewrite keeps the claim's time and raises its term, which says nothing about who has won.
+fn without_rewrite<'a>(before: Option<&'a ItemState>, after: &'a ItemState) -> &'a ItemState {
+    let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());
+    match before {
+        Some(before) if time(before) == time(after) => before,
+        _ => after,
     }
 }

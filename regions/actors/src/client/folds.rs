@@ -1,6 +1,7 @@
-//! A request with several items has their functions run one after another.
+//! Some items get their value only after they are read, and a page may hold a thousand that each run a function.
 //!
-//! So it holds one place in a lane, and no other reader waits for all of its items.
+//! A request renders its items one after another. So it takes only one place in the queue of a function, and no other
+//! reader waits for all of its items.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,13 +24,15 @@ pub(super) const FOLDED_BYTES_MAX: usize = 4 << 20;
 /// The longest time for which functions delay the response to a write.
 const WRITTEN_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// The folds that a list of items needs, by the items' places.
+/// The renderings that a list of items needs, by the items' places.
 #[derive(Default)]
-pub(super) struct Folds(BTreeMap<usize, Rendering>);
+pub(super) struct Renderings(BTreeMap<usize, Rendering>);
 
-impl Folds {
-    pub(super) fn add(&mut self, index: usize, fold: Option<Rendering>) {
-        self.0.extend(fold.map(|fold| (index, fold)));
+impl Renderings {
+    pub(super) fn add(&mut self, index: usize, rendering: Option<Rendering>) {
+        if let Some(rendering) = rendering {
+            self.0.insert(index, rendering);
+        }
     }
 
     /// Resolves `items`, and returns the place of the first one that must be left out.
@@ -49,16 +52,18 @@ impl Folds {
         let mut bytes = 0;
         for (index, item) in items {
             let is_required = index < required;
-            if let Some(fold) = self.0.get(&index) {
+            if let Some(rendering) = self.0.get(&index) {
                 if is_required {
-                    region.resolve(item, fold).await?;
-                } else if Instant::now() >= until || region.resolve(item, fold).await.is_err() {
+                    region.resolve(item, rendering).await?;
+                } else if Instant::now() >= until || region.resolve(item, rendering).await.is_err()
+                {
                     // The next page begins with this item, and reports the error if it persists.
                     return Ok(Some(index));
                 }
             }
             bytes += item.value.as_ref().map_or(0, ItemValue::bytes);
-            if index > 0 && bytes > if is_required { bytes_max } else { FOLDED_BYTES_MAX } {
+            let limit = if is_required { bytes_max } else { FOLDED_BYTES_MAX };
+            if index > 0 && bytes > limit {
                 return Ok(Some(index));
             }
         }
@@ -71,14 +76,19 @@ pub(super) async fn resolve_written(
     region: &Region,
     items: impl Iterator<Item = &mut WrittenItem>,
 ) {
-    let needed: Vec<_> = items.filter_map(|it| Some((needed(region, it)?, &mut it.item))).collect();
+    let mut needed = Vec::new();
+    for written in items {
+        if let Some(rendering) = rendering_of(region, written) {
+            needed.push((rendering, &mut written.item));
+        }
+    }
     if needed.is_empty() {
         return;
     }
     let resolved = Box::pin(timeout(WRITTEN_WAIT_MAX, async {
         let mut bytes = 0;
-        for (fold, item) in needed {
-            region.resolve(item, &fold).await?;
+        for (rendering, item) in needed {
+            region.resolve(item, &rendering).await?;
             bytes += item.value.as_ref().map_or(0, ItemValue::bytes);
             if bytes > FOLDED_BYTES_MAX {
                 break;
@@ -91,24 +101,24 @@ pub(super) async fn resolve_written(
     }
 }
 
-fn needed(region: &Region, written: &WrittenItem) -> Option<Rendering> {
+/// Returns the run of a function that a written item needs, if it has concurrent writes.
+fn rendering_of(region: &Region, written: &WrittenItem) -> Option<Rendering> {
     let item = &written.item;
     let value = written.item.value.as_ref()?;
     let view = region.0.views.load();
     let table = view.catalog().by_id(&item.id.table)?;
-    Fold::of_writes(view.catalog(), table, item, || match (view.get(&item.id), value) {
-        (Ok(Some(state)), _) if written.has_current_values || *state.context() == item.version => {
-            Input::contested(&state)
+    let inputs = || {
+        if let Ok(Some(state)) = view.get(&item.id)
+            && (written.has_current_values || *state.context() == item.version)
+        {
+            return Input::contested(&state);
         }
         // The item has changed again. A write replaces all deletions, so its siblings were its only writes.
-        (_, ItemValue::Siblings(values)) => {
-            let input = |(value, written): &(_, _)| Input {
-                value: Some(Clone::clone(value)),
-                written: *written,
-            };
-            Some(values.iter().map(input).collect())
-        }
-        _ => None,
-    })
-    .map(Rendering::Fold)
+        let ItemValue::Siblings(siblings) = value else { return None };
+        let inputs = siblings
+            .iter()
+            .map(|(value, written)| Input { value: Some(value.clone()), written: *written });
+        Some(inputs.collect())
+    };
+    Fold::of_writes(view.catalog(), table, item, inputs).map(Rendering::Fold)
 }

@@ -1,4 +1,7 @@
-//! A call is forwarded one hop at most. A write that may have been applied is never sent again.
+//! A region that cannot answer a call, such as a write to a table whose home is elsewhere, forwards it to a peer.
+//!
+//! A call travels one hop at most: in typed form, or as its HTTP request where that is impossible. A write that may
+//! have been applied is never sent again.
 
 use std::time::Duration;
 
@@ -61,8 +64,8 @@ impl Call<'_> {
     ) -> Result<ForwardOutcome, RequestError> {
         let timeout = self.region.settings().replication.forward_timeout + peer_wait;
         if self.http.is_some_and(HttpForm::is_typed_only) {
-            let members = &self.region.0.tables.catalog_order;
-            Box::pin(members.require(ForwardedRequest::PROTOCOL_MIN)).await?;
+            let catalog_order = &self.region.0.tables.catalog_order;
+            Box::pin(catalog_order.require(ForwardedRequest::PROTOCOL_MIN)).await?;
         }
         let typed = self.typed_form(timeout)?;
         let is_typed = typed.is_some();
@@ -76,7 +79,7 @@ impl Call<'_> {
         };
         let Some(request) = request else { return Ok(ForwardOutcome::Unreachable) };
         let is_write = !is_safe(&request.method);
-        // Such a peer might leave a write unanswered, and its outcome unknown.
+        // An impaired peer might leave a write unanswered, and its outcome unknown.
         match self.region.0.replicas.impairment(peer) {
             Some(Impairment::Stopping) => return Ok(ForwardOutcome::Misdirected),
             Some(Impairment::DiskStalled) if is_write => return Ok(ForwardOutcome::Unreachable),
@@ -107,16 +110,18 @@ impl Call<'_> {
     /// Packs the typed form, unless there is an HTTP form and this one is too new for a member or too long.
     fn typed_form(&self, timeout: Duration) -> Result<Option<ForwardRequest>, RequestError> {
         let gate = self.region.view().catalog().gate();
-        let is_allowed = gate.allows(ForwardedRequest::PROTOCOL_MIN);
-        let Some(typed) = self.typed.filter(|_| is_allowed || self.http_form().is_none()) else {
+        let Some(typed) = self.typed else { return Ok(None) };
+        if !gate.allows(ForwardedRequest::PROTOCOL_MIN) && self.http_form().is_some() {
             return Ok(None);
-        };
+        }
         let session = self.client.session.clone();
         let principal = self.client.principal.clone();
         let mut request = ForwardedRequest { session, principal, request: typed() };
-        if let Some(identity) = request.request.identity_mut() {
+        if let Some(identity) = request.request.identity_mut()
+            && !gate.allows(IdempotencyRecord::LIFE_PROTOCOL_MIN)
+        {
             // An older member keeps every key for the whole time.
-            identity.life_s.take_if(|_| !gate.allows(IdempotencyRecord::LIFE_PROTOCOL_MIN));
+            identity.life_s = None;
         }
         let body = match encode_within(&request, body_bytes_max(self.region.settings())) {
             Ok(body) => body,

@@ -1,7 +1,8 @@
-//! Writes and `strong` reads of a leader-follower table go to its home.
+//! Only its home may write a leader-follower table or answer a `strong` read, and the home can move at any time.
 //!
-//! The home answers only with what the next home is sure to inherit. A request that meets a takeover waits
-//! for it, so a planned switchover fails none.
+//! For example, a request may be forwarded to a region that has just handed the table over. The request then waits
+//! for the takeover and tries again, so a planned switchover fails none. A home answers only with what the next
+//! home is sure to inherit.
 
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use tombolo_storage::View;
 
 use super::call::{Call, Routing, Served};
 use super::forwarding::{ForwardOutcome, misdirected};
+use super::pipeline::Confirmation;
 use super::session::Demand;
 use crate::cluster::replicas::{RETRY, Replicas};
 use crate::error::{RequestError, SubmitError};
@@ -28,6 +30,7 @@ pub(super) type HomeTable = Arc<TableDefinition>;
 pub(super) type HomeTables = PerItem<HomeTable>;
 
 impl Call<'_> {
+    /// Finds the view for a `strong` read of `item`, or of the whole table.
     pub(super) async fn read_at_home(
         &mut self,
         id: TableId,
@@ -76,11 +79,10 @@ impl Call<'_> {
         let _permit = self.wait_permit()?;
         loop {
             let tables = ids.iter().map(|id| self.table(*id)).collect::<Result<HomeTables, _>>()?;
-            let homes = tables.iter().map(|table| table.shape.strategy.home());
-            let shared = homes.reduce(|home, other| home.filter(|_| home == other));
-            let Some(home) = shared.flatten() else { return Ok(Routing::Rerouted) };
+            let Some(home) = shared_home(&tables) else { return Ok(Routing::Rerouted) };
             let (until, cause) = if home == self.region.name() {
-                let Some(table) = tables.iter().find(|it| !self.region.homes().serves(it)) else {
+                let unserved = tables.iter().find(|table| !self.region.homes().serves(table));
+                let Some(table) = unserved else {
                     return Ok(Routing::Here(tables));
                 };
                 let outage = self.region.homes().outage(table);
@@ -137,32 +139,39 @@ impl Call<'_> {
         fetch_items(&read, item).await?;
         let changes = Replicas::changes(&read, item)?;
         for table in tables {
-            let is_committed = |view: &View| match view.catalog().by_id(&table.id) {
+            let fate = |view: &View| match view.catalog().by_id(&table.id) {
                 Some(now) if now.reign.epoch == table.reign.epoch => {
                     let followers = replicas.followers(view, &table.reign, &changes);
-                    (followers.len() >= self.copies(now)).then_some(true)
+                    (followers.len() >= self.copies(now)).then_some(Confirmation::Stands)
                 }
-                _ => Some(false),
+                _ => Some(Confirmation::ReignEnded),
             };
-            let Some(is_current) = replicas.until(deadline, is_committed).await else {
+            let Some(confirmation) = replicas.until(deadline, fate).await else {
                 let lack = replicas.lack_of_followers(self.copies(table), &table.reign, &changes);
                 let cause = format!("its latest write is not replicated: {lack}");
                 return Err(self.unavailable(own, cause));
             };
-            if !is_current {
+            if let Confirmation::ReignEnded = confirmation {
                 return Ok(None);
             }
         }
         Ok(Some((read, expiry_ms)))
     }
 
+    /// Counts and returns the refusal of a call whose home cannot serve it.
     pub(super) fn unavailable(&self, home: RegionId, cause: String) -> RequestError {
         self.region.metrics().homes_unavailable.inc();
         RequestError::HomeUnavailable { home, cause }
     }
 }
 
-/// Returns true if the table's home answers only with what outlives it.
+/// Returns the home of `tables`, if they all have the same.
+fn shared_home(tables: &[HomeTable]) -> Option<RegionId> {
+    let home = tables.first()?.shape.strategy.home()?;
+    tables.iter().all(|table| table.shape.strategy.home() == Some(home)).then_some(home)
+}
+
+/// Returns true if a failover of `table` loses no acknowledged write.
 pub(super) fn survives_failover(table: &TableDefinition) -> bool {
     let settings = table.shape.strategy.leader_follower();
     settings.is_some_and(|settings| settings.acks.policy().survives_failover())

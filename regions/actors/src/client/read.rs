@@ -1,4 +1,7 @@
-//! A read gets the view that its level promises.
+//! This region's current view may be older than a read level allows.
+//!
+//! For example, a `quorum` read must show a write that only other regions hold yet. So a read first waits, asks
+//! other regions or goes to the home, as its level requires, and only then takes its view.
 
 use std::sync::Arc;
 
@@ -6,6 +9,7 @@ use tokio::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::read_level::ReadSource;
+use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Consistency, ItemKey, Key, Quorum, Strategy, TableDefinition};
 use tombolo_storage::View;
 
@@ -50,43 +54,45 @@ impl Call<'_> {
         &mut self,
         version: Option<&VersionVector>,
     ) -> Result<Option<PeerReply>, RequestError> {
-        let level = self.guarantees.consistency.unwrap_or_default();
-        self.satisfy(self.demand_of_read(None, level, version)).await
+        self.satisfy(self.demand_of_read(None, version)).await
     }
 
     /// Returns true if neither the request, its session nor its table requires a guarantee.
     fn is_plain(&self, view: &View, name: Option<&str>) -> bool {
-        let default = || Some(view.catalog().by_name(name?)?.shape.consistency);
-        self.client.session.is_empty()
-            && self.guarantees.r.is_none()
-            && self.guarantees.staleness_ms_max.is_none()
-            && self.guarantees.consistency.or_else(default).unwrap_or_default()
-                == Consistency::Eventual
+        let table_level = || Some(view.catalog().by_name(name?)?.shape.consistency);
+        let Guarantees { consistency, r, staleness_ms_max, .. } = self.guarantees;
+        if !self.client.session.is_empty() || r.is_some() || staleness_ms_max.is_some() {
+            return false;
+        }
+        consistency.or_else(table_level).unwrap_or_default() == Consistency::Eventual
     }
 
-    /// Returns what a read of `table` at `level` demands of the answering region.
+    /// Returns what a read of `table` demands of the answering region.
     pub(super) fn demand_of_read<'d>(
         &self,
         table: Option<&'d TableDefinition>,
-        level: Consistency,
         version: Option<&'d VersionVector>,
     ) -> Demand<'d> {
         let staleness_ms_max =
-            self.guarantees.staleness_ms_max.or(level.level().staleness_ms_max());
+            self.guarantees.staleness_ms_max.or(self.read_level(table).level().staleness_ms_max());
         // A session adds its guarantees to the table's default.
         let level = self.guarantees.consistency.unwrap_or(Consistency::Session);
         Demand { staleness_ms_max, ..Demand::new(table, level, version) }
     }
 
-    /// Returns the level at which the request reads `table`, and the regions that must vouch for the answer.
-    pub(super) fn source(&mut self, table: Option<&TableDefinition>) -> (Consistency, ReadSource) {
-        let shape = table.map(|table| (table.shape.strategy, table.shape.consistency));
-        let (strategy, default) = shape.unwrap_or_default();
-        let level = self.guarantees.consistency.unwrap_or(default);
-        let r = match (level.level().source(strategy, self.members()), self.guarantees.r) {
-            (source @ ReadSource::Home, _) | (source @ ReadSource::Any, None) => {
-                return (level, source);
-            }
+    /// Returns the level at which the request reads `table`.
+    fn read_level(&self, table: Option<&TableDefinition>) -> Consistency {
+        let table_level = table.map(|table| table.shape.consistency);
+        self.guarantees.consistency.or(table_level).unwrap_or_default()
+    }
+
+    /// Returns the regions that must vouch for a read of `table`.
+    pub(super) fn source(&mut self, table: Option<&TableDefinition>) -> ReadSource {
+        let strategy = table.map(|table| table.shape.strategy).unwrap_or_default();
+        let of_level = self.read_level(table).level().source(strategy, self.members());
+        let r = match (of_level, self.guarantees.r) {
+            (ReadSource::Home, _) => return ReadSource::Home,
+            (ReadSource::Any, None) => return ReadSource::Any,
             (_, Some(r)) | (ReadSource::Quorum(r), None) => r,
         };
         let mut is_quorum = r > 1;
@@ -95,7 +101,7 @@ impl Call<'_> {
             is_quorum |= quorum.overlaps();
             self.note_quorum(quorum);
         }
-        (level, if is_quorum { ReadSource::Quorum(r) } else { ReadSource::Any })
+        if is_quorum { ReadSource::Quorum(r) } else { ReadSource::Any }
     }
 
     async fn read_at_level(
@@ -104,11 +110,11 @@ impl Call<'_> {
         key: Option<&Key>,
         version: Option<&VersionVector>,
     ) -> Result<Served<Arc<View>>, RequestError> {
-        let (level, source) = self.source(table);
+        let source = self.source(table);
         if source != ReadSource::Any {
             self.region.require_links()?;
         }
-        let demand = self.demand_of_read(table, level, version);
+        let demand = self.demand_of_read(table, version);
         let item = || Some(ItemKey { table: table?.id, key: key?.clone() });
         if source == ReadSource::Home {
             let table = table.ok_or(SubmitError::Refused(WriteRefusal::NoHome))?;
@@ -142,6 +148,7 @@ impl Call<'_> {
         })
     }
 
+    /// Lets the response warn the client if `quorum` does not overlap.
     pub(super) fn note_quorum(&mut self, quorum: Quorum) {
         if !quorum.overlaps() {
             self.client.weak_quorum = Some(quorum);

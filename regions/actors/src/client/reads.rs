@@ -1,7 +1,7 @@
-//! A read of many items takes them all from one view, which meets the level of each of their tables.
+//! Items that are read one by one may show part of a transaction: the order, but not yet its payment.
 //!
-//! A view holds whole changes, so the read never shows part of a transaction. The tables that it reads at
-//! `strong` must have one home region, which then answers for all items.
+//! A view holds whole changes. So a read of many items takes them all from one view, which meets the level of each
+//! of their tables. The tables that it reads at `strong` must have one home region, which then answers for all items.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use tombolo_replication::access::Scope;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::read_level::ReadSource;
 use tombolo_replication::request::{Guarantees, Item, ItemValue};
-use tombolo_replication::{ItemKey, Key, TableDefinition};
-use tombolo_storage::{Fetch, View};
+use tombolo_replication::{ItemKey, Key, TableDefinition, TableId};
+use tombolo_storage::View;
 
 use super::call::{Call, Routing, Served};
-use super::folds::Folds;
+use super::folds::Renderings;
 use super::session::Demand;
 use super::{Client, check_entry_count, find_table};
 use crate::error::{RequestError, SubmitError};
@@ -29,6 +29,25 @@ use crate::rendering::Rendering;
 const READ_BYTES_MAX: usize = 16 << 20;
 
 const SEVERAL_HOMES: &str = "the tables of a `strong` read must have the same home region";
+
+/// The regions that must vouch for a read of several tables.
+#[derive(Default)]
+struct ReadPlan {
+    /// All tables, each once.
+    tables: Vec<Arc<TableDefinition>>,
+    /// The tables that are read at `strong`.
+    at_home: Vec<TableId>,
+    /// The largest read quorum of any table.
+    r: Option<usize>,
+}
+
+/// The items of a read, as the view holds them.
+struct StoredItems {
+    items: Vec<Item>,
+    renderings: Renderings,
+    /// The changes that have touched them. Those include deletions, so that a session never sees an item reappear.
+    changes: VersionVector,
+}
 
 impl Client<'_> {
     /// Reads items of any tables from one view, in the order of `reads`. A missing item has no value.
@@ -47,7 +66,7 @@ impl Client<'_> {
         let view = match self.call(guarantees, Some(&typed))?.read_tables(reads).await? {
             Served::Here(view) => view,
             Served::Elsewhere(reply) => {
-                return self.receive(reply, |it| match it {
+                return self.receive(reply, |response| match response {
                     ItemResponse::Items(items) if items.len() == reads.len() => Some(items),
                     _ => None,
                 });
@@ -57,11 +76,15 @@ impl Client<'_> {
         let permit = self.region.0.scan_permits.acquire().await?;
         let reads = reads.to_vec();
         let now_ms = self.context.expiry_ms(self.region);
-        let (mut items, folds, read) =
-            run_blocking(permit, move || items(&view, reads, now_ms)).await??;
-        self.context.session.record_read(&read);
-        let resolved =
-            folds.resolve(self.region, items.iter_mut().enumerate(), usize::MAX, READ_BYTES_MAX);
+        let StoredItems { mut items, renderings, changes } =
+            run_blocking(permit, move || read_items(&view, reads, now_ms)).await??;
+        self.context.session.record_read(&changes);
+        let resolved = renderings.resolve(
+            self.region,
+            items.iter_mut().enumerate(),
+            usize::MAX,
+            READ_BYTES_MAX,
+        );
         if let Some(index) = in_time(resolved).await? {
             return Err(RequestError::ReadTooLarge { bytes_max: READ_BYTES_MAX }.at_entry(index));
         }
@@ -84,55 +107,62 @@ impl Call<'_> {
         drop(view);
         let deadline = Instant::now() + self.guarantees.timeout;
         loop {
-            let mut strong = Vec::new();
-            let mut r = None;
-            let mut levels = Vec::new();
-            for (index, table) in tables(&self.region.view(), reads)? {
-                let (level, source) = self.source(Some(&table));
-                if source != ReadSource::Any {
-                    self.region.require_links()?;
-                }
-                match source {
-                    ReadSource::Home if table.shape.strategy.home().is_none() => {
-                        let refusal = SubmitError::Refused(WriteRefusal::NoHome);
-                        return Err(RequestError::from(refusal).at_entry(index));
-                    }
-                    ReadSource::Home => strong.push((index, Arc::clone(&table))),
-                    ReadSource::Quorum(needed) => r = r.max(Some(needed)),
-                    ReadSource::Any => {}
-                }
-                levels.push((table, level));
-            }
-            let mut homed = None;
-            if let Some((_, first)) = strong.first() {
-                let home = first.shape.strategy.home();
-                let other = strong.iter().find(|(_, it)| it.shape.strategy.home() != home);
-                if let Some((index, _)) = other {
-                    return Err(RequestError::Unsupported(SEVERAL_HOMES).at_entry(*index));
-                }
-                let ids: Vec<_> = strong.iter().map(|(_, table)| table.id).collect();
-                match self.find_home(&ids, deadline).await? {
-                    Routing::Here(tables) => homed = Some(tables),
-                    Routing::Rerouted => continue,
+            let plan = self.plan(reads)?;
+            let mut home_tables = None;
+            if !plan.at_home.is_empty() {
+                match self.find_home(&plan.at_home, deadline).await? {
+                    Routing::Here(tables) => home_tables = Some(tables),
                     Routing::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
+                    Routing::Rerouted => continue,
                 }
             }
-            for (table, level) in &levels {
-                let demand = self.demand_of_read(Some(table), *level, None);
-                let demand = Demand { is_pinned: homed.is_some(), ..demand };
+            for table in &plan.tables {
+                let demand = self.demand_of_read(Some(table), None);
+                let demand = Demand { is_pinned: home_tables.is_some(), ..demand };
                 if let Some(reply) = self.satisfy(demand).await? {
                     return Ok(Served::Elsewhere(reply));
                 }
             }
-            if let Some(r) = r {
+            if let Some(r) = plan.r {
                 self.read_quorum(None, r, deadline).await?;
             }
-            let Some(tables) = homed else { return Ok(Served::Here(self.region.view())) };
+            let Some(tables) = home_tables else { return Ok(Served::Here(self.region.view())) };
             self.client.is_decided_globally = true;
             let _permit = self.wait_permit()?;
             if let Some(view) = self.strong_view(&tables, None, deadline).await? {
                 return Ok(Served::Here(view));
             }
+        }
+    }
+
+    fn plan(&mut self, reads: &[(String, Key)]) -> Result<ReadPlan, RequestError> {
+        let mut plan = ReadPlan::default();
+        let mut first_home = None;
+        let mut entry_of_other_home = None;
+        for (index, table) in tables(&self.region.view(), reads)? {
+            let source = self.source(Some(&table));
+            if source != ReadSource::Any {
+                self.region.require_links()?;
+            }
+            match source {
+                ReadSource::Home => {
+                    let Some(home) = table.shape.strategy.home() else {
+                        let refusal = SubmitError::Refused(WriteRefusal::NoHome);
+                        return Err(RequestError::from(refusal).at_entry(index));
+                    };
+                    if home != *first_home.get_or_insert(home) {
+                        entry_of_other_home.get_or_insert(index);
+                    }
+                    plan.at_home.push(table.id);
+                }
+                ReadSource::Quorum(r) => plan.r = plan.r.max(Some(r)),
+                ReadSource::Any => {}
+            }
+            plan.tables.push(table);
+        }
+        match entry_of_other_home {
+            Some(index) => Err(RequestError::Unsupported(SEVERAL_HOMES).at_entry(index)),
+            None => Ok(plan),
         }
     }
 }
@@ -144,27 +174,31 @@ fn tables(
 ) -> Result<Vec<(usize, Arc<TableDefinition>)>, RequestError> {
     let mut seen = BTreeSet::new();
     let mut tables = Vec::new();
-    for (index, (name, _)) in reads.iter().enumerate().filter(|(_, (name, _))| seen.insert(name)) {
+    for (index, (name, _)) in reads.iter().enumerate() {
+        if !seen.insert(name) {
+            continue;
+        }
         let table = find_table(view, name).map_err(|error| error.at_entry(index))?;
         tables.push((index, Arc::clone(table)));
     }
     Ok(tables)
 }
 
-/// Returns the items, their folds, and the changes that have touched them. Those include deletions, so that a session never
-/// sees an item reappear.
-fn items(
+/// Reads the items from `view`. It may block.
+fn read_items(
     view: &View,
     reads: Vec<(String, Key)>,
     now_ms: u64,
-) -> Result<(Vec<Item>, Folds, VersionVector), RequestError> {
+) -> Result<StoredItems, RequestError> {
     let mut items = Vec::with_capacity(reads.len());
-    let mut read = VersionVector::new();
+    let mut changes = VersionVector::new();
     let mut bytes = 0;
-    let mut folds = Folds::default();
+    let mut renderings = Renderings::default();
     let wanted =
         reads.iter().filter_map(|(name, key)| Some((&view.catalog().by_name(name)?.id, key)));
-    view.missing(wanted).map_or(Ok(()), Fetch::run)?;
+    if let Some(fetch) = view.missing(wanted) {
+        fetch.run()?;
+    }
     for (index, (name, key)) in reads.into_iter().enumerate() {
         let table = find_table(view, &name).map_err(|error| error.at_entry(index))?;
         let id = ItemKey { table: table.id, key };
@@ -172,17 +206,17 @@ fn items(
             items.push(Item::absent(id));
             continue;
         };
-        read.join(state.context());
+        changes.join(state.context());
         let item = Item::at(id, &state, table.shape.resolver, now_ms);
-        let fold = Rendering::of(view.catalog(), table, &item, &state);
+        let rendering = Rendering::of(view.catalog(), table, &item, &state);
         let added = item.value.as_ref().map_or(0, ItemValue::bytes)
-            + fold.as_ref().map_or(0, Rendering::bytes);
+            + rendering.as_ref().map_or(0, Rendering::bytes);
         if bytes > 0 && added > 0 && bytes + added > READ_BYTES_MAX {
             return Err(RequestError::ReadTooLarge { bytes_max: READ_BYTES_MAX }.at_entry(index));
         }
         bytes += added;
-        folds.add(index, fold);
+        renderings.add(index, rendering);
         items.push(item);
     }
-    Ok((items, folds, read))
+    Ok(StoredItems { items, renderings, changes })
 }

@@ -1,4 +1,6 @@
-//! A rehearsal shows what a function would make of a table's concurrent writes. It changes nothing.
+//! A new function changes what readers see of every contested item at once, so an operator wants to try it first.
+//!
+//! A rehearsal lists each such item's value now, and under the function. It changes nothing.
 
 use std::sync::Arc;
 
@@ -43,7 +45,7 @@ pub struct Rehearsed {
 /// An item whose functions have not run yet.
 struct Contested {
     now: Item,
-    fold: Option<Rendering>,
+    rendering: Option<Rendering>,
     /// The value in a `custom` table whose function has no result.
     unresolved: Option<ItemValue>,
     writes: Vec<Input>,
@@ -69,9 +71,10 @@ impl Client<'_> {
             return Err(RequestError::Unsupported(NO_FUNCTION));
         }
         let after = after.map(|key| ItemKey { table: table.id, key });
-        let (contested, next) =
-            run_blocking(permit, move || find(&view, &table, after.as_ref(), limit, now_ms))
-                .await??;
+        let (contested, next) = run_blocking(permit, move || {
+            find_contested(&view, &table, after.as_ref(), limit, now_ms)
+        })
+        .await??;
         let until = Instant::now() + FOLDING_TIME_MAX;
         let mut bytes = 0;
         let mut items: Vec<Rehearsed> = Vec::new();
@@ -91,7 +94,7 @@ impl Client<'_> {
 }
 
 /// Finds a page of contested items. Returns the last key that it has examined too, unless no key is left.
-fn find(
+fn find_contested(
     view: &View,
     table: &Arc<TableDefinition>,
     after: Option<&ItemKey>,
@@ -117,10 +120,10 @@ fn find(
         let unresolved = Item::at(id.clone(), &state, ResolverKind::Custom, now_ms).value;
         let now = Item::at(id, &state, table.shape.resolver, now_ms);
         if now.value.is_some() || unresolved.is_some() {
-            bytes +=
-                writes.iter().flat_map(|it| &it.value).map(|it| it.as_str().len()).sum::<usize>();
-            let fold = Rendering::of(view.catalog(), table, &now, &state);
-            found.push(Contested { now, fold, unresolved, writes });
+            let values = writes.iter().flat_map(|write| &write.value);
+            bytes += values.map(|value| value.as_str().len()).sum::<usize>();
+            let rendering = Rendering::of(view.catalog(), table, &now, &state);
+            found.push(Contested { now, rendering, unresolved, writes });
         }
     }
     Ok((found, None))
@@ -128,21 +131,22 @@ fn find(
 
 impl Contested {
     async fn rehearse(self, region: &Region, source: Arc<str>) -> Result<Rehearsed, SubmitError> {
-        let Self { mut now, fold, unresolved, writes } = self;
-        if let Some(fold) = fold {
-            region.resolve(&mut now, &fold).await?;
+        let Self { mut now, rendering, unresolved, writes } = self;
+        if let Some(rendering) = rendering {
+            region.resolve(&mut now, &rendering).await?;
         }
         let lane = Lane { table: None, source: Digest::of_row(source.as_bytes()) };
-        let latest = writes.last().map(|it| it.written);
+        let latest = writes.last().map(|write| write.written);
         let bytes_max = region.settings().http.value_bytes_max;
-        let run =
+        let folded =
             region.0.folding.pool.run(lane, move |engine, watchdog| {
                 engine.fold(&source, &writes, bytes_max, watchdog)
             });
         let would_be = match unresolved {
             None => Ok(None),
-            Some(siblings) => in_time(run).await?.map(|value| {
-                Some(value.zip(latest).map_or(siblings, |(value, at)| ItemValue::Json(value, at)))
+            Some(siblings) => in_time(folded).await?.map(|value| match (value, latest) {
+                (Some(value), Some(written)) => Some(ItemValue::Json(value, written)),
+                _ => Some(siblings),
             }),
         };
         Ok(Rehearsed { key: now.id.key, now: now.value, would_be })

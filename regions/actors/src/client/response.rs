@@ -1,4 +1,6 @@
-//! The response to a write is built outside the leader, and shows values only to a principal that may read.
+//! The leader is a region's only writer, so it spends no time on responses, and answers with the items' states.
+//!
+//! The client turns those into versions and values. It shows values only to a principal that may read.
 
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::{Returns, Written, WrittenItem};
@@ -50,6 +52,7 @@ impl Call<'_> {
         Ok(items)
     }
 
+    /// Gives a repeated response the present values, where the idempotency record has not kept the original ones.
     fn add_current_values(
         &mut self,
         written: &mut WrittenItem,

@@ -1,4 +1,4 @@
-//! A scan lists a table's items in the order of their keys or of an index, a page at a time.
+//! A table may not fit one response, so a scan lists its items a page at a time, by key or by an index.
 //!
 //! A page is read from one view, on a blocking thread unless it is short. It ends at the requested limit, at
 //! [`PAGE_BYTES_MAX`], or when it has examined enough, so only a missing cursor marks the last page. The region
@@ -24,7 +24,7 @@ use tombolo_replication::{ItemKey, Key, TableDefinition, TableName};
 use tombolo_storage::{KeyRange, View};
 
 use super::call::Served;
-use super::folds::Folds;
+use super::folds::Renderings;
 use super::{Client, find_table};
 use crate::error::{IndexError, RequestError};
 use crate::host::permits::run_blocking;
@@ -52,20 +52,14 @@ impl Client<'_> {
         let range = &self.authorize_scan(table, range)?;
         let typed =
             || ItemRequest::Scan { table: table.to_owned(), range: range.clone(), guarantees };
-        let mut first = range.cursor.as_ref().map(|cursor| cursor.required().clone());
-        if let Some(first) = &mut first {
-            let mut router = self.region.router(first.clone(), guarantees.wait, Hop::Forwarded);
-            if self.region.route(&mut router).await.is_err() {
-                self.region.require_links()?;
-                // A cursor promises no freshness, so only a session or a read level refuses the page.
-                *first = VersionVector::new();
-            }
-            first.truncate(router.last_seqs());
-        }
+        let first_position = match &range.cursor {
+            Some(cursor) => Some(self.reach_first_page(cursor, guarantees).await?),
+            None => None,
+        };
         let view = match self.call(guarantees, Some(&typed))?.read(Some(table), None, None).await? {
             Served::Here(view) => view,
             Served::Elsewhere(reply) => {
-                return self.receive(reply, |it| match it {
+                return self.receive(reply, |response| match response {
                     ItemResponse::Page(page) => Some(page),
                     _ => None,
                 });
@@ -76,13 +70,7 @@ impl Client<'_> {
         let permit = self.region.0.scan_permits.acquire().await?;
         // The session records the whole view, so that deleted items cannot reappear.
         self.context.session.record_read(view.vector());
-        let mut required = VersionVector::new();
-        if view.catalog().gate().allows(ScanCursor::REQUIRING_PROTOCOL_MIN) {
-            let first = first.as_ref().unwrap_or(view.vector());
-            let everywhere = self.region.applied_everywhere();
-            required =
-                first.iter().filter(|(replica, seq)| *seq > everywhere.get(replica)).collect();
-        }
+        let required = self.required_of_next_page(&view, first_position.as_ref());
         let range = range.clone();
         let now_ms = self.context.expiry_ms(self.region);
         let granted = KeyRange::all().with_prefix(&self.context.grant().key_prefix);
@@ -91,29 +79,34 @@ impl Client<'_> {
         let is_short =
             range.index.is_none() && range.limit <= SHORT_PAGE_ITEMS && !view.is_remote();
         let read = move |budget_bytes| {
-            Scan {
+            PageReader {
                 view: &view,
                 table: &table,
                 range: &range,
                 granted: &granted,
                 now_ms,
                 items: Vec::with_capacity(range.limit.min(SHORT_PAGE_ITEMS)),
-                folds: Folds::default(),
+                renderings: Renderings::default(),
                 bytes: 0,
                 budget_bytes,
             }
             .page(direction)
         };
-        let short = is_short.then(|| read(SHORT_PAGE_BYTES)).transpose()?;
-        let ReadPage { mut page, folds, .. } = match short.filter(|it| it.is_complete) {
-            Some(short) => {
-                drop((permit, read));
+        let short = if is_short { Some(read(SHORT_PAGE_BYTES)?) } else { None };
+        let ReadPage { mut page, renderings, .. } = match short {
+            Some(short) if short.is_complete => {
+                // Neither the permit nor the view is held while functions run.
+                drop(permit);
+                drop(read);
                 short
             }
-            None => run_blocking(permit, move || read(usize::MAX)).await??,
+            incomplete => {
+                drop(incomplete);
+                run_blocking(permit, move || read(usize::MAX)).await??
+            }
         };
         let items = page.items.iter_mut().enumerate();
-        if let Some(end) = folds.resolve(self.region, items, 1, usize::MAX).await? {
+        if let Some(end) = renderings.resolve(self.region, items, 1, usize::MAX).await? {
             // A table with a function has no index, so the page is in key order.
             page.items.truncate(end);
             let last = page.items.last().map(|item| item.id.key.as_str().as_bytes());
@@ -121,10 +114,41 @@ impl Client<'_> {
         }
         Ok(Page { next: page.next.map(|next| next.requiring(required)), ..page })
     }
+
+    /// Waits a while for the changes that the scan's first page has seen. Returns those that later pages still need.
+    async fn reach_first_page(
+        &self,
+        cursor: &ScanCursor,
+        guarantees: Guarantees,
+    ) -> Result<VersionVector, RequestError> {
+        let mut position = cursor.required().clone();
+        let mut router = self.region.router(position.clone(), guarantees.wait, Hop::Forwarded);
+        if self.region.route(&mut router).await.is_err() {
+            self.region.require_links()?;
+            // A cursor promises no freshness, so only a session or a read level refuses the page.
+            return Ok(VersionVector::new());
+        }
+        position.truncate(router.last_seqs());
+        Ok(position)
+    }
+
+    /// Returns the first page's changes that some region may lack. Without `first_position`, `view` is that page's.
+    fn required_of_next_page(
+        &self,
+        view: &View,
+        first_position: Option<&VersionVector>,
+    ) -> VersionVector {
+        if !view.catalog().gate().allows(ScanCursor::REQUIRING_PROTOCOL_MIN) {
+            return VersionVector::new();
+        }
+        let position = first_position.unwrap_or(view.vector());
+        let everywhere = self.region.applied_everywhere();
+        position.iter().filter(|(replica, seq)| *seq > everywhere.get(replica)).collect()
+    }
 }
 
 /// The reader of one page.
-struct Scan<'a> {
+struct PageReader<'a> {
     view: &'a View,
     table: &'a TableDefinition,
     range: &'a ScanRange,
@@ -132,7 +156,7 @@ struct Scan<'a> {
     granted: &'a KeyRange,
     now_ms: u64,
     items: Vec<Item>,
-    folds: Folds,
+    renderings: Renderings,
     bytes: usize,
     /// The size of the rows that may still be read in key order.
     budget_bytes: usize,
@@ -140,12 +164,12 @@ struct Scan<'a> {
 
 struct ReadPage {
     page: Page,
-    folds: Folds,
+    renderings: Renderings,
     /// False if the budget ended first.
     is_complete: bool,
 }
 
-impl Scan<'_> {
+impl PageReader<'_> {
     fn page(mut self, direction: Direction) -> Result<ReadPage, RequestError> {
         let ScanRange { prefix, from, to, index, .. } = self.range;
         let mut keys = KeyRange::all().with_prefix(prefix).starting_at(from);
@@ -158,7 +182,7 @@ impl Scan<'_> {
         };
         let position = (**self.view.vector()).clone();
         let page = Page { items: self.items, next, position };
-        Ok(ReadPage { page, folds: self.folds, is_complete: self.budget_bytes > 0 })
+        Ok(ReadPage { page, renderings: self.renderings, is_complete: self.budget_bytes > 0 })
     }
 
     /// Fills the page in key order. Returns the cursor of the next page.
@@ -198,7 +222,10 @@ impl Scan<'_> {
         let search = IndexSearch::new(index, equal, [from.as_ref(), to.as_ref()], direction);
         let search =
             search.ok_or_else(|| IndexError::TooManyValues { name: name.clone(), fields })?;
-        let is_ready = self.view.index_progress(&self.table.id, name).is_some_and(|it| it.is_ready);
+        let is_ready = self
+            .view
+            .index_progress(&self.table.id, name)
+            .is_some_and(|progress| progress.is_ready);
         if is_ready { Ok(search) } else { Err(IndexError::Building { name: name.clone() }) }
     }
 
@@ -232,14 +259,14 @@ impl Scan<'_> {
             Returns::Value => Item::at(id, state, kind, self.now_ms),
             Returns::Version => Item::without_value(id, state, kind),
         };
-        let fold = Rendering::of(self.view.catalog(), self.table, &item, state);
+        let rendering = Rendering::of(self.view.catalog(), self.table, &item, state);
         self.bytes += ITEM_BYTES
-            + fold.as_ref().map_or(0, Rendering::bytes)
+            + rendering.as_ref().map_or(0, Rendering::bytes)
             + item.id.key.as_str().len()
             + item.value.as_ref().map_or(0, ItemValue::bytes);
         let has_room = self.items.is_empty() || self.bytes <= PAGE_BYTES_MAX;
         if has_room {
-            self.folds.add(self.items.len(), fold);
+            self.renderings.add(self.items.len(), rendering);
             self.items.push(item);
         }
         has_room
@@ -248,6 +275,7 @@ impl Scan<'_> {
 
 /// Returns the position of the cursor of `range`, if it has one.
 fn position<'a>(range: &'a ScanRange, order: &ScanOrder) -> Result<Option<&'a [u8]>, RequestError> {
-    let cursor = range.cursor.as_ref();
-    cursor.map(|cursor| cursor.position_in(order).ok_or(RequestError::ForeignCursor)).transpose()
+    let Some(cursor) = &range.cursor else { return Ok(None) };
+    let position = cursor.position_in(order).ok_or(RequestError::ForeignCursor)?;
+    Ok(Some(position))
 }

@@ -1,4 +1,7 @@
-//! A region that is behind a session waits, then forwards, then refuses.
+//! A client that changes regions must not go back in time.
+//!
+//! For example, it writes in us-east, and reads in eu-west before the write has arrived there. Its session names
+//! that write. A region that is behind a session waits, then forwards the request, then refuses it.
 //!
 //! The session drops lost and stranded changes. Otherwise its requests would be refused for ever.
 
@@ -37,6 +40,15 @@ pub(super) struct Demand<'a> {
     pub(super) needs_version: bool,
 }
 
+/// What a write does with the version in its condition.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum VersionUse {
+    /// Among siblings, it replaces the values that the version covers.
+    Replace,
+    /// It only compares the version with the item's, as the settlement of a conflict does.
+    Compare,
+}
+
 impl<'a> Demand<'a> {
     pub(super) fn new(
         table: Option<&'a TableDefinition>,
@@ -47,7 +59,7 @@ impl<'a> Demand<'a> {
         Self { table, level, staleness_ms_max: None, version, is_pinned: false, needs_version }
     }
 
-    /// Among siblings a version names what a write replaces. An unknown table may have siblings.
+    /// Returns true if `table` keeps siblings, among which a version names what a write replaces. An unknown table may.
     pub(super) fn needs_version(table: Option<&TableDefinition>) -> bool {
         table.is_none_or(|table| table.shape.resolver.keeps_siblings())
     }
@@ -60,26 +72,29 @@ impl Call<'_> {
         writes: &[ItemWrite],
     ) -> Result<Option<PeerReply>, RequestError> {
         let version = named_by(writes.iter().map(|write| write.condition.as_ref()));
-        // An entry that needs its version decides for all.
+        // If one entry must have its version, all wait as that entry does.
         let needs_version = |write: &&ItemWrite| {
             let view = self.region.0.views.load();
             let table = view.catalog().by_name(&write.table).map(|table| &**table);
             matches!(write.condition, Some(Condition::Versions(_))) && Demand::needs_version(table)
         };
-        let strictest = version.as_ref().and_then(|_| writes.iter().find(needs_version));
+        let strictest = if version.is_some() { writes.iter().find(needs_version) } else { None };
         let Some(write) = strictest.or(writes.first()) else { return Ok(None) };
-        let replaces = !matches!(write.operation, Operation::Settle(_));
-        self.prepare_write(Some(&write.table), version.as_ref(), replaces).await
+        let version_use = match write.operation {
+            Operation::Settle(_) => VersionUse::Compare,
+            _ => VersionUse::Replace,
+        };
+        self.prepare_write(Some(&write.table), version.as_ref(), version_use).await
     }
 
-    /// Waits for the session's changes and for `version`, which may name the values that the write `replaces`.
+    /// Waits for the session's changes and for `version`.
     ///
     /// Returns the reply of another region if this one is behind. A table with a home waits there instead.
     pub(super) async fn prepare_write(
         &mut self,
         table: Option<&str>,
         version: Option<&VersionVector>,
-        replaces: bool,
+        version_use: VersionUse,
     ) -> Result<Option<PeerReply>, RequestError> {
         if self.client.session.is_empty() && version.is_none() {
             return Ok(None);
@@ -89,9 +104,11 @@ impl Call<'_> {
             return Ok(None);
         }
         let demand = self.demand_of_write(found.as_deref(), version);
-        self.satisfy(Demand { needs_version: demand.needs_version && replaces, ..demand }).await
+        let needs_version = demand.needs_version && version_use == VersionUse::Replace;
+        self.satisfy(Demand { needs_version, ..demand }).await
     }
 
+    /// Returns the changes that a write to `table` must follow.
     pub(super) fn demand_of_write<'d>(
         &self,
         table: Option<&'d TableDefinition>,
@@ -110,12 +127,13 @@ impl Call<'_> {
         &mut self,
         demand: Demand<'_>,
     ) -> Result<Option<PeerReply>, RequestError> {
-        let is_free = demand.staleness_ms_max.is_none() && demand.version.is_none();
-        if is_free && self.client.session.is_empty() {
+        let needs_only_session = demand.staleness_ms_max.is_none() && demand.version.is_none();
+        if needs_only_session && self.client.session.is_empty() {
             return Ok(None);
         }
         let met = Box::pin(self.route(demand, self.guarantees.wait)).await;
-        // The sender of a forwarded request may find the version elsewhere.
+        // A version that no region has cannot match, so the request goes on without it, and its condition fails.
+        // But the sender of a forwarded request may still find the version elsewhere.
         let is_mismatch = demand.version.is_some()
             && matches!(met, Err(RequestError::Route(RouteError::Stale)))
             && (demand.is_pinned || self.client.hop == Hop::First)
@@ -127,6 +145,7 @@ impl Call<'_> {
         met
     }
 
+    /// Waits up to `wait` for the required changes, and then asks each peer that has them.
     async fn route(
         &mut self,
         demand: Demand<'_>,
@@ -145,10 +164,10 @@ impl Call<'_> {
         if let Some(max) = demand.staleness_ms_max {
             router = router.no_staler_than(max).of_table(demand.table.map(|table| table.id));
         }
-        let is_local =
+        let peer_answers_alone =
             demand.table.is_none_or(|table| table.shape.strategy == Strategy::MultiLeader)
                 && self.guarantees.w.max(self.guarantees.r).is_none_or(|regions| regions == 1);
-        let peer_wait = if is_local { Duration::ZERO } else { self.guarantees.timeout };
+        let peer_wait = if peer_answers_alone { Duration::ZERO } else { self.guarantees.timeout };
         loop {
             let found = self.region.route(&mut router).await;
             self.truncate_session(router.last_seqs().clone());
@@ -163,6 +182,7 @@ impl Call<'_> {
         }
     }
 
+    /// Drops the changes beyond the `ends` of their streams from the session, and notes the loss.
     fn truncate_session(&mut self, ends: BTreeMap<ReplicaId, u64>) {
         for (replica, end) in ends {
             if self.client.session.truncate(&BTreeMap::from([(replica, end)])) > 0 {

@@ -1,6 +1,7 @@
-//! A transaction writes its entries as one change, if the conditions of all of them hold.
+//! Some writes must succeed together or not at all, such as an order and the decrement of its stock.
 //!
-//! One leader decides it in one step. At a home that makes it serializable.
+//! A transaction writes its entries as one change, if the conditions of all of them hold. One leader decides it in
+//! one step. At a home that makes it serializable.
 
 use tokio::time::{Instant, sleep};
 use tombolo_datatypes::Operation;
@@ -23,12 +24,11 @@ impl Client<'_> {
         options: &WriteOptions,
     ) -> Result<Written, RequestError> {
         check_entry_count(writes.len())?;
-        let written = self.write_or_check(writes, options).await;
-        // The errors of a write name an entry only if there are several.
-        written.map_err(|error| match error {
-            error if writes.len() == 1 && error.concerns_item() => error.at_entry(0),
-            error => error,
-        })
+        match self.write_or_check(writes, options).await {
+            // The errors of a write name an entry only if there are several.
+            Err(error) if writes.len() == 1 && error.concerns_item() => Err(error.at_entry(0)),
+            written => written,
+        }
     }
 
     async fn write_or_check(
@@ -71,14 +71,16 @@ impl Call<'_> {
                 Routing::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
             }
         };
-        let items = results.into_iter().enumerate().map(|(index, result)| {
-            result.map_err(|failure| {
-                let is_refusal = !failure.is_retryable;
-                let error = RequestError::Remote(Box::new(failure));
-                if is_refusal { error.at_entry(index) } else { error }
-            })
-        });
-        let items = items.collect::<Result<_, _>>()?;
+        let mut items = Vec::with_capacity(results.len());
+        for (index, result) in results.into_iter().enumerate() {
+            match result {
+                Ok(item) => items.push(item),
+                Err(failure) if failure.is_retryable => {
+                    return Err(RequestError::Remote(Box::new(failure)));
+                }
+                Err(refusal) => return Err(RequestError::Remote(Box::new(refusal)).at_entry(index)),
+            }
+        }
         Ok(Served::Here(Written { dot: None, items, holders: None, is_repeated: false }))
     }
 }

@@ -36,13 +36,14 @@ impl Region {
     /// Waits until `copies` members hold `changes`, and a majority confirms that this region still leads.
     pub(crate) async fn confirm_claim(
         &self,
-        (changes, copies): (&VersionVector, usize),
+        changes: &VersionVector,
+        copies: usize,
         leadership: Leadership,
         deadline: Instant,
     ) -> Result<Vec<RegionId>, Shortfall> {
         let replicas = &self.0.replicas;
         let holders = |view: &View| replicas.holders(view, changes);
-        let is_held = |view: &View| Some(holders(view)).filter(|it| it.len() >= copies);
+        let is_held = |view: &View| Some(holders(view)).filter(|holders| holders.len() >= copies);
         let Some(holders) = replicas.until(deadline, is_held).await else {
             return Err(replicas.shortfall(copies, holders(&self.view())));
         };

@@ -1,6 +1,8 @@
-//! A write to a bounded counter may need other regions: a creation is a global claim, and a decrement borrows.
+//! A bounded counter must never pass its floor, so each region subtracts only from its own share.
 //!
-//! A decrement within the share takes none of this. It goes to the leader as a counter's does.
+//! A region with a share of 3 that is asked for 5 borrows from its peers, and tries again. A counter is created by
+//! a global claim, so that its shares are handed out only once. A decrement within the share needs neither, and goes
+//! to the leader as a plain counter's does.
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
@@ -25,11 +27,19 @@ const ONLY_CREATION: &str = "a PUT can only create a bounded counter; change it 
 
 /// The counters that one call adjusts. Their shares stay in the region until it ends.
 pub(super) struct Borrower<'a> {
-    /// The place of each adjustment among the entries, and the amount that it subtracts.
-    entries: Vec<(usize, i128, Waiting<'a>)>,
+    adjustments: Vec<Adjustment<'a>>,
     deadline: Instant,
     /// The reason why borrowing has failed, while the leader looks for the call's idempotency key once more.
     refusal: Option<Box<RequestError>>,
+}
+
+/// One entry that changes a bounded counter.
+struct Adjustment<'a> {
+    /// Its place among the entries.
+    index: usize,
+    /// The amount that it subtracts, or 0 if it adds.
+    amount: i128,
+    waiting: Waiting<'a>,
 }
 
 /// The steps around a global claim, which may create a bounded counter.
@@ -69,17 +79,19 @@ impl<'a> ClaimSteps<'a> {
         leadership: Leadership,
         deadline: Instant,
     ) {
-        let activation = match call.region.activate_counter((self.item, state), leadership).await {
+        let activation = match call.region.activate_counter(self.item, state, leadership).await {
             Ok(Some(activation)) => activation,
             Ok(None) => return,
             Err(error) => {
-                return tracing::debug!(%error, "the balancer must activate a bounded counter");
+                tracing::debug!(%error, "the balancer must activate a bounded counter");
+                return;
             }
         };
         call.client.session.record_write(activation);
         let is_everywhere = |_: &View| {
             let peers = call.region.holders_of_shares();
-            let mut links = peers.reachable().filter_map(|it| call.region.0.links.get(&it.region));
+            let mut links =
+                peers.reachable().filter_map(|peer| call.region.0.links.get(&peer.region));
             links.all(|link| link.progress().known.contains(&activation)).then_some(())
         };
         let deadline = deadline.min(Instant::now() + call.guarantees.wait);
@@ -99,8 +111,10 @@ impl<'a> Call<'a> {
                 return Err(RequestError::Unsupported(ONLY_CREATION));
             }
             // The Raft leader must not answer before it has a deletion that was made here.
-            if let Some(deleted) = self.region.view().get(item)?.filter(|it| it.stock().is_none()) {
-                self.client.session.record_read(deleted.context());
+            if let Some(state) = self.region.view().get(item)?
+                && state.stock().is_none()
+            {
+                self.client.session.record_read(state.context());
             }
         }
         self.guarantees.is_global = true;
@@ -113,17 +127,17 @@ impl<'a> Call<'a> {
         command: WriteCommand,
         borrower: &mut Option<Borrower<'a>>,
     ) -> Result<(), RequestError> {
-        if let Some(refusal) = borrower.as_mut().and_then(|it| it.refusal.take()) {
+        if let Some(refusal) = borrower.as_mut().and_then(|borrower| borrower.refusal.take()) {
             return Err(*refusal);
         }
         let _permit = self.wait_permit()?;
-        if borrower.as_ref().is_some_and(|it| it.deadline <= Instant::now()) {
+        if borrower.as_ref().is_some_and(|borrower| borrower.deadline <= Instant::now()) {
             // Other calls have taken every share that arrived.
             return Err(SubmitError::Overloaded.into());
         }
-        let Borrower { entries, deadline, refusal } =
+        let Borrower { adjustments, deadline, refusal } =
             borrower.get_or_insert_with(|| self.borrower(&command));
-        let loans = entries.iter_mut().map(async |(index, amount, waiting)| {
+        let loans = adjustments.iter_mut().map(async |Adjustment { index, amount, waiting }| {
             let covered = self.region.borrow(waiting, *amount, *deadline).await;
             covered.map_err(|error| self.hide_amounts(error).among(*index, command.items.len()))
         });
@@ -139,20 +153,26 @@ impl<'a> Call<'a> {
 
     fn borrower(&self, command: &WriteCommand) -> Borrower<'a> {
         let region = self.region;
-        let view = self.region.view();
-        let entries = command.items.iter().enumerate().filter_map(|(index, entry)| {
-            let Operation::Increment(by) = entry.operation else { return None };
-            view.catalog().by_id(&entry.item.table).filter(|it| it.shape.data_type.has_floor())?;
-            Some((index, -i128::from(by.min(0)), region.0.escrow.wait_for(entry.item.clone())))
-        });
+        let mut adjustments = Vec::new();
+        for (index, entry) in command.items.iter().enumerate() {
+            if let Operation::Increment(by) = entry.operation
+                && has_type(region, &entry.item.table, DataType::BoundedCounter)
+            {
+                let amount = -i128::from(by.min(0));
+                let waiting = region.0.escrow.wait_for(entry.item.clone());
+                adjustments.push(Adjustment { index, amount, waiting });
+            }
+        }
         let deadline = Instant::now() + self.guarantees.timeout;
-        Borrower { entries: entries.collect(), deadline, refusal: None }
+        Borrower { adjustments, deadline, refusal: None }
     }
 
     /// Leaves the counter's amounts out of `error`, unless the principal may read them.
     fn hide_amounts(&self, mut error: RequestError) -> RequestError {
+        if self.client.grant().scopes.allows(Scope::Read) {
+            return error;
+        }
         match &mut error {
-            _ if self.client.grant().scopes.allows(Scope::Read) => {}
             RequestError::BelowFloor { value_and_floor } => *value_and_floor = None,
             RequestError::AllowanceExhausted { shares, .. } => *shares = None,
             _ => {}

@@ -1,4 +1,5 @@
-//! An edit of a text becomes a Yjs update here, before the leader sees it.
+//! The leader stores only Yjs updates, and never runs the text engine. So an edit such as "insert at 5" becomes an
+//! update here, before the leader sees it.
 //!
 //! The edits of one text take turns, each until it is durable in this region. An edit that does not fit still
 //! goes to the leader, which first looks for its idempotency key and checks its condition.
@@ -49,13 +50,14 @@ impl Call<'_> {
         values: &mut TextValues,
     ) -> Result<WriteAnswer, RequestError> {
         match self.edit_and_submit(command.clone(), values).await {
-            Err(error) if self.may_pass_again(&command, &error).await => {
+            Err(error) if self.is_worth_retrying(&command, &error).await => {
                 self.edit_and_submit(command, values).await
             }
             submitted => submitted,
         }
     }
 
+    /// Converts the edits, and submits them. Other edits of these texts wait until the leader has answered.
     async fn edit_and_submit(
         &mut self,
         mut command: WriteCommand,
@@ -65,7 +67,7 @@ impl Call<'_> {
         let returns = command.returns;
         let mut edited: Vec<_> = command.items.iter_mut().enumerate().collect();
         edited.retain(|(_, entry)| needs_engine(region, entry));
-        // All writers take their turns in one order, so none waits for another in a circle.
+        // All writers take their turns in one order, so they cannot deadlock.
         edited.sort_by(|(_, one), (_, other)| one.item.cmp(&other.item));
         let mut editors = Vec::new();
         for (index, entry) in edited {
@@ -89,12 +91,12 @@ impl Call<'_> {
     }
 
     /// Returns true if a text was deleted during its edit, or was full and is compacted now.
-    async fn may_pass_again(&self, command: &WriteCommand, error: &RequestError) -> bool {
+    async fn is_worth_retrying(&self, command: &WriteCommand, error: &RequestError) -> bool {
         let item = &command.items[error.failure().index.unwrap_or(0)].item;
         let Some(WriteRefusal::Operation(cause)) = error.refusal() else { return false };
         match cause {
             OperationError::NoSuchItem => true,
-            // The compactor meets a failure too, and reports it.
+            // An error is not reported here, because the background compactor meets it too.
             OperationError::TextTooLarge { .. } => {
                 !matches!(self.region.compact_text(item).await, Ok(false))
             }
@@ -109,7 +111,7 @@ impl TextValues {
         (returns == Returns::Value && self.bytes <= FOLDED_BYTES_MAX).then_some(self)
     }
 
-    /// Gives the texts among `items` their values. The write is made, so one that cannot be read has none.
+    /// Gives the texts among `items` their values. The write is made, so an unreadable text only lacks its value.
     pub(super) async fn fill(
         &mut self,
         region: &Region,

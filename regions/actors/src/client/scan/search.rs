@@ -38,11 +38,16 @@ pub(super) fn examine(
             }
             continue;
         };
-        if examined_bytes >= SEARCH_BYTES_MAX || item.is_some_and(|(key, state)| !add(key, &state))
+        if examined_bytes >= SEARCH_BYTES_MAX {
+            return Ok(last);
+        }
+        if let Some((key, state)) = item
+            && !add(key, &state)
         {
             return Ok(last);
         }
-        (last, examined_bytes) = (Some(entry), examined_bytes + cost_bytes);
+        last = Some(entry);
+        examined_bytes += cost_bytes;
     }
     Ok(None)
 }

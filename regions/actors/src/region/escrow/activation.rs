@@ -17,13 +17,14 @@ impl Region {
     /// `leadership` since.
     pub(crate) async fn activate_counter(
         &self,
-        (item, state): (&ItemKey, &ItemState),
+        item: &ItemKey,
+        state: &ItemState,
         leadership: Leadership,
     ) -> Result<Option<Dot>, SubmitError> {
         // A deletion may have uncovered a claim of an earlier term, which a rival can still outrank.
         let open = self.view().catalog().open_claim(state);
         let stands = open.is_none_or(|claim| claim.stamp.epoch().claim == leadership.term);
-        let Some(stock) = state.stock().filter(|it| stands && !it.is_active()) else {
+        let Some(stock) = state.stock().filter(|stock| stands && !stock.is_active()) else {
             return Ok(None);
         };
         let given = self.holders_of_shares().gifts(stock);
@@ -49,9 +50,9 @@ impl Region {
             other => return other.map(drop).map_err(RequestError::from),
         }
         let Some(state) = self.view().get(item)? else { return Ok(()) };
-        let confirmed = self.confirm_claim((state.context(), majority), leadership, deadline);
+        let confirmed = self.confirm_claim(state.context(), majority, leadership, deadline);
         confirmed.await.map_err(RequestError::QuorumUnavailable)?;
-        self.activate_counter((item, &state), leadership).await?;
+        self.activate_counter(item, &state, leadership).await?;
         Ok(())
     }
 }

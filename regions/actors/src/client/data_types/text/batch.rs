@@ -1,4 +1,5 @@
-//! A batch joins its consecutive edits of one text into one update, unless they have conditions.
+//! Edits of one text take turns, so a batch of a hundred would wait for a hundred syncs. It therefore joins
+//! consecutive edits into one update, unless they have conditions.
 //!
 //! The leader gets a check for each edit that fits, a refusal for each other, and then the update. They form one
 //! sub-batch, so its idempotency record repeats the result of each edit.

@@ -17,10 +17,13 @@ use crate::host::reads::read_item;
 use crate::region::Region;
 use crate::texts::{Loaded, Turn};
 
+/// One call's turn to edit a text.
 pub(super) struct TextEditor<'a> {
     region: &'a Region,
     turn: Turn<'a>,
+    /// The stored state when the turn began.
     state: Arc<ItemState>,
+    /// The document with the edits that are not stored yet.
     edited: Option<Loaded>,
 }
 
@@ -62,7 +65,10 @@ impl<'a> TextEditor<'a> {
             other => return Ok(other.clone()),
         };
         let (operation, results) = self.edit(vec![edit]).await?;
-        Ok(results.into_iter().find_map(Result::err).map_or(operation, refusal))
+        match results.into_iter().find_map(Result::err) {
+            Some(error) => Ok(refusal(error)),
+            None => Ok(operation),
+        }
     }
 
     /// Makes `edits`, and returns one operation for all that fit, and the result of each.
@@ -71,10 +77,11 @@ impl<'a> TextEditor<'a> {
         edits: Vec<Arc<TextEdit>>,
     ) -> Result<(Operation, Vec<Result<(), EditError>>), SubmitError> {
         let cached = self.turn.slot.take();
-        let bytes = edits.iter().map(|it| it.bytes()).sum();
-        let edited = self.region.0.texts.with_document(cached, &self.state, bytes, move |it| {
-            it.edit(&edits.iter().map(|edit| &**edit).collect::<Vec<_>>())
-        });
+        let bytes = edits.iter().map(|edit| edit.bytes()).sum();
+        let edited =
+            self.region.0.texts.with_document(cached, &self.state, bytes, move |document| {
+                document.edit(&edits.iter().map(|edit| &**edit).collect::<Vec<_>>())
+            });
         let (loaded, Edited { update, results, is_shorter }) = in_time(edited).await?;
         if results.iter().all(Result::is_err) {
             *self.turn.slot = Some(loaded);
@@ -101,7 +108,8 @@ impl<'a> TextEditor<'a> {
             let bytes = deleted.updates.bytes() + update.len();
             let whole = self.region.0.texts.run(bytes, move |engine| {
                 // A text that cannot be read must still be replaceable.
-                let whole = engine.load(&deleted, 0).and_then(|mut it| it.replace(&update));
+                let whole =
+                    engine.load(&deleted, 0).and_then(|mut document| document.replace(&update));
                 Ok(whole.map_or(update, Arc::from))
             });
             update = in_time(whole).await?;
@@ -111,9 +119,10 @@ impl<'a> TextEditor<'a> {
 
     /// Keeps the document if the leader has written its edits, and adds its value to `values`.
     pub(super) async fn finish(mut self, decided: &DecidedItem, values: Option<&mut TextValues>) {
-        let Some(edited) = self.edited.filter(|_| decided.effect == Effect::Written) else {
+        let Some(edited) = self.edited else { return };
+        if decided.effect != Effect::Written {
             return;
-        };
+        }
         *self.turn.slot = Some(edited.stored_in(&decided.state));
         if let Some(values) = values {
             let value =

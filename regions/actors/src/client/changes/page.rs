@@ -1,0 +1,118 @@
+//! The journal gives the feed only keys, and their items may be far too large for one response.
+//!
+//! So a page takes items from a view until it is full. It ends between two changes, and never shows part of a
+//! transaction.
+
+use tombolo_causality::VersionVector;
+use tombolo_replication::feed::{Changed, FeedBatch, FeedEntry};
+use tombolo_replication::request::ItemValue;
+use tombolo_storage::View;
+
+use crate::client::Client;
+use crate::client::folds::Renderings;
+use crate::error::RequestError;
+use crate::host::permits::run_blocking;
+use crate::region::Region;
+use crate::rendering::Rendering;
+
+/// The largest page, unless its first change alone is larger.
+const FEED_PAGE_BYTES_MAX: usize = 4 << 20;
+/// The largest change that a page holds. A stream sends a larger one item by item.
+const FEED_CHANGE_BYTES_MAX: usize = 128 << 20;
+/// The size that an entry adds to a page beside its key and value.
+const ENTRY_BYTES: usize = 512;
+
+/// The entries of a page with their items.
+pub(super) struct LoadedPage {
+    pub(super) entries: Vec<FeedEntry>,
+    /// The position after them.
+    pub(super) next: VersionVector,
+}
+
+impl Client<'_> {
+    /// Returns the first changes of `batch` that fit a page, with their present items.
+    pub(super) async fn load_page(&mut self, batch: FeedBatch) -> Result<LoadedPage, RequestError> {
+        if batch.changes.is_empty() {
+            return Ok(LoadedPage { entries: Vec::new(), next: batch.next });
+        }
+        let region = self.region.clone();
+        let permit = region.0.feed.read_permits.acquire().await?;
+        let view = region.feed_view()?;
+        self.context.session.record_read(view.vector());
+        let expiry_ms = self.context.view_expiry_ms;
+        let read = move || LoadedPage::read(&region, &view, expiry_ms, batch);
+        let (page, renderings) = run_blocking(permit, read).await??;
+        page.resolve(self.region, renderings).await
+    }
+}
+
+impl LoadedPage {
+    /// Reads the items from `view`, and returns the work that their values still need. It may block.
+    fn read(
+        region: &Region,
+        view: &View,
+        expiry_ms: Option<u64>,
+        batch: FeedBatch,
+    ) -> Result<(Self, Renderings), RequestError> {
+        let all_changed = batch.changes.iter().flat_map(|change| &change.changed);
+        let ids = all_changed.filter_map(|changed| changed.item.as_ref());
+        if let Some(fetch) = view.missing(ids.map(|id| (&id.table, &id.key))) {
+            fetch.run()?;
+        }
+        let mut entries = Vec::new();
+        let mut renderings = Renderings::default();
+        let mut bytes = 0;
+        for change in batch.changes {
+            let change_start = entries.len();
+            let after = change.after();
+            for Changed { table, item: id } in change.changed {
+                let mut item = None;
+                if let Some(id) = id {
+                    let Some((found, rendering)) = region.feed_item(view, &id, expiry_ms)? else {
+                        // The table is dropped, and a later entry says so.
+                        continue;
+                    };
+                    bytes += found.id.key.as_str().len()
+                        + found.value.as_ref().map_or(0, ItemValue::bytes)
+                        + rendering.as_ref().map_or(0, Rendering::bytes);
+                    renderings.add(entries.len(), rendering);
+                    item = Some(found);
+                }
+                bytes += ENTRY_BYTES;
+                if change_start > 0 && bytes > FEED_PAGE_BYTES_MAX {
+                    entries.truncate(change_start);
+                    return Ok((Self { entries, next: change.before }, renderings));
+                }
+                if bytes > FEED_CHANGE_BYTES_MAX {
+                    return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
+                }
+                let position = change.before.clone();
+                entries.push(FeedEntry { position, table, written: change.written, item });
+            }
+            if let Some(last) = entries[change_start..].last_mut() {
+                last.position = after;
+            }
+        }
+        Ok((Self { entries, next: batch.next }, renderings))
+    }
+
+    /// Gives the items their values, and leaves out the changes that then no longer fit.
+    async fn resolve(self, region: &Region, renderings: Renderings) -> Result<Self, RequestError> {
+        let Self { mut entries, next } = self;
+        let in_first_change =
+            entries.iter().take_while(|entry| entry.written == entries[0].written).count();
+        let items = entries
+            .iter_mut()
+            .enumerate()
+            .filter_map(|(index, entry)| Some((index, entry.item.as_mut()?)));
+        let resolved = renderings.resolve(region, items, in_first_change, FEED_CHANGE_BYTES_MAX);
+        let Some(end) = resolved.await? else { return Ok(Self { entries, next }) };
+        let cut_change = entries[end].written;
+        let Some(last) = entries[..end].iter().rposition(|entry| entry.written != cut_change)
+        else {
+            return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
+        };
+        entries.truncate(last + 1);
+        Ok(Self { next: entries[last].position.clone(), entries })
+    }
+}
