@@ -51,7 +51,7 @@ use tombolo_storage::View;
 
 pub use self::access::GrantedKey;
 pub use self::answer::Answered;
-use self::call::{Call, Served};
+use self::call::{ClientCall, Served};
 pub use self::changes::Subscription;
 pub use self::commands::{Commands, Executed};
 pub use self::local_documents::LocalDocuments;
@@ -255,11 +255,11 @@ impl<'a> Client<'a> {
         &'c mut self,
         guarantees: Guarantees,
         typed: Option<&'c dyn Fn() -> ItemRequest>,
-    ) -> Result<Call<'c>, RequestError> {
+    ) -> Result<ClientCall<'c>, RequestError> {
         self.check_caught_up()?;
         self.context.view_expiry_ms = None;
         let http = self.http.as_ref().map(|form| &**form as &dyn HttpForm);
-        Ok(Call { region: self.region, client: self.context, guarantees, typed, http })
+        Ok(ClientCall { region: self.region, context: self.context, guarantees, typed, http })
     }
 
     /// Refuses a request during a state transfer or a lapse of the lease. A read checks again once it has its view, which

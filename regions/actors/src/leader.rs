@@ -18,7 +18,7 @@ pub(crate) mod journal;
 mod layers;
 pub(crate) mod materializer;
 mod messages;
-mod open_run;
+mod open_delivery;
 mod prefetch;
 mod procedures;
 mod pruning;
@@ -46,17 +46,17 @@ use tombolo_storage::{
 pub(crate) use self::answer::AnsweredItems;
 pub use self::answer::WriteAnswer;
 pub(crate) use self::batches::{AnsweredSubBatch, SubmitBatch};
-pub(crate) use self::drafts::{CheckWritable, DraftChange, Drafted};
+pub(crate) use self::drafts::{CheckWritable, DraftChange, DraftedChange};
 use self::fetching::FetchQueue;
 use self::group_commit::PendingGroup;
 pub(crate) use self::group_commit::ReleaseSegments;
 use self::journal::LeaderJournal;
-use self::materializer::{Close, MaterializerActor};
+use self::materializer::{CloseState, MaterializerActor};
 pub(crate) use self::messages::{
-    ApplyRun, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision, ProposeHorizon,
-    RejectedChange, Stop, Submit, TableDecision,
+    ApplyDelivery, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision,
+    ProposeHorizon, RejectedChange, StopLeader, Submit, TableDecision,
 };
-pub(crate) use self::open_run::OpenRun;
+pub(crate) use self::open_delivery::OpenDelivery;
 pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
 pub use self::procedures::{LeaderTable, Procedure, ViewMark};
 pub(crate) use self::pruning::Prune;
@@ -76,23 +76,23 @@ use crate::status::observer::{Authored, ObserverSlot};
 use crate::status::text_status::TextStatus;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Limits {
+pub(crate) struct LeaderActorLimits {
     pub(crate) mailbox_commands: usize,
     pub(crate) group_changes: usize,
     pub(crate) group_bytes: usize,
 }
 
 /// The callers that wait for a group to be durable.
-type Waiters = Vec<Waiter>;
+type Waiters = Vec<CommitWaiter>;
 
 /// A waiting caller. Commands have their own variant to avoid an allocation.
 #[expect(clippy::large_enum_variant, reason = "nearly every waiter is a command")]
-enum Waiter {
+enum CommitWaiter {
     Command(oneshot::Sender<Result<WriteAnswer, SubmitError>>, WriteAnswer),
     Other(Box<dyn FnOnce(Result<(), SubmitError>)>),
 }
 
-impl Waiter {
+impl CommitWaiter {
     /// Reports the time at which the group became durable, or its failure.
     fn notify(self, result: Result<Instant, SubmitError>, metrics: &RegionMetrics) {
         match self {
@@ -111,7 +111,7 @@ impl Waiter {
 pub(crate) struct LeaderActor {
     machine: Leader,
     overlay: Overlay,
-    limits: Limits,
+    limits: LeaderActorLimits,
     journal: LeaderJournal,
     materializer: Addr<MaterializerActor>,
     /// Signals each published view.
@@ -153,7 +153,7 @@ impl core::fmt::Debug for LeaderActor {
 pub(crate) struct LeaderParts {
     pub(crate) machine: Leader,
     pub(crate) overlay: Overlay,
-    pub(crate) limits: Limits,
+    pub(crate) limits: LeaderActorLimits,
     pub(crate) journal: LeaderJournal,
     pub(crate) materializer: Addr<MaterializerActor>,
     /// A sealed layer to materialize first.
@@ -234,9 +234,9 @@ impl LeaderActor {
     /// Runs the callback once everything decided so far is durable.
     fn when_durable(&mut self, notify: impl FnOnce(Result<(), SubmitError>) + 'static) {
         if self.overlay.staged_records() > 0 {
-            self.group_waiters.push(Waiter::Other(Box::new(notify)));
+            self.group_waiters.push(CommitWaiter::Other(Box::new(notify)));
         } else if let Some(pending_group) = &mut self.pending_group {
-            pending_group.waiters.push(Waiter::Other(Box::new(notify)));
+            pending_group.waiters.push(CommitWaiter::Other(Box::new(notify)));
         } else {
             notify(Ok(()));
         }
@@ -269,7 +269,7 @@ impl LeaderActor {
         change: Change,
         states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
         ctx: &mut Context<Self>,
-        waiter: Waiter,
+        waiter: CommitWaiter,
     ) {
         // Register the waiter first, because staging may close the group at once.
         self.group_waiters.push(waiter);
@@ -296,7 +296,7 @@ impl LeaderActor {
         let members = self.membership.members();
         let regions = members.listed().iter().map(|member| member.region);
         let peers: Vec<_> = regions.filter(|region| *region != change.replica.region).collect();
-        self.group_waiters.push(Waiter::Other(Box::new(move |result| {
+        self.group_waiters.push(CommitWaiter::Other(Box::new(move |result| {
             if result.is_ok() {
                 observer.authored(Authored { change, written_in, durable: instant() }, &peers);
             }
@@ -362,7 +362,7 @@ impl LeaderActor {
         }
         if let Some(done) = self.stopping.take() {
             // Dropping `done` wakes the caller, even if the materializer is gone.
-            self.materializer.try_send(Close { closed: done }).ok();
+            self.materializer.try_send(CloseState { closed: done }).ok();
             ctx.stop();
         }
     }

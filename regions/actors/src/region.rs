@@ -50,7 +50,7 @@ use crate::error::{StartError, SubmitError, TableError};
 use crate::folding::NoEngine;
 use crate::host::{clock, node};
 use crate::leader::{
-    AnsweredSubBatch, LeaderActor, Recall, Stop, Submit, SubmitBatch, WriteAnswer,
+    AnsweredSubBatch, LeaderActor, Recall, StopLeader, Submit, SubmitBatch, WriteAnswer,
 };
 use crate::peers::pubsub::PubSub;
 use crate::recovery::backups::{CompletedBackup, RecordedBy, RegionBackupError};
@@ -405,7 +405,7 @@ impl Region {
         let (done, stopped) = oneshot::channel();
         // If the leader or the lease has already ended, all acknowledged writes are in the journal.
         if !self.lease().is_some_and(|lease| lease.has_ended())
-            && self.0.leader.send(Stop { done }).await.is_ok()
+            && self.0.leader.send(StopLeader { done }).await.is_ok()
         {
             stopped.await.ok();
         }

@@ -35,14 +35,14 @@ pub struct AuditEvent {
 }
 
 /// An entry, and a sender that is dropped once it has been written.
-type Queued = (AuditEntry, oneshot::Sender<()>);
+type QueuedAuditEntry = (AuditEntry, oneshot::Sender<()>);
 
 /// A region's audit log.
 #[derive(Debug)]
 pub struct Audit {
     disk: Arc<dyn Disk>,
     /// The queues of actions and of refusals.
-    queues: [mpsc::Sender<Queued>; 2],
+    queues: [mpsc::Sender<QueuedAuditEntry>; 2],
     latest_us: AtomicU64,
     lost: Arc<AtomicU64>,
 }
@@ -96,7 +96,7 @@ impl Audit {
 async fn write(
     disk: Arc<dyn Disk>,
     kind: AuditKind,
-    mut queued: mpsc::Receiver<Queued>,
+    mut queued: mpsc::Receiver<QueuedAuditEntry>,
     lost: Arc<AtomicU64>,
 ) {
     let mut batch = Vec::new();

@@ -79,9 +79,9 @@ pub enum TokenError {
 #[derive(Debug)]
 pub struct Tokens {
     links: Arc<Links>,
-    known: ArcSwap<Known>,
+    known: ArcSwap<KnownTokens>,
     /// Its lock also serializes the changes of `known`.
-    progress: watch::Sender<Progress>,
+    progress: watch::Sender<ExchangeProgress>,
     /// The random number by which peers notice a restart.
     process: OnceLock<u64>,
     /// The longest wait for a peer or the disk.
@@ -89,7 +89,7 @@ pub struct Tokens {
 }
 
 #[derive(Clone, Debug)]
-struct Known {
+struct KnownTokens {
     set: TokenSet,
     /// True while revocations may be missing, as after a restore.
     is_outdated: bool,
@@ -98,7 +98,7 @@ struct Known {
 }
 
 #[derive(Debug, Default)]
-struct Progress {
+struct ExchangeProgress {
     /// False as long as nobody uses tokens. Then nothing is exchanged.
     is_active: bool,
     /// The number of changes of `known`, and how many of them are durable.
@@ -143,8 +143,12 @@ impl Tokens {
         let changes = u64::from(file.is_outdated && !is_outdated);
         Self {
             links: Arc::clone(links),
-            known: ArcSwap::from_pointee(Known { set, is_outdated, local: BTreeSet::new() }),
-            progress: watch::Sender::new(Progress { is_active, changes, ..Progress::default() }),
+            known: ArcSwap::from_pointee(KnownTokens { set, is_outdated, local: BTreeSet::new() }),
+            progress: watch::Sender::new(ExchangeProgress {
+                is_active,
+                changes,
+                ..ExchangeProgress::default()
+            }),
             process: OnceLock::new(),
             wait: settings.replication.dial_timeout,
         }
@@ -226,7 +230,7 @@ impl Tokens {
     /// Takes over the file that the holder of the lease has stored.
     pub(crate) fn replace(&self, file: &TokenFile) {
         let set = TokenSet::default().joined(&file.tokens, wall_ms()).unwrap_or_default();
-        self.known.store(Arc::new(Known {
+        self.known.store(Arc::new(KnownTokens {
             set,
             is_outdated: file.is_outdated,
             local: BTreeSet::new(),
@@ -241,12 +245,12 @@ impl Tokens {
     fn join(&self, tokens: &[Token]) {
         self.update(|known| {
             let set = known.set.joined(tokens, wall_ms())?;
-            Some(Known { set, is_outdated: known.is_outdated, local: known.local.clone() })
+            Some(KnownTokens { set, is_outdated: known.is_outdated, local: known.local.clone() })
         });
     }
 
     /// Replaces `known`, unless `change` returns `None`.
-    fn update(&self, change: impl FnOnce(&Known) -> Option<Known>) {
+    fn update(&self, change: impl FnOnce(&KnownTokens) -> Option<KnownTokens>) {
         self.progress.send_if_modified(|progress| {
             let Some(next) = change(&self.known.load()) else { return false };
             self.known.store(Arc::new(next));
@@ -260,7 +264,7 @@ impl Tokens {
     async fn stored(&self) -> Result<(), SubmitError> {
         let mut progress = self.progress.subscribe();
         let changes = progress.borrow().changes;
-        let is_over = |it: &Progress| it.stored >= changes || it.failure.is_some();
+        let is_over = |it: &ExchangeProgress| it.stored >= changes || it.failure.is_some();
         match timeout(self.wait, progress.wait_for(is_over)).await {
             Ok(Ok(it)) if it.stored >= changes => Ok(()),
             Ok(Ok(it)) => Err(it.failure.clone().unwrap_or(SubmitError::Unknown)),

@@ -34,7 +34,7 @@ use crate::peers::links::Links;
 use crate::recovery::backups::Backups;
 use crate::recovery::verification::Verifier;
 use crate::status::feed_status::FeedStatus;
-use crate::status::health::Health;
+use crate::status::health::RegionHealth;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
@@ -78,7 +78,7 @@ pub(crate) fn parts(
         transfer: &transfer,
         observer_slot: &observer_slot,
         agreement: &AgreementHandle::new(&settings, voter, &links, &disk)?.0,
-        health: &Arc::new(Health::new(&disk_space, None, settings.replication.silence_max)),
+        health: &Arc::new(RegionHealth::new(&disk_space, None, settings.replication.silence_max)),
         feed: Arc::new(FeedStatus::new(&settings)),
         escrow: Arc::default(),
         text_status: Arc::default(),

@@ -17,9 +17,9 @@ use crate::error::{RequestError, RouteError, SubmitError};
 use crate::leader::WriteAnswer;
 use crate::region::{Region, WaitPermit};
 
-pub(super) struct Call<'a> {
+pub(super) struct ClientCall<'a> {
     pub(super) region: &'a Region,
-    pub(super) client: &'a mut ClientContext,
+    pub(super) context: &'a mut ClientContext,
     pub(super) guarantees: Guarantees,
     /// Builds the typed form in which the call is forwarded, if it has one.
     pub(super) typed: Option<&'a dyn Fn() -> ItemRequest>,
@@ -57,7 +57,7 @@ pub(super) struct ConfirmedWrite {
     pub(super) holders: Option<Vec<RegionId>>,
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     pub(super) fn table(&self, id: TableId) -> Result<Arc<TableDefinition>, SubmitError> {
         let table = self.region.view().catalog().by_id(&id).cloned();
         table.ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))

@@ -14,7 +14,7 @@ use tombolo_replication::leader::{Condition, WriteCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{ItemKey, majority};
 
-use super::call::{Call, ConfirmedWrite, Routing};
+use super::call::{ClientCall, ConfirmedWrite, Routing};
 use super::data_types::ClaimSteps;
 use super::forwarding::{ForwardOutcome, misdirected};
 use crate::cluster::replicas::RETRY;
@@ -27,7 +27,7 @@ const ONLY_CREATION: &str =
     "without a leader_follower table, `scope=global` supports only `If-None-Match: *`";
 const NO_MAJORITY: &str = "a majority of the regions is unreachable";
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Forwards a claim to the consensus leader, or decides it if that is this region.
     pub(super) async fn claim(
         &mut self,
@@ -54,7 +54,7 @@ impl Call<'_> {
                         decided => decided.map(Routing::Here),
                     };
                 }
-                _ if self.client.hop == Hop::Forwarded => {
+                _ if self.context.hop == Hop::Forwarded => {
                     return Ok(Routing::Elsewhere(misdirected(self.region.name())));
                 }
                 Some(Leadership { leader, .. }) => {
@@ -89,7 +89,7 @@ impl Call<'_> {
         let w = majority.max(self.copies(&*self.table(item.table)?));
         let read = self.read_quorum(Some(item.clone()), majority, deadline).await;
         read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
-        self.client.is_decided_globally = true;
+        self.context.is_decided_globally = true;
         let steps = ClaimSteps::begin(self.region, &item);
         let is_idempotent = command.request.is_some();
         let before = read_item(&self.region.view(), &item).await?;

@@ -13,7 +13,7 @@ use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Consistency, Strategy, TableDefinition, TableId};
 use tombolo_storage::View;
 
-use super::call::{Call, Routing, Served};
+use super::call::{ClientCall, Routing, Served};
 use super::home::{HomeTable, survives_failover};
 use super::pipeline::{Confirmation, WriteMessage, WriteRoute};
 use super::{CheckedView, Client, ClientContext};
@@ -154,28 +154,28 @@ impl Client<'_> {
     }
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Returns the current view, if neither the table's level nor the session needs more.
     fn plain_view(&self, table: &str) -> Option<Arc<View>> {
         let view = self.region.view();
         let level = view.catalog().by_name(table)?.shape.consistency;
-        (level == Consistency::Eventual && self.client.is_shown_by(view.vector())).then_some(view)
+        (level == Consistency::Eventual && self.context.is_shown_by(view.vector())).then_some(view)
     }
 
     async fn view_at_home(
         &mut self,
         table: &TableDefinition,
     ) -> Result<Served<Arc<View>>, RequestError> {
-        let demand = self.demand_of_write(None, None);
+        let freshness = self.freshness_of_write(None, None);
         if survives_failover(table) || table.shape.consistency == Consistency::Strong {
-            return self.read_at_home(table.id, None, demand).await;
+            return self.read_at_home(table.id, None, freshness).await;
         }
         // An `async` home decides without a majority.
         let deadline = Instant::now() + self.guarantees.timeout;
-        Ok(match self.reach_home(&[table.id], demand, deadline).await? {
+        Ok(match self.reach_home(&[table.id], freshness, deadline).await? {
             Routing::Here(_) | Routing::Rerouted => {
                 let (view, expiry_ms) = self.region.timed_view()?;
-                self.client.view_expiry_ms = Some(expiry_ms);
+                self.context.view_expiry_ms = Some(expiry_ms);
                 Served::Here(view)
             }
             Routing::Elsewhere(reply) => Served::Elsewhere(reply),
@@ -193,8 +193,9 @@ impl Call<'_> {
                 return Err(RequestError::Unsupported("a quorum table takes no commands"));
             }
             if strategy.home().is_none()
-                && !self.client.is_shown_by(self.region.view().vector())
-                && let Some(reply) = self.satisfy(self.demand_of_write(Some(table), None)).await?
+                && !self.context.is_shown_by(self.region.view().vector())
+                && let Some(reply) =
+                    self.satisfy(self.freshness_of_write(Some(table), None)).await?
             {
                 return Ok(Served::Elsewhere(reply));
             }
@@ -222,25 +223,25 @@ impl<P: Procedure> WriteMessage for ProcedureMessage<'_, P> {
 
     async fn submit(
         &mut self,
-        call: &mut Call<'_>,
+        call: &mut ClientCall<'_>,
         home_tables: &[HomeTable],
     ) -> Result<Self::Answer, RequestError> {
         let home_table = home_tables.first();
         let scope = ProcedureScope {
             table: Arc::clone(home_table.unwrap_or(&self.table)),
-            principal: call.client.principal.clone(),
+            principal: call.context.principal.clone(),
             commit_point: home_table.map(|table| call.region.commit_point(table)),
         };
         let (output, last_write) = call.region.run_procedure((self.create)(), scope).await?;
         if let Some(write) = &last_write {
-            write.record_in(&mut call.client.session);
+            write.record_in(&mut call.context.session);
         }
         Ok((output, last_write))
     }
 
     async fn confirm(
         &mut self,
-        call: &Call<'_>,
+        call: &ClientCall<'_>,
         route: WriteRoute<'_>,
         (_, last_write): &Self::Answer,
     ) -> Result<Confirmation, RequestError> {

@@ -20,7 +20,7 @@ pub(super) use self::bounded_counter::ClaimSteps;
 use self::text::TextValues;
 use super::Client;
 use super::batch::PlacedWrite;
-use super::call::Call;
+use super::call::ClientCall;
 use crate::error::RequestError;
 use crate::leader::WriteAnswer;
 use crate::region::Region;
@@ -35,7 +35,7 @@ pub(super) struct TypeSteps<'a> {
 impl<'a> TypeSteps<'a> {
     /// Adjusts `command` and the call's guarantees before the route is chosen.
     pub(super) async fn prepare(
-        call: &mut Call<'_>,
+        call: &mut ClientCall<'_>,
         command: &mut WriteCommand,
     ) -> Result<(), RequestError> {
         if bounded_counter::is_creation(call.region, command) {
@@ -44,10 +44,10 @@ impl<'a> TypeSteps<'a> {
         Ok(())
     }
 
-    /// Works like [`Call::submit`], and first converts the operations that the leader cannot take as they are.
+    /// Works like [`ClientCall::submit`], and first converts the operations that the leader cannot take as they are.
     pub(super) fn submit(
         &mut self,
-        call: &mut Call<'_>,
+        call: &mut ClientCall<'_>,
         command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, RequestError>> {
         if command.items.iter().any(|entry| text::needs_engine(call.region, entry)) {
@@ -60,7 +60,7 @@ impl<'a> TypeSteps<'a> {
     /// Returns once `writes` are worth another try after `error`. Most errors are final, and are returned.
     pub(super) async fn recover(
         &mut self,
-        call: &Call<'a>,
+        call: &ClientCall<'a>,
         error: RequestError,
         writes: &[ItemWrite],
         options: &WriteOptions,

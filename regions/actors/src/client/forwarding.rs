@@ -9,7 +9,7 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::{EncodeError, ForwardedRequest, ForwardedResponse, ItemResponse};
 use tombolo_replication::idempotency::IdempotencyRecord;
 
-use super::call::Call;
+use super::call::ClientCall;
 use super::{Client, HttpForm};
 use crate::error::{RequestError, TableError};
 use crate::peers::forwarding::{
@@ -55,7 +55,7 @@ pub(super) fn misdirected(own: RegionId) -> PeerReply {
     }
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Forwards the call to `peer`. The timeout allows for the peer's own wait.
     pub(super) async fn forward(
         &self,
@@ -72,7 +72,7 @@ impl Call<'_> {
         let request = match (typed, self.http_form()) {
             (Some(typed), _) => Some(typed),
             (None, Some(http)) => {
-                let principal = self.client.principal.as_deref();
+                let principal = self.context.principal.as_deref();
                 self.region.with_principal(peer, http.to_forward(timeout), principal)?
             }
             (None, None) => None,
@@ -114,8 +114,8 @@ impl Call<'_> {
         if !gate.allows(ForwardedRequest::PROTOCOL_MIN) && self.http_form().is_some() {
             return Ok(None);
         }
-        let session = self.client.session.clone();
-        let principal = self.client.principal.clone();
+        let session = self.context.session.clone();
+        let principal = self.context.principal.clone();
         let mut request = ForwardedRequest { session, principal, request: typed() };
         if let Some(identity) = request.request.identity_mut()
             && !gate.allows(IdempotencyRecord::LIFE_PROTOCOL_MIN)

@@ -13,10 +13,10 @@ use tombolo_replication::read_router::Hop;
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
 use tombolo_storage::View;
 
-use super::call::{Call, Routing, Served};
+use super::call::{ClientCall, Routing, Served};
 use super::forwarding::{ForwardOutcome, misdirected};
 use super::pipeline::Confirmation;
-use super::session::Demand;
+use super::session::Freshness;
 use crate::cluster::replicas::{RETRY, Replicas};
 use crate::error::{RequestError, SubmitError};
 use crate::host::reads::fetch_items;
@@ -29,17 +29,17 @@ pub(super) type HomeTable = Arc<TableDefinition>;
 /// The tables of one call at their home.
 pub(super) type HomeTables = PerItem<HomeTable>;
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Finds the view for a `strong` read of `item`, or of the whole table.
     pub(super) async fn read_at_home(
         &mut self,
         id: TableId,
         item: Option<ItemKey>,
-        demand: Demand<'_>,
+        freshness: Freshness<'_>,
     ) -> Result<Served<Arc<View>>, RequestError> {
         let deadline = Instant::now() + self.guarantees.timeout;
         loop {
-            let tables = match self.reach_home(&[id], demand, deadline).await? {
+            let tables = match self.reach_home(&[id], freshness, deadline).await? {
                 Routing::Here(tables) => tables,
                 Routing::Rerouted => return Err(SubmitError::Refused(WriteRefusal::NoHome).into()),
                 Routing::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
@@ -55,15 +55,15 @@ impl Call<'_> {
     pub(super) async fn reach_home(
         &mut self,
         ids: &[TableId],
-        demand: Demand<'_>,
+        freshness: Freshness<'_>,
         deadline: Instant,
     ) -> Result<Routing<HomeTables>, RequestError> {
         let found = self.find_home(ids, deadline).await?;
-        self.client.is_decided_globally = matches!(found, Routing::Here(_));
+        self.context.is_decided_globally = matches!(found, Routing::Here(_));
         if let Routing::Here(tables) = &found {
-            let needs_version = tables.iter().any(|table| Demand::needs_version(Some(table)));
-            let demand = Demand::new(Some(&tables[0]), demand.level, demand.version);
-            self.satisfy(Demand { is_pinned: true, needs_version, ..demand }).await?;
+            let needs_version = tables.iter().any(|table| Freshness::needs_version(Some(table)));
+            let freshness = Freshness::new(Some(&tables[0]), freshness.level, freshness.version);
+            self.satisfy(Freshness { is_pinned: true, needs_version, ..freshness }).await?;
         }
         Ok(found)
     }
@@ -87,7 +87,7 @@ impl Call<'_> {
                 };
                 let outage = self.region.homes().outage(table);
                 (deadline, outage.unwrap_or_else(|| "a takeover is in progress".to_owned()))
-            } else if self.client.hop == Hop::Forwarded {
+            } else if self.context.hop == Hop::Forwarded {
                 return Ok(Routing::Elsewhere(misdirected(self.region.name())));
             } else {
                 match self.forward(home, self.guarantees.timeout + self.guarantees.wait).await? {
@@ -116,7 +116,7 @@ impl Call<'_> {
         let (view, expiry_ms) = self.confirmed_view(tables, item, deadline).await?.unzip();
         #[cfg(feature = "planted-bugs")]
         let expiry_ms = crate::planted::time_of_view(expiry_ms);
-        self.client.view_expiry_ms = expiry_ms;
+        self.context.view_expiry_ms = expiry_ms;
         Ok(view)
     }
 

@@ -23,7 +23,7 @@ use tombolo_replication::leader::{ItemCommand, PerItem, WriteRefusal};
 use tombolo_replication::{ItemKey, Quorum, Strategy, TableDefinition, TableId};
 
 pub(super) use self::confirm::Confirmation;
-use super::call::{Call, Routing};
+use super::call::{ClientCall, Routing};
 use super::claim::ONLY_SINGLE;
 use super::home::{HomeTable, HomeTables};
 use super::session::named_by;
@@ -59,15 +59,15 @@ pub(super) trait WriteMessage {
     /// room. Elsewhere `home_tables` is empty, and this is called once.
     async fn submit(
         &mut self,
-        call: &mut Call<'_>,
+        call: &mut ClientCall<'_>,
         home_tables: &[HomeTable],
     ) -> Result<Self::Answer, RequestError>;
 
-    /// Hands each change in `answer` to [`Call::confirm_write`], and what was only read to [`Call::confirm_read`].
+    /// Hands each change in `answer` to [`ClientCall::confirm_write`], and what was only read to [`ClientCall::confirm_read`].
     /// A write that needs no other region skips this step.
     async fn confirm(
         &mut self,
-        call: &Call<'_>,
+        call: &ClientCall<'_>,
         route: WriteRoute<'_>,
         answer: &Self::Answer,
     ) -> Result<Confirmation, RequestError>;
@@ -93,7 +93,7 @@ impl<'a> WriteRoute<'a> {
     }
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Takes `message` through the pipeline. Its tables share `strategy`.
     ///
     /// Unless they have a home, the caller has [waited for the session](Self::prepare_write), which may define them.
@@ -138,7 +138,7 @@ impl Call<'_> {
             }
             Strategy::LeaderFollower(_) => {
                 let version = named_by(message.items().map(|item| item.condition.as_ref()));
-                let freshness = self.demand_of_write(None, version.as_ref());
+                let freshness = self.freshness_of_write(None, version.as_ref());
                 match self.reach_home(&message.tables(), freshness, deadline).await? {
                     Routing::Here(tables) => home_tables = tables,
                     Routing::Elsewhere(reply) => return Ok(Routing::Elsewhere(reply)),

@@ -13,12 +13,12 @@ use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Consistency, ItemKey, Key, Quorum, Strategy, TableDefinition};
 use tombolo_storage::View;
 
-use super::call::{Call, Served};
+use super::call::{ClientCall, Served};
 use super::forwarding::PeerReply;
-use super::session::Demand;
+use super::session::Freshness;
 use crate::error::{RequestError, SubmitError};
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Finds the view that answers a read of `key` in the table `name`.
     ///
     /// A read without a key covers the table, and one without a table covers everything. `version` holds the
@@ -54,30 +54,30 @@ impl Call<'_> {
         &mut self,
         version: Option<&VersionVector>,
     ) -> Result<Option<PeerReply>, RequestError> {
-        self.satisfy(self.demand_of_read(None, version)).await
+        self.satisfy(self.freshness_of_read(None, version)).await
     }
 
     /// Returns true if neither the request, its session nor its table requires a guarantee.
     fn is_plain(&self, view: &View, name: Option<&str>) -> bool {
         let table_level = || Some(view.catalog().by_name(name?)?.shape.consistency);
         let Guarantees { consistency, r, staleness_ms_max, .. } = self.guarantees;
-        if !self.client.session.is_empty() || r.is_some() || staleness_ms_max.is_some() {
+        if !self.context.session.is_empty() || r.is_some() || staleness_ms_max.is_some() {
             return false;
         }
         consistency.or_else(table_level).unwrap_or_default() == Consistency::Eventual
     }
 
     /// Returns what a read of `table` demands of the answering region.
-    pub(super) fn demand_of_read<'d>(
+    pub(super) fn freshness_of_read<'d>(
         &self,
         table: Option<&'d TableDefinition>,
         version: Option<&'d VersionVector>,
-    ) -> Demand<'d> {
+    ) -> Freshness<'d> {
         let staleness_ms_max =
             self.guarantees.staleness_ms_max.or(self.read_level(table).level().staleness_ms_max());
         // A session adds its guarantees to the table's default.
         let level = self.guarantees.consistency.unwrap_or(Consistency::Session);
-        Demand { staleness_ms_max, ..Demand::new(table, level, version) }
+        Freshness { staleness_ms_max, ..Freshness::new(table, level, version) }
     }
 
     /// Returns the level at which the request reads `table`.
@@ -114,13 +114,13 @@ impl Call<'_> {
         if source != ReadSource::Any {
             self.region.require_links()?;
         }
-        let demand = self.demand_of_read(table, version);
+        let freshness = self.freshness_of_read(table, version);
         let item = || Some(ItemKey { table: table?.id, key: key?.clone() });
         if source == ReadSource::Home {
             let table = table.ok_or(SubmitError::Refused(WriteRefusal::NoHome))?;
-            return Box::pin(self.read_at_home(table.id, item(), demand)).await;
+            return Box::pin(self.read_at_home(table.id, item(), freshness)).await;
         }
-        if let Some(reply) = self.satisfy(demand).await? {
+        if let Some(reply) = self.satisfy(freshness).await? {
             return Ok(Served::Elsewhere(reply));
         }
         if let ReadSource::Quorum(r) = source {
@@ -151,7 +151,7 @@ impl Call<'_> {
     /// Lets the response warn the client if `quorum` does not overlap.
     pub(super) fn note_quorum(&mut self, quorum: Quorum) {
         if !quorum.overlaps() {
-            self.client.weak_quorum = Some(quorum);
+            self.context.weak_quorum = Some(quorum);
         }
     }
 }

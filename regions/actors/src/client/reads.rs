@@ -16,9 +16,9 @@ use tombolo_replication::request::{Guarantees, Item, ItemValue};
 use tombolo_replication::{ItemKey, Key, TableDefinition, TableId};
 use tombolo_storage::View;
 
-use super::call::{Call, Routing, Served};
+use super::call::{ClientCall, Routing, Served};
 use super::folds::Renderings;
-use super::session::Demand;
+use super::session::Freshness;
 use super::{Client, check_entry_count, find_table};
 use crate::error::{RequestError, SubmitError};
 use crate::folding::in_time;
@@ -92,7 +92,7 @@ impl Client<'_> {
     }
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Finds the view that answers `reads`.
     async fn read_tables(
         &mut self,
@@ -117,9 +117,9 @@ impl Call<'_> {
                 }
             }
             for table in &plan.tables {
-                let demand = self.demand_of_read(Some(table), None);
-                let demand = Demand { is_pinned: home_tables.is_some(), ..demand };
-                if let Some(reply) = self.satisfy(demand).await? {
+                let freshness = self.freshness_of_read(Some(table), None);
+                let freshness = Freshness { is_pinned: home_tables.is_some(), ..freshness };
+                if let Some(reply) = self.satisfy(freshness).await? {
                     return Ok(Served::Elsewhere(reply));
                 }
             }
@@ -127,7 +127,7 @@ impl Call<'_> {
                 self.read_quorum(None, r, deadline).await?;
             }
             let Some(tables) = home_tables else { return Ok(Served::Here(self.region.view())) };
-            self.client.is_decided_globally = true;
+            self.context.is_decided_globally = true;
             let _permit = self.wait_permit()?;
             if let Some(view) = self.strong_view(&tables, None, deadline).await? {
                 return Ok(Served::Here(view));

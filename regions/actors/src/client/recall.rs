@@ -13,7 +13,7 @@ use tombolo_replication::tentative::Fate;
 use tombolo_storage::View;
 
 use super::Client;
-use super::call::{Call, ConfirmedWrite};
+use super::call::{ClientCall, ConfirmedWrite};
 use crate::error::{RequestError, Shortfall};
 
 impl Client<'_> {
@@ -30,7 +30,7 @@ impl Client<'_> {
     }
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     async fn recall(&mut self, request: RequestIdentity) -> Result<Option<Written>, RequestError> {
         let Some(answer) = self.region.recall(request).await? else { return Ok(None) };
         let Some(([item], record)) = answer.repetition() else { return Ok(None) };
@@ -41,7 +41,7 @@ impl Call<'_> {
         }
         let copies = self.copies(&*self.table(item.table)?);
         let _permit = if copies > 1 { Some(self.wait_permit()?) } else { None };
-        answer.record_in(&mut self.client.session);
+        answer.record_in(&mut self.context.session);
         let deadline = Instant::now() + self.guarantees.timeout;
         let held = Box::pin(self.await_copies(answer.dot, copies, deadline)).await;
         let holders = held.map_err(|shortfall| self.still_unconfirmed(shortfall))?;

@@ -5,11 +5,11 @@
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::{Returns, Written, WrittenItem};
 
-use super::call::{Call, ConfirmedWrite};
+use super::call::{ClientCall, ConfirmedWrite};
 use crate::error::RequestError;
 use crate::leader::AnsweredItems;
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Builds the response to one change.
     pub(super) fn written(
         &mut self,
@@ -17,7 +17,7 @@ impl Call<'_> {
         returns: Returns,
     ) -> Result<Written, RequestError> {
         let ConfirmedWrite { answer, mut holders } = confirmed;
-        self.client.times = answer.times;
+        self.context.times = answer.times;
         let is_repeated = answer.repetition().is_some();
         if is_repeated && holders.is_none() {
             holders = Some(self.region.holders(&answer.dot));
@@ -44,7 +44,7 @@ impl Call<'_> {
                 items
             }
         };
-        if !self.client.grant().scopes.allows(Scope::Read) {
+        if !self.context.grant().scopes.allows(Scope::Read) {
             for written in &mut items {
                 written.item.value = None;
             }
@@ -61,7 +61,7 @@ impl Call<'_> {
         let view = self.region.view();
         let id = &written.item.id;
         if let (Some(table), Some(state)) = (view.catalog().by_id(&id.table), view.get(id)?) {
-            self.client.session.record_read(state.context());
+            self.context.session.record_read(state.context());
             let resolver = table.shape.resolver;
             if !resolver.resolver().is_expired(&state, self.region.expiry_ms_for(&state)) {
                 written.add_current_values(&state, resolver, returns);

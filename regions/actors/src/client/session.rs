@@ -15,7 +15,7 @@ use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::ItemWrite;
 use tombolo_replication::{Consistency, Strategy, TableDefinition};
 
-use super::call::Call;
+use super::call::ClientCall;
 use super::forwarding::{ForwardOutcome, PeerReply};
 use crate::error::{RequestError, RouteError};
 use crate::peers::forwarding::NOT_DONE;
@@ -26,7 +26,7 @@ const UNSUPPORTED: u16 = 422;
 
 /// The changes that a region must have applied before it answers.
 #[derive(Clone, Copy)]
-pub(super) struct Demand<'a> {
+pub(super) struct Freshness<'a> {
     /// The table, if this region knows it.
     pub(super) table: Option<&'a TableDefinition>,
     /// The level that picks the session's changes.
@@ -49,7 +49,7 @@ pub(super) enum VersionUse {
     Compare,
 }
 
-impl<'a> Demand<'a> {
+impl<'a> Freshness<'a> {
     pub(super) fn new(
         table: Option<&'a TableDefinition>,
         level: Consistency,
@@ -65,7 +65,7 @@ impl<'a> Demand<'a> {
     }
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Does [`Self::prepare_write`] for all `writes`.
     pub(super) async fn prepare_writes(
         &mut self,
@@ -76,7 +76,8 @@ impl Call<'_> {
         let needs_version = |write: &&ItemWrite| {
             let view = self.region.0.views.load();
             let table = view.catalog().by_name(&write.table).map(|table| &**table);
-            matches!(write.condition, Some(Condition::Versions(_))) && Demand::needs_version(table)
+            matches!(write.condition, Some(Condition::Versions(_)))
+                && Freshness::needs_version(table)
         };
         let strictest = if version.is_some() { writes.iter().find(needs_version) } else { None };
         let Some(write) = strictest.or(writes.first()) else { return Ok(None) };
@@ -96,51 +97,53 @@ impl Call<'_> {
         version: Option<&VersionVector>,
         version_use: VersionUse,
     ) -> Result<Option<PeerReply>, RequestError> {
-        if self.client.session.is_empty() && version.is_none() {
+        if self.context.session.is_empty() && version.is_none() {
             return Ok(None);
         }
         let found = table.and_then(|name| self.region.view().catalog().by_name(name).cloned());
         if found.as_ref().is_some_and(|table| table.shape.strategy.home().is_some()) {
             return Ok(None);
         }
-        let demand = self.demand_of_write(found.as_deref(), version);
-        let needs_version = demand.needs_version && version_use == VersionUse::Replace;
-        self.satisfy(Demand { needs_version, ..demand }).await
+        let freshness = self.freshness_of_write(found.as_deref(), version);
+        let needs_version = freshness.needs_version && version_use == VersionUse::Replace;
+        self.satisfy(Freshness { needs_version, ..freshness }).await
     }
 
     /// Returns the changes that a write to `table` must follow.
-    pub(super) fn demand_of_write<'d>(
+    pub(super) fn freshness_of_write<'d>(
         &self,
         table: Option<&'d TableDefinition>,
         version: Option<&'d VersionVector>,
-    ) -> Demand<'d> {
+    ) -> Freshness<'d> {
         let level = match self.guarantees.consistency {
             None | Some(Consistency::Session | Consistency::Strong) => Consistency::Session,
             // The other levels apply only to reads.
             Some(_) => Consistency::Eventual,
         };
-        Demand::new(table, level, version)
+        Freshness::new(table, level, version)
     }
 
-    /// Returns `None` once this region satisfies `demand`, or the reply of a region that does.
+    /// Returns `None` once this region satisfies `freshness`, or the reply of a region that does.
     pub(super) async fn satisfy(
         &mut self,
-        demand: Demand<'_>,
+        freshness: Freshness<'_>,
     ) -> Result<Option<PeerReply>, RequestError> {
-        let needs_only_session = demand.staleness_ms_max.is_none() && demand.version.is_none();
-        if needs_only_session && self.client.session.is_empty() {
+        let needs_only_session =
+            freshness.staleness_ms_max.is_none() && freshness.version.is_none();
+        if needs_only_session && self.context.session.is_empty() {
             return Ok(None);
         }
-        let met = Box::pin(self.route(demand, self.guarantees.wait)).await;
+        let met = Box::pin(self.route(freshness, self.guarantees.wait)).await;
         // A version that no region has cannot match, so the request goes on without it, and its condition fails.
         // But the sender of a forwarded request may still find the version elsewhere.
-        let is_mismatch = demand.version.is_some()
+        let is_mismatch = freshness.version.is_some()
             && matches!(met, Err(RequestError::Route(RouteError::Stale)))
-            && (demand.is_pinned || self.client.hop == Hop::First)
-            && !demand.needs_version
+            && (freshness.is_pinned || self.context.hop == Hop::First)
+            && !freshness.needs_version
             && !self.region.is_follower();
         if is_mismatch {
-            return Box::pin(self.route(Demand { version: None, ..demand }, Duration::ZERO)).await;
+            return Box::pin(self.route(Freshness { version: None, ..freshness }, Duration::ZERO))
+                .await;
         }
         met
     }
@@ -148,24 +151,24 @@ impl Call<'_> {
     /// Waits up to `wait` for the required changes, and then asks each peer that has them.
     async fn route(
         &mut self,
-        demand: Demand<'_>,
+        freshness: Freshness<'_>,
         mut wait: Duration,
     ) -> Result<Option<PeerReply>, RequestError> {
-        let mut required = demand.level.level().required(&self.client.session);
-        if let Some(version) = demand.version {
+        let mut required = freshness.level.level().required(&self.context.session);
+        if let Some(version) = freshness.version {
             required.join(version);
         }
-        if self.client.hop == Hop::Forwarded && !demand.is_pinned {
+        if self.context.hop == Hop::Forwarded && !freshness.is_pinned {
             // Answer before the sender's timeout expires.
             wait = wait.min(self.region.settings().replication.forward_timeout / 2);
         }
-        let hop = if demand.is_pinned { Hop::Forwarded } else { self.client.hop };
+        let hop = if freshness.is_pinned { Hop::Forwarded } else { self.context.hop };
         let mut router = self.region.router(required, wait, hop);
-        if let Some(max) = demand.staleness_ms_max {
-            router = router.no_staler_than(max).of_table(demand.table.map(|table| table.id));
+        if let Some(max) = freshness.staleness_ms_max {
+            router = router.no_staler_than(max).of_table(freshness.table.map(|table| table.id));
         }
         let peer_answers_alone =
-            demand.table.is_none_or(|table| table.shape.strategy == Strategy::MultiLeader)
+            freshness.table.is_none_or(|table| table.shape.strategy == Strategy::MultiLeader)
                 && self.guarantees.w.max(self.guarantees.r).is_none_or(|regions| regions == 1);
         let peer_wait = if peer_answers_alone { Duration::ZERO } else { self.guarantees.timeout };
         loop {
@@ -185,8 +188,8 @@ impl Call<'_> {
     /// Drops the changes beyond the `ends` of their streams from the session, and notes the loss.
     fn truncate_session(&mut self, ends: BTreeMap<ReplicaId, u64>) {
         for (replica, end) in ends {
-            if self.client.session.truncate(&BTreeMap::from([(replica, end)])) > 0 {
-                self.client.lost.insert(replica, end);
+            if self.context.session.truncate(&BTreeMap::from([(replica, end)])) > 0 {
+                self.context.lost.insert(replica, end);
             }
         }
     }

@@ -8,7 +8,7 @@ use tombolo_datatypes::Operation;
 use tombolo_protocol::ItemRequest;
 use tombolo_replication::request::{ItemWrite, WriteOptions, Written};
 
-use super::call::{Call, Routing, Served};
+use super::call::{ClientCall, Routing, Served};
 use super::{Client, check_entry_count};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, SubmitError};
@@ -48,7 +48,7 @@ impl Client<'_> {
     }
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Decides a transaction of checks alone, as a batch: the leader takes that in one step too.
     async fn check_items(
         &mut self,

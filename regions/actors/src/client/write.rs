@@ -9,7 +9,7 @@ use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand, WriteRefus
 use tombolo_replication::request::{ItemWrite, WriteOptions, Written};
 use tombolo_replication::{Change, ItemKey, Strategy, TableId};
 
-use super::call::{Call, ConfirmedWrite, Routing, Served};
+use super::call::{ClientCall, ConfirmedWrite, Routing, Served};
 use super::data_types::TypeSteps;
 use super::find_table;
 use super::folds::resolve_written;
@@ -46,7 +46,7 @@ impl WriteMessage for ChangeMessage<'_, '_> {
 
     async fn submit(
         &mut self,
-        call: &mut Call<'_>,
+        call: &mut ClientCall<'_>,
         home_tables: &[HomeTable],
     ) -> Result<WriteAnswer, RequestError> {
         // The tables of one change share their reign.
@@ -58,7 +58,7 @@ impl WriteMessage for ChangeMessage<'_, '_> {
 
     async fn confirm(
         &mut self,
-        call: &Call<'_>,
+        call: &ClientCall<'_>,
         route: WriteRoute<'_>,
         answer: &WriteAnswer,
     ) -> Result<Confirmation, RequestError> {
@@ -67,7 +67,7 @@ impl WriteMessage for ChangeMessage<'_, '_> {
     }
 }
 
-impl<'a> Call<'a> {
+impl<'a> ClientCall<'a> {
     /// Orders `writes` after the session and the versions that they name, and executes them as one change.
     pub(super) async fn write_items(
         &mut self,
@@ -176,7 +176,7 @@ impl<'a> Call<'a> {
         async move {
             match submitted.await {
                 Ok(answer) => {
-                    answer.record_in(&mut self.client.session);
+                    answer.record_in(&mut self.context.session);
                     Ok(answer)
                 }
                 Err(SubmitError::Refused(refusal)) => {
@@ -188,7 +188,7 @@ impl<'a> Call<'a> {
                     let view = self.region.view();
                     for item in &items {
                         if let Some(state) = view.get(item)? {
-                            self.client.session.record_read(state.context());
+                            self.context.session.record_read(state.context());
                         }
                     }
                     Err(refused(refusal))

@@ -1,6 +1,6 @@
 //! Every connection from another region enters here: at a member or a witness, and for any purpose.
 //!
-//! [`Admission::admit`] gathers the facts, and [`AdmissionPolicy`] decides. The number of connections that have
+//! [`PeerAdmission::admit`] gathers the facts, and [`AdmissionPolicy`] decides. The number of connections that have
 //! not identified themselves is limited.
 
 use core::time::Duration;
@@ -20,7 +20,7 @@ use tombolo_tls::HandshakeError;
 
 use crate::cluster::agreement::AgreementHandle;
 use crate::host::supervisor::spawn_isolated;
-use crate::host::transport::Incoming;
+use crate::host::transport::AcceptedConnection;
 use crate::host::{Connection, Socket};
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
 use crate::peers::endpoint::DialError;
@@ -49,7 +49,7 @@ pub(crate) struct AdmittedPeer {
 }
 
 #[derive(Debug)]
-pub(crate) struct Admission {
+pub(crate) struct PeerAdmission {
     cluster: String,
     links: Arc<Links>,
     /// A witness has no list of members.
@@ -58,7 +58,7 @@ pub(crate) struct Admission {
     hello_timeout: Duration,
 }
 
-impl Admission {
+impl PeerAdmission {
     pub(crate) fn new(
         settings: &Settings,
         links: Arc<Links>,
@@ -101,7 +101,7 @@ impl Admission {
 
     async fn handle(
         &self,
-        (incoming, from): (Incoming, SocketAddr),
+        (incoming, from): (AcceptedConnection, SocketAddr),
         permit: OwnedSemaphorePermit,
         service: impl PeerService,
     ) -> ConnectionError {
@@ -118,7 +118,7 @@ impl Admission {
     /// Reads the hello and admits its sender, or tells it why not.
     async fn admit(
         &self,
-        incoming: Incoming,
+        incoming: AcceptedConnection,
         from: SocketAddr,
         agreement: impl FnOnce() -> Option<Arc<AgreementHandle>>,
     ) -> Result<AdmittedPeer, ConnectionError> {
@@ -203,7 +203,7 @@ mod tests {
     async fn refusal(peer: Option<&str>) -> RefusalCode {
         let region = |name| RegionId::new(name).unwrap();
         let settings = Settings::for_region(region("a"), "/unused");
-        let admission = Admission::new(&settings, Arc::new(Links::plain(region("a"))), None);
+        let admission = PeerAdmission::new(&settings, Arc::new(Links::plain(region("a"))), None);
         let (near, far) = tokio::io::duplex(1 << 10);
         let ((reader, writer), (answers, requests)) =
             (tokio::io::split(near), tokio::io::split(far));
@@ -215,7 +215,7 @@ mod tests {
             writer: Box::new(writer),
             peer: peer.map(region),
         };
-        let incoming = Incoming::Simulated(connection);
+        let incoming = AcceptedConnection::Simulated(connection);
         let from = ([127, 0, 0, 1], 1).into();
         assert!(admission.admit(incoming, from, || None).await.is_err());
         match FrameReader::new(Box::new(answers)).read(HELLO_BYTES_MAX, Duration::MAX).await {

@@ -21,7 +21,7 @@ use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, voter_record, with_causes};
 
-pub(crate) use self::driver::Driver;
+pub(crate) use self::driver::AgreementDriver;
 pub(crate) use self::member::LocalMember;
 pub use self::report::AgreementReport;
 pub(crate) use self::transport::Transport;
@@ -35,7 +35,7 @@ use crate::status::membership_view::MembershipView;
 const INPUTS_MAX: usize = 256;
 
 #[derive(Debug)]
-pub(crate) enum Input {
+pub(crate) enum AgreementInput {
     /// A packet arrived on the connection with that region.
     Packet(RegionId, Box<Packet>),
     /// A connection has begun or ended.
@@ -56,7 +56,7 @@ pub(crate) struct AgreementHandle {
     pub(crate) proposal_lock: Mutex<()>,
     /// Held while the sequencer decides, so that no group is founded meanwhile.
     pub(crate) sequencer_lock: Mutex<()>,
-    inputs: mpsc::Sender<Input>,
+    inputs: mpsc::Sender<AgreementInput>,
     /// The number of the latest read.
     reads: watch::Sender<u64>,
 }
@@ -77,7 +77,7 @@ impl AgreementHandle {
         Voter { own, record, is_confirmed }: Voter,
         links: &Arc<Links>,
         disk: &Arc<dyn Disk>,
-    ) -> Result<(Arc<Self>, Driver), StartError> {
+    ) -> Result<(Arc<Self>, AgreementDriver), StartError> {
         let tick = settings.replication.heartbeat;
         let election_ticks = ms(settings.replication.silence_max) / ms(tick).max(1);
         let options = Options {
@@ -103,7 +103,7 @@ impl AgreementHandle {
             inputs,
             reads: watch::Sender::new(0),
         });
-        let driver = Driver {
+        let driver = AgreementDriver {
             node: Node::new(options, record)?,
             agreement: Arc::clone(&agreement),
             inputs: receiver,
@@ -124,7 +124,7 @@ impl AgreementHandle {
         if self.status.borrow().term > 0 { visible.with_agreement() } else { visible }
     }
 
-    pub(crate) async fn send(&self, input: Input) -> Result<(), SubmitError> {
+    pub(crate) async fn send(&self, input: AgreementInput) -> Result<(), SubmitError> {
         self.inputs.send(input).await.map_err(|_| SubmitError::Stopping)
     }
 

@@ -22,7 +22,7 @@ use tombolo_storage::View;
 
 pub use self::majority::NoMajority;
 pub(crate) use self::proposals::Agreed;
-use crate::cluster::agreement::{AgreementHandle, Input};
+use crate::cluster::agreement::{AgreementHandle, AgreementInput};
 use crate::error::{SubmitError, Unconfirmed};
 use crate::host::watch;
 use crate::leader::LeaderActor;
@@ -153,7 +153,7 @@ impl CatalogOrder {
             && !link.health().is_connected()
         {
             link.health().sequencer = None;
-            self.agreement.send(Input::DeclareLost(*region)).await?;
+            self.agreement.send(AgreementInput::DeclareLost(*region)).await?;
         }
         Ok(())
     }

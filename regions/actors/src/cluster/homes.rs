@@ -77,14 +77,14 @@ enum Duty {
 
 /// One version of a leader-follower table.
 #[derive(Clone, Debug)]
-struct Watched {
+struct WatchedTable {
     table: Arc<TableDefinition>,
     settings: LeaderFollower,
     /// The time at which this region learned of the version, in monotonic ms.
     since_ms: u64,
 }
 
-impl Watched {
+impl WatchedTable {
     fn step(&self, change: Reconfiguration) -> ReignStep {
         ReignStep::after(&self.table, change)
     }
@@ -127,20 +127,24 @@ impl Homes {
     /// Follows the catalog for as long as the region runs.
     pub(crate) async fn watch(self: Arc<Self>) {
         let mut catalogs = self.replicas.membership.watch_catalog();
-        let mut known = BTreeMap::<TableId, Watched>::new();
-        let mut tasks = BTreeMap::<Duty, (watch::Sender<Arc<[Watched]>>, TaskGuard)>::new();
+        let mut known = BTreeMap::<TableId, WatchedTable>::new();
+        let mut tasks = BTreeMap::<Duty, (watch::Sender<Arc<[WatchedTable]>>, TaskGuard)>::new();
         let mut awake = None;
         loop {
             let catalog = Arc::clone(&catalogs.borrow_and_update());
             let mut before = core::mem::take(&mut known);
-            let mut duties = BTreeMap::<Duty, Vec<Watched>>::new();
+            let mut duties = BTreeMap::<Duty, Vec<WatchedTable>>::new();
             for table in catalog.iter() {
                 let Some(settings) = table.shape.strategy.leader_follower() else { continue };
                 let watched = match before.remove(&table.id) {
                     Some(same) if same.table == *table => same,
                     other => {
                         self.announce(other.as_ref().map(|it| &*it.table), table, settings);
-                        Watched { table: Arc::clone(table), settings, since_ms: monotonic_ms() }
+                        WatchedTable {
+                            table: Arc::clone(table),
+                            settings,
+                            since_ms: monotonic_ms(),
+                        }
                     }
                 };
                 duties.entry(self.duty(&watched)).or_default().push(watched.clone());
@@ -182,7 +186,7 @@ impl Homes {
         }
     }
 
-    fn duty(&self, Watched { table, settings, .. }: &Watched) -> Duty {
+    fn duty(&self, WatchedTable { table, settings, .. }: &WatchedTable) -> Duty {
         match table.reign.takeover {
             _ if settings.home != self.replicas.own.region => Duty::Follow(settings.home),
             Some(_) => Duty::TakeOver(table.last_changed_by()),
@@ -192,7 +196,7 @@ impl Homes {
     }
 
     /// Proposes the next steps for the tables of `duty`, for as long as it has any.
-    async fn perform(self: Arc<Self>, duty: Duty, tables: watch::Receiver<Arc<[Watched]>>) {
+    async fn perform(self: Arc<Self>, duty: Duty, tables: watch::Receiver<Arc<[WatchedTable]>>) {
         let reclaim = Reconfiguration::Home(self.replicas.own.region, Takeover::Unplanned);
         loop {
             let tables = Arc::clone(&tables.borrow());

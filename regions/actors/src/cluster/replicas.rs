@@ -24,7 +24,7 @@ use crate::host::clock::monotonic_ms;
 use crate::host::watch;
 use crate::peers::links::LinkState;
 use crate::peers::links::{Link, Links, RequestPath};
-use crate::status::health::Health;
+use crate::status::health::RegionHealth;
 use crate::status::membership_view::MembershipView;
 use crate::status::transfer_status::TransferStatus;
 
@@ -35,7 +35,7 @@ pub(crate) struct Replicas {
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) transfer: Arc<TransferStatus>,
-    pub(crate) health: Arc<Health>,
+    pub(crate) health: Arc<RegionHealth>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) amnesia: AtomicBool,
     /// The last time that a region with amnesia was copying a peer's state, in monotonic ms.

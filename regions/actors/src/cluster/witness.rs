@@ -12,7 +12,7 @@ use tombolo_storage::Identity;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_tls::Tls;
 
-use crate::cluster::admission::{Admission, AdmittedPeer, PeerService};
+use crate::cluster::admission::{AdmittedPeer, PeerAdmission, PeerService};
 use crate::cluster::agreement::{AgreementHandle, AgreementReport, Voter, read_record};
 use crate::error::StartError;
 use crate::host::Socket;
@@ -53,7 +53,7 @@ impl Witness {
         let (address, socket) = bound.map_err(|source| StartError::Listen { address, source })?;
         let supervisor = Supervisor::default();
         spawn(supervisor.essential("Raft task", driver.run(None)));
-        let admission = Admission::new(&settings, links, None);
+        let admission = PeerAdmission::new(&settings, links, None);
         let witness = Self { agreement, settings: Arc::new(settings), address, supervisor, tls };
         let listener = admission.listen(socket, witness.clone());
         spawn(witness.supervisor.essential("replication listener", listener));

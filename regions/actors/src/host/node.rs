@@ -22,11 +22,11 @@ pub struct Node {
     database: Arc<dyn Database>,
     options: LeaseOptions,
     candidate: Arc<Mutex<Candidate>>,
-    status: Arc<Mutex<Status>>,
+    status: Arc<Mutex<CandidateStatus>>,
 }
 
 #[derive(Debug)]
-struct Status {
+struct CandidateStatus {
     id: u64,
     /// True if a lease was taken under `id`.
     is_used: bool,
@@ -46,8 +46,12 @@ impl Node {
         // This node may have died as the holder, and need not become it again.
         tombolo_storage::Spool::remove_files(&*directory);
         let candidate = Candidate::new(Arc::clone(&database), directory, options)?;
-        let status =
-            Status { id: new_id()?, is_used: false, has_connected: false, holder: Ok(None) };
+        let status = CandidateStatus {
+            id: new_id()?,
+            is_used: false,
+            has_connected: false,
+            holder: Ok(None),
+        };
         Ok(Self {
             database,
             options,
@@ -79,8 +83,12 @@ impl Node {
     /// Waits until this node holds the lease, and renews it until it ends. An earlier lease must have ended.
     pub async fn acquire(&self) -> Result<Arc<Lease>, StartError> {
         if lock(&self.status).is_used {
-            *lock(&self.status) =
-                Status { id: new_id()?, is_used: false, has_connected: true, holder: Ok(None) };
+            *lock(&self.status) = CandidateStatus {
+                id: new_id()?,
+                is_used: false,
+                has_connected: true,
+                holder: Ok(None),
+            };
         }
         let mut saved = Instant::now();
         loop {
@@ -107,7 +115,12 @@ impl Node {
         match polled {
             Ok((Some(lease), _)) => {
                 tracing::info!("this node has taken the lease");
-                *status = Status { id, is_used: true, has_connected: true, holder: Ok(Some(id)) };
+                *status = CandidateStatus {
+                    id,
+                    is_used: true,
+                    has_connected: true,
+                    holder: Ok(Some(id)),
+                };
                 self.keep(&lease);
                 return Ok(Some(lease));
             }

@@ -23,7 +23,7 @@ tokio::task_local! {
 pub struct Supervisor(watch::Sender<Option<&'static str>>);
 
 /// Reports `part` when it is dropped: always if it is essential, and otherwise in a panic.
-struct Guard {
+struct ExitReporter {
     supervisor: Supervisor,
     part: &'static str,
     is_essential: bool,
@@ -36,7 +36,7 @@ impl Supervisor {
         part: &'static str,
         task: F,
     ) -> impl Future<Output = F::Output> + use<F> {
-        Guard { supervisor: self.clone(), part, is_essential: true }.watch(task)
+        ExitReporter { supervisor: self.clone(), part, is_essential: true }.watch(task)
     }
 
     /// Wraps a task that may return or be aborted. Only its panic is a failure.
@@ -45,7 +45,7 @@ impl Supervisor {
         part: &'static str,
         task: F,
     ) -> impl Future<Output = F::Output> + use<F> {
-        Guard { supervisor: self.clone(), part, is_essential: false }.watch(task)
+        ExitReporter { supervisor: self.clone(), part, is_essential: false }.watch(task)
     }
 
     /// Records a failure of `part`, unless another part has failed before.
@@ -68,7 +68,7 @@ impl Supervisor {
     }
 }
 
-impl Guard {
+impl ExitReporter {
     fn watch<F: Future>(self, task: F) -> impl Future<Output = F::Output> {
         // Without the box, each wrapper would double the task's size.
         let task = CURRENT.scope((self.supervisor.clone(), self.part), Box::pin(task));
@@ -79,7 +79,7 @@ impl Guard {
     }
 }
 
-impl Drop for Guard {
+impl Drop for ExitReporter {
     fn drop(&mut self) {
         if self.is_essential || panicking() {
             self.supervisor.fail(self.part);

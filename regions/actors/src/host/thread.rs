@@ -27,17 +27,17 @@ pub(crate) struct Thread {
 #[derive(Clone, Debug)]
 enum Jobs {
     Real(ArbiterHandle),
-    Simulated(mpsc::UnboundedSender<Job>),
+    Simulated(mpsc::UnboundedSender<ThreadJob>),
     Absent,
 }
 
-type Job = Box<dyn FnOnce() + Send>;
+type ThreadJob = Box<dyn FnOnce() + Send>;
 
 impl Thread {
     /// Starts a thread. The region fails when it ends.
     pub(crate) fn start(name: &'static str, supervisor: &Supervisor) -> Self {
         let jobs = if let Some(host) = with_simulated(Rc::clone) {
-            let (jobs, mut queue) = mpsc::unbounded_channel::<Job>();
+            let (jobs, mut queue) = mpsc::unbounded_channel::<ThreadJob>();
             let thread = async move {
                 while let Some(job) = queue.recv().await {
                     job();
@@ -71,7 +71,7 @@ impl Thread {
 
     /// Runs `job` on this thread, isolated. Returns false if the thread, and so the region, has ended.
     pub(crate) fn call(&self, job: impl FnOnce() + Send + 'static) -> bool {
-        let job: Job = Box::new(job);
+        let job: ThreadJob = Box::new(job);
         match &self.jobs {
             Jobs::Real(arbiter) => arbiter.spawn_fn(job),
             Jobs::Simulated(jobs) => jobs.send(job).is_ok(),

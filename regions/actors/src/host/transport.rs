@@ -30,7 +30,7 @@ pub(crate) enum Socket {
 }
 
 /// An accepted connection before its TLS handshake.
-pub(crate) enum Incoming {
+pub(crate) enum AcceptedConnection {
     Real(TcpStream),
     Simulated(Connection),
 }
@@ -45,21 +45,21 @@ impl Socket {
         Ok((socket.local_addr()?, Self::Real(socket)))
     }
 
-    pub(crate) async fn accept(&mut self) -> io::Result<(Incoming, SocketAddr)> {
+    pub(crate) async fn accept(&mut self) -> io::Result<(AcceptedConnection, SocketAddr)> {
         match self {
             Self::Real(socket) => {
                 let (stream, from) = socket.accept().await?;
-                Ok((Incoming::Real(configure(stream)?), from))
+                Ok((AcceptedConnection::Real(configure(stream)?), from))
             }
             Self::Simulated(accepted) => match accepted.recv().await {
-                Some((connection, from)) => Ok((Incoming::Simulated(connection), from)),
+                Some((connection, from)) => Ok((AcceptedConnection::Simulated(connection), from)),
                 None => core::future::pending().await,
             },
         }
     }
 }
 
-impl Incoming {
+impl AcceptedConnection {
     /// Completes the TLS handshake by `deadline`, if the dialler begins one.
     pub(crate) async fn open(
         self,

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 pub(crate) struct Closed;
 
 #[derive(Debug)]
-struct Shared<T> {
+struct WatchState<T> {
     value: RwLock<T>,
     /// Counts the changes.
     version: AtomicU64,
@@ -23,12 +23,12 @@ struct Shared<T> {
 
 /// Changes the value. Cloning shares it.
 #[derive(Debug)]
-pub(crate) struct Sender<T>(Arc<Shared<T>>);
+pub(crate) struct Sender<T>(Arc<WatchState<T>>);
 
 /// Reads the value and waits for changes that it has not seen.
 #[derive(Debug)]
 pub(crate) struct Receiver<T> {
-    shared: Arc<Shared<T>>,
+    shared: Arc<WatchState<T>>,
     seen: u64,
 }
 
@@ -38,7 +38,7 @@ pub(crate) fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
     (sender, receiver)
 }
 
-impl<T> Shared<T> {
+impl<T> WatchState<T> {
     fn read(&self) -> RwLockReadGuard<'_, T> {
         self.value.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -46,7 +46,7 @@ impl<T> Shared<T> {
 
 impl<T> Sender<T> {
     pub(crate) fn new(value: T) -> Self {
-        Self(Arc::new(Shared {
+        Self(Arc::new(WatchState {
             value: RwLock::new(value),
             version: AtomicU64::new(0),
             senders: AtomicUsize::new(1),

@@ -9,7 +9,7 @@ use tombolo_replication::leader::{Decided, DecidedItem, PerItem, WriteCommand, W
 use tombolo_storage::{Prefetched, StorageError, with_causes};
 
 use super::fetching::{Items, ReadsItems, Requests};
-use super::{AnsweredItems, LeaderActor, Submit, Waiter, WriteAnswer, send_reply};
+use super::{AnsweredItems, CommitWaiter, LeaderActor, Submit, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
 use crate::status::metrics::WriteTimes;
@@ -57,7 +57,7 @@ impl LeaderActor {
                     *state = Arc::new(after);
                     let staged = [(claimed.item.clone(), Arc::clone(state))];
                     // The command's own answer waits for this change.
-                    self.stage(change, staged, ctx, Waiter::Other(Box::new(drop)));
+                    self.stage(change, staged, ctx, CommitWaiter::Other(Box::new(drop)));
                     if self.is_failed {
                         return send_reply(reply, Err(SubmitError::Unknown));
                     }
@@ -103,7 +103,7 @@ impl LeaderActor {
                     items: AnsweredItems::Decided(decided.items),
                     times: Some(WriteTimes { enqueued, dequeued, staged: now, durable: now }),
                 };
-                self.stage(decided.change, states, ctx, Waiter::Command(reply, answer));
+                self.stage(decided.change, states, ctx, CommitWaiter::Command(reply, answer));
             }
         }
     }
@@ -130,7 +130,7 @@ impl LeaderActor {
         ctx: &mut Context<Self>,
     ) -> PerItem<DecidedItem> {
         let states = decided.states();
-        self.stage(decided.change, states, ctx, Waiter::Other(Box::new(drop)));
+        self.stage(decided.change, states, ctx, CommitWaiter::Other(Box::new(drop)));
         decided.items
     }
 

@@ -17,12 +17,12 @@ pub(crate) struct DraftChange {
     pub(crate) command: CatalogCommand,
     pub(crate) stream: ReplicaId,
     pub(crate) frontier: VersionVector,
-    pub(crate) reply: oneshot::Sender<Result<Drafted, SubmitError>>,
+    pub(crate) reply: oneshot::Sender<Result<DraftedChange, SubmitError>>,
 }
 
 /// A decision that is valid only if no change outside `basis` is agreed before it.
 #[derive(Debug)]
-pub(crate) struct Drafted {
+pub(crate) struct DraftedChange {
     pub(crate) draft: Result<CatalogDraft, WriteRefusal>,
     pub(crate) basis: VersionVector,
     pub(crate) hash_before: RunningHash,
@@ -54,7 +54,7 @@ impl Handler<DraftChange> for LeaderActor {
             Err(error) => return super::send_reply(reply, Err(error)),
         };
         let hash_before = self.overlay.position().streams.get(&stream).hash;
-        super::send_reply(reply, Ok(Drafted { draft, basis, hash_before }));
+        super::send_reply(reply, Ok(DraftedChange { draft, basis, hash_before }));
     }
 }
 

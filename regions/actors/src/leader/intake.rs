@@ -1,8 +1,8 @@
 //! The intake actor hands incoming changes to the leader in causal order. A region has only one, because a
 //! change from one peer may depend on a change from another.
 //!
-//! It hands over one run at a time and extends it until the leader starts on it. Changes that arrive during a
-//! sync thus share the next one. Later inputs queue until the leader has accepted the run. Each connection
+//! It hands over one delivery at a time and extends it until the leader starts on it. Changes that arrive during a
+//! sync thus share the next one. Later inputs queue until the leader has accepted the delivery. Each connection
 //! bounds its queued inputs; the rest stays in its socket.
 
 use std::collections::VecDeque;
@@ -19,7 +19,7 @@ use tombolo_storage::View;
 
 use crate::host::clock::monotonic_ms;
 use crate::leader::prefetch::prefetch;
-use crate::leader::{ApplyRun, LeaderActor, OpenRun, RejectedChange, send_reply};
+use crate::leader::{ApplyDelivery, LeaderActor, OpenDelivery, RejectedChange, send_reply};
 use crate::peers::links::Links;
 use crate::status::metrics::RegionMetrics;
 
@@ -30,20 +30,20 @@ pub(crate) struct IntakeActor {
     views: Arc<ArcSwap<View>>,
     links: Arc<Links>,
     metrics: Arc<RegionMetrics>,
-    /// The run that the leader has not accepted yet.
-    handed_over: Option<OpenRun>,
-    /// The bytes added to that run since the handover.
+    /// The delivery that the leader has not accepted yet.
+    handed_over: Option<OpenDelivery>,
+    /// The bytes added to that delivery since the handover.
     added_bytes: usize,
-    queue: VecDeque<Queued>,
+    queue: VecDeque<QueuedInput>,
 }
 
 #[derive(Debug)]
-enum Queued {
+enum QueuedInput {
     Input(Input, oneshot::Sender<Result<(), BatchRefusal>>),
     Position(ReplicaId, oneshot::Sender<StreamPosition>),
 }
 
-impl Queued {
+impl QueuedInput {
     fn is_abandoned(&self) -> bool {
         match self {
             Self::Input(_, reply) => reply.is_closed(),
@@ -58,7 +58,7 @@ impl Queued {
     }
 }
 
-/// The most bytes added to a run after its handover. The leader may block while they are processed.
+/// The most bytes added to a delivery after its handover. The leader may block while they are processed.
 const ADDED_BYTES_MAX: usize = 32 << 10;
 
 /// Delivers an input to the intake. The reply follows its processing, which may wait for the leader. A
@@ -111,7 +111,7 @@ impl Handler<DeliverInput> for IntakeActor {
             // Drop a lost connection's inputs, even while the leader accepts nothing.
             self.queue.retain(|waiting| !waiting.is_abandoned());
         }
-        self.queue.push_back(Queued::Input(input, reply));
+        self.queue.push_back(QueuedInput::Input(input, reply));
         self.process_queue(ctx);
     }
 }
@@ -124,7 +124,7 @@ impl Handler<GetStreamPosition> for IntakeActor {
         GetStreamPosition { replica, reply }: GetStreamPosition,
         ctx: &mut Self::Context,
     ) {
-        self.queue.push_back(Queued::Position(replica, reply));
+        self.queue.push_back(QueuedInput::Position(replica, reply));
         self.process_queue(ctx);
     }
 }
@@ -136,41 +136,43 @@ impl IntakeActor {
             // The leader may block on this lock. Skip a large backlog, since one change can release all of
             // it.
             if self.machine.held_bytes() <= ADDED_BYTES_MAX
-                && let Some(run) = &mut *handed_over.lock()
+                && let Some(delivery) = &mut *handed_over.lock()
             {
-                self.extend_run(run, ADDED_BYTES_MAX);
+                self.extend_delivery(delivery, ADDED_BYTES_MAX);
             }
             return;
         }
-        let mut run = Vec::new();
-        let is_open = self.extend_run(&mut run, usize::MAX);
-        if !run.is_empty() {
-            self.hand_over(run, is_open, ctx);
+        let mut delivery = Vec::new();
+        let is_open = self.extend_delivery(&mut delivery, usize::MAX);
+        if !delivery.is_empty() {
+            self.hand_over(delivery, is_open, ctx);
         }
     }
 
-    /// Adds up to `bytes_max` of queued changes to `run`. Returns true if the run may be extended later.
-    fn extend_run(&mut self, run: &mut Vec<DeliveredChange>, bytes_max: usize) -> bool {
+    /// Adds up to `bytes_max` of queued changes to `delivery`. Returns true if the delivery may be extended later.
+    fn extend_delivery(&mut self, delivery: &mut Vec<DeliveredChange>, bytes_max: usize) -> bool {
         while let Some(next) = self.queue.pop_front() {
             if next.is_abandoned() {
                 continue;
             }
-            let needs_own_run = self.needs_own_run(&next);
+            let needs_own_delivery = self.needs_own_delivery(&next);
             let bytes = next.bytes();
             if self.added_bytes.saturating_add(bytes) > bytes_max
-                || needs_own_run && !run.is_empty()
+                || needs_own_delivery && !delivery.is_empty()
             {
                 self.queue.push_front(next);
                 return true;
             }
             self.added_bytes += bytes;
             match next {
-                Queued::Input(input, reply) => send_reply(reply, self.handle_input(input, run)),
-                Queued::Position(replica, reply) => {
+                QueuedInput::Input(input, reply) => {
+                    send_reply(reply, self.handle_input(input, delivery));
+                }
+                QueuedInput::Position(replica, reply) => {
                     send_reply(reply, self.machine.stream_position(&replica));
                 }
             }
-            if needs_own_run && !run.is_empty() {
+            if needs_own_delivery && !delivery.is_empty() {
                 return false;
             }
         }
@@ -178,40 +180,40 @@ impl IntakeActor {
     }
 
     /// Returns true if the leader must first accept all earlier changes. A batch that may be refused also
-    /// runs alone, because a refusal discards the rest of its run.
-    fn needs_own_run(&self, next: &Queued) -> bool {
+    /// runs alone, because a refusal discards the rest of its delivery.
+    fn needs_own_delivery(&self, next: &QueuedInput) -> bool {
         match next {
-            Queued::Input(Input::Received { batch, .. }, _) => {
+            QueuedInput::Input(Input::Received { batch, .. }, _) => {
                 self.machine.is_refused(monotonic_ms(), &batch.origin)
             }
-            Queued::Input(Input::Heartbeat { .. }, _) => false,
-            Queued::Input(..) | Queued::Position(..) => true,
+            QueuedInput::Input(Input::Heartbeat { .. }, _) => false,
+            QueuedInput::Input(..) | QueuedInput::Position(..) => true,
         }
     }
 
     fn handle_input(
         &mut self,
         input: Input,
-        run: &mut Vec<DeliveredChange>,
+        delivery: &mut Vec<DeliveredChange>,
     ) -> Result<(), BatchRefusal> {
         #[cfg(feature = "planted-bugs")]
         let input = crate::planted::alter_input(input);
         let outputs = self.machine.handle(monotonic_ms(), input);
-        let performed = self.perform(outputs, run);
+        let performed = self.perform(outputs, delivery);
         self.metrics.held_back_bytes.set(self.machine.held_bytes() as u64);
         performed
     }
 
-    /// Performs the state machine's outputs. Changes for the leader go into `run`.
+    /// Performs the state machine's outputs. Changes for the leader go into `delivery`.
     fn perform(
         &self,
         outputs: Vec<Output>,
-        run: &mut Vec<DeliveredChange>,
+        delivery: &mut Vec<DeliveredChange>,
     ) -> Result<(), BatchRefusal> {
         let mut refused = Ok(());
         for output in outputs {
             match output {
-                Output::Apply(changes) => run.extend(changes),
+                Output::Apply(changes) => delivery.extend(changes),
                 Output::Request { peer, origin, after, up_to } => {
                     let frame = Frame::RequestChanges { origin, after, up_to };
                     let sent = self.links.get(&peer).is_some_and(|link| link.try_send(frame));
@@ -229,15 +231,23 @@ impl IntakeActor {
         refused
     }
 
-    fn hand_over(&mut self, run: Vec<DeliveredChange>, is_open: bool, ctx: &mut Context<Self>) {
-        let prefetched = prefetch(self.views.load_full(), &run);
-        let run = OpenRun::new(run);
-        self.handed_over = Some(if is_open { run.clone() } else { OpenRun::default() });
+    fn hand_over(
+        &mut self,
+        delivery: Vec<DeliveredChange>,
+        is_open: bool,
+        ctx: &mut Context<Self>,
+    ) {
+        let prefetched = prefetch(self.views.load_full(), &delivery);
+        let delivery = OpenDelivery::new(delivery);
+        self.handed_over = Some(if is_open { delivery.clone() } else { OpenDelivery::default() });
         self.added_bytes = 0;
         let leader = self.leader.clone();
         let reply = async move {
             let (reply, accepted) = oneshot::channel();
-            leader.send(ApplyRun { run, prefetched: prefetched.await?, reply }).await.ok()?;
+            leader
+                .send(ApplyDelivery { delivery, prefetched: prefetched.await?, reply })
+                .await
+                .ok()?;
             accepted.await.ok()
         };
         ctx.spawn(reply.into_actor(self).map(|reply, actor, ctx| {

@@ -14,7 +14,7 @@ use tombolo_storage::journal::{JournalPosition, JournalStore, Preparer};
 use tombolo_storage::{CommitGroup, DiskSpace, Exhausted, LogWriter, Shortage, StorageError};
 
 use crate::host::clock::instant;
-use crate::status::health::Health;
+use crate::status::health::RegionHealth;
 use crate::status::metrics::RegionMetrics;
 
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub(crate) struct LeaderJournal {
     writer: LogWriter,
     metrics: Arc<RegionMetrics>,
     disk_space: Arc<DiskSpace>,
-    pub(crate) health: Arc<Health>,
+    pub(crate) health: Arc<RegionHealth>,
     is_preparing: bool,
     /// The duration of the last write with its sync.
     pub(super) last_sync: Duration,
@@ -35,7 +35,7 @@ impl LeaderJournal {
     pub(crate) fn new(
         log: Box<dyn JournalStore>,
         disk_space: Arc<DiskSpace>,
-        health: Arc<Health>,
+        health: Arc<RegionHealth>,
         metrics: Arc<RegionMetrics>,
     ) -> Self {
         Self {

@@ -38,7 +38,7 @@ pub(crate) struct Retire(pub(crate) RetiredLayer);
 /// Closes the database and stops the actor. Dropping `closed` signals the end.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct Close {
+pub(crate) struct CloseState {
     pub(crate) closed: oneshot::Sender<()>,
 }
 
@@ -82,10 +82,10 @@ impl Handler<Retire> for MaterializerActor {
     }
 }
 
-impl Handler<Close> for MaterializerActor {
+impl Handler<CloseState> for MaterializerActor {
     type Result = ();
 
-    fn handle(&mut self, Close { closed }: Close, ctx: &mut Self::Context) {
+    fn handle(&mut self, CloseState { closed }: CloseState, ctx: &mut Self::Context) {
         self.closed = Some(closed);
         ctx.stop();
     }

@@ -13,7 +13,7 @@ use tombolo_replication::leader::{ExpiredConflicts, MemberDecision, TableCommand
 use tombolo_replication::{Change, MemberCommand, Streams, TableName};
 use tombolo_storage::Prefetched;
 
-use super::{LeaderActor, OpenRun, Waiter, WriteAnswer};
+use super::{CommitWaiter, LeaderActor, OpenDelivery, WriteAnswer};
 use crate::error::SubmitError;
 use crate::host::clock::wall_ms;
 
@@ -32,15 +32,15 @@ pub(crate) struct Submit {
 /// capacity for more, or at once if one is rejected.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct ApplyRun {
-    pub(crate) run: OpenRun,
+pub(crate) struct ApplyDelivery {
+    pub(crate) delivery: OpenDelivery,
     pub(crate) prefetched: Prefetched,
     pub(crate) reply: oneshot::Sender<Result<(), Box<RejectedChange>>>,
 }
 
-/// The unapplied rest of a run.
+/// The unapplied rest of a delivery.
 #[derive(Debug)]
-pub(super) struct RemainingRun {
+pub(super) struct RemainingDelivery {
     pub(crate) changes: vec::IntoIter<DeliveredChange>,
     pub(crate) prefetched: Prefetched,
     pub(crate) reply: oneshot::Sender<Result<(), Box<RejectedChange>>>,
@@ -114,7 +114,7 @@ pub(crate) struct AwaitDurable {
 /// Commits and materializes everything, closes the state, and stops. Dropping `done` signals the end.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct Stop {
+pub(crate) struct StopLeader {
     pub(crate) done: oneshot::Sender<()>,
 }
 
@@ -169,9 +169,10 @@ impl Handler<DecideMembers> for LeaderActor {
         match self.machine.decide_members(wall_ms(), &founding, command) {
             Ok(MemberDecision::Change(change)) => {
                 let decision = MembersDecision::Done(change.dot);
-                let waiter = Waiter::Other(Box::new(move |result: Result<(), SubmitError>| {
-                    super::send_reply(reply, result.map(|()| decision));
-                }));
+                let waiter =
+                    CommitWaiter::Other(Box::new(move |result: Result<(), SubmitError>| {
+                        super::send_reply(reply, result.map(|()| decision));
+                    }));
                 self.stage(*change, None, ctx, waiter);
             }
             // The earlier change may not be durable yet, so the caller waits for it.
@@ -199,13 +200,14 @@ impl Handler<ProposeHorizon> for LeaderActor {
             Ok(None) => {}
             Ok(Some(change)) => {
                 let dot = change.dot;
-                let waiter = Waiter::Other(Box::new(move |result: Result<(), SubmitError>| {
-                    tracing::debug!(
-                        %dot,
-                        agreed = result.is_ok(),
-                        "proposed a new horizon for purging tombstones"
-                    );
-                }));
+                let waiter =
+                    CommitWaiter::Other(Box::new(move |result: Result<(), SubmitError>| {
+                        tracing::debug!(
+                            %dot,
+                            agreed = result.is_ok(),
+                            "proposed a new horizon for purging tombstones"
+                        );
+                    }));
                 self.stage(change, None, ctx, waiter);
             }
             Err(refusal) => {
@@ -231,10 +233,10 @@ impl Handler<AwaitDurable> for LeaderActor {
     }
 }
 
-impl Handler<Stop> for LeaderActor {
+impl Handler<StopLeader> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, Stop { done }: Stop, ctx: &mut Self::Context) {
+    fn handle(&mut self, StopLeader { done }: StopLeader, ctx: &mut Self::Context) {
         if self.is_failed {
             return ctx.stop();
         }
@@ -264,7 +266,7 @@ impl LeaderActor {
         ctx: &mut Context<Self>,
     ) {
         let decision = TableDecision::Done(change.dot);
-        let waiter = Waiter::Other(Box::new(move |result: Result<(), SubmitError>| {
+        let waiter = CommitWaiter::Other(Box::new(move |result: Result<(), SubmitError>| {
             super::send_reply(reply, result.map(|()| decision));
         }));
         self.stage(change, None, ctx, waiter);

@@ -8,7 +8,7 @@ use tombolo_replication::tentative::CommitPoint;
 use tombolo_storage::Prefetched;
 
 use super::fetching::{Items, ReadsItems};
-use super::{LeaderActor, Waiter, send_reply};
+use super::{CommitWaiter, LeaderActor, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::wall_ms;
 
@@ -60,7 +60,7 @@ impl LeaderActor {
                 let answer = move |result: Result<(), SubmitError>| {
                     send_reply(reply, result.map(|()| conflicts));
                 };
-                self.stage(decided.change, states, ctx, Waiter::Other(Box::new(answer)));
+                self.stage(decided.change, states, ctx, CommitWaiter::Other(Box::new(answer)));
             }
             Ok(None) => send_reply(reply, Ok(0)),
             Err(error) => send_reply(reply, Err(error)),

@@ -11,8 +11,8 @@ use tombolo_replication::{Change, ItemKey, SealedChange};
 use tombolo_storage::{Prefetched, StorageError};
 
 use super::fetching::{Items, ReadsItems};
-use super::messages::RemainingRun;
-use super::{ApplyRun, LeaderActor, RejectedChange, Waiter};
+use super::messages::RemainingDelivery;
+use super::{ApplyDelivery, CommitWaiter, LeaderActor, RejectedChange};
 use crate::host::clock::instant;
 use crate::status::observer::Applied;
 
@@ -29,15 +29,22 @@ fn chunk_len(changes: &[DeliveredChange]) -> usize {
     last.map_or(changes.len(), |last| last + 1)
 }
 
-impl Handler<ApplyRun> for LeaderActor {
+impl Handler<ApplyDelivery> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, ApplyRun { run, prefetched, reply }: ApplyRun, ctx: &mut Self::Context) {
-        self.continue_run(RemainingRun { changes: run.take().into_iter(), prefetched, reply }, ctx);
+    fn handle(
+        &mut self,
+        ApplyDelivery { delivery, prefetched, reply }: ApplyDelivery,
+        ctx: &mut Self::Context,
+    ) {
+        self.continue_delivery(
+            RemainingDelivery { changes: delivery.take().into_iter(), prefetched, reply },
+            ctx,
+        );
     }
 }
 
-impl ReadsItems for RemainingRun {
+impl ReadsItems for RemainingDelivery {
     fn items(&self) -> Items<'_> {
         let chunk = &self.changes.as_slice()[..chunk_len(self.changes.as_slice())];
         let deltas = chunk.iter().flat_map(|delivered| delivered.sealed.change.deltas());
@@ -50,20 +57,20 @@ impl ReadsItems for RemainingRun {
 }
 
 impl LeaderActor {
-    fn continue_run(&mut self, run: RemainingRun, ctx: &mut Context<Self>) {
-        if let Some(run) = self.unless_fetching(run, ctx) {
-            self.apply_chunk(run, ctx);
+    fn continue_delivery(&mut self, delivery: RemainingDelivery, ctx: &mut Context<Self>) {
+        if let Some(delivery) = self.unless_fetching(delivery, ctx) {
+            self.apply_chunk(delivery, ctx);
         }
     }
 
     /// Applies one chunk and requeues the rest, so that waiting client commands are decided and committed
     /// first. Without such commands, the chunks share a sync.
-    fn apply_chunk(&mut self, apply: RemainingRun, ctx: &mut Context<Self>) {
+    fn apply_chunk(&mut self, apply: RemainingDelivery, ctx: &mut Context<Self>) {
         if self.is_failed || self.stopping.is_some() {
             // Dropping the reply channel tells the intake that the leader has stopped.
             return;
         }
-        let RemainingRun { mut changes, prefetched, reply } = apply;
+        let RemainingDelivery { mut changes, prefetched, reply } = apply;
         let count = chunk_len(changes.as_slice());
         if let Err(rejected) = self.apply(changes.by_ref().take(count), &prefetched, ctx) {
             return super::send_reply(reply, Err(rejected));
@@ -75,7 +82,7 @@ impl LeaderActor {
         let (capacity, has_capacity) = oneshot::channel();
         self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
         Self::spawn_then(ctx, has_capacity, move |leader, _, ctx| {
-            leader.continue_run(RemainingRun { changes, prefetched, reply }, ctx);
+            leader.continue_delivery(RemainingDelivery { changes, prefetched, reply }, ctx);
         });
     }
 
@@ -183,7 +190,7 @@ impl LeaderActor {
         let Some(observer) = self.observer_slot.get() else { return };
         let change = change.dot;
         let taken = instant();
-        self.group_waiters.push(Waiter::Other(Box::new(move |result| {
+        self.group_waiters.push(CommitWaiter::Other(Box::new(move |result| {
             if result.is_ok() {
                 observer.applied(Applied { change, written_in, taken, durable: instant() });
             }

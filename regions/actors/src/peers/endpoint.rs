@@ -30,16 +30,16 @@ const ADDRESSES_MAX: usize = 32;
 const LOOKUP_INTERVAL_MIN: Duration = Duration::from_millis(250);
 
 /// Resolves a host and a port. It may block.
-type Resolver = dyn Fn(&str, u16) -> io::Result<Vec<SocketAddr>> + Send + Sync;
+type HostResolver = dyn Fn(&str, u16) -> io::Result<Vec<SocketAddr>> + Send + Sync;
 
 /// The place where a peer listens. Cloning shares its addresses.
 #[derive(Clone)]
-pub(crate) struct Endpoint {
+pub(crate) struct PeerEndpoint {
     host: Arc<str>,
     port: u16,
     /// `None` if the host is an address.
-    resolver: Option<Arc<Resolver>>,
-    state: watch::Sender<State>,
+    resolver: Option<Arc<HostResolver>>,
+    state: watch::Sender<EndpointState>,
     tls: Tls,
     pub(super) lease: Option<Arc<Lease>>,
 }
@@ -52,7 +52,7 @@ pub(crate) enum Encryption {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct EndpointState {
     /// The last good addresses, in the order in which they are dialled.
     addresses: Vec<SocketAddr>,
     /// The reason why the last look-up failed.
@@ -79,17 +79,18 @@ pub(crate) struct Attempt<'a> {
     /// Ends when a reload has made a better connection possible. A simulated one has none.
     pub(crate) outdated: Option<Task>,
     address: Option<SocketAddr>,
-    endpoint: &'a Endpoint,
+    endpoint: &'a PeerEndpoint,
     is_confirmed: bool,
 }
 
-impl Endpoint {
+impl PeerEndpoint {
     pub(crate) fn new(host: &str, port: u16, tls: Tls) -> Self {
         let Ok(address) = host.parse::<IpAddr>() else {
             let resolver = |host: &str, port| Ok((host, port).to_socket_addrs()?.collect());
             return Self::with_resolver(host, port, tls, Arc::new(resolver));
         };
-        let state = State { addresses: vec![(address, port).into()], ..State::default() };
+        let state =
+            EndpointState { addresses: vec![(address, port).into()], ..EndpointState::default() };
         Self {
             host: host.into(),
             port,
@@ -100,7 +101,7 @@ impl Endpoint {
         }
     }
 
-    fn with_resolver(host: &str, port: u16, tls: Tls, resolver: Arc<Resolver>) -> Self {
+    fn with_resolver(host: &str, port: u16, tls: Tls, resolver: Arc<HostResolver>) -> Self {
         Self {
             host: host.into(),
             port,
@@ -165,7 +166,7 @@ impl Endpoint {
         };
         self.start_lookup(resolver);
         let mut changes = self.state.subscribe();
-        let is_over = |state: &State| !state.addresses.is_empty() || !state.is_resolving;
+        let is_over = |state: &EndpointState| !state.addresses.is_empty() || !state.is_resolving;
         let is_timeout = timeout(wait, changes.wait_for(is_over)).await.is_err();
         let state = self.state.borrow();
         if !state.addresses.is_empty() {
@@ -176,7 +177,7 @@ impl Endpoint {
         Err(DialError::Resolve { host: Arc::clone(&self.host), reason, is_timeout })
     }
 
-    fn start_lookup(&self, resolver: &Arc<Resolver>) {
+    fn start_lookup(&self, resolver: &Arc<HostResolver>) {
         let mut is_due = false;
         self.state.send_if_modified(|state| {
             let is_recent = state.looked_up_at.is_some_and(|at| at.elapsed() < LOOKUP_INTERVAL_MIN);
@@ -228,7 +229,7 @@ impl Endpoint {
     }
 }
 
-impl State {
+impl EndpointState {
     /// Replaces the addresses. Those that remain keep their order.
     fn update(&mut self, found: &[SocketAddr]) {
         self.failure = None;
@@ -269,7 +270,7 @@ impl DialError {
     }
 }
 
-impl core::fmt::Debug for Endpoint {
+impl core::fmt::Debug for PeerEndpoint {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         write!(f, "{}:{}", self.host, self.port)
     }

@@ -9,7 +9,7 @@ use tombolo_settings::TlsMode;
 
 use crate::host::Connection;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
-use crate::peers::endpoint::{DialError, Encryption, Endpoint};
+use crate::peers::endpoint::{DialError, Encryption, PeerEndpoint};
 
 /// Builds the hello of `own`, which has applied `vector`.
 pub(crate) fn hello(
@@ -32,7 +32,7 @@ pub(crate) fn hello(
 /// Dials `endpoint`, sends `hello`, and returns the connection with the peer's welcome. The connection and the
 /// handshake together may take `wait`. If TLS is optional and fails, plain text may take as long again.
 pub(crate) async fn dial(
-    endpoint: &Endpoint,
+    endpoint: &PeerEndpoint,
     hello: Hello,
     expected: RegionId,
     wait: Duration,
@@ -52,7 +52,7 @@ pub(crate) async fn dial(
 }
 
 async fn dial_with(
-    endpoint: &Endpoint,
+    endpoint: &PeerEndpoint,
     encryption: Encryption,
     hello: Hello,
     expected: RegionId,

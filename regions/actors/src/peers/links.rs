@@ -43,7 +43,7 @@ pub(crate) use self::replication_handle::{
 pub use self::status::{LinkState, LinkStatus};
 use crate::host::watch;
 use crate::peers::connection::ConnectionError;
-use crate::peers::endpoint::Endpoint;
+use crate::peers::endpoint::PeerEndpoint;
 use crate::peers::pubsub::PubSub;
 
 /// The limit of one peer's concurrent table and membership calls.
@@ -69,13 +69,13 @@ pub(crate) struct Links {
 pub(crate) struct Link {
     own: RegionId,
     pub(crate) peer: RegionId,
-    pub(crate) endpoint: Endpoint,
+    pub(crate) endpoint: PeerEndpoint,
     /// The change that added the peer, or `None` for a founding member.
     pub(crate) since: Option<Dot>,
     health: Mutex<LinkHealth>,
     progress: Mutex<LinkProgress>,
     fork: Mutex<ForkState>,
-    traffic: Mutex<Traffic>,
+    traffic: Mutex<LinkTraffic>,
     pub(crate) breakers: Arc<Breakers>,
     /// Signals when the link is paused here, resumed, or ended.
     mode: watch::Sender<LinkMode>,
@@ -102,7 +102,7 @@ pub(crate) struct ForkState {
 
 /// The counters of a link, over all its connections.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Traffic {
+pub(crate) struct LinkTraffic {
     pub(crate) in_flight_bytes: u64,
     pub(crate) bytes_sent: u64,
     pub(crate) bytes_received: u64,
@@ -145,8 +145,8 @@ impl Links {
         Self { lease, ..self }
     }
 
-    pub(crate) fn endpoint(&self, host: &str, port: u16) -> Endpoint {
-        let mut endpoint = Endpoint::new(host, port, self.tls.clone());
+    pub(crate) fn endpoint(&self, host: &str, port: u16) -> PeerEndpoint {
+        let mut endpoint = PeerEndpoint::new(host, port, self.tls.clone());
         endpoint.lease.clone_from(&self.lease);
         endpoint
     }
@@ -269,7 +269,7 @@ impl Link {
         lock(&self.fork)
     }
 
-    pub(crate) fn traffic(&self) -> MutexGuard<'_, Traffic> {
+    pub(crate) fn traffic(&self) -> MutexGuard<'_, LinkTraffic> {
         lock(&self.traffic)
     }
 

@@ -22,8 +22,8 @@ const PUBLICATIONS_IN_FLIGHT_BYTES_MAX: usize = 256 << 10;
 #[derive(Debug)]
 pub struct PubSub {
     own: RegionId,
-    connections: Queues,
-    subscribers: Queues,
+    connections: PublicationQueues,
+    subscribers: PublicationQueues,
     /// The count of dropped messages.
     pub metrics: PubSubMetrics,
 }
@@ -40,17 +40,17 @@ metrics! {
 
 /// The receiving end of a queue. Dropping it unsubscribes.
 #[derive(Debug)]
-pub struct Subscriber(mpsc::Receiver<Queued>);
+pub struct Subscriber(mpsc::Receiver<QueuedPublication>);
 
-type Queued = (RegionId, Publication, OwnedSemaphorePermit);
+type QueuedPublication = (RegionId, Publication, OwnedSemaphorePermit);
 
 #[derive(Debug, Default)]
-struct Queues(Mutex<Vec<Queue>>);
+struct PublicationQueues(Mutex<Vec<PublicationQueue>>);
 
 #[derive(Debug)]
-struct Queue {
+struct PublicationQueue {
     prefix: &'static [u8],
-    sender: mpsc::Sender<Queued>,
+    sender: mpsc::Sender<QueuedPublication>,
     bytes: Arc<Semaphore>,
 }
 
@@ -67,8 +67,8 @@ impl PubSub {
     pub(crate) fn new(own: RegionId) -> Self {
         Self {
             own,
-            connections: Queues::default(),
-            subscribers: Queues::default(),
+            connections: PublicationQueues::default(),
+            subscribers: PublicationQueues::default(),
             metrics: PubSubMetrics::default(),
         }
     }
@@ -102,12 +102,12 @@ impl Subscriber {
     }
 }
 
-impl Queues {
+impl PublicationQueues {
     fn add(&self, prefix: &'static [u8]) -> Subscriber {
         let (sender, receiver) = mpsc::channel(PUBLICATIONS_QUEUED_MAX);
         let mut queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         queues.retain(|queue| !queue.sender.is_closed());
-        queues.push(Queue {
+        queues.push(PublicationQueue {
             prefix,
             sender,
             bytes: Arc::new(Semaphore::new(PUBLICATIONS_BYTES_MAX)),
@@ -117,7 +117,7 @@ impl Queues {
 
     /// Returns the number of queues that were full.
     fn offer(&self, region: RegionId, message: &Publication) -> u64 {
-        let send = |queue: &Queue| {
+        let send = |queue: &PublicationQueue| {
             let bytes = u32::try_from(message.bytes()).ok()?;
             let permit = Arc::clone(&queue.bytes).try_acquire_many_owned(bytes).ok()?;
             queue.sender.try_send((region, message.clone(), permit)).ok()

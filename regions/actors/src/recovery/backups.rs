@@ -84,10 +84,10 @@ pub enum RecordedBy {
 
 /// The handle that starts and stops backups. Cloning shares it.
 #[derive(Clone, Debug)]
-pub(crate) struct Backups(Arc<Shared>);
+pub(crate) struct Backups(Arc<BackupState>);
 
 #[derive(Debug)]
-struct Shared {
+struct BackupState {
     cluster: String,
     author: ReplicaId,
     root: Option<PathBuf>,
@@ -111,7 +111,7 @@ impl Backups {
             tracing::warn!(%error, "cannot read the times of the last backups");
             LastBackups::default()
         });
-        Self(Arc::new(Shared {
+        Self(Arc::new(BackupState {
             cluster: cluster.to_owned(),
             author,
             root,
@@ -216,7 +216,7 @@ impl Backups {
     }
 }
 
-impl Shared {
+impl BackupState {
     fn write(
         &self,
         path: PathBuf,

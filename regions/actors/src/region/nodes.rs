@@ -33,7 +33,7 @@ pub struct Nodes {
     pub(super) tls: Tls,
     own: Mutex<NodeRecord>,
     own_changed: Notify,
-    known: watch::Sender<Known>,
+    known: watch::Sender<KnownNodes>,
 }
 
 metrics! {
@@ -52,7 +52,7 @@ metrics! {
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Known {
+struct KnownNodes {
     /// The id in the lease, or 0.
     holder: u64,
     nodes: Vec<Arc<NodeRecord>>,
@@ -120,7 +120,7 @@ impl Nodes {
     /// Waits until another node holds the lease and has started the region.
     pub async fn await_holder(&self) {
         let is_serving =
-            |it: &Known| it.outage.is_none() && it.holder().is_some_and(|it| it.serves_reads);
+            |it: &KnownNodes| it.outage.is_none() && it.holder().is_some_and(|it| it.serves_reads);
         // The sender lives as long as `self`.
         self.known.subscribe().wait_for(is_serving).await.ok();
     }
@@ -187,7 +187,7 @@ impl Nodes {
                 Ok((holder, nodes)) => {
                     let others = nodes.into_iter().filter(|it| it.relay_key != own);
                     let mut next =
-                        Known { holder, nodes: others.map(Arc::new).collect(), outage: None };
+                        KnownNodes { holder, nodes: others.map(Arc::new).collect(), outage: None };
                     if holder == known.holder && next.holder().is_none() {
                         // A holder whose announcements are late can still answer.
                         next.nodes.extend(known.holder().cloned());
@@ -195,9 +195,13 @@ impl Nodes {
                     next
                 }
                 Err(cause) if outage < OUTAGE_DURATIONS * self.settings.storage.lease => {
-                    Known { holder: known.holder, nodes: known.nodes.clone(), outage: Some(cause) }
+                    KnownNodes {
+                        holder: known.holder,
+                        nodes: known.nodes.clone(),
+                        outage: Some(cause),
+                    }
                 }
-                Err(cause) => Known { outage: Some(cause), ..Known::default() },
+                Err(cause) => KnownNodes { outage: Some(cause), ..KnownNodes::default() },
             };
             core::mem::replace(known, next) != *known
         });
@@ -208,7 +212,7 @@ impl Nodes {
     }
 }
 
-impl Known {
+impl KnownNodes {
     fn holder(&self) -> Option<&Arc<NodeRecord>> {
         self.nodes.iter().find(|node| node.id == self.holder)
     }

@@ -44,12 +44,12 @@ const TAKEOVER_MS: u64 = 5_000;
 
 #[derive(Debug, Default)]
 struct Pruner {
-    passes: BTreeMap<TableId, Pass>,
+    passes: BTreeMap<TableId, PruningPass>,
 }
 
 /// The latest pass over a table.
 #[derive(Debug)]
-struct Pass {
+struct PruningPass {
     began: Instant,
     /// The expired changes at its beginning. Until there are more, another pass would find nothing.
     expired: VersionVector,
@@ -61,7 +61,7 @@ struct Pass {
 }
 
 #[derive(Debug, Default)]
-struct Page {
+struct PruningPage {
     prunings: Vec<Pruning>,
     next: Option<ItemKey>,
 }
@@ -97,7 +97,7 @@ impl Pruner {
             let retention = own.unwrap_or(region.settings().items.conflict_retention);
             let is_due = self.passes.get(&table.id).is_none_or(|it| it.is_due(expired, retention));
             if is_due && !expired.is_empty() {
-                self.passes.insert(table.id, Pass::new(expired));
+                self.passes.insert(table.id, PruningPass::new(expired));
             }
             let Some(pass) = self.passes.get_mut(&table.id).filter(|pass| pass.is_running) else {
                 continue;
@@ -114,7 +114,7 @@ impl Pruner {
     }
 }
 
-impl Pass {
+impl PruningPass {
     fn new(expired: &VersionVector) -> Self {
         let expired = expired.clone();
         Self { began: Instant::now(), expired, has_skipped: false, is_running: true, next: None }
@@ -144,7 +144,7 @@ impl Pass {
                     tracing::warn!(error, table, "cannot read conflicts to prune; they are kept");
                 }
                 self.has_skipped = true;
-                Page::default()
+                PruningPage::default()
             }
         };
         if table.shape.strategy.home().is_none() && !region.reaches_all_members() {
@@ -168,14 +168,14 @@ fn plan_page(
     from: Option<&ItemKey>,
     expired: &VersionVector,
     now_ms: u64,
-) -> Result<Page, StorageError> {
+) -> Result<PruningPage, StorageError> {
     let mut prunings = Vec::new();
     let mut state_bytes = 0;
     let mut change_bytes = 0;
     for (nth, contested) in view.contested(Some(table), from)?.enumerate() {
         let contested = contested?;
         if nth == PAGE_ITEMS || state_bytes >= PAGE_STATE_BYTES {
-            return Ok(Page { prunings, next: Some(contested.item) });
+            return Ok(PruningPage { prunings, next: Some(contested.item) });
         }
         let Some(state) = &contested.state else { continue };
         state_bytes += state.footprint().bytes;
@@ -183,11 +183,11 @@ fn plan_page(
         let Some(pruning) = planned else { continue };
         change_bytes += pruning.bytes();
         if change_bytes > Pruning::BYTES_MAX && !prunings.is_empty() {
-            return Ok(Page { prunings, next: Some(contested.item) });
+            return Ok(PruningPage { prunings, next: Some(contested.item) });
         }
         prunings.push(pruning);
     }
-    Ok(Page { prunings, next: None })
+    Ok(PruningPage { prunings, next: None })
 }
 
 impl Region {
@@ -235,7 +235,7 @@ impl Region {
         table: &Arc<TableDefinition>,
         from: Option<ItemKey>,
         expired: &VersionVector,
-    ) -> Result<Page, StorageError> {
+    ) -> Result<PruningPage, StorageError> {
         let table = Arc::clone(table);
         let expired = expired.clone();
         let now_ms = self.expiry_ms();

@@ -21,14 +21,14 @@ pub(super) async fn await_table(region: &Weak<RegionParts>, covers: fn(DataType)
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Sweep {
+pub(super) struct TableSweep {
     /// True if another sweep begins after the running one.
     pub(super) is_due: bool,
     /// The tables that the sweep has yet to finish, each with its last visited key.
     tables: Vec<(TableId, Option<Key>)>,
 }
 
-impl Sweep {
+impl TableSweep {
     pub(super) fn is_running(&self) -> bool {
         !self.tables.is_empty()
     }

@@ -9,7 +9,7 @@ use tombolo_replication::ItemKey;
 use tombolo_replication::leader::ItemCommand;
 use tombolo_resolvers::TextEngine;
 
-use self::compactor::Compactor;
+use self::compactor::TextCompactor;
 use super::Region;
 use crate::error::{RequestError, SubmitError};
 use crate::folding::in_time;
@@ -22,7 +22,7 @@ impl Region {
     pub fn with_text(self, engine: Arc<dyn TextEngine>) -> Self {
         if self.0.texts.engine.set(engine).is_ok() {
             let region = Arc::downgrade(&self.0);
-            self.0.threads.background.run(move || Compactor::default().run(region));
+            self.0.threads.background.run(move || TextCompactor::default().run(region));
         }
         self
     }

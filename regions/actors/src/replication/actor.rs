@@ -17,13 +17,13 @@ use crate::host::clock::{monotonic_ms, random};
 use crate::peers::connection::ConnectionError;
 use crate::peers::links::{CatalogCall, PauseChanged, PeerConnected, Reconnect, SendCall};
 use crate::replication::outbound::OutboundConnection;
-use crate::status::health::{Health, Impairment};
+use crate::status::health::{Impairment, RegionHealth};
 use crate::status::membership_status::MembershipStatus;
 
 #[derive(Debug)]
 pub(crate) struct ReplicationActor {
     membership_status: Arc<MembershipStatus>,
-    health: Arc<Health>,
+    health: Arc<RegionHealth>,
     outbound: OutboundConnection,
     limits: Limits,
     journal: JournalReader,
@@ -45,7 +45,7 @@ const QUEUED_CALLS_MAX: usize = 64;
 impl ReplicationActor {
     pub(crate) fn new(
         membership_status: Arc<MembershipStatus>,
-        health: Arc<Health>,
+        health: Arc<RegionHealth>,
         outbound: OutboundConnection,
         limits: Limits,
         journal: JournalReader,

@@ -17,7 +17,7 @@ use crate::peers::forwarding::ForwardClient;
 use crate::peers::links::{Forwarder, Link, Links, ReplicationHandle};
 use crate::replication::actor::ReplicationActor;
 use crate::replication::outbound::OutboundConnection;
-use crate::status::health::Health;
+use crate::status::health::RegionHealth;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::observer::ObserverSlot;
@@ -29,7 +29,7 @@ pub(crate) struct LinkConnector {
     pub(crate) own: ReplicaId,
     pub(crate) settings: Replication,
     pub(crate) membership_status: Arc<MembershipStatus>,
-    pub(crate) health: Arc<Health>,
+    pub(crate) health: Arc<RegionHealth>,
     pub(crate) reader: JournalReader,
     pub(crate) links: Arc<Links>,
     pub(crate) membership: Arc<MembershipView>,

@@ -47,7 +47,7 @@ pub(crate) struct OpenRegion {
 
 /// An admitted member.
 #[derive(Debug)]
-struct Caller {
+struct CallingMember {
     link: Arc<Link>,
     hello: Hello,
     /// The negotiated protocol version.
@@ -55,7 +55,7 @@ struct Caller {
 }
 
 /// The reason why a connection ended: `Ok` after it was served, `Err` before.
-type Ended = Result<ConnectionError, ConnectionError>;
+type ConnectionEnd = Result<ConnectionError, ConnectionError>;
 
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicationListener {
@@ -99,7 +99,7 @@ impl PeerService for ReplicationListener {
 }
 
 impl ReplicationListener {
-    async fn dispatch(self, peer: AdmittedPeer) -> Ended {
+    async fn dispatch(self, peer: AdmittedPeer) -> ConnectionEnd {
         let AdmittedPeer { hello, protocol, mut reader, mut writer } = peer;
         if hello.purpose.dialer_sends_items() {
             reader.accept_parts(protocol);
@@ -107,7 +107,7 @@ impl ReplicationListener {
         // The link may have ended since the admission.
         let caller = || {
             let link = self.links.get(&hello.region).ok_or(ConnectionError::Closed)?;
-            Ok::<_, ConnectionError>(Caller { link, hello: hello.clone(), protocol })
+            Ok::<_, ConnectionError>(CallingMember { link, hello: hello.clone(), protocol })
         };
         match hello.purpose {
             Purpose::Identify => {
@@ -137,7 +137,7 @@ impl ReplicationListener {
     /// can arrive from its previous process.
     async fn identify(
         &self,
-        caller: &Caller,
+        caller: &CallingMember,
         writer: &mut FrameWriter,
     ) -> Result<(), ConnectionError> {
         let link = &caller.link;
@@ -182,12 +182,12 @@ impl ReplicationListener {
 
     async fn serve_replication(
         &self,
-        caller: Caller,
+        caller: CallingMember,
         reader: FrameReader,
         mut writer: FrameWriter,
-    ) -> Ended {
+    ) -> ConnectionEnd {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
-        let Caller { link, hello, protocol } = caller;
+        let CallingMember { link, hello, protocol } = caller;
         link.record_hello(hello.replica, &hello.vector);
         if protocol < Protocols::WITH_SEQUENCER {
             // Discard the sequencer that the peer reported under a newer protocol.
@@ -219,7 +219,7 @@ impl ReplicationListener {
     /// have forked.
     async fn welcome_if_ready(
         &self,
-        caller: &Caller,
+        caller: &CallingMember,
         writer: &mut FrameWriter,
     ) -> Result<OpenRegion, ConnectionError> {
         let open = self.open.borrow().clone();
@@ -238,8 +238,8 @@ impl ReplicationListener {
 
     /// Returns a reason to refuse a peer that knows a different history of this replica. Its data depends on
     /// dots that name other changes here.
-    fn fork_reason(&self, caller: &Caller, own: ReplicaId) -> Option<String> {
-        let Caller { link, hello, .. } = caller;
+    fn fork_reason(&self, caller: &CallingMember, own: ReplicaId) -> Option<String> {
+        let CallingMember { link, hello, .. } = caller;
         let ours = self.views.load().vector().get(&own);
         let theirs = hello.vector.get(&own);
         let is_forked = theirs > ours || link.fork().is_forked;
@@ -248,10 +248,10 @@ impl ReplicationListener {
 
     async fn serve_forwarding(
         &self,
-        caller: Caller,
+        caller: CallingMember,
         reader: FrameReader,
         mut writer: FrameWriter,
-    ) -> Ended {
+    ) -> ConnectionEnd {
         self.send_welcome(&caller, &mut writer).await?;
         let server = ForwardServer {
             link: caller.link,
@@ -268,10 +268,10 @@ impl ReplicationListener {
 
     async fn serve_verification(
         &self,
-        caller: Caller,
+        caller: CallingMember,
         reader: FrameReader,
         mut writer: FrameWriter,
-    ) -> Ended {
+    ) -> ConnectionEnd {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
         let server = verification::VerifyResponder {
             link: caller.link,
@@ -284,10 +284,10 @@ impl ReplicationListener {
 
     async fn serve_state_transfer(
         &self,
-        caller: Caller,
+        caller: CallingMember,
         reader: FrameReader,
         mut writer: FrameWriter,
-    ) -> Ended {
+    ) -> ConnectionEnd {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
         let ListenerLimits {
             batch_bytes, window_bytes_max, compression_level, silence_max, ..
@@ -299,7 +299,7 @@ impl ReplicationListener {
             window_bytes_max,
             compression_level,
         };
-        let Caller { link, protocol, .. } = caller;
+        let CallingMember { link, protocol, .. } = caller;
         let session =
             DonorSession { link, protocol, local_data: open.local_data, log, silence_max };
         Ok(session.run(reader, writer).await)
@@ -308,7 +308,7 @@ impl ReplicationListener {
     /// Welcomes a caller whether the region is open or not.
     async fn send_welcome(
         &self,
-        caller: &Caller,
+        caller: &CallingMember,
         writer: &mut FrameWriter,
     ) -> Result<(), ConnectionError> {
         let own = self.open.borrow().as_ref().map_or(self.previous_replica, |open| open.own);
@@ -319,7 +319,7 @@ impl ReplicationListener {
         Ok(())
     }
 
-    fn welcome(&self, own: ReplicaId, caller: &Caller) -> Welcome {
+    fn welcome(&self, own: ReplicaId, caller: &CallingMember) -> Welcome {
         let view = self.views.load();
         Welcome {
             replica: own,

@@ -20,31 +20,31 @@ const DEFICITS_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct EscrowStatus {
-    changed: Mutex<Changed>,
-    waiting: Mutex<BTreeMap<ItemKey, Queue>>,
+    changed: Mutex<ChangedCounters>,
+    waiting: Mutex<BTreeMap<ItemKey, CounterQueue>>,
     deficits: Mutex<BTreeMap<ItemKey, u64>>,
 }
 
 #[derive(Debug, Default)]
-struct Changed {
+struct ChangedCounters {
     items: BTreeSet<ItemKey>,
     has_overflowed: bool,
 }
 
 /// The calls that wait for one counter.
 #[derive(Debug)]
-struct Queue {
+struct CounterQueue {
     calls: usize,
     /// The sum of their decrements that can be covered.
     wanted: i128,
     /// Lets one call at a time ask the peers, for all of them.
     turn: Arc<Semaphore>,
-    latest: Option<Round>,
+    latest: Option<BorrowingRound>,
 }
 
 /// One request to each reachable peer.
 #[derive(Clone, Debug)]
-pub(crate) struct Round {
+pub(crate) struct BorrowingRound {
     pub(crate) began: Instant,
     /// The peers that have answered, and whose changes to the counter have arrived.
     pub(crate) answered: Vec<RegionId>,
@@ -52,7 +52,7 @@ pub(crate) struct Round {
 
 /// A call's place among those that wait for a counter. The balancer leaves the counter's share alone meanwhile.
 #[derive(Debug)]
-pub(crate) struct Waiting<'a> {
+pub(crate) struct CounterWaiter<'a> {
     status: &'a EscrowStatus,
     pub(crate) item: ItemKey,
     pub(crate) turn: Arc<Semaphore>,
@@ -86,20 +86,20 @@ impl EscrowStatus {
 
     /// Takes the marked counters. The flag is true if some are missing.
     pub(crate) fn take_changed(&self) -> (BTreeSet<ItemKey>, bool) {
-        let Changed { items, has_overflowed } = core::mem::take(&mut *lock(&self.changed));
+        let ChangedCounters { items, has_overflowed } = core::mem::take(&mut *lock(&self.changed));
         (items, has_overflowed)
     }
 
-    pub(crate) fn wait_for(&self, item: ItemKey) -> Waiting<'_> {
+    pub(crate) fn wait_for(&self, item: ItemKey) -> CounterWaiter<'_> {
         let mut waiting = lock(&self.waiting);
-        let queue = waiting.entry(item.clone()).or_insert_with(|| Queue {
+        let queue = waiting.entry(item.clone()).or_insert_with(|| CounterQueue {
             calls: 0,
             wanted: 0,
             turn: Arc::new(Semaphore::new(1)),
             latest: None,
         });
         queue.calls += 1;
-        Waiting { status: self, item, turn: Arc::clone(&queue.turn), wanted: 0 }
+        CounterWaiter { status: self, item, turn: Arc::clone(&queue.turn), wanted: 0 }
     }
 
     /// Returns the amount that calls want of `item`, if any waits for it.
@@ -123,8 +123,8 @@ impl EscrowStatus {
     }
 }
 
-impl Waiting<'_> {
-    fn with_queue<T>(&self, apply: impl FnOnce(&mut Queue) -> T) -> Option<T> {
+impl CounterWaiter<'_> {
+    fn with_queue<T>(&self, apply: impl FnOnce(&mut CounterQueue) -> T) -> Option<T> {
         lock(&self.status.waiting).get_mut(&self.item).map(apply)
     }
 
@@ -135,16 +135,16 @@ impl Waiting<'_> {
     }
 
     /// Returns the latest round for the counter, if it began after `time`.
-    pub(crate) fn round_after(&self, time: Instant) -> Option<Round> {
+    pub(crate) fn round_after(&self, time: Instant) -> Option<BorrowingRound> {
         self.with_queue(|queue| queue.latest.clone())?.filter(|round| round.began > time)
     }
 
-    pub(crate) fn record(&self, round: Round) {
+    pub(crate) fn record(&self, round: BorrowingRound) {
         self.with_queue(|queue| queue.latest = Some(round));
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for CounterWaiter<'_> {
     fn drop(&mut self) {
         let mut waiting = lock(&self.status.waiting);
         let Some(queue) = waiting.get_mut(&self.item) else { return };

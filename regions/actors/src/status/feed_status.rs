@@ -31,11 +31,11 @@ pub struct FeedExtent {
 #[derive(Debug)]
 pub(crate) struct FeedStatus {
     segment_bytes: u64,
-    state: Mutex<State>,
+    state: Mutex<FeedState>,
 }
 
 #[derive(Debug)]
-struct State {
+struct FeedState {
     allowance: FeedAllowance,
     /// The last time at which each segment was seen open, in monotonic ms.
     open_at_ms: BTreeMap<u64, u64>,
@@ -48,7 +48,7 @@ struct State {
 impl FeedStatus {
     pub(crate) fn new(Settings { changes, journal, .. }: &Settings) -> Self {
         let bytes_max = changes.bytes_max.unwrap_or(u64::MAX);
-        let state = State {
+        let state = FeedState {
             allowance: FeedAllowance::new(
                 ms(changes.retention),
                 bytes_max,
@@ -123,7 +123,7 @@ impl FeedStatus {
     }
 
     /// Ignores lock poisoning: every field is valid by itself.
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, FeedState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

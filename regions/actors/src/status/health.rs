@@ -54,7 +54,7 @@ impl Impairment {
 const IDLE: u64 = u64::MAX;
 
 #[derive(Debug)]
-pub(crate) struct Health {
+pub(crate) struct RegionHealth {
     disk_space: Arc<DiskSpace>,
     /// The lease, if the storage is a database.
     pub(crate) lease: Option<Arc<Lease>>,
@@ -65,7 +65,7 @@ pub(crate) struct Health {
     has_given_up_lead: AtomicBool,
 }
 
-impl Health {
+impl RegionHealth {
     pub(crate) fn new(
         disk_space: &Arc<DiskSpace>,
         lease: Option<Arc<Lease>>,

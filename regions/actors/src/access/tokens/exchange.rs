@@ -13,7 +13,7 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::{TokenReply, TokenRequest};
 use tombolo_replication::access::{PeerTokens, Token, TokenPull};
 
-use super::{Known, Progress, Tokens};
+use super::{ExchangeProgress, KnownTokens, Tokens};
 use crate::host::clock::{random, wall_ms};
 use crate::host::supervisor::spawn;
 use crate::peers::forwarding::{
@@ -51,7 +51,7 @@ impl Tokens {
     /// Waits until every peer has been asked once. A region that was down then knows the revocations that it
     /// has missed before it serves, unless it is cut off.
     pub(crate) async fn await_first_pulls(&self, wait: Duration) {
-        let is_over = |it: &Progress| {
+        let is_over = |it: &ExchangeProgress| {
             !it.is_active || self.links.all().iter().all(|link| it.peers.contains_key(&link.peer))
         };
         timeout(wait, self.progress.subscribe().wait_for(is_over)).await.ok();
@@ -110,7 +110,7 @@ impl Tokens {
         let results: Vec<_> =
             links.iter().map(|it| result(it).unwrap_or(PeerTokens::Missing)).collect();
         if self.is_outdated() && PeerTokens::suffice(&results) {
-            self.update(|known| Some(Known { is_outdated: false, ..known.clone() }));
+            self.update(|known| Some(KnownTokens { is_outdated: false, ..known.clone() }));
             tracing::info!("caught up with the cluster's tokens");
         }
     }

@@ -8,7 +8,7 @@ use tombolo_storage::audit::AuditKind;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, token_file, with_causes};
 
-use super::{Known, Tokens};
+use super::{KnownTokens, Tokens};
 use crate::access::audit::{Audit, AuditEvent};
 use crate::error::SubmitError;
 use crate::host;
@@ -72,7 +72,7 @@ impl Tokens {
             for token in tokens.into_iter().filter(|token| self.get(token.id).is_none()) {
                 self.update(|known| {
                     let local = known.local.iter().copied().chain([token.id]).collect();
-                    Some(Known { local, ..known.clone() })
+                    Some(KnownTokens { local, ..known.clone() })
                 });
                 let name = token.issued.as_ref().map_or("", |issued| &issued.principal.name);
                 let event = AuditEvent {

@@ -12,7 +12,7 @@ use tombolo_replication::request::{EntryResult, Failure, ItemWrite, RequestOutco
 use tombolo_replication::{TableDefinition, TableId};
 
 use super::{PartRoute, in_order};
-use crate::client::call::{Call, Routing};
+use crate::client::call::{ClientCall, Routing};
 use crate::client::find_table;
 use crate::client::home::{HomeTable, HomeTables, MOVING, survives_failover};
 use crate::client::pipeline::{Confirmation, WriteMessage, WriteRoute};
@@ -36,7 +36,7 @@ pub(in crate::client) struct TableEntries {
     unconfirmed: BTreeMap<usize, Failure>,
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Writes entries whose tables shared a route when the batch was split.
     pub(in crate::client) async fn write_entries(
         &mut self,
@@ -127,7 +127,7 @@ impl WriteMessage for PartMessage {
 
     async fn submit(
         &mut self,
-        call: &mut Call<'_>,
+        call: &mut ClientCall<'_>,
         home_tables: &[HomeTable],
     ) -> Result<Self::Answer, RequestError> {
         let mut commands = Vec::with_capacity(self.tables.len());
@@ -139,7 +139,7 @@ impl WriteMessage for PartMessage {
 
     async fn confirm(
         &mut self,
-        call: &Call<'_>,
+        call: &ClientCall<'_>,
         route: WriteRoute<'_>,
         answer: &Self::Answer,
     ) -> Result<Confirmation, RequestError> {
@@ -197,15 +197,15 @@ impl TableEntries {
     /// Adds `sub_batches` to the session, and returns the result of each entry.
     pub(in crate::client) fn results(
         &self,
-        call: &mut Call<'_>,
+        call: &mut ClientCall<'_>,
         sub_batches: Vec<AnsweredSubBatch>,
     ) -> Vec<EntryResult> {
         let mut results = Vec::with_capacity(self.indices.len());
         for (place, sub_batch) in sub_batches.into_iter().enumerate() {
             let items = match sub_batch {
                 AnsweredSubBatch::Written(write) => {
-                    call.client.session.record_write(write.dot);
-                    call.client.times = write.times.or(call.client.times);
+                    call.context.session.record_write(write.dot);
+                    call.context.times = write.times.or(call.context.times);
                     write.items
                 }
                 AnsweredSubBatch::Unwritten(items) => items,
@@ -214,7 +214,7 @@ impl TableEntries {
                     continue;
                 }
             };
-            items.record_in(&mut call.client.session);
+            items.record_in(&mut call.context.session);
             let refusals = items.refusals().into_iter();
             let response = match self.unconfirmed.get(&place) {
                 Some(failure) => Err(failure.clone()),
@@ -238,7 +238,7 @@ impl TableEntries {
     /// Returns the failure of an entry whose whole sub-batch has failed. The leader may have given it a `refusal` before.
     fn failure(
         &self,
-        call: &Call<'_>,
+        call: &ClientCall<'_>,
         refusal: Option<Failure>,
         of_sub_batch: &Failure,
     ) -> Failure {

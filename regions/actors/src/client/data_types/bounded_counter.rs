@@ -17,11 +17,11 @@ use tombolo_storage::View;
 use super::has_type;
 use crate::client::Client;
 use crate::client::batch::PlacedWrite;
-use crate::client::call::Call;
+use crate::client::call::ClientCall;
 use crate::error::{RequestError, SubmitError};
 use crate::host::reads::fetch_items;
 use crate::region::Region;
-use crate::status::escrow_status::Waiting;
+use crate::status::escrow_status::CounterWaiter;
 
 const ONLY_CREATION: &str = "a PUT can only create a bounded counter; change it with PATCH";
 
@@ -39,14 +39,14 @@ struct Adjustment<'a> {
     index: usize,
     /// The amount that it subtracts, or 0 if it adds.
     amount: i128,
-    waiting: Waiting<'a>,
+    waiting: CounterWaiter<'a>,
 }
 
 /// The steps around a global claim, which may create a bounded counter.
 pub(in crate::client) struct ClaimSteps<'a> {
     item: &'a ItemKey,
     /// While a call waits for a counter, the balancer leaves its activation to that call.
-    _waiting: Waiting<'a>,
+    _waiting: CounterWaiter<'a>,
 }
 
 /// Returns true if `command` creates a bounded counter.
@@ -74,7 +74,7 @@ impl<'a> ClaimSteps<'a> {
     /// shares. The claim stands even if that fails.
     pub(in crate::client) async fn finish(
         &self,
-        call: &mut Call<'_>,
+        call: &mut ClientCall<'_>,
         state: &ItemState,
         leadership: Leadership,
         deadline: Instant,
@@ -87,7 +87,7 @@ impl<'a> ClaimSteps<'a> {
                 return;
             }
         };
-        call.client.session.record_write(activation);
+        call.context.session.record_write(activation);
         let is_everywhere = |_: &View| {
             let peers = call.region.holders_of_shares();
             let mut links =
@@ -99,7 +99,7 @@ impl<'a> ClaimSteps<'a> {
     }
 }
 
-impl<'a> Call<'a> {
+impl<'a> ClientCall<'a> {
     /// Turns the creation of a bounded counter into a claim.
     pub(super) async fn claim_counter(
         &mut self,
@@ -114,7 +114,7 @@ impl<'a> Call<'a> {
             if let Some(state) = self.region.view().get(item)?
                 && state.stock().is_none()
             {
-                self.client.session.record_read(state.context());
+                self.context.session.record_read(state.context());
             }
         }
         self.guarantees.is_global = true;
@@ -169,7 +169,7 @@ impl<'a> Call<'a> {
 
     /// Leaves the counter's amounts out of `error`, unless the principal may read them.
     fn hide_amounts(&self, mut error: RequestError) -> RequestError {
-        if self.client.grant().scopes.allows(Scope::Read) {
+        if self.context.grant().scopes.allows(Scope::Read) {
             return error;
         }
         match &mut error {

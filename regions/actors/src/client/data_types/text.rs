@@ -16,7 +16,7 @@ use tombolo_replication::request::{ItemValue, Returns, WrittenItem};
 
 use self::editor::TextEditor;
 use super::has_type;
-use crate::client::call::Call;
+use crate::client::call::ClientCall;
 use crate::client::folds::FOLDED_BYTES_MAX;
 use crate::error::{RequestError, SubmitError};
 use crate::leader::{AnsweredItems, WriteAnswer};
@@ -42,7 +42,7 @@ pub(super) fn is_edit(operation: &Operation) -> bool {
     )
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Submits a command that edits texts.
     pub(super) async fn submit_texts(
         &mut self,

@@ -10,7 +10,7 @@ use tombolo_replication::{ItemKey, Strategy, TableDefinition};
 use tombolo_storage::View;
 
 use super::WriteRoute;
-use crate::client::call::Call;
+use crate::client::call::ClientCall;
 use crate::client::home::{HomeTables, survives_failover};
 use crate::error::{RequestError, Shortfall};
 use crate::leader::WriteAnswer;
@@ -26,7 +26,7 @@ pub(in crate::client) enum Confirmation {
     ReignEnded,
 }
 
-impl Call<'_> {
+impl ClientCall<'_> {
     /// Waits until enough regions hold a write. Returns them, unless this region alone is enough.
     pub(in crate::client) async fn confirm_write(
         &self,

@@ -13,16 +13,16 @@ use tombolo_replication::Gate;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
 
-use super::{AgreementHandle, INPUTS_MAX, Input, LocalMember};
+use super::{AgreementHandle, AgreementInput, INPUTS_MAX, LocalMember};
 use crate::host;
 use crate::host::watch;
 
 /// The task that owns the agreement's state machine.
 #[derive(Debug)]
-pub(crate) struct Driver {
+pub(crate) struct AgreementDriver {
     pub(super) node: Node,
     pub(super) agreement: Arc<AgreementHandle>,
-    pub(super) inputs: mpsc::Receiver<Input>,
+    pub(super) inputs: mpsc::Receiver<AgreementInput>,
     pub(super) publish: watch::Sender<Arc<Status>>,
     pub(super) disk: Arc<dyn Disk>,
     pub(super) tick: Duration,
@@ -38,7 +38,7 @@ enum DriverError {
     Thread(#[from] tokio::task::JoinError),
 }
 
-impl Driver {
+impl AgreementDriver {
     /// Runs until an error, which stops the region. `member` is `None` on a witness.
     pub(crate) async fn run(mut self, member: Option<LocalMember>) {
         let Err(error) = self.drive(member).await;
@@ -86,18 +86,18 @@ impl Driver {
         }
     }
 
-    fn is_repetition(&self, input: &Input) -> bool {
-        matches!(input, Input::Packet(_, packet) if self.node.is_repetition(packet))
+    fn is_repetition(&self, input: &AgreementInput) -> bool {
+        matches!(input, AgreementInput::Packet(_, packet) if self.node.is_repetition(packet))
     }
 
-    fn handle_input(&mut self, input: Input) -> Result<(), AgreementError> {
+    fn handle_input(&mut self, input: AgreementInput) -> Result<(), AgreementError> {
         match input {
-            Input::Packet(via, packet) => self.node.receive(via, *packet)?,
-            Input::Propose(proposal) => self.node.propose(*proposal)?,
-            Input::TakeLead => self.node.take_lead()?,
-            Input::DeclareLost(region) => self.node.declare_lost(region),
-            Input::WithdrawLoss(region) => self.node.withdraw_loss(region),
-            Input::Connections => {}
+            AgreementInput::Packet(via, packet) => self.node.receive(via, *packet)?,
+            AgreementInput::Propose(proposal) => self.node.propose(*proposal)?,
+            AgreementInput::TakeLead => self.node.take_lead()?,
+            AgreementInput::DeclareLost(region) => self.node.declare_lost(region),
+            AgreementInput::WithdrawLoss(region) => self.node.withdraw_loss(region),
+            AgreementInput::Connections => {}
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ use tombolo_storage::View;
 
 use super::AgreementHandle;
 use crate::leader::intake::{IntakeActor, deliver_to_intake};
-use crate::status::health::{Health, Impairment};
+use crate::status::health::{Impairment, RegionHealth};
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::transfer_status::TransferStatus;
@@ -31,7 +31,7 @@ pub(crate) struct LocalMember {
     pub(crate) membership_status: Arc<MembershipStatus>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) transfer: Arc<TransferStatus>,
-    pub(crate) health: Arc<Health>,
+    pub(crate) health: Arc<RegionHealth>,
     /// The last catalog, with the changes that it names and its digest.
     pub(crate) summary: Option<(Arc<Catalog>, VersionVector, u64)>,
 }

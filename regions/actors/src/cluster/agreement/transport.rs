@@ -16,11 +16,11 @@ use tombolo_protocol::{Frame, HandshakeRefusal, Protocols, Purpose, Welcome};
 use tombolo_replication::{Gate, StreamPosition};
 use tombolo_settings::Settings;
 
-use super::Input;
+use super::AgreementInput;
 use crate::host::supervisor::spawn;
 use crate::host::watch;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
-use crate::peers::endpoint::Endpoint;
+use crate::peers::endpoint::PeerEndpoint;
 use crate::peers::handshake::{dial, hello};
 use crate::peers::links::Links;
 
@@ -32,16 +32,16 @@ pub(crate) struct Transport {
     cluster: String,
     own: ReplicaId,
     pub(super) links: Arc<Links>,
-    witnesses: BTreeMap<RegionId, Endpoint>,
+    witnesses: BTreeMap<RegionId, PeerEndpoint>,
     silence_max: Duration,
     dial_timeout: Duration,
     status: watch::Receiver<Arc<Status>>,
-    inputs: mpsc::Sender<Input>,
-    connections: Mutex<Connections>,
+    inputs: mpsc::Sender<AgreementInput>,
+    connections: Mutex<AgreementConnections>,
 }
 
 #[derive(Debug, Default)]
-struct Connections {
+struct AgreementConnections {
     /// Keyed by peer and dialler.
     outboxes: BTreeMap<(RegionId, RegionId), mpsc::Sender<Box<Packet>>>,
     dialled: BTreeSet<RegionId>,
@@ -56,7 +56,7 @@ impl Transport {
         own: ReplicaId,
         links: &Arc<Links>,
         status: watch::Receiver<Arc<Status>>,
-        inputs: mpsc::Sender<Input>,
+        inputs: mpsc::Sender<AgreementInput>,
     ) -> Self {
         let witnesses = settings.cluster.witnesses.iter().map(|witness| {
             let host = witness.replication.host();
@@ -76,7 +76,7 @@ impl Transport {
         }
     }
 
-    fn connections(&self) -> MutexGuard<'_, Connections> {
+    fn connections(&self) -> MutexGuard<'_, AgreementConnections> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -142,7 +142,7 @@ impl Transport {
         }
     }
 
-    async fn dial(self: Arc<Self>, peer: RegionId, endpoint: Endpoint) {
+    async fn dial(self: Arc<Self>, peer: RegionId, endpoint: PeerEndpoint) {
         let pause = sleep(self.silence_max / 2);
         let (Ok(reason) | Err(reason)) = self.connect(peer, &endpoint).await;
         tracing::debug!(%peer, %reason, "Raft connection closed");
@@ -154,7 +154,7 @@ impl Transport {
     async fn connect(
         self: &Arc<Self>,
         peer: RegionId,
-        endpoint: &Endpoint,
+        endpoint: &PeerEndpoint,
     ) -> Result<ConnectionError, ConnectionError> {
         let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
         let (reader, mut writer, welcome) = dial(endpoint, hello, peer, self.dial_timeout).await?;
@@ -216,7 +216,7 @@ impl Transport {
             ended = self.read(peer, reader) => ended,
         };
         self.connections().outboxes.retain(|_, outbox| !outbox.is_closed());
-        let sent = self.send_to_driver(Input::Connections).await;
+        let sent = self.send_to_driver(AgreementInput::Connections).await;
         sent.and(ended).err().unwrap_or(ConnectionError::Replaced)
     }
 
@@ -234,18 +234,18 @@ impl Transport {
     }
 
     async fn read(&self, peer: RegionId, mut reader: FrameReader) -> Result<(), ConnectionError> {
-        self.send_to_driver(Input::Connections).await?;
+        self.send_to_driver(AgreementInput::Connections).await?;
         loop {
             let Frame::Agreement(packet) = reader.read(PACKET_BYTES_MAX, self.silence_max).await?
             else {
                 return Err(ConnectionError::Unexpected { what: "expected a Raft message" });
             };
             self.check(peer)?;
-            self.send_to_driver(Input::Packet(peer, packet)).await?;
+            self.send_to_driver(AgreementInput::Packet(peer, packet)).await?;
         }
     }
 
-    async fn send_to_driver(&self, input: Input) -> Result<(), ConnectionError> {
+    async fn send_to_driver(&self, input: AgreementInput) -> Result<(), ConnectionError> {
         self.inputs.send(input).await.map_err(|_| ConnectionError::Stopped)
     }
 }

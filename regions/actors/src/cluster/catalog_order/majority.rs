@@ -9,7 +9,7 @@ use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::Gate;
 
 use super::CatalogOrder;
-use crate::cluster::agreement::Input;
+use crate::cluster::agreement::AgreementInput;
 use crate::error::{MemberError, SubmitError};
 
 /// No majority of the voters has answered in time.
@@ -77,11 +77,11 @@ impl CatalogOrder {
             return Err(MemberError::StillConnected { regions: alive });
         }
         for region in &silent {
-            self.agreement.send(Input::DeclareLost(*region)).await?;
+            self.agreement.send(AgreementInput::DeclareLost(*region)).await?;
         }
         let confirmed = timeout(self.wait, works()).await;
         for region in &silent {
-            self.agreement.send(Input::WithdrawLoss(*region)).await?;
+            self.agreement.send(AgreementInput::WithdrawLoss(*region)).await?;
         }
         confirmed.map_err(|_| MemberError::NotPromoted)??;
         Ok(silent)

@@ -15,10 +15,10 @@ use tombolo_replication::Prerequisite;
 use tombolo_replication::leader::{CatalogCommand, CatalogDraft};
 
 use super::{CatalogOrder, OrderError};
-use crate::cluster::agreement::Input;
+use crate::cluster::agreement::AgreementInput;
 use crate::error::SubmitError;
 use crate::host::clock::random;
-use crate::leader::{CheckWritable, DraftChange, Drafted};
+use crate::leader::{CheckWritable, DraftChange, DraftedChange};
 
 const RESEND_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -31,7 +31,7 @@ pub(crate) enum Agreed {
 }
 
 /// One call, over all its attempts.
-struct Call {
+struct ProposalAttempts {
     id: u64,
     command: CatalogCommand,
     /// The state on which it was first proposed.
@@ -45,7 +45,7 @@ impl CatalogOrder {
             self.await_first_record().await;
         }
         let id = random().map_err(|error| OrderError::Refused(unreadable(&error)))?;
-        let mut call = Call { id, command, proposed_on: None };
+        let mut call = ProposalAttempts { id, command, proposed_on: None };
         match timeout(self.wait, self.attempts(&mut call)).await {
             Ok(Ok(Some(agreed))) => return Ok(agreed),
             // A refusal is confirmed. After any other error a proposal may still be agreed.
@@ -71,12 +71,13 @@ impl CatalogOrder {
 
     /// Drafts and proposes until the call is decided. Returns `None` if a proposal's outcome can no longer be
     /// determined.
-    async fn attempts(&self, call: &mut Call) -> Result<Option<Agreed>, SubmitError> {
+    async fn attempts(&self, call: &mut ProposalAttempts) -> Result<Option<Agreed>, SubmitError> {
         self.check_writable().await?;
         let mut guard = None;
         loop {
             let (stream, state) = self.until(|it| it.stream.zip(it.snapshot.clone())).await?;
-            let Drafted { draft, basis, hash_before } = self.draft(call, stream, &state).await?;
+            let DraftedChange { draft, basis, hash_before } =
+                self.draft(call, stream, &state).await?;
             // The draft may rest on this call's own change, which the log can bring before Raft does.
             let may_be_done = call.proposed_on.is_some() && !state.frontier.descends(&basis);
             let mut is_current = true;
@@ -112,10 +113,10 @@ impl CatalogOrder {
 
     async fn draft(
         &self,
-        call: &Call,
+        call: &ProposalAttempts,
         stream: ReplicaId,
         state: &RaftSnapshot,
-    ) -> Result<Drafted, SubmitError> {
+    ) -> Result<DraftedChange, SubmitError> {
         self.until_applied(&state.frontier).await?;
         let command = call.command.clone();
         let frontier = state.frontier.clone();
@@ -126,7 +127,11 @@ impl CatalogOrder {
     }
 
     /// Sends a proposal, and waits a while for the next agreed change or another leader.
-    async fn propose(&self, call: &mut Call, proposal: Proposal) -> Result<(), SubmitError> {
+    async fn propose(
+        &self,
+        call: &mut ProposalAttempts,
+        proposal: Proposal,
+    ) -> Result<(), SubmitError> {
         let stream = Some(proposal.dot.replica);
         let basis = proposal.basis.clone();
         let is_open = |status: &Status| {
@@ -138,13 +143,13 @@ impl CatalogOrder {
             return Ok(());
         }
         call.proposed_on = call.proposed_on.take().or_else(|| status.snapshot.clone());
-        self.agreement.send(Input::Propose(Box::new(proposal))).await?;
+        self.agreement.send(AgreementInput::Propose(Box::new(proposal))).await?;
         let closed = self.until(|status| (!is_open(status)).then_some(()));
         timeout(RESEND_INTERVAL, closed).await.unwrap_or(Ok(()))
     }
 }
 
-impl Call {
+impl ProposalAttempts {
     fn done(&self, status: &Status) -> Option<Agreed> {
         let mut recent = status.snapshot.as_ref()?.recent.iter();
         recent.find(|agreed| agreed.call == self.id).map(|agreed| Agreed::Done(agreed.dot))

@@ -7,7 +7,7 @@ use tombolo_causality::RegionId;
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::{Cut, Holder, ReignEnd, Strategy, TableDefinition, Takeover};
 
-use super::obstacles::Transition;
+use super::obstacles::TableTransition;
 use super::stranded::{StrandedWrite, search};
 use super::{Homes, MovePreview, ROUND};
 use crate::cluster::catalog_order::ConfirmationScope;
@@ -82,7 +82,7 @@ impl Homes {
             quorum @ Strategy::Quorum(_) => quorum == before.shape.strategy,
         };
         if !is_harmless && self.tables.recall(command.request).await?.is_none() {
-            self.check(&[Transition { before, after, needs_former: false }]).await?;
+            self.check(&[TableTransition { before, after, needs_former: false }]).await?;
         }
         Ok(())
     }

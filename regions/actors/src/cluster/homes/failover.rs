@@ -11,8 +11,8 @@ use tombolo_protocol::ProbeReply;
 use tombolo_replication::leader::ReignStep;
 use tombolo_replication::{LeaderFollower, Reconfiguration, Takeover, majority, successor};
 
-use super::{Homes, ROUND, Watched};
-use crate::cluster::agreement::Input;
+use super::{Homes, ROUND, WatchedTable};
+use crate::cluster::agreement::AgreementInput;
 use crate::host::clock::monotonic_ms;
 
 /// With fewer voters no majority is left when the home fails.
@@ -31,13 +31,14 @@ impl Homes {
     }
 
     /// Returns the failovers that are due among the tables of `home`.
-    pub(super) async fn follow(&self, home: RegionId, tables: &[Watched]) -> Vec<ReignStep> {
+    pub(super) async fn follow(&self, home: RegionId, tables: &[WatchedTable]) -> Vec<ReignStep> {
         let replicas = &self.replicas;
         let own = replicas.own.region;
         let members = replicas.membership.members();
         let unfit_ms = replicas.unfit_ms(home);
         let now_ms = monotonic_ms();
-        let has_lasted = |it: &Watched, after_ms| unfit_ms.min(now_ms - it.since_ms) >= after_ms;
+        let has_lasted =
+            |it: &WatchedTable, after_ms| unfit_ms.min(now_ms - it.since_ms) >= after_ms;
         if !replicas.is_fit(own) {
             return Vec::new();
         }
@@ -100,7 +101,7 @@ impl Homes {
                     leader = %leadership.leader,
                     "the Raft leader is unavailable; starting an election"
                 );
-                if catalog_order.agreement.send(Input::TakeLead).await.is_err() {
+                if catalog_order.agreement.send(AgreementInput::TakeLead).await.is_err() {
                     return;
                 }
                 sleep(ROUND).await;

@@ -9,7 +9,7 @@ use tombolo_replication::leader::{ReignStep, WriteRefusal};
 use tombolo_replication::{Reconfiguration, TableDefinition, Takeover};
 
 use super::calls::NO_HOME;
-use super::obstacles::Transition;
+use super::obstacles::TableTransition;
 use super::{HomeReport, Homes, ROUND};
 use crate::cluster::catalog_order::ConfirmationScope;
 use crate::error::{Obstacle, RequestError, SubmitError, TableError};
@@ -29,14 +29,18 @@ pub struct MovePreview {
 
 /// Returns the change that a move makes, or `None` if it is done or under way. A forced move to the serving
 /// home begins an epoch without the absent followers.
-fn transition(table: &TableDefinition, to: RegionId, kind: Takeover) -> Option<Transition<'_>> {
+fn transition(
+    table: &TableDefinition,
+    to: RegionId,
+    kind: Takeover,
+) -> Option<TableTransition<'_>> {
     let is_begun = table.shape.strategy.home() == Some(to)
         && table
             .reign
             .takeover
             .map_or(kind != Takeover::Forced, |begun| begun == kind || kind == Takeover::Planned);
     let after = table.reconfigured(Reconfiguration::Home(to, kind)).ok().filter(|_| !is_begun)?;
-    Some(Transition { before: table, after, needs_former: kind == Takeover::Planned })
+    Some(TableTransition { before: table, after, needs_former: kind == Takeover::Planned })
 }
 
 impl Homes {
@@ -121,7 +125,7 @@ impl Homes {
             tables.iter().filter_map(|table| transition(table, to, takeover)).collect();
         self.check(&transitions).await?;
         let change = Reconfiguration::Home(to, takeover);
-        let step = |it: &Transition<'_>| ReignStep {
+        let step = |it: &TableTransition<'_>| ReignStep {
             table: it.before.id,
             version: None,
             change: change.clone(),

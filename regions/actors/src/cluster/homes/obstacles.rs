@@ -12,7 +12,7 @@ use super::{Homes, ROUND, TICK};
 use crate::error::Obstacle;
 
 /// A table before and after a change.
-pub(super) struct Transition<'a> {
+pub(super) struct TableTransition<'a> {
     pub(super) before: &'a TableDefinition,
     pub(super) after: TableDefinition,
     /// True if the operator has asked for the former home to take part.
@@ -21,7 +21,7 @@ pub(super) struct Transition<'a> {
 
 impl Homes {
     /// Checks changes that all lead to the same home, or to none.
-    pub(super) async fn check(&self, transitions: &[Transition<'_>]) -> Result<(), Obstacle> {
+    pub(super) async fn check(&self, transitions: &[TableTransition<'_>]) -> Result<(), Obstacle> {
         let Some(first) = transitions.first() else { return Ok(()) };
         // A link that has just come back needs a moment.
         let deadline = Instant::now() + ROUND;
@@ -54,10 +54,10 @@ impl Homes {
 
     pub(super) fn obstacle(
         &self,
-        change: &Transition<'_>,
+        change: &TableTransition<'_>,
         present: &[RegionId],
     ) -> Option<Obstacle> {
-        let Transition { before, after, needs_former } = change;
+        let TableTransition { before, after, needs_former } = change;
         let replicas = &self.replicas;
         let lacks = |needed| {
             let shortfall = || replicas.shortfall(needed, present.to_vec());

@@ -12,17 +12,17 @@ use tombolo_causality::RegionId;
 use tombolo_replication::Reconfiguration;
 use tombolo_replication::leader::ReignStep;
 
-use super::{Homes, ROUND, Watched};
+use super::{Homes, ROUND, WatchedTable};
 use crate::host::clock::monotonic_ms;
 
 impl Homes {
     /// Returns the next step of each table that needs one.
-    pub(super) async fn serve(&self, tables: &[Watched]) -> Vec<ReignStep> {
+    pub(super) async fn serve(&self, tables: &[WatchedTable]) -> Vec<ReignStep> {
         let deposals = self.depose(tables).await;
         if deposals.is_empty() { self.restore(tables).await } else { deposals }
     }
 
-    async fn depose(&self, tables: &[Watched]) -> Vec<ReignStep> {
+    async fn depose(&self, tables: &[WatchedTable]) -> Vec<ReignStep> {
         let replicas = &self.replicas;
         let members = self.replicas.membership.members();
         // The follower that restores the majority must get time to connect, or its own vote would depose it.
@@ -32,7 +32,7 @@ impl Homes {
         }
         let agreeable_ms = now_ms - self.isolated_ms.load(Ordering::Relaxed);
         let deposals = |lost_ms: &BTreeMap<RegionId, u64>| -> Vec<ReignStep> {
-            let deposal = |watched: &Watched| {
+            let deposal = |watched: &WatchedTable| {
                 let after_ms =
                     self.failover_after_ms(watched.settings).filter(|ms| agreeable_ms >= *ms)?;
                 let lost = lost_ms.iter().filter(|(_, lost_ms)| **lost_ms >= after_ms);
@@ -67,7 +67,7 @@ impl Homes {
         (follower, lost_ms)
     }
 
-    async fn restore(&self, tables: &[Watched]) -> Vec<ReignStep> {
+    async fn restore(&self, tables: &[WatchedTable]) -> Vec<ReignStep> {
         let replicas = &self.replicas;
         let members = self.replicas.membership.members();
         let regions = members.members().iter().map(|member| member.region);
@@ -76,7 +76,7 @@ impl Homes {
             let is_back = |region: &&RegionId| {
                 fit.contains(region) && holders.contains(region) || !members.contains(**region)
             };
-            let step = |watched: &Watched| {
+            let step = |watched: &WatchedTable| {
                 let reign = &watched.table.reign;
                 if let Some(region) = reign.deposed.iter().find(is_back) {
                     return Some(watched.step(Reconfiguration::Readmit(*region)));

@@ -47,7 +47,7 @@ pub struct StrandedWrite {
 
 /// The writes found so far, the latest reign first.
 #[derive(Default)]
-struct Search {
+struct StrandedSearch {
     writes: BTreeMap<(u32, u64, Key), StrandedWrite>,
     read_bytes: usize,
 }
@@ -59,7 +59,7 @@ pub(super) fn search(
     table: &TableDefinition,
     ends: &[ReignEnd],
 ) -> Result<(Vec<StrandedWrite>, bool), StorageError> {
-    let mut search = Search::default();
+    let mut search = StrandedSearch::default();
     let mut is_whole = search.read_void(view, table.id, ends)?;
     for end in ends.iter().rev() {
         is_whole &= search.read_journal(&mut log, table.id, end)?;
@@ -98,7 +98,7 @@ fn count_void(
     Ok(counts)
 }
 
-impl Search {
+impl StrandedSearch {
     /// Adds a write of `epoch`. Returns false if the report is full.
     fn add(&mut self, epoch: u32, write: StrandedWrite) -> bool {
         let place = (u32::MAX - epoch, write.change.seq, write.key.clone());

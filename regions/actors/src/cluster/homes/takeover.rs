@@ -12,17 +12,17 @@ use tombolo_protocol::Probe;
 use tombolo_replication::leader::ReignStep;
 use tombolo_replication::{Cut, Membership, Opening, Reconfiguration, Reign, ReignEnd, Takeover};
 
-use super::{Homes, ROUND, Watched};
+use super::{Homes, ROUND, WatchedTable};
 use crate::cluster::replicas::{ProbeResult, RETRY};
 
 /// The regions whose changes this region has inherited.
-struct Answers {
+struct TakeoverAnswers {
     replicas: BTreeSet<ReplicaId>,
     /// Those of them that have no amnesia.
     whole: BTreeSet<RegionId>,
 }
 
-impl Answers {
+impl TakeoverAnswers {
     fn has(&self, region: RegionId) -> bool {
         self.replicas.iter().any(|replica| replica.region == region)
     }
@@ -46,18 +46,19 @@ impl Answers {
 
 impl Homes {
     /// Returns the steps that open the reigns which `fence` began. A table has none while too few answer.
-    pub(super) async fn take_over(&self, fence: Dot, tables: &[Watched]) -> Vec<ReignStep> {
+    pub(super) async fn take_over(&self, fence: Dot, tables: &[WatchedTable]) -> Vec<ReignStep> {
         let answers = self.gather(fence, tables).await;
         let opening = |watched| Some((watched, self.opening(watched, &answers)?));
         let openings: Vec<_> = tables.iter().filter_map(opening).collect();
-        let inherits = |watched: &Watched| watched.table.reign.takeover != Some(Takeover::First);
+        let inherits =
+            |watched: &WatchedTable| watched.table.reign.takeover != Some(Takeover::First);
         let copies = openings.iter().filter(|(watched, _)| inherits(watched));
         let copies = copies.map(|(_, opening)| opening.redundancy.copies).max().unwrap_or(0);
         // Tables that lack followers must not delay the others.
         let links = self.replicas.links.all();
         let live = 1 + links.iter().filter(|link| !self.is_gone(link.peer)).count();
         let holders = self.replicate(|holders| holders.len() >= copies.min(live)).await;
-        let step = |(watched, mut opening): (&Watched, Opening)| {
+        let step = |(watched, mut opening): (&WatchedTable, Opening)| {
             if inherits(watched) && holders.len() < opening.redundancy.copies {
                 // The home records more copies once they exist.
                 opening.redundancy.copies = holders.len().max(1);
@@ -67,8 +68,8 @@ impl Homes {
         openings.into_iter().map(step).collect()
     }
 
-    fn opening(&self, watched: &Watched, answers: &Answers) -> Option<Opening> {
-        let Watched { table, settings, .. } = watched;
+    fn opening(&self, watched: &WatchedTable, answers: &TakeoverAnswers) -> Option<Opening> {
+        let WatchedTable { table, settings, .. } = watched;
         let replicas = &self.replicas;
         let takeover = table.reign.takeover?;
         let members = replicas.membership.members();
@@ -101,11 +102,11 @@ impl Homes {
 
     /// Inherits from the former homes. Without one of them it asks every reachable region, so that as little
     /// as possible is stranded.
-    async fn gather(&self, fence: Dot, tables: &[Watched]) -> Answers {
+    async fn gather(&self, fence: Dot, tables: &[WatchedTable]) -> TakeoverAnswers {
         let replicas = &self.replicas;
         let links = self.replicas.links.all();
         let whole = (!replicas.has_amnesia()).then_some(replicas.own.region).into_iter().collect();
-        let mut answers = Answers { replicas: BTreeSet::from([replicas.own]), whole };
+        let mut answers = TakeoverAnswers { replicas: BTreeSet::from([replicas.own]), whole };
         let reigns = || tables.iter().map(|watched| &watched.table.reign);
         let is_deposed = |peer| reigns().all(|reign| reign.deposed.contains(&peer));
         let mut asked: FuturesUnordered<_> = links
@@ -113,7 +114,7 @@ impl Homes {
             .map(|link| self.inherit(link.peer, is_deposed(link.peer), fence))
             .collect();
         // A region that is back must get its chance to answer, or it would stay deposed.
-        let is_done = |reign: &Reign, answers: &Answers| match reign.takeover {
+        let is_done = |reign: &Reign, answers: &TakeoverAnswers| match reign.takeover {
             Some(Takeover::First) => true,
             Some(Takeover::Forced) => false,
             _ => {

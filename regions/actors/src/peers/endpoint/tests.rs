@@ -16,12 +16,12 @@ const SHORT: Duration = Duration::from_millis(1);
 type Answer = io::Result<Vec<SocketAddr>>;
 
 /// Returns an endpoint whose look-ups each wait for one answer from the test.
-fn endpoint() -> (Endpoint, mpsc::Sender<Answer>) {
+fn endpoint() -> (PeerEndpoint, mpsc::Sender<Answer>) {
     let (answers, receiver) = mpsc::channel();
     let receiver = Mutex::new(receiver);
     let resolver = move |_: &str, _| receiver.lock().unwrap().recv().map_err(io::Error::other)?;
     let tls = Links::plain(region()).tls;
-    (Endpoint::with_resolver("peer.test", 1, tls, Arc::new(resolver)), answers)
+    (PeerEndpoint::with_resolver("peer.test", 1, tls, Arc::new(resolver)), answers)
 }
 
 async fn listener() -> (TcpListener, SocketAddr) {
@@ -30,7 +30,7 @@ async fn listener() -> (TcpListener, SocketAddr) {
     (listener, address)
 }
 
-async fn connected_to(endpoint: &Endpoint) -> SocketAddr {
+async fn connected_to(endpoint: &PeerEndpoint) -> SocketAddr {
     let (_, attempt) = endpoint.connect(region(), Encryption::None, LONG).await.unwrap();
     let address = attempt.address.unwrap();
     attempt.confirm();
@@ -38,7 +38,7 @@ async fn connected_to(endpoint: &Endpoint) -> SocketAddr {
 }
 
 /// Lets the next look-up end with `answer`.
-async fn look_up(endpoint: &Endpoint, answers: &mpsc::Sender<Answer>, answer: Answer) {
+async fn look_up(endpoint: &PeerEndpoint, answers: &mpsc::Sender<Answer>, answer: Answer) {
     endpoint.state.send_modify(|state| state.looked_up_at = None);
     endpoint.resolve(SHORT).await.ok();
     answers.send(answer).unwrap();
@@ -100,7 +100,7 @@ async fn an_address_that_accepts_and_fails_the_handshake_is_dialled_last() {
 #[test]
 fn a_name_keeps_a_bounded_number_of_addresses() {
     let found: Vec<_> = (0..100).map(|port| SocketAddr::from(([127, 0, 0, 1], port / 2))).collect();
-    let mut state = State::default();
+    let mut state = EndpointState::default();
     state.update(&found);
     let distinct: Vec<_> = found.into_iter().step_by(2).collect();
     assert_eq!(state.addresses, distinct[..ADDRESSES_MAX]);

@@ -17,7 +17,7 @@ use crate::peers::links::{Breakers, ForwardJob, ReplySlot, RequestPath};
 const STALLED_FACTOR: u64 = 3;
 
 #[derive(Debug)]
-struct Sent {
+struct SentRequest {
     path: RequestPath,
     at_ms: u64,
     timeout_ms: u64,
@@ -38,7 +38,7 @@ pub(super) struct InFlight<'a> {
     last_answered: u64,
     /// The number of the latest health check.
     last_check: Option<u64>,
-    requests: BTreeMap<u64, Sent>,
+    requests: BTreeMap<u64, SentRequest>,
     /// The number of the unanswered health check, and when it was sent.
     check: Option<(u64, u64)>,
     /// The last time that a large body held up the connection. Waiting behind one is not slowness.
@@ -77,8 +77,13 @@ impl<'a> InFlight<'a> {
         let request = self.last_request;
         let timeout_ms = ms(timeout);
         let upload_ms = (body.len() / PROGRESS_BYTES) as u64 * self.slow_ms;
-        let sent =
-            Sent { path: RequestPath::of(&method), at_ms: now_ms, timeout_ms, upload_ms, caller };
+        let sent = SentRequest {
+            path: RequestPath::of(&method),
+            at_ms: now_ms,
+            timeout_ms,
+            upload_ms,
+            caller,
+        };
         self.requests.insert(request, sent);
         Some(Forward { request, timeout_ms, method, target, headers, body })
     }
@@ -148,7 +153,7 @@ impl<'a> InFlight<'a> {
             self.transfer_at_ms = now_ms;
         }
         let has_expired =
-            |_: &u64, sent: &mut Sent| now_ms.saturating_sub(sent.at_ms) > sent.timeout_ms;
+            |_: &u64, sent: &mut SentRequest| now_ms.saturating_sub(sent.at_ms) > sent.timeout_ms;
         for (_, sent) in self.requests.extract_if(.., has_expired) {
             // A client with a short timeout must not open the breaker for all others.
             if sent.timeout_ms >= self.slow_ms && sent.caller.feeds_breaker() {

@@ -36,7 +36,7 @@ pub(crate) struct ForwardServer {
     pub(crate) silence_max: Duration,
 }
 
-type Answered = (Forwarded, OwnedSemaphorePermit);
+type QueuedReply = (Forwarded, OwnedSemaphorePermit);
 
 impl ForwardServer {
     /// Serves a peer that has been welcomed, until the connection ends.
@@ -69,7 +69,7 @@ impl ForwardServer {
     async fn receive(
         &self,
         mut reader: FrameReader,
-        to_writer: mpsc::Sender<Answered>,
+        to_writer: mpsc::Sender<QueuedReply>,
     ) -> ConnectionError {
         let in_flight = Arc::new(Semaphore::new(self.in_flight_max));
         // Permits for immediate answers: probes, health checks and refusals.
@@ -148,7 +148,7 @@ impl ForwardServer {
         &self,
         forward: Forward,
         permit: OwnedSemaphorePermit,
-        to_writer: mpsc::Sender<Answered>,
+        to_writer: mpsc::Sender<QueuedReply>,
     ) -> bool {
         let handlers = self.handlers.clone();
         let from = self.link.peer;
@@ -182,7 +182,7 @@ impl ForwardServer {
     async fn send(
         &self,
         writer: &mut FrameWriter,
-        answered: &mut mpsc::Receiver<Answered>,
+        answered: &mut mpsc::Receiver<QueuedReply>,
     ) -> ConnectionError {
         while let Some((answer, _permit)) = answered.recv().await {
             match writer.write(&Frame::Forwarded(answer)).await {

@@ -16,7 +16,7 @@ pub(crate) const PROBES_IN_FLIGHT_MAX: usize = 1_024;
 const INSPECTIONS_MAX: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Traffic {
+enum TrafficKind {
     /// It serves a client.
     Service,
     /// An operator inspects the peer, or tokens are exchanged. That may be slow on a healthy peer.
@@ -59,13 +59,13 @@ pub(crate) struct ForwardJob {
 #[derive(Debug)]
 pub(crate) struct ReplySlot {
     permit: OwnedSemaphorePermit,
-    traffic: Traffic,
+    traffic: TrafficKind,
     reply: oneshot::Sender<Result<ForwardReply, ForwardError>>,
 }
 
 impl ReplySlot {
     pub(crate) fn feeds_breaker(&self) -> bool {
-        self.traffic == Traffic::Service
+        self.traffic == TrafficKind::Service
     }
 
     pub(crate) fn has_left(&self) -> bool {
@@ -108,7 +108,7 @@ impl Forwarder {
         &self,
         request: ForwardRequest,
     ) -> Result<ForwardReply, ForwardError> {
-        self.send(request, Traffic::Service).await
+        self.send(request, TrafficKind::Service).await
     }
 
     /// Forwards an operator's read. It waits for a permit, and its outcome affects no breaker.
@@ -118,7 +118,7 @@ impl Forwarder {
     ) -> Result<ForwardReply, ForwardError> {
         let answered = timeout(request.timeout, async {
             let _permit = self.inspections.acquire().await.map_err(|_| ForwardError::NotSent)?;
-            self.send(request, Traffic::Inspection).await
+            self.send(request, TrafficKind::Inspection).await
         });
         answered.await.unwrap_or(Err(ForwardError::Unanswered))
     }
@@ -128,13 +128,13 @@ impl Forwarder {
         &self,
         request: ForwardRequest,
     ) -> Result<ForwardReply, ForwardError> {
-        self.send(request, Traffic::Inspection).await
+        self.send(request, TrafficKind::Inspection).await
     }
 
     async fn send(
         &self,
         request: ForwardRequest,
-        traffic: Traffic,
+        traffic: TrafficKind,
     ) -> Result<ForwardReply, ForwardError> {
         let path = RequestPath::of(&request.method);
         if self.breakers.reason(path).is_some() {

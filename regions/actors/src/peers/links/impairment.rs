@@ -11,12 +11,12 @@ use crate::status::health::Impairment;
 pub(super) struct PeerImpairment {
     /// Set while the connection of either direction is missing.
     disconnected_since_ms: Option<u64>,
-    notice: Option<Notice>,
+    notice: Option<ImpairmentNotice>,
 }
 
 /// A peer's report of its own impairment. It expires unless the peer repeats it.
 #[derive(Clone, Copy, Debug)]
-struct Notice {
+struct ImpairmentNotice {
     impairment: Impairment,
     since_ms: u64,
     until_ms: u64,
@@ -50,11 +50,11 @@ impl LinkHealth {
             // A peer reports a stall only after it has lasted that long.
             let lasted_ms = if impairment == Impairment::DiskStalled { valid_ms } else { 0 };
             let since_ms = before.map_or(now_ms.saturating_sub(lasted_ms), |it| it.since_ms);
-            Notice { impairment, since_ms, until_ms: now_ms + valid_ms }
+            ImpairmentNotice { impairment, since_ms, until_ms: now_ms + valid_ms }
         });
     }
 
-    fn notice(&self) -> Option<Notice> {
+    fn notice(&self) -> Option<ImpairmentNotice> {
         self.impairment.notice.filter(|notice| monotonic_ms() <= notice.until_ms)
     }
 

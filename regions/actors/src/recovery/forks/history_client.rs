@@ -10,7 +10,7 @@ use tombolo_storage::{LogReader, StorageError, View};
 
 use crate::host;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
-use crate::peers::endpoint::Endpoint;
+use crate::peers::endpoint::PeerEndpoint;
 use crate::peers::handshake::dial;
 
 /// A connection for history requests. The caller sets their timeouts.
@@ -44,7 +44,7 @@ pub(crate) fn local_hash(
 
 impl HistoryClient {
     pub(crate) async fn connect(
-        endpoint: &Endpoint,
+        endpoint: &PeerEndpoint,
         hello: Hello,
         peer: RegionId,
         wait: Duration,

@@ -16,7 +16,7 @@ use super::ForkRecoveryError;
 use super::history_client::{HistoryClient, incarnations, local_hash};
 use crate::error::StartError;
 use crate::peers::connection::ConnectionError;
-use crate::peers::endpoint::Endpoint;
+use crate::peers::endpoint::PeerEndpoint;
 use crate::peers::handshake::hello;
 use crate::status::membership_view::MembershipView;
 
@@ -36,7 +36,7 @@ pub(super) struct Fork {
 
 /// The members' reports on one incarnation.
 #[derive(Clone, Copy, Debug, Default)]
-struct Reports {
+struct IncarnationReports {
     /// The peer with the longest prefix of the local history, and its last sequence.
     longest_match: Option<(RegionId, u64)>,
     /// The last sequence before another history diverges.
@@ -87,7 +87,7 @@ pub(super) async fn find(
     if peers.is_empty() {
         return Err(ForkRecoveryError::NoPeers { own });
     }
-    let mut reports = BTreeMap::<_, Reports>::new();
+    let mut reports = BTreeMap::<_, IncarnationReports>::new();
     let mut known = VersionVector::new();
     let wait = settings.replication.identity_check;
     let tls = Tls::load(settings).map_err(StartError::from)?;
@@ -98,7 +98,7 @@ pub(super) async fn find(
         let (host, port) = address.ok_or_else(|| unanswered("no address found".to_owned()))?;
         let vector = (**view.vector()).clone();
         let hello = hello(settings.cluster.id.as_str(), own, vector, Purpose::Identify);
-        let endpoint = Endpoint::new(&host, port, tls.clone());
+        let endpoint = PeerEndpoint::new(&host, port, tls.clone());
         // No later dial can use a slow look-up, so this one waits for it.
         endpoint.resolve(LOOKUP_TIMEOUT).await.map_err(|error| unanswered(error.to_string()))?;
         let called = HistoryClient::connect(&endpoint, hello, peer, wait).await;
@@ -134,7 +134,7 @@ pub(super) async fn find(
             return Err(ForkRecoveryError::LogTooShort { peer: one.peer, from, to });
         }
     }
-    for Reports { longest_match, fork_point } in reports.values() {
+    for IncarnationReports { longest_match, fork_point } in reports.values() {
         if let (Some((peer, seq)), Some(common)) = (*longest_match, *fork_point)
             && seq > common
         {
@@ -143,7 +143,7 @@ pub(super) async fn find(
     }
     let forked = reports.iter().find(|(_, reports)| reports.fork_point.is_some());
     let from = forked.map(|(replica, _)| *replica).ok_or(ForkRecoveryError::NotForked { own })?;
-    let common = |reports: Reports| {
+    let common = |reports: IncarnationReports| {
         reports.fork_point.or(reports.longest_match.map(|(_, seq)| seq)).unwrap_or_default()
     };
     let common = reports.into_iter().map(|(replica, reports)| (replica, common(reports))).collect();
@@ -162,7 +162,7 @@ impl HistoryComparison {
         &mut self,
         replica: ReplicaId,
         local: StreamPosition,
-        reports: &mut Reports,
+        reports: &mut IncarnationReports,
     ) -> Result<(), ForkRecoveryError> {
         let both = self.client.shared_seq(replica, local);
         if both == 0 || self.is_same(replica, local, both).await? {

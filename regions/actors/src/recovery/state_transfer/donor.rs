@@ -49,7 +49,7 @@ pub(crate) struct DonorSession {
 }
 
 /// The state that the tasks of a session share.
-struct Shared {
+struct DonorState {
     /// The parts to send, or the error that ends the connection. The error waits its turn, so that a refusal interrupts
     /// no frame.
     parts: mpsc::Sender<Result<Pulled, ConnectionError>>,
@@ -85,7 +85,7 @@ impl DonorSession {
         let (log, queued_log) = mpsc::channel(QUEUED_FRAMES);
         let (follow, mut followed) = mpsc::channel(1);
         let shared =
-            Shared { parts, follow, is_streaming: Cell::new(false), count: Cell::new(None) };
+            DonorState { parts, follow, is_streaming: Cell::new(false), count: Cell::new(None) };
         let reading_log = async {
             let after = followed.recv().await.ok_or(ConnectionError::Stopped)?;
             LogSender::new(&self.log, after, log.clone()).run(self.link.peer).await
@@ -111,7 +111,7 @@ impl DonorSession {
     async fn answer_requests(
         &self,
         reader: &mut FrameReader,
-        shared: &Shared,
+        shared: &DonorState,
     ) -> Result<Infallible, ConnectionError> {
         loop {
             let read =
@@ -143,7 +143,7 @@ impl DonorSession {
         }
     }
 
-    async fn stream(&self, pulls: PullAll, shared: &Shared) -> Result<(), ConnectionError> {
+    async fn stream(&self, pulls: PullAll, shared: &DonorState) -> Result<(), ConnectionError> {
         let mut request = pulls.request;
         for first in pulls.parts {
             let (end, mut closing) = self.end_of(first.clone()).await?;
@@ -182,7 +182,7 @@ impl DonorSession {
         read.await
     }
 
-    async fn count(&self, shared: &Shared) -> Result<(), ConnectionError> {
+    async fn count(&self, shared: &DonorState) -> Result<(), ConnectionError> {
         let catalog = Arc::clone(self.local_data.views.load().catalog());
         let tables = catalog.iter().map(|table| PartSelector::Items(Span::of(table.id)));
         let mut parts: Vec<_> = tables.chain([PartSelector::Requests { after: None }]).collect();
@@ -203,7 +203,7 @@ impl DonorSession {
         writer: &mut FrameWriter,
         mut log: mpsc::Receiver<QueuedFrame>,
         mut parts: mpsc::Receiver<Result<Pulled, ConnectionError>>,
-        shared: &Shared,
+        shared: &DonorState,
     ) -> Result<Infallible, ConnectionError> {
         let mut count_pause = pin!(sleep(COUNT_INTERVAL));
         loop {

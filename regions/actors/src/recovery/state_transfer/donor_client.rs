@@ -25,13 +25,13 @@ const REQUESTS: usize = 3;
 
 /// An event from the donor.
 #[derive(Debug)]
-pub(super) struct Received {
+pub(super) struct DonorEvent {
     pub(super) event: TransferEvent,
     /// The batch that a [`TransferEvent::Logged`] describes.
     pub(super) batch: Option<BatchFrame>,
 }
 
-type Events = mpsc::Sender<Result<Received, ConnectionError>>;
+type DonorEventSender = mpsc::Sender<Result<DonorEvent, ConnectionError>>;
 
 /// The recipient's access to all possible donors.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ pub(crate) struct DonorClient {
 #[derive(Debug)]
 pub(super) struct DonorConnection {
     requests: mpsc::Sender<Frame>,
-    events: mpsc::Receiver<Result<Received, ConnectionError>>,
+    events: mpsc::Receiver<Result<DonorEvent, ConnectionError>>,
 }
 
 impl DonorClient {
@@ -87,7 +87,7 @@ impl DonorClient {
         &self,
         donor: RegionId,
         requests: mpsc::Receiver<Frame>,
-        events: &Events,
+        events: &DonorEventSender,
     ) -> ConnectionError {
         let Some(link) = self.links.get(&donor) else {
             return ConnectionError::Unexpected { what: "the snapshot's source is not a peer" };
@@ -107,7 +107,7 @@ impl DonorClient {
             }
             let welcomed = TransferEvent::Welcomed(welcome.vector);
             for event in [welcomed].into_iter().chain(streams.then_some(TransferEvent::Streams)) {
-                let sent = events.send(Ok(Received { event, batch: None })).await;
+                let sent = events.send(Ok(DonorEvent { event, batch: None })).await;
                 sent.map_err(|_| ConnectionError::Stopped)?;
             }
             tokio::select! {
@@ -132,7 +132,7 @@ impl DonorClient {
         &self,
         link: &Link,
         reader: &mut FrameReader,
-        events: &Events,
+        events: &DonorEventSender,
     ) -> Result<Infallible, ConnectionError> {
         let bytes_read = reader.bytes_read();
         loop {
@@ -146,7 +146,7 @@ impl DonorClient {
                     items.map_or(TransferEvent::Poll, TransferEvent::Counted)
                 }
                 Frame::Batch(batch) => {
-                    room.send(Ok(Received { event: self.describe(&batch)?, batch: Some(batch) }));
+                    room.send(Ok(DonorEvent { event: self.describe(&batch)?, batch: Some(batch) }));
                     continue;
                 }
                 Frame::OutOfLog { origin, after } => {
@@ -161,7 +161,7 @@ impl DonorClient {
                 }
                 _ => return Err(ConnectionError::Unexpected { what: "expected a snapshot part" }),
             };
-            room.send(Ok(Received { event, batch: None }));
+            room.send(Ok(DonorEvent { event, batch: None }));
         }
     }
 
@@ -215,7 +215,7 @@ impl DonorConnection {
     }
 
     /// Returns the next event, or the connection's error. Cancel safe.
-    pub(super) async fn receive(&mut self) -> Result<Received, ConnectionError> {
+    pub(super) async fn receive(&mut self) -> Result<DonorEvent, ConnectionError> {
         self.events.recv().await.unwrap_or(Err(ConnectionError::Closed))
     }
 }

@@ -18,7 +18,7 @@ use tombolo_replication::{Streams, intake};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{Exhausted, PendingTransfer, Spool, StorageError, with_causes};
 
-use super::donor_client::{DonorClient, DonorConnection, Received};
+use super::donor_client::{DonorClient, DonorConnection, DonorEvent};
 use super::replay::SpoolReplay;
 use super::spool::{SharedSpool, SpoolOptions};
 use crate::host;
@@ -49,16 +49,16 @@ pub(crate) struct TransferRecipient {
 pub(super) struct Stopped;
 
 /// A step of the leader, or the replay of the spool. It yields the resulting event.
-type Step = Pin<Box<dyn Future<Output = Result<TransferEvent, Stopped>>>>;
+type PendingStep = Pin<Box<dyn Future<Output = Result<TransferEvent, Stopped>>>>;
 
 #[derive(Default)]
 struct InProgress {
     connection: Option<DonorConnection>,
-    step: Option<Step>,
+    step: Option<PendingStep>,
     spool: Option<SharedSpool>,
     /// The batch of the current event.
     batch: Option<BatchFrame>,
-    replay: Option<Step>,
+    replay: Option<PendingStep>,
     /// The event that an action has caused.
     next_event: Option<TransferEvent>,
 }
@@ -123,7 +123,7 @@ impl TransferRecipient {
             }
             received = async { Some(connection.as_mut()?.receive().await) }, if reads => {
                 Ok(match received {
-                    Some(Ok(Received { event, batch: logged })) => {
+                    Some(Ok(DonorEvent { event, batch: logged })) => {
                         *batch = logged;
                         event
                     }
@@ -272,7 +272,7 @@ impl TransferRecipient {
         Ok(())
     }
 
-    fn start_replay(&self, donor: RegionId, spool: SharedSpool) -> Step {
+    fn start_replay(&self, donor: RegionId, spool: SharedSpool) -> PendingStep {
         let replay = SpoolReplay {
             donor,
             spool,
@@ -286,7 +286,7 @@ impl TransferRecipient {
 
     /// Sends a step to the leader. Resumes the intake if the step advances streams or needs changes from the
     /// log.
-    fn start_step(&self, step: TransferStep, done: TransferEvent) -> Step {
+    fn start_step(&self, step: TransferStep, done: TransferEvent) -> PendingStep {
         let step = self.step(step);
         let intake = self.intake.clone();
         Box::pin(async move {

@@ -56,7 +56,7 @@ impl From<Stopped> for ReplayError {
 
 /// The batches of each stream that have left the spool and are not visible yet.
 #[derive(Default)]
-struct Window(BTreeMap<ReplicaId, Vec<Batch>>);
+struct ReplayWindow(BTreeMap<ReplicaId, Vec<Batch>>);
 
 pub(super) struct SpoolReplay {
     pub(super) donor: RegionId,
@@ -83,7 +83,7 @@ impl SpoolReplay {
 
     /// Returns the number of batches that were applied.
     async fn replay(&self) -> Result<usize, ReplayError> {
-        let mut window = Window::default();
+        let mut window = ReplayWindow::default();
         // The goal and the start of the current lap. Laps begin once the spool has run empty.
         let mut lap: Option<(VersionVector, Instant)> = None;
         let mut last_lap_time = Duration::MAX;
@@ -130,7 +130,7 @@ impl SpoolReplay {
     }
 
     /// Returns the changes in `window`, and those that the donor has reported on its replication link.
-    fn lap_goal(&self, window: &Window) -> VersionVector {
+    fn lap_goal(&self, window: &ReplayWindow) -> VersionVector {
         let mut goal = window.end();
         if let Some(link) = self.donors.links.get(&self.donor) {
             goal.join(link.progress().known.direct());
@@ -139,7 +139,10 @@ impl SpoolReplay {
     }
 
     /// Fills `window` from the spool. Also returns the streams of which the spool has more.
-    async fn fill(&self, mut window: Window) -> Result<(Window, Vec<ReplicaId>), ReplayError> {
+    async fn fill(
+        &self,
+        mut window: ReplayWindow,
+    ) -> Result<(ReplayWindow, Vec<ReplicaId>), ReplayError> {
         let window_bytes = self.window_bytes;
         let frame_bytes_max = self.donors.frame_bytes_max;
         let filled = self.spool.with(move |spool| {
@@ -149,7 +152,11 @@ impl SpoolReplay {
     }
 
     /// Offers the batches beyond `visible`. Returns once all that the intake could release is visible.
-    async fn deliver(&self, window: &Window, visible: &VersionVector) -> Result<(), ReplayError> {
+    async fn deliver(
+        &self,
+        window: &ReplayWindow,
+        visible: &VersionVector,
+    ) -> Result<(), ReplayError> {
         for batch in window.0.values().flatten().filter(|batch| !is_visible(batch, visible)) {
             let received = Input::Received { peer: self.donor, batch: batch.clone() };
             deliver_to_intake(&self.intake, received).await.ok_or(Stopped)??;
@@ -170,7 +177,7 @@ impl SpoolReplay {
     }
 }
 
-impl Window {
+impl ReplayWindow {
     /// Gives each stream of `spool` an equal share of `window_bytes`, and at least one batch.
     fn fill(
         &mut self,

@@ -54,7 +54,7 @@ pub(super) struct PeerComparison {
 }
 
 #[derive(Debug)]
-struct Run<'a> {
+struct RunningComparison<'a> {
     authority_over: &'a [RegionId],
     progress: RefCell<ComparisonContext>,
     protocol: u8,
@@ -94,7 +94,7 @@ impl PeerComparison {
             let machine = Reconciler::new(limits, tables, authority_over.to_vec());
             let machine = machine.with_peer_only_quarantined(progress.peer_only_quarantined());
             drop(view);
-            let run = Run {
+            let run = RunningComparison {
                 authority_over,
                 progress: RefCell::new(progress),
                 protocol: welcome.protocol,
@@ -173,7 +173,7 @@ impl PeerComparison {
         reader: &mut FrameReader,
         writer: &mut FrameWriter,
         machine: Reconciler,
-        run: &Run<'_>,
+        run: &RunningComparison<'_>,
     ) -> Result<Findings, ConnectionError> {
         // Each span has one request in flight, and so does the repair of items.
         let (to_peer, mut frames) = mpsc::channel(SPANS_MAX + 1);
@@ -198,7 +198,7 @@ impl PeerComparison {
         reader: &mut FrameReader,
         to_peer: &mpsc::Sender<Frame>,
         mut machine: Reconciler,
-        run: &Run<'_>,
+        run: &RunningComparison<'_>,
     ) -> Result<Findings, ConnectionError> {
         let mut outputs = VecDeque::from(machine.begin());
         loop {
@@ -220,7 +220,7 @@ impl PeerComparison {
     async fn receive(
         &self,
         reader: &mut FrameReader,
-        Run { progress, bytes_written, .. }: &Run<'_>,
+        RunningComparison { progress, bytes_written, .. }: &RunningComparison<'_>,
     ) -> Result<Input, ConnectionError> {
         // The peer cannot answer while a large offer is still on its way.
         let sent = Cell::new(bytes_written.get());
@@ -259,7 +259,7 @@ impl PeerComparison {
         &self,
         output: Output,
         to_peer: &mpsc::Sender<Frame>,
-        run: &Run<'_>,
+        run: &RunningComparison<'_>,
     ) -> Result<Option<Input>, ConnectionError> {
         let ours = &self.initiator.local_data;
         let lag_timeout = &run.lag_timeout;

@@ -15,12 +15,12 @@ use tombolo_replication::ItemKey;
 use tombolo_replication::escrow::{Holders, inheritable};
 use tombolo_storage::View;
 
-use super::inheritance::Reports;
+use super::inheritance::MemberReports;
 use crate::boot::region_parts::RegionParts;
 use crate::error::RequestError;
 use crate::host::reads::fetch_items;
 use crate::region::Region;
-use crate::region::sweep::{PAGE_ITEMS, Sweep, await_table};
+use crate::region::sweep::{PAGE_ITEMS, TableSweep, await_table};
 use crate::status::health::Impairment;
 
 /// The time between two looks at the changed counters.
@@ -35,8 +35,8 @@ const PEER_WAIT: Duration = Duration::from_secs(3);
 #[derive(Debug, Default)]
 pub(super) struct Balancer {
     conditions: Option<Conditions>,
-    sweep: Sweep,
-    reports: Option<Reports>,
+    sweep: TableSweep,
+    reports: Option<MemberReports>,
 }
 
 /// All that the steps depend on, beside the counter.

@@ -18,7 +18,7 @@ use crate::cluster::replicas::RETRY;
 use crate::error::RequestError;
 use crate::peers::forwarding::ForwardRequest;
 use crate::region::Region;
-use crate::status::escrow_status::{Round, Waiting};
+use crate::status::escrow_status::{BorrowingRound, CounterWaiter};
 
 const NOT_ACTIVE: &str = "no majority has confirmed the creation of the bounded counter yet";
 
@@ -26,11 +26,11 @@ impl Region {
     /// Waits until this region may subtract `amount` from the counter, or the counter is gone.
     pub(crate) async fn borrow(
         &self,
-        waiting: &mut Waiting<'_>,
+        waiting: &mut CounterWaiter<'_>,
         amount: i128,
         deadline: Instant,
     ) -> Result<(), RequestError> {
-        let mut round: Option<Round> = None;
+        let mut round: Option<BorrowingRound> = None;
         loop {
             let Some(stock) = self.stock(&waiting.item)? else { return Ok(()) };
             let holders = self.holders_of_shares();
@@ -70,10 +70,10 @@ impl Region {
     /// Returns a round that begins from now on, or `None` if an earlier one has covered `amount`.
     async fn join_round(
         &self,
-        waiting: &Waiting<'_>,
+        waiting: &CounterWaiter<'_>,
         amount: i128,
         deadline: Instant,
-    ) -> Option<Round> {
+    ) -> Option<BorrowingRound> {
         let arrived = Instant::now();
         let _turn = waiting.turn.acquire().await.ok()?;
         if let Some(round) = waiting.round_after(arrived) {
@@ -88,9 +88,9 @@ impl Region {
     }
 
     /// Asks all reachable peers at once, and stops waiting when the waiting calls have enough.
-    async fn ask_peers(&self, item: &ItemKey, deadline: Instant) -> Round {
+    async fn ask_peers(&self, item: &ItemKey, deadline: Instant) -> BorrowingRound {
         self.metrics().borrow_rounds.inc();
-        let mut round = Round { began: Instant::now(), answered: Vec::new() };
+        let mut round = BorrowingRound { began: Instant::now(), answered: Vec::new() };
         let wanted = self.0.escrow.wanted(item).unwrap_or(0);
         let holders = self.holders_of_shares();
         let amount = self.lacking(item, wanted);

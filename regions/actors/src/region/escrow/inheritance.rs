@@ -17,12 +17,12 @@ use crate::region::Region;
 
 /// The changes of all members at a time when they agreed on the members.
 #[derive(Debug)]
-pub(super) struct Reports {
+pub(super) struct MemberReports {
     members_epoch: u64,
     applied: VersionVector,
 }
 
-impl Reports {
+impl MemberReports {
     /// Returns true if the reports still hold for the `ended` replicas, in a region that has `applied` those changes.
     pub(super) fn cover(
         &self,
@@ -41,7 +41,7 @@ impl Region {
         &self,
         (item, counter): (ItemKey, CounterId),
         deadline: Instant,
-    ) -> Result<Reports, RequestError> {
+    ) -> Result<MemberReports, RequestError> {
         let replicas = &self.0.replicas;
         let members = self.members();
         let members_epoch = members.epoch();
@@ -55,6 +55,6 @@ impl Region {
         let held = self.wait_for_holders(barrier, all, deadline - Instant::now()).await;
         held.map_err(RequestError::QuorumUnavailable)?;
         catch_up().await?;
-        Ok(Reports { members_epoch, applied: (**self.view().vector()).clone() })
+        Ok(MemberReports { members_epoch, applied: (**self.view().vector()).clone() })
     }
 }

@@ -15,7 +15,7 @@ use tombolo_replication::{ItemKey, text_compaction};
 use crate::boot::region_parts::RegionParts;
 use crate::error::RequestError;
 use crate::region::Region;
-use crate::region::sweep::{Sweep, await_table};
+use crate::region::sweep::{TableSweep, await_table};
 use crate::status::health::Impairment;
 use crate::status::text_status::WAITING_TEXTS_MAX;
 
@@ -26,19 +26,19 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const RETRY: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
-pub(super) struct Compactor {
-    waiting: BTreeMap<ItemKey, Plan>,
-    sweep: Sweep,
+pub(super) struct TextCompactor {
+    waiting: BTreeMap<ItemKey, CompactionPlan>,
+    sweep: TableSweep,
 }
 
 #[derive(Debug)]
-struct Plan {
+struct CompactionPlan {
     due: Instant,
     /// True if changes do not move the time.
     is_retry: bool,
 }
 
-impl Compactor {
+impl TextCompactor {
     pub(super) async fn run(mut self, region: Weak<RegionParts>) {
         self.sweep.is_due = true;
         await_table(&region, DataType::is_text).await;
@@ -78,8 +78,10 @@ impl Compactor {
         let bytes_max = region.settings().items.item_bytes_max;
         match state.and_then(|it| text_compaction::delay(it.text()?, region.name(), bytes_max)) {
             Some(delay) if self.waiting.len() < WAITING_TEXTS_MAX => {
-                self.waiting
-                    .insert(item.clone(), Plan { due: Instant::now() + delay, is_retry: false });
+                self.waiting.insert(
+                    item.clone(),
+                    CompactionPlan { due: Instant::now() + delay, is_retry: false },
+                );
             }
             delay => self.sweep.is_due |= delay.is_some(),
         }
@@ -100,7 +102,8 @@ impl Compactor {
                 continue;
             }
             report(region, Some(&item), &error);
-            self.waiting.insert(item, Plan { due: Instant::now() + RETRY, is_retry: true });
+            self.waiting
+                .insert(item, CompactionPlan { due: Instant::now() + RETRY, is_retry: true });
         }
     }
 }

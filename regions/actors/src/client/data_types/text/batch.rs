@@ -17,7 +17,7 @@ use super::TextValues;
 use super::editor::{TextEditor, refusal};
 use crate::client::Client;
 use crate::client::batch::{PartMessage, PlacedWrite, TableEntries};
-use crate::client::call::{Call, Routing};
+use crate::client::call::{ClientCall, Routing};
 use crate::client::claim::ONLY_SINGLE;
 use crate::client::folds::FOLDED_BYTES_MAX;
 use crate::client::home::HomeTable;
@@ -120,7 +120,7 @@ impl WriteMessage for JoinedEdits<'_> {
 
     async fn submit(
         &mut self,
-        call: &mut Call<'_>,
+        call: &mut ClientCall<'_>,
         home_tables: &[HomeTable],
     ) -> Result<Self::Answer, RequestError> {
         let mut editor = TextEditor::begin(call.region, &self.item).await?;
@@ -143,7 +143,7 @@ impl WriteMessage for JoinedEdits<'_> {
 
     async fn confirm(
         &mut self,
-        call: &Call<'_>,
+        call: &ClientCall<'_>,
         route: WriteRoute<'_>,
         answer: &Self::Answer,
     ) -> Result<Confirmation, RequestError> {
