@@ -1,6 +1,7 @@
-//! A protocol with commands of its own runs them on a view, or as a procedure in the leader.
+//! Some protocols have commands that the client does not know, such as Redis's `LPOP`, which reads and then writes.
 //!
-//! If another region must answer, it gets the commands as bytes that only the protocol reads.
+//! Such a protocol runs its reads on a view, and sends its writes through the [pipeline](super::pipeline) as a
+//! procedure. If another region must answer, it gets the commands as bytes that only the protocol reads.
 
 use std::sync::Arc;
 
@@ -39,7 +40,8 @@ pub enum Executed<T> {
 }
 
 impl Commands<'_> {
-    fn to_request(self, writes: bool) -> ItemRequest {
+    fn to_request(self, scope: Scope) -> ItemRequest {
+        let writes = scope == Scope::Write;
         ItemRequest::Commands { table: self.table.to_owned(), body: (self.encode)(), writes }
     }
 }
@@ -66,7 +68,7 @@ impl Client<'_> {
     ) -> Result<Executed<CheckedView>, RequestError> {
         self.grant()?.check_scope(Scope::Read)?;
         self.grant()?.check_table(commands.table)?;
-        let typed = || commands.to_request(false);
+        let typed = || commands.to_request(Scope::Read);
         let mut call = self.call(Guarantees::default(), Some(&typed))?;
         let served = match call.plain_view(commands.table) {
             Some(view) => Served::Here(view),
@@ -90,7 +92,7 @@ impl Client<'_> {
         Ok(Executed::Here(view))
     }
 
-    /// Works like [`Self::view_for`]. But if the table has a home, the view is one on which that could decide a write.
+    /// Works like [`Self::view_for`]. But if the table has a home, it returns the view on which the home decides writes.
     pub async fn view_at_home(
         &mut self,
         commands: Commands<'_>,
@@ -101,7 +103,7 @@ impl Client<'_> {
         };
         self.grant()?.check_scope(Scope::Read)?;
         self.grant()?.check_table(commands.table)?;
-        let typed = || commands.to_request(false);
+        let typed = || commands.to_request(Scope::Read);
         let served = self.call(Guarantees::default(), Some(&typed))?.view_at_home(&table).await?;
         self.served_view(served)
     }
@@ -117,8 +119,8 @@ impl Client<'_> {
         Ok((self.checked(view)?, expiry_ms))
     }
 
-    /// Runs a procedure from `create`, and returns its output once its writes have the table's guarantees. It takes another
-    /// only if the last has written nothing.
+    /// Runs a procedure from `create`, and returns its output once its writes have the table's guarantees.
+    /// It calls `create` again only after an attempt that has written nothing.
     pub async fn run<P: Procedure>(
         &mut self,
         commands: Commands<'_>,
@@ -126,7 +128,7 @@ impl Client<'_> {
     ) -> Result<Executed<P::Output>, RequestError> {
         self.grant()?.check_scope(Scope::Write)?;
         let table = self.table(commands.table)?;
-        let typed = || commands.to_request(true);
+        let typed = || commands.to_request(Scope::Write);
         let mut call = self.call(Guarantees::default(), Some(&typed))?;
         let served = call.run(ProcedureMessage { table, create }).await?;
         self.executed(served)
