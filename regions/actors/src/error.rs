@@ -9,7 +9,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use tombolo_causality::RegionId;
-use tombolo_replication::leader::{WriteCommand, WriteRefusal};
+use tombolo_replication::leader::WriteRefusal;
 use tombolo_storage::database::DatabaseError;
 use tombolo_storage::disk::DiskOpenError;
 use tombolo_storage::{Exhausted, StorageError};
@@ -129,9 +129,9 @@ pub enum SubmitError {
     /// The region is stopping. Nothing was done.
     #[error("the region is stopping")]
     Stopping,
-    /// The table has another home, or a takeover is under way. The caller gets its command back.
+    /// The table has another home, or a takeover is under way. Nothing was done.
     #[error("this region is not the table's home region")]
-    NotHome(Box<WriteCommand>),
+    NotHome,
     /// The item or its table has as many unconfirmed writes as it may have. Nothing was done.
     #[error("too many writes are waiting for followers to confirm them")]
     TooManyUnconfirmed,

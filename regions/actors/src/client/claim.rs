@@ -50,7 +50,7 @@ impl ClientCall<'_> {
             match catalog_order.leadership() {
                 Some(leadership) if leadership.leader == self.region.name() => {
                     return match self.decide_claim(item, command, leadership, deadline).await {
-                        Err(RequestError::Submit(SubmitError::NotHome(_))) => Ok(Routing::Rerouted),
+                        Err(RequestError::Submit(SubmitError::NotHome)) => Ok(Routing::Rerouted),
                         decided => decided.map(Routing::Here),
                     };
                 }

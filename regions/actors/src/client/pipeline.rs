@@ -112,7 +112,7 @@ impl ClientCall<'_> {
             Box::pin(self.coordinate(strategy, message)).await
         };
         match sent {
-            Err(RequestError::Submit(SubmitError::NotHome(_))) => Ok(Routing::Rerouted),
+            Err(RequestError::Submit(SubmitError::NotHome)) => Ok(Routing::Rerouted),
             sent => sent,
         }
     }

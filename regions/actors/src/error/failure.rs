@@ -82,7 +82,7 @@ impl SubmitError {
             Self::Refused(refusal) => refusal.into(),
             Self::Unreadable { .. } => ErrorCode::StorageUnreadable,
             // The client retries the first two itself, so no caller gets them.
-            Self::NotHome(_) | Self::TooManyUnconfirmed | Self::Unknown => ErrorCode::StorageFailed,
+            Self::NotHome | Self::TooManyUnconfirmed | Self::Unknown => ErrorCode::StorageFailed,
         };
         let retry_after_ms = match self {
             Self::Refused(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms }) => {

@@ -147,7 +147,7 @@ impl LeaderActor {
             return Err(error);
         }
         if self.machine.is_fenced(&command) {
-            return Err(SubmitError::NotHome(Box::new(command)));
+            return Err(SubmitError::NotHome);
         }
         match self.states_for(&command, prefetched) {
             Ok(states) => Ok((command, states)),
@@ -184,7 +184,7 @@ impl LeaderActor {
         match error {
             SubmitError::Refused(refusal) => self.refuse(refusal, reply),
             // Wait until the view shows the new home, so that the caller finds it there.
-            SubmitError::NotHome(_) => {
+            SubmitError::NotHome => {
                 self.when_durable(move |result| send_reply(reply, result.and(Err(error))));
             }
             _ => send_reply(reply, Err(error)),

@@ -137,7 +137,7 @@ impl LeaderTable<'_> {
         let table =
             self.leader.machine.catalog().by_id(&table.id).ok_or(WriteRefusal::NoSuchTable)?;
         if self.leader.machine.is_fenced_from(table, *commit_point) {
-            return Err(SubmitError::NotHome(Box::default()));
+            return Err(SubmitError::NotHome);
         }
         let checked = keys.iter().filter(|_| commit_point.is_some());
         let checks = self.command(checked.map(|key| (key.clone(), Operation::Check)).collect());
