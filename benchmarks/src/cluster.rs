@@ -10,19 +10,16 @@ mod secure;
 mod tree;
 
 use std::collections::BTreeMap;
-use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use tokio::time::{Instant, sleep};
-use tombolo_causality::RegionId;
+use tombolo_harness::settings::cluster_settings;
+use tombolo_harness::{ProcessSession, free_address};
 use tombolo_settings::Settings;
-use tombolo_settings::{Listen, MemberSettings};
 
 use crate::binary::Binary;
-use crate::tether::ProcessSession;
 use crate::{http, load};
 pub(crate) use distance::{EmulatedWan, NetworkOptions, one_way, one_way_min};
 pub(crate) use process::ServerProcess;
@@ -62,7 +59,7 @@ impl BenchCluster {
         names: &[&str],
         adjust: impl Fn(&mut Settings),
     ) -> anyhow::Result<Self> {
-        let mut settings = settings_of(names, folder, &hold_addresses(3 * names.len())?)?;
+        let mut settings = cluster_settings(names, folder, free_address);
         settings.iter_mut().for_each(adjust);
         let cluster = Self::run(binary, folder, settings, ProcessSession::Shared).await?;
         cluster.define(load::TABLE_PATH, "register").await?;
@@ -75,7 +72,7 @@ impl BenchCluster {
         folder: &Path,
         name: &str,
     ) -> anyhow::Result<BenchRegion> {
-        let settings = settings_of(&[name], folder, &hold_addresses(3)?)?;
+        let settings = cluster_settings(&[name], folder, free_address);
         let cluster = Self::run(binary, folder, settings, ProcessSession::Own).await?;
         cluster.define(load::TABLE_PATH, "register").await?;
         cluster.regions.into_iter().next().context("the cluster has no regions")
@@ -88,11 +85,8 @@ impl BenchCluster {
         names: &[&str],
         network: NetworkOptions,
     ) -> anyhow::Result<(Self, EmulatedWan)> {
-        // Hold the ports until the relay listens, or it might be given the same ones.
-        let held = hold_addresses(3 * names.len())?;
-        let mut settings = settings_of(names, folder, &held)?;
+        let mut settings = cluster_settings(names, folder, free_address);
         let distance = EmulatedWan::between(&mut settings, network)?;
-        drop(held);
         Ok((Self::run(binary, folder, settings, ProcessSession::Shared).await?, distance))
     }
 
@@ -188,69 +182,5 @@ impl BenchCluster {
             }
         }
         Ok(())
-    }
-}
-
-/// Builds the settings of a cluster. Each region gets three of the `held` addresses.
-fn settings_of(
-    names: &[&str],
-    folder: &Path,
-    held: &[TcpListener],
-) -> anyhow::Result<Vec<Settings>> {
-    let mut members = Vec::new();
-    let mut places = Vec::new();
-    for (name, held) in names.iter().zip(held.chunks(3)) {
-        let [api, admin, replication] = held else {
-            bail!("fewer addresses were reserved than the regions need")
-        };
-        let (api, admin) = (api.local_addr()?, admin.local_addr()?);
-        let replication = replication.local_addr()?;
-        let name = RegionId::new(name)?;
-        members.push(MemberSettings { name, replication: replication.into() });
-        places.push((name, Listen { api, admin, replication, redis: None }));
-    }
-    let settings = places.into_iter().map(|(name, listen)| {
-        let mut settings = Settings::for_region(name, folder.join(name.as_str()));
-        settings.listen = listen;
-        settings.cluster.regions.clone_from(&members);
-        settings
-    });
-    Ok(settings.collect())
-}
-
-pub(crate) fn free_address() -> anyhow::Result<SocketAddr> {
-    let held = hold_addresses(1)?;
-    Ok(held.first().context("cannot find a free port")?.local_addr()?)
-}
-
-/// Reserves distinct addresses until the listeners are dropped. Another process may then take one first, in
-/// which case a server fails to start.
-fn hold_addresses(count: usize) -> io::Result<Vec<TcpListener>> {
-    (0..count).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn every_region_has_valid_settings_that_name_all_regions_at_their_own_addresses() {
-        let held = hold_addresses(6).unwrap();
-        let all = settings_of(&["us-east", "eu-west"], Path::new("/x"), &held).unwrap();
-        let mut ports = BTreeSet::new();
-        for settings in &all {
-            settings.check().unwrap();
-            assert_eq!(settings.cluster, all[0].cluster);
-            let Listen { api, admin, replication, .. } = settings.listen;
-            ports.extend([api, admin, replication].map(|address| address.port()));
-            assert!(settings.cluster.regions.contains(&MemberSettings {
-                name: settings.region.name,
-                replication: replication.into()
-            }));
-        }
-        assert_eq!(ports.len(), 6);
-        assert_eq!(all[1].region.data_dir, Path::new("/x/eu-west"));
     }
 }

@@ -210,7 +210,7 @@ impl Options {
             let ready = started.elapsed().as_secs_f64();
             let written =
                 holder.run(Work::Put, LoadLength::seconds(0, self.seconds)).await?.written;
-            holder.region.process.signal(signal)?;
+            holder.region.process.signal(signal);
             let started = Instant::now();
             let api = node.api;
             let path = format!("{ITEMS_PATH}probe");

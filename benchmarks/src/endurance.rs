@@ -126,7 +126,7 @@ async fn endure(
             let region = &mut cluster.regions[index];
             report::progress(&format!("{} {fault}", region.name()));
             match fault {
-                Fault::Leave => region.process.kill()?,
+                Fault::Leave => region.process.kill(),
                 Fault::Return => region.restart().await.map(drop)?,
                 Fault::Restart => region.crash_and_start().await?,
             }

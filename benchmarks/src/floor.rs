@@ -19,10 +19,10 @@ use actix_web::web::{self, Bytes};
 use actix_web::{App, HttpRequest, HttpResponse, HttpServer};
 use clap::Args;
 use serde_json::value::RawValue;
+use tombolo_harness::{ProcessSession, Tether, free_address};
 
-use crate::cluster::{ServerProcess, free_address};
+use crate::cluster::ServerProcess;
 use crate::load;
-use crate::tether::{ChildOptions, ProcessSession};
 use journal::FloorJournal;
 
 /// The options of the floor's process.
@@ -58,15 +58,15 @@ pub(crate) struct Floor {
 impl Floor {
     /// Starts the floor with its files in `folder`, and waits until it responds.
     pub(crate) async fn start(folder: &Path, answers: ResponseSizes) -> anyhow::Result<Self> {
-        let address = free_address()?;
+        let address = free_address();
         let mut command: Command =
-            ChildOptions::kill(ProcessSession::Shared).command(&std::env::current_exe()?)?;
+            Tether::kill(ProcessSession::Shared).command(std::env::current_exe()?);
         command.args(["floor", "--address", &address.to_string()]);
         command.args(["--put-bytes", &answers.put_bytes.to_string()]);
         command.args(["--get-bytes", &answers.get_bytes.to_string()]);
         command.arg("--journal").arg(folder.join("floor.journal"));
         let mut process =
-            ServerProcess::start("the floor", &mut command, folder.join("floor.log"))?;
+            ServerProcess::start("the floor", &mut command, &folder.join("floor.log"));
         process.wait_ready(address, load::TABLE_PATH).await?;
         Ok(Self { address, process })
     }
@@ -136,7 +136,7 @@ mod tests {
     fn a_load_on_the_floor_is_answered_to_the_last_request() {
         let folder = tempfile::tempdir().unwrap();
         let options = Options {
-            address: free_address().unwrap(),
+            address: free_address(),
             journal: folder.path().join("journal"),
             answers: ResponseSizes { put_bytes: 80, get_bytes: 200 },
         };

@@ -127,7 +127,7 @@ impl Options {
                 size.baseline_puts.extend(turns.split_off(1));
                 size.puts.extend(turns);
             }
-            growing.region.process.resume().await?;
+            growing.region.process.resume().await;
         }
         if !self.only_goals {
             growing.progress("reading");

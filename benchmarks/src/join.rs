@@ -55,7 +55,7 @@ impl Benchmark for Options {
         let [donor, recipient] = cluster.regions.as_mut_slice() else {
             bail!("expected two regions")
         };
-        recipient.process.kill()?;
+        recipient.process.kill();
         fs::remove_dir_all(&recipient.data_dir)?;
         report::progress(&format!("writing {} items", self.items));
         try_join_all((0..FILL_CONNECTIONS).map(|nth| self.fill(donor.api, nth))).await?;
@@ -152,7 +152,7 @@ impl Options {
 /// Starts the empty region, and returns the time until it is ready. Then ends the `arrivals`.
 async fn join(region: &mut BenchRegion, arrivals: &Arrivals) -> anyhow::Result<Duration> {
     let started = Instant::now();
-    region.start_again()?;
+    region.start_again();
     let admin = region.admin;
     region
         .process

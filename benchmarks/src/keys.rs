@@ -137,7 +137,7 @@ impl Options {
         );
         found.peak_mib = Some(mib(subject.region.process.peak_bytes()?));
 
-        subject.region.process.kill()?;
+        subject.region.process.kill();
         let restart = subject.region.restart().await?;
         subject.repeat(&first, found).await.context("after a SIGKILL")?;
         let peak_mib = mib(subject.region.process.peak_bytes()?);

@@ -32,7 +32,6 @@ mod run;
 mod security;
 mod sets;
 mod strategies;
-mod tether;
 mod trial;
 mod versus;
 mod wire;
@@ -65,9 +64,6 @@ enum Action {
     /// Runs the baseline server of `write`.
     #[command(hide = true)]
     Floor(floor::Options),
-    /// Executes a program that ends when this process's parent does.
-    #[command(hide = true)]
-    Tether(tether::Options),
 }
 
 /// The benchmarks.
@@ -130,7 +126,6 @@ fn main() -> ExitCode {
         Action::Measure(benchmark) => measure(&benchmark),
         Action::Compare(options) => report::compare(&options),
         Action::Floor(options) => floor::run(&options),
-        Action::Tether(options) => tether::run(&options),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -9,12 +9,12 @@ use clap::Args;
 use rustix::process::Signal;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
+use tombolo_harness::{ProcessSession, Tether, demo_command, without_settings};
 
 use crate::cluster::{BenchCluster, ServerProcess};
 use crate::http;
 use crate::report::GoalThreshold;
 use crate::run::{BenchRun, Benchmark};
-use crate::tether::{ChildOptions, ProcessSession};
 
 const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -72,14 +72,13 @@ pub(crate) async fn start_demo(
     regions: &[&str],
     base_port: u16,
 ) -> anyhow::Result<(ServerProcess, Duration)> {
-    let mut command = ChildOptions::kill(ProcessSession::Shared).command(&run.binary.path)?;
-    command.args(["demo", "--regions", &regions.join(","), "--base-port", &base_port.to_string()]);
-    command.arg("--data-dir").arg(folder.join("demo"));
+    let binary = without_settings(Tether::kill(ProcessSession::Shared).command(&run.binary.path));
+    let mut command = demo_command(binary, folder, base_port, regions);
     let log = folder.join("demo.log");
     let began = Instant::now();
     fs::write(&log, "")?;
-    let demo = ServerProcess::start("the demo", &mut command, &log)?;
-    let mut demo = demo.with_stop_signal(Signal::TERM);
+    let mut demo = ServerProcess::start("the demo", &mut command, &log);
+    demo.set_stop_signal(Signal::TERM);
     demo.wait_answer(async || {
         ensure!(fs::read_to_string(&log)?.lines().any(|line| line == "ready"), "not ready");
         Ok(())
@@ -94,7 +93,7 @@ async fn report_faults(cluster: &BenchCluster) -> anyhow::Result<[Duration; 3]> 
     let links =
         async || anyhow::Ok([one.link(stopped.name()).await?, other.link(stopped.name()).await?]);
     let began = Instant::now();
-    stopped.process.signal(Signal::STOP)?;
+    stopped.process.signal(Signal::STOP);
     let lag = time_until(began, "the lag", async || {
         Ok(links().await?.iter().all(|link| link.inbound_lag_ms > Some(LAG_MS)))
     })

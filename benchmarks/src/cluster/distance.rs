@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use tombolo_causality::RegionId;
+use tombolo_harness::settings::start_relay;
 use tombolo_settings::places::{self, Place};
 use tombolo_settings::{LatencyMatrix, Settings};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
@@ -37,11 +38,9 @@ impl EmulatedWan {
         network: NetworkOptions,
     ) -> anyhow::Result<Self> {
         let mut plan = WanPlan::new(SEED);
-        for settings in &*cluster {
-            let name = settings.region.name.as_str();
-            plan = plan.place(name, settings.listen.replication);
-            if let Some(probe) = network.probe {
-                plan = plan.place(&probe_place(name), probe);
+        if let Some(probe) = network.probe {
+            for settings in &*cluster {
+                plan = plan.place(&probe_place(settings.region.name.as_str()), probe);
             }
         }
         for from in &*cluster {
@@ -55,14 +54,7 @@ impl EmulatedWan {
                 }
             }
         }
-        let wan = Wan::start(&plan)?;
-        for settings in cluster {
-            let own = settings.region.name;
-            for member in settings.cluster.regions.iter_mut().filter(|member| member.name != own) {
-                member.replication = wan.address(own.as_str(), member.name.as_str())?.into();
-            }
-        }
-        Ok(Self { wan })
+        Ok(Self { wan: start_relay(cluster, plan)? })
     }
 
     /// Returns the address at which `from` reaches the probe listener in `to`.

@@ -1,22 +1,23 @@
 //! Runs one region's process and queries its status.
 
-use std::env;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use serde::Deserialize;
 use tokio::time::{Instant, sleep};
+use tombolo_harness::settings::listeners;
+use tombolo_harness::{
+    ProcessSession, Tether, free_address, metric_in, serve_command, without_settings,
+};
 use tombolo_settings::LogLevel;
 use tombolo_settings::Settings;
 
-use super::{POLL_INTERVAL, ReportedVector, ServerProcess, hold_addresses, settings_of};
+use super::{POLL_INTERVAL, ReportedVector, ServerProcess};
 use crate::binary::Binary;
 use crate::http::{self, ClientCredentials, KeepAliveConnection};
-use crate::tether::{ChildOptions, ProcessSession};
 
 const MATERIALIZE_TIMEOUT: Duration = Duration::from_mins(10);
 
@@ -34,7 +35,6 @@ pub(crate) struct BenchRegion {
     binary: PathBuf,
     settings: Settings,
     settings_file: PathBuf,
-    log: PathBuf,
     session: ProcessSession,
 }
 
@@ -74,9 +74,7 @@ impl BenchRegion {
         let settings_file = folder.join(format!("{name}.toml"));
         fs::write(&settings_file, without_defaults(&settings)?)
             .with_context(|| format!("cannot write {}", settings_file.display()))?;
-        let log = folder.join(format!("{name}.log"));
-        let mut command = serve(&binary.path, &settings_file, session)?;
-        let process = ServerProcess::start(&name, &mut command, &log)?;
+        let process = serve(&name, &binary.path, &settings_file, session);
         Ok(Self {
             api: settings.listen.api,
             admin: settings.listen.admin,
@@ -87,7 +85,6 @@ impl BenchRegion {
             binary: binary.path.clone(),
             settings,
             settings_file,
-            log,
             session,
         })
     }
@@ -96,8 +93,8 @@ impl BenchRegion {
     pub(crate) async fn start_node(&self, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
         fs::create_dir(folder)?;
         let mut settings = self.settings.clone();
-        let place = settings_of(&[&self.name], folder, &hold_addresses(3)?)?.remove(0);
-        (settings.listen, settings.region.data_dir) = (place.listen, place.region.data_dir);
+        settings.listen = listeners(free_address);
+        settings.region.data_dir = folder.join(&self.name);
         let mut node = Self::start(binary, folder, settings, self.session)?;
         node.wait_ready().await?;
         Ok(node)
@@ -117,23 +114,21 @@ impl BenchRegion {
 
     /// Kills the region and restarts it on the same data.
     pub(crate) async fn crash_and_start(&mut self) -> anyhow::Result<()> {
-        self.process.kill()?;
+        self.process.kill();
         self.restart().await.map(drop)
     }
 
     /// Restarts a killed region on the same data. Returns the time until it is ready.
     pub(crate) async fn restart(&mut self) -> anyhow::Result<Duration> {
         let started = Instant::now();
-        self.start_again()?;
+        self.start_again();
         self.wait_ready().await?;
         Ok(started.elapsed())
     }
 
     /// Starts a killed region, and does not wait for it.
-    pub(crate) fn start_again(&mut self) -> anyhow::Result<()> {
-        let mut command = serve(&self.binary, &self.settings_file, self.session)?;
-        self.process = ServerProcess::start(&self.name, &mut command, &self.log)?;
-        Ok(())
+    pub(crate) fn start_again(&mut self) {
+        self.process = serve(&self.name, &self.binary, &self.settings_file, self.session);
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -154,7 +149,7 @@ impl BenchRegion {
 
     /// Finds one metric among those that were fetched.
     pub(crate) fn metric_in(&self, metrics: &str, series: &str) -> anyhow::Result<u64> {
-        value_of(series, metrics).with_context(|| format!("{} has no metric {series}", self.name))
+        metric_in(series, metrics).with_context(|| format!("{} has no metric {series}", self.name))
     }
 
     /// Fetches all metrics in the Prometheus text format.
@@ -216,22 +211,16 @@ fn without_defaults(settings: &Settings) -> anyhow::Result<String> {
     Ok(file.to_string())
 }
 
-/// Finds a metric's value in Prometheus text.
-fn value_of(series: &str, metrics: &str) -> Option<u64> {
-    metrics.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
-}
-
-/// Builds the `serve` command, without inheriting settings from the environment.
-fn serve(binary: &Path, settings_file: &Path, session: ProcessSession) -> anyhow::Result<Command> {
-    let mut command = ChildOptions::kill(session).command(binary)?;
-    // The binary may be a wrapper script that exits before the region does.
-    command.arg("serve").arg("--end-with-parent").arg("--config").arg(settings_file);
-    for (name, _) in env::vars_os() {
-        if name.to_string_lossy().starts_with("TOMBOLO__") {
-            command.env_remove(name);
-        }
-    }
-    Ok(command)
+/// Starts a region, with its log beside its settings.
+fn serve(
+    name: &str,
+    binary: &Path,
+    settings_file: &Path,
+    session: ProcessSession,
+) -> ServerProcess {
+    let binary = without_settings(Tether::kill(session).command(binary));
+    let log = settings_file.with_extension("log");
+    ServerProcess::start(name, &mut serve_command(binary, settings_file), &log)
 }
 
 #[cfg(test)]
@@ -244,13 +233,5 @@ mod tests {
         settings.log.level = LogLevel::Warn;
         let expected = "region = { name = 'a', data_dir = '/a' }\nlog.level = 'warn'";
         assert_eq!(without_defaults(&settings).unwrap().parse::<toml::Table>(), expected.parse());
-    }
-
-    #[test]
-    fn a_metric_is_found_by_its_whole_name_and_labels() {
-        let metrics = "# HELP a_total b\na_total_more 3\na_total{of=\"x\"} 4\na_total 5\n";
-        assert_eq!(value_of("a_total", metrics), Some(5));
-        assert_eq!(value_of("a_total{of=\"x\"}", metrics), Some(4));
-        assert_eq!(value_of("a", metrics), None);
     }
 }

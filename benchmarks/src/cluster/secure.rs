@@ -1,19 +1,20 @@
 //! Starts regions that require tokens, with or without TLS. The binary's own commands make the credentials.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
+use tombolo_harness::settings::cluster_settings;
+use tombolo_harness::{ProcessSession, free_address, loopback};
 use tombolo_settings::Settings;
 use tombolo_settings::{TlsMode, TlsSettings};
 
-use super::{BenchCluster, BenchRegion, hold_addresses, settings_of};
+use super::{BenchCluster, BenchRegion};
 use crate::binary::Binary;
 use crate::http::{self, ClientCredentials};
 use crate::load;
-use crate::tether::ProcessSession;
 
 impl BenchCluster {
     /// Does what [`Self::start`] does, with TLS and tokens. Also returns the credentials of an application.
@@ -25,8 +26,8 @@ impl BenchCluster {
         let tombolo = |arguments: &[&str]| output_of(binary, folder, arguments);
         tombolo(&["certs", "init"])?;
         let file = |name: &str| folder.join("certs").join(name);
-        let anonymous = ClientCredentials::trusting(&file("ca.pem"))?;
-        let all = settings_of(names, folder, &hold_addresses(3 * names.len())?)?;
+        let anonymous = ClientCredentials::trusting(&file("ca.pem"));
+        let all = cluster_settings(names, folder, free_address);
         let mut regions = Vec::new();
         for (name, mut settings) in names.iter().zip(all) {
             tombolo(&["certs", "issue", name])?;
@@ -63,13 +64,15 @@ impl BenchCluster {
         base_port: u16,
         adjust: impl Fn(&mut Settings),
     ) -> anyhow::Result<(Self, String)> {
-        let mut held = Vec::new();
         for port in (base_port + 1..).take(3 * names.len()) {
-            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
-            held.push(listener.with_context(|| format!("cannot listen on port {port}"))?);
+            TcpListener::bind(loopback(port))
+                .with_context(|| format!("cannot listen on port {port}"))?;
         }
-        let all = settings_of(names, folder, &held)?;
-        drop(held);
+        let mut port = base_port;
+        let all = cluster_settings(names, folder, || {
+            port += 1;
+            loopback(port)
+        });
         let mut regions = Vec::new();
         for mut settings in all {
             settings.security.tokens = true;

@@ -10,10 +10,10 @@ use anyhow::{Context as _, ensure};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
+use tombolo_harness::{ProcessSession, Tether};
 
 use super::plan::{Plan, redis_address};
 use crate::cluster::{BenchCluster, ServerProcess};
-use crate::tether::{ChildOptions, ProcessSession};
 use crate::{binary, http, report};
 
 /// The timeout for preparing the users, and for their checks.
@@ -87,10 +87,10 @@ impl Users {
             "cache_rate": plan.cache_rate,
             "devices": plan.devices,
         });
-        let mut command = ChildOptions::kill(ProcessSession::Shared).command(Path::new("node"))?;
+        let mut command = Tether::kill(ProcessSession::Shared).command("node");
         command.arg(program).env("TOMBOLO_PLAN", orders.to_string());
         let log = folder.join("users.log");
-        let process = ServerProcess::start("the users' program", &mut command, log)?;
+        let process = ServerProcess::start("the users' program", &mut command, &log);
         let control = SocketAddr::from((Ipv4Addr::LOCALHOST, plan.control_port()));
         let mut users = Self { process, control };
         users.process.wait_ready(control, "/").await?;

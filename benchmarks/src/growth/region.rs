@@ -96,7 +96,8 @@ impl GrowingRegion {
         };
         let kill = async {
             sleep(after).await;
-            Ok(self.region.process.kill()?)
+            self.region.process.kill();
+            Ok(())
         };
         let (written, ()) = tokio::try_join!(writes, kill)?;
         let took = self.region.restart().await.context("after a SIGKILL")?.as_secs_f64();

@@ -6,13 +6,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use rustls::crypto::ring;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::ClientConfig;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tombolo_harness::tls::client_config;
 
 /// A client's TLS settings and token. The default is plain text without a token.
 #[derive(Debug, Clone, Default)]
@@ -36,15 +34,8 @@ impl dyn ClientStream {
 
 impl ClientCredentials {
     /// Uses TLS, and trusts only the authority in `ca_file`.
-    #[expect(deprecated, reason = "regions use this provider")]
-    pub(crate) fn trusting(ca_file: &Path) -> anyhow::Result<Self> {
-        let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_file(ca_file)?)?;
-        let config = ClientConfig::builder_with_provider(ring::default_provider().into())
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        Ok(Self { tls: Some(Arc::new(config)), token: None })
+    pub(crate) fn trusting(ca_file: &Path) -> Self {
+        Self { tls: Some(client_config(ca_file)), token: None }
     }
 
     pub(crate) fn with_token(&self, token: &str) -> Self {

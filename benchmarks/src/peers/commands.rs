@@ -8,6 +8,7 @@ use clap::Args;
 use redis::{Client, Cmd, Connection};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
+use tombolo_harness::{ProcessSession, Tether};
 
 use super::installed::StorePrograms;
 use super::redis::FsyncPolicy;
@@ -15,7 +16,6 @@ use super::running::RunningStore;
 use super::tombolo;
 use crate::report::{self, GoalThreshold, ReportTable, median};
 use crate::run::{BenchRun, Benchmark};
-use crate::tether::{ChildOptions, ProcessSession};
 
 const KEYS: u64 = 100_000;
 /// The keys or members in one command that fills or reads a store.
@@ -118,7 +118,7 @@ impl Options {
             let host = store.server.ip();
             let port = store.server.port();
             let line = format!("-h {host} -p {port} --csv -c 64 -r {range} -n {count} {arguments}");
-            let mut command = ChildOptions::kill(ProcessSession::Shared).command(&program)?;
+            let mut command = Tether::kill(ProcessSession::Shared).command(&program);
             command.args(line.split(' '));
             let load = async { Ok(spawn_blocking(move || command.output()).await??) };
             let output = store.turn(load).await?;

@@ -7,13 +7,13 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
+use tombolo_harness::{ProcessSession, Tether, free_address};
 
 use super::installed::StorePrograms;
 use super::running::{CountingRelay, RunningStore};
-use crate::cluster::{ServerProcess, free_address};
+use crate::cluster::ServerProcess;
 use crate::http;
 use crate::load::{DATABASE_PATH, KeyNumber, Revisions, StoreProtocol, WriteNumber, value};
-use crate::tether::{ChildOptions, ProcessSession};
 
 /// The item count. Preloading as many as the other stores have would take too long.
 pub(super) const DOCUMENTS: u32 = 10_000;
@@ -67,12 +67,12 @@ async fn start(
     session: ProcessSession,
 ) -> anyhow::Result<(SocketAddr, ServerProcess)> {
     fs::create_dir(folder)?;
-    let server = free_address()?;
+    let server = free_address();
     fs::write(folder.join("config.json"), r#"{"log":{"level":"error"}}"#)?;
-    let mut command = installed.command("pouchdb-server", folder, ChildOptions::kill(session))?;
+    let mut command = installed.command("pouchdb-server", folder, Tether::kill(session))?;
     command.args(["--host", &server.ip().to_string(), "--port", &server.port().to_string()]);
     command.args(["--dir", "data", "--config", "config.json", "--no-stdout-logs"]);
-    let mut process = ServerProcess::start("pouchdb-server", &mut command, folder.join("output"))?;
+    let mut process = ServerProcess::start("pouchdb-server", &mut command, &folder.join("output"));
     process.wait_ready(server, "/").await?;
     http::call(server, "PUT", DATABASE_PATH, None).await?;
     Ok((server, process))

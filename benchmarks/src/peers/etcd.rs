@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use tokio::time::{Instant, sleep};
+use tombolo_harness::{ProcessSession, Tether, free_address};
 
 use super::installed::StorePrograms;
 use super::running::{CountingRelay, RunningStore, check_ready};
 use super::store::Copies;
-use crate::cluster::{ServerProcess, free_address};
+use crate::cluster::ServerProcess;
 use crate::http;
 use crate::load::StoreProtocol;
-use crate::tether::{ChildOptions, ProcessSession};
 
 const MEMBERS: [&str; 3] = ["one", "two", "three"];
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(30);
@@ -28,13 +28,13 @@ pub(super) async fn start(
 ) -> anyhow::Result<RunningStore> {
     let mut places = Vec::new();
     for member in MEMBERS {
-        places.push((member, free_address()?));
+        places.push((member, free_address()));
     }
     let relay = (copies == Copies::Some).then(|| CountingRelay::start(&places)).transpose()?;
     let mut members = Vec::new();
     for (name, listens) in places {
         let advertised = relay.as_ref().map_or(Ok(listens), |relay| relay.address(name))?;
-        members.push(Member { name, listens, advertised, client: free_address()? });
+        members.push(Member { name, listens, advertised, client: free_address() });
     }
     let cluster: Vec<String> = members
         .iter()
@@ -76,7 +76,7 @@ impl Member {
     ) -> anyhow::Result<ServerProcess> {
         let folder = folder.join(self.name);
         fs::create_dir(&folder)?;
-        let mut command = installed.command("etcd", &folder, ChildOptions::kill(session))?;
+        let mut command = installed.command("etcd", &folder, Tether::kill(session))?;
         let url = |address| format!("http://{address}");
         command.args(["--name", self.name, "--data-dir", "data", "--log-level", "error"]);
         command.args(["--logger", "zap", "--initial-cluster", cluster]);
@@ -84,7 +84,7 @@ impl Member {
         command.args(["--advertise-client-urls", &url(self.client)]);
         command.args(["--listen-peer-urls", &url(self.listens)]);
         command.args(["--initial-advertise-peer-urls", &url(self.advertised)]);
-        ServerProcess::start(format!("etcd {}", self.name), &mut command, folder.join("log"))
+        Ok(ServerProcess::start(&format!("etcd {}", self.name), &mut command, &folder.join("log")))
     }
 }
 

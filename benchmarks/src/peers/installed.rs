@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, bail};
+use tombolo_harness::Tether;
 
 use crate::binary::{target_dir, workspace};
-use crate::tether::ChildOptions;
 
 /// The folder of the installed programs.
 #[derive(Debug)]
@@ -46,9 +46,9 @@ impl StorePrograms {
         &self,
         program: &str,
         folder: &Path,
-        tether: ChildOptions,
+        tether: Tether,
     ) -> anyhow::Result<Command> {
-        let mut command = tether.command(&self.program(program)?)?;
+        let mut command = tether.command(self.program(program)?);
         command.current_dir(folder);
         Ok(command)
     }

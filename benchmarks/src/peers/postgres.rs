@@ -6,19 +6,15 @@ use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use rustix::process::{Signal, getuid};
+use tombolo_harness::{ProcessSession, Tether, free_address};
 
 use super::installed::StorePrograms;
 use super::running::{CountingRelay, RunningStore, check_ready};
-use crate::cluster::{ServerProcess, free_address};
+use crate::cluster::ServerProcess;
 use crate::load::{StoreProtocol, postgres};
-use crate::tether::{ChildOptions, ProcessSession};
 
 pub(crate) const POSTGRES_TABLE: &str =
     "CREATE TABLE bench (key text PRIMARY KEY, value jsonb NOT NULL)";
-
-/// Postgres refuses to run as root, so root runs it as this user.
-const NOBODY: u32 = 65_534;
 
 pub(super) async fn alone(
     installed: &StorePrograms,
@@ -78,15 +74,13 @@ async fn start(
     session: ProcessSession,
 ) -> anyhow::Result<(SocketAddr, ServerProcess)> {
     fs::create_dir(folder)?;
-    let user = getuid().is_root().then_some(NOBODY);
-    if let Some(user) = user {
+    let tether = Tether::postgres(session);
+    if let Some(user) = tether.user {
         chown(folder, Some(user), Some(user))?;
         // The user `nobody` must be able to traverse the parent folder, which may be private.
         let above = folder.parent().context("the data folder has no parent")?;
         fs::set_permissions(above, Permissions::from_mode(0o711))?;
     }
-    // Postgres leaks shared memory on SIGKILL, but not on SIGQUIT.
-    let tether = ChildOptions { signal: Signal::QUIT, user, session };
     let data = folder.join("data");
 
     let mut command = installed.command("initdb", folder, tether)?;
@@ -99,7 +93,7 @@ async fn start(
         bail!("cannot create a database in {}; {hint}:\n{text}", data.display());
     }
 
-    let server = free_address()?;
+    let server = free_address();
     let mut command = installed.command("postgres", folder, tether)?;
     command.arg("-D").arg(&data).args(["-p", &server.port().to_string()]);
     let listen = format!("listen_addresses={}", server.ip());
@@ -107,8 +101,8 @@ async fn start(
     if wal_level == WalLevel::Logical {
         command.args(["-c", "wal_level=logical"]);
     }
-    let process = ServerProcess::start("PostgreSQL", &mut command, folder.join("log"))?;
-    let mut process = process.with_stop_signal(tether.signal);
+    let mut process = ServerProcess::start("PostgreSQL", &mut command, &folder.join("log"));
+    process.set_stop_signal(tether.signal);
     process.wait_answer(async || postgres::execute(server, "SELECT 1").await).await?;
     postgres::execute(server, POSTGRES_TABLE).await?;
     check_ready(server, &StoreProtocol::Postgres).await?;

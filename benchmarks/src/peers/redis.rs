@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use rustix::process::Signal;
+use tombolo_harness::{ProcessSession, Tether, free_address};
 
 use super::installed::StorePrograms;
 use super::running::{CountingRelay, RunningStore, check_ready};
-use crate::cluster::{ServerProcess, free_address};
+use crate::cluster::ServerProcess;
 use crate::load::StoreProtocol;
-use crate::tether::{ChildOptions, ProcessSession};
 
 /// The time at which Redis makes a write durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,9 +73,9 @@ async fn start(
     upstream: Option<SocketAddr>,
 ) -> anyhow::Result<(SocketAddr, ServerProcess)> {
     fs::create_dir(folder)?;
-    let server = free_address()?;
+    let server = free_address();
     // On SIGTERM, Redis also ends the children that rewrite its file.
-    let tether = ChildOptions { signal: Signal::TERM, ..ChildOptions::kill(session) };
+    let tether = Tether { signal: Signal::TERM, ..Tether::kill(session) };
     let mut command = installed.command("redis-server", folder, tether)?;
     command.args(["--bind", &server.ip().to_string(), "--port", &server.port().to_string()]);
     command.args(["--appendonly", "yes", "--appendfsync", sync.setting(), "--save", ""]);
@@ -84,8 +84,8 @@ async fn start(
     if let Some(upstream) = upstream {
         command.args(["--replicaof", &upstream.ip().to_string(), &upstream.port().to_string()]);
     }
-    let process = ServerProcess::start("Redis", &mut command, folder.join("log"))?;
-    let mut process = process.with_stop_signal(tether.signal);
+    let mut process = ServerProcess::start("Redis", &mut command, &folder.join("log"));
+    process.set_stop_signal(tether.signal);
     process.wait_answer(async || check_ready(server, &StoreProtocol::Redis).await).await?;
     Ok((server, process))
 }

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use anyhow::bail;
+use tombolo_harness::free_address;
 
 use super::running::{CountingRelay, RunningStore};
 use crate::binary::Binary;
-use crate::cluster::{BenchCluster, free_address};
+use crate::cluster::BenchCluster;
 use crate::load::StoreProtocol;
 
 const REGIONS: [&str; 2] = ["us-east", "eu-west"];
@@ -22,7 +23,7 @@ pub(super) async fn alone(binary: &Binary, folder: &Path) -> anyhow::Result<Runn
 /// is stopped between its turns.
 pub(super) async fn as_redis(binary: &Binary, folder: &Path) -> anyhow::Result<RunningStore> {
     let mut region = BenchCluster::start_alone(binary, folder, REGIONS[0]).await?;
-    let server = free_address()?;
+    let server = free_address();
     region.change_settings(|settings| settings.listen.redis = Some(server))?;
     region.crash_and_start().await?;
     let processes = vec![region.process];
@@ -31,10 +32,7 @@ pub(super) async fn as_redis(binary: &Binary, folder: &Path) -> anyhow::Result<R
 
 /// Starts two regions behind a counting relay.
 pub(super) async fn replicated(binary: &Binary, folder: &Path) -> anyhow::Result<RunningStore> {
-    let mut places = Vec::new();
-    for region in REGIONS {
-        places.push((region, free_address()?));
-    }
+    let places = REGIONS.map(|region| (region, free_address()));
     let relay = CountingRelay::start(&places)?;
     let mut advertised = Vec::new();
     for (region, _) in &places {

@@ -147,7 +147,7 @@ impl FailureScenario {
         self.cut_links().try_for_each(|[one, other]| wan.set_connected(one, other, false))?;
         if let Some(victim) = self.victim() {
             sleep(ISOLATION).await;
-            cluster.regions[victim].process.kill()?;
+            cluster.regions[victim].process.kill();
         }
         if self == Self::Home {
             sleep_until(failed_at + OPERATOR_DELAY).await;

@@ -49,7 +49,7 @@ async fn fail_over(run: &mut BenchRun, count: usize) -> anyhow::Result<f64> {
     let api = cluster.regions[OBSERVER].api;
     write_to_all(api, count).await?;
     let killed_at = Instant::now();
-    cluster.regions[0].process.kill()?;
+    cluster.regions[0].process.kill();
     write_to_all(api, count).await?;
     Ok(killed_at.elapsed().as_secs_f64())
 }

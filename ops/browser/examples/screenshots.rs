@@ -3,11 +3,12 @@
 //! The regions run at their real distances. The last pictures show them after one was killed.
 
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_browser::{Cluster, PAGES, Tab, eventually, sample};
+use tombolo_browser::{Cluster, PAGES, Tab, sample};
+use tombolo_harness::throttle;
 
 const HEIGHT: u64 = 800;
 const HEIGHT_MAX: u64 = 2_400;
@@ -20,12 +21,13 @@ fn main() {
     sample::fill(&cluster);
     us.define_registers("sessions");
     let started = Instant::now();
-    eventually("the charts have half a minute of traffic", || {
+    // The charts need half a minute of traffic.
+    while started.elapsed().as_secs() <= 30 {
         for region in &cluster.regions {
             region.load("sessions", [(region.name.clone(), json!("active"))].into_iter());
         }
-        started.elapsed().as_secs() > 30
-    });
+        throttle(Duration::from_millis(25));
+    }
     let tab = Tab::new(us);
     for (name, page) in PAGES.map(|page| (page, page)).into_iter().chain(sample::DETAIL_PAGES) {
         tab.open(page);
@@ -38,7 +40,7 @@ fn main() {
     tab.follow("a.pick", "");
     save(&tab, &folder, "conflict-pick");
 
-    ap.signal(Signal::KILL);
+    cluster.signal(ap, Signal::KILL);
     us.load("sessions", (0..240).map(|nth| (format!("guest-{nth}"), json!("active"))));
     for page in ["overview", "map", "links"] {
         tab.open(page);

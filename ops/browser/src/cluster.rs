@@ -1,20 +1,25 @@
 //! Three regions under `tombolo demo`, each a process.
 
-use std::ffi::OsStr;
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
 
+use rustix::process::Signal;
 use serde_json::Value;
+use tempfile::TempDir;
+use tombolo_harness::{
+    Demo, ProcessSession, RegionClient, Tether, base_port, eventually, is_gone, until,
+    without_settings,
+};
 
-use crate::Region;
-use crate::process::{ProcessGroup, free_ports};
-use crate::wait::{eventually, until};
+use crate::{PATIENCE, Region};
 
 /// Dropping it ends the regions, and fails the test if one has panicked.
 pub struct Cluster {
     /// `us-east`, `eu-west` and `ap-southeast`.
     pub regions: [Region; 3],
-    demo: Option<ProcessGroup>,
+    demo: Option<Demo>,
+    folder: TempDir,
 }
 
 /// Timeouts that outlast a stalled machine.
@@ -24,8 +29,10 @@ const TIMEOUTS: [(&str, &str); 3] = [
     ("TOMBOLO__REPLICATION__FORWARD_TIMEOUT_MS", "60000"),
 ];
 
-pub(crate) fn binary() -> String {
-    std::env::var("TOMBOLO_BIN").expect("TOMBOLO_BIN names no binary: use ops/browser/run")
+pub(crate) fn binary() -> Command {
+    let path = std::env::var("TOMBOLO_BIN");
+    let path = path.expect("TOMBOLO_BIN names no binary: use ops/browser/run");
+    without_settings(Tether::kill(ProcessSession::Shared).command(path))
 }
 
 impl Cluster {
@@ -38,15 +45,17 @@ impl Cluster {
     pub fn start_with_tokens() -> (Self, String) {
         let settings = [&TIMEOUTS[..], &[("TOMBOLO__SECURITY__TOKENS", "true")]].concat();
         let mut cluster = Self::launch("none", None, &settings);
-        let config = cluster.demo.as_ref().unwrap().folder().join("data/us-east.toml");
-        let mut command = Command::new(binary());
+        let config = cluster.folder.path().join("data/us-east.toml");
+        let mut command = binary();
         command.args(["tokens", "recover", "--name", "root", "--config"]).arg(config);
         let output = command.envs(settings).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         let token = String::from_utf8(output.stdout).unwrap().trim().to_owned();
         for region in &mut cluster.regions {
-            region.token = Some(token.clone());
-            eventually("the token is known", || region.request("GET", "/v1/region", None).0 == 200);
+            region.client.credentials.token = Some(token.clone());
+            eventually("the token is known", || {
+                region.client.call_admin("GET", "/v1/region").status == 200
+            });
         }
         (cluster.connected(), token)
     }
@@ -57,31 +66,32 @@ impl Cluster {
     }
 
     fn launch(wan: &str, kept: Option<&Path>, settings: &[(&str, &str)]) -> Self {
-        let demo = ProcessGroup::start(&binary(), |command, folder| {
-            command.args(["demo", "--wan", wan, "--base-port", &free_ports().to_string()]);
-            command.arg("--data-dir").arg(kept.unwrap_or(folder).join("data"));
-            for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(name)) {
-                command.env_remove(name);
-            }
-            command.envs(settings.iter().copied());
+        let folder = tempfile::tempdir().unwrap();
+        let mut binary = binary();
+        // If the test is killed, Linux continues the stopped regions of an orphaned group, so they end too.
+        binary.process_group(0).envs(settings.iter().copied());
+        let names = ["us-east", "eu-west", "ap-southeast"];
+        let data = kept.unwrap_or(folder.path());
+        std::fs::create_dir_all(data).unwrap();
+        let demo = Demo::start(binary, data, base_port(3), &names, &["--wan", wan]);
+        let regions = std::array::from_fn(|nth| Region {
+            name: names[nth].to_owned(),
+            client: RegionClient { answer_timeout: 3 * PATIENCE, ..demo.regions[nth].clone() },
         });
-        let printed = until("the demo is ready", || {
-            let printed = demo.output("stdout");
-            if printed.lines().any(|line| line == "ready") { Ok(printed) } else { Err(printed) }
-        });
-        let mut announced = printed.lines().filter_map(Region::parse);
-        let regions = std::array::from_fn(|_| announced.next().unwrap());
-        Self { regions, demo: Some(demo) }
+        Self { regions, demo: Some(demo), folder }
     }
 
     fn connected(self) -> Self {
         for region in &self.regions {
             self.wait_links(region, "up");
-            eventually("the agreement has a leader", || {
-                region.get("/v1/members")["agreement"]["leader"].is_string()
-            });
+            region.client.wait_leader(&[]);
         }
         self
+    }
+
+    /// Sends a signal to the process of `region`.
+    pub fn signal(&self, region: &Region, signal: Signal) {
+        self.demo.as_ref().unwrap().signal(&region.name, signal);
     }
 
     /// Pauses all links of `region`.
@@ -109,7 +119,7 @@ impl Cluster {
     /// Waits until every region shows `value`.
     pub fn wait_value(&self, table: &str, key: &str, value: &Value) {
         for region in &self.regions {
-            until(&format!("{} shows {value}", region.name), || {
+            until(PATIENCE, &format!("{} shows {value}", region.name), || {
                 let shown = region.value(table, key);
                 if shown == *value { Ok(()) } else { Err(shown.to_string()) }
             });
@@ -138,27 +148,23 @@ impl Cluster {
 
     fn wait_links(&self, region: &Region, state: &str) {
         for peer in self.peers(region) {
-            eventually(
-                &format!("the link from {} to {} is {state}", region.name, peer.name),
-                || {
-                    region.link(&peer.name)["state"] == state
-                        && peer.link(&region.name)["state"] == state
-                },
-            );
+            region.client.wait_link(&peer.name, state);
+            peer.client.wait_link(&region.name, state);
         }
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        let log = self.demo.take().unwrap().output("stderr");
-        if !std::thread::panicking() {
-            eventually("the regions end", || !self.regions.iter().any(Region::is_running));
+        let demo = self.demo.take().unwrap();
+        let log = demo.process.log();
+        let pids = demo.pids.clone();
+        drop(demo);
+        if std::thread::panicking() {
+            eprintln!("{log}");
+        } else {
+            eventually("the regions end", || pids.iter().all(|pid| is_gone(*pid)));
             assert!(!log.contains("panicked"), "{log}");
         }
     }
-}
-
-fn is_setting(variable: &OsStr) -> bool {
-    variable.as_encoded_bytes().starts_with(b"TOMBOLO__")
 }

@@ -4,18 +4,18 @@
 
 mod cluster;
 mod driver;
-mod http;
-mod process;
 mod region;
 pub mod sample;
 mod tab;
-mod wait;
+
+use std::time::Duration;
 
 pub use cluster::Cluster;
-pub use http::encode;
 pub use region::Region;
 pub use tab::{ENTER, TAB, Tab};
-pub use wait::eventually;
+
+/// A page or a call that does not succeed within this time fails the test.
+const PATIENCE: Duration = Duration::from_secs(45);
 
 /// The pages of the navigation, as paths below `/console/`.
 pub const PAGES: [&str; 16] = [

@@ -5,10 +5,10 @@
 //! or requested anything from another host.
 
 use serde_json::{Value, json};
+use tombolo_harness::until;
 
-use crate::Region;
 use crate::driver::Driver;
-use crate::wait::until;
+use crate::{PATIENCE, Region};
 
 /// The Tab key.
 pub const TAB: &str = "\u{e004}";
@@ -41,7 +41,7 @@ impl Tab {
     pub fn new(region: &Region) -> Self {
         let tab = Self {
             driver: Driver::start(),
-            origin: format!("{}/", region.admin),
+            origin: format!("{}/", region.client.admin_url()),
             is_finished: false,
         };
         // The browser's start page is not under test.
@@ -111,7 +111,7 @@ impl Tab {
     /// Waits until a JavaScript condition holds.
     pub fn wait_for(&self, condition: &str) {
         let script = format!("if (!({condition})) throw new Error('false')");
-        until(condition, || self.run(&script, &[]));
+        until(PATIENCE, condition, || self.run(&script, &[]));
     }
 
     /// Waits for the event stream and for all lazy fragments.
@@ -173,7 +173,7 @@ impl Tab {
 
     fn with_element(&self, selector: &str, text: &str, script: &str, value: &str) -> Value {
         let what = format!("`{selector}` with {text:?}");
-        until(&what, || self.run(&format!("{FIND} {script}"), &[selector, text, value]))
+        until(PATIENCE, &what, || self.run(&format!("{FIND} {script}"), &[selector, text, value]))
     }
 
     fn run(&self, script: &str, arguments: &[&str]) -> Result<Value, String> {

@@ -2,7 +2,8 @@
 //!
 //! The order is services → regions → shared, and shared has its own order. Tests of services and regions may
 //! also use the simulation. In the product only the binary may, for `tombolo simulate`. Tests may
-//! use `ops/generated`, which checks the manual.
+//! use `ops/generated`, which checks the manual. Outside shared they may use `ops/harness`, as the benchmarks and
+//! the PostgreSQL fixture do.
 
 use crate::manifest::{CrateManifest, Dependency, DependencyKind, manifests};
 use crate::{Finding, Tree};
@@ -24,6 +25,8 @@ const WAN: &str = "regions/wan";
 const FUZZ: &str = "ops/fuzz";
 const FEATURES: &str = "ops/features";
 const GENERATED: &str = "ops/generated";
+const HARNESS: &str = "ops/harness";
+const POSTGRES_FIXTURE: &str = "regions/postgres-fixture";
 
 /// Every dependency from one crate of the repository to another points down.
 pub fn dependencies_point_down(tree: &Tree) -> Vec<Finding> {
@@ -54,6 +57,13 @@ fn refusal(
         _ if from == FEATURES => None,
         _ if to == GENERATED && dependency.kind == DependencyKind::Tests => None,
         (_, "shared" | "regions" | "services") if from == FUZZ => None,
+        (_, "shared" | "regions") if from == HARNESS => None,
+        _ if to == HARNESS && ["benchmarks", POSTGRES_FIXTURE].contains(&from) => None,
+        ("regions" | "services", _)
+            if to == HARNESS && dependency.kind == DependencyKind::Tests =>
+        {
+            None
+        }
         ("benchmarks", "shared" | "regions" | "services")
         | ("services", "shared" | "services")
         | ("regions", "shared") => None,
@@ -117,6 +127,8 @@ mod tests {
             ("ops/fuzz", "benchmarks"),
             ("services/api", "ops/fuzz"),
             ("services/api", "ops/generated"),
+            ("services/tombolo", "ops/harness"),
+            ("ops/harness", "services/api"),
         ] {
             assert_eq!(found(from, to, "dependencies"), 1, "{from} on {to}");
             assert_eq!(found(from, to, "build-dependencies"), 1, "{from} on {to}");
@@ -137,11 +149,14 @@ mod tests {
             ("services/tombolo", "services/api"),
             ("benchmarks", "regions/simulation"),
             ("ops/fuzz", "services/api"),
+            ("ops/harness", "regions/settings"),
+            ("benchmarks", "ops/harness"),
         ] {
             assert_eq!(found(from, to, "dependencies"), 0, "{from} on {to}");
         }
         assert_eq!(found("regions/storage", "regions/simulation", "dev-dependencies"), 0);
         assert_eq!(found("services/api", "regions/simulation", "dev-dependencies"), 0);
         assert_eq!(found("services/api", "ops/generated", "dev-dependencies"), 0);
+        assert_eq!(found("services/tombolo", "ops/harness", "dev-dependencies"), 0);
     }
 }

@@ -4,23 +4,19 @@
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, BufRead as _, BufReader, Write as _};
-use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use rustix::process::{Pid, Signal, getuid, kill_process};
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-
-/// PostgreSQL refuses to run as root, so root runs it as this user.
-const NOBODY: u32 = 65_534;
+use tombolo_harness::{ProcessSession, Tether, free_address};
 
 /// A server that trusts the user `postgres`. Dropping it stops it and removes its files.
 #[derive(Debug)]
 pub struct Server {
     folder: TempDir,
     port: u16,
-    _port_claim: TcpListener,
     process: Option<Child>,
 }
 
@@ -145,8 +141,7 @@ impl Server {
     fn empty(parent: &Path) -> io::Result<Self> {
         let folder = TempDir::with_prefix_in("postgres-", parent)?;
         chown(&folder, user(), user())?;
-        let (port, claim) = reserve_port()?;
-        Ok(Self { folder, port, _port_claim: claim, process: None })
+        Ok(Self { folder, port: free_address().port(), process: None })
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -161,19 +156,8 @@ impl Server {
     }
 
     fn command(&self, program: &str) -> Command {
-        let mut command = Command::new("setpriv");
-        if let Some(user) = user() {
-            command.args([
-                &format!("--reuid={user}"),
-                &format!("--regid={user}"),
-                "--clear-groups",
-            ]);
-        }
-        command
-            .arg("--pdeathsig=QUIT")
-            .arg(find(program))
-            .current_dir(&self.folder)
-            .stdin(Stdio::null());
+        let mut command = Tether::postgres(ProcessSession::Shared).command(find(program));
+        command.current_dir(&self.folder).stdin(Stdio::null());
         command.env_clear().env("PGDATA", "data");
         command
     }
@@ -187,7 +171,7 @@ impl Drop for Server {
 }
 
 fn user() -> Option<u32> {
-    getuid().is_root().then_some(NOBODY)
+    Tether::postgres(ProcessSession::Shared).user
 }
 
 /// Returns the program from the first installation that has a server.
@@ -199,18 +183,6 @@ fn find(program: &str) -> PathBuf {
     // Only some of the programs may be linked into the `PATH`.
     let initdb = folders.find_map(|folder| folder.join("initdb").canonicalize().ok());
     initdb.unwrap_or_default().with_file_name(program)
-}
-
-/// Reserves a port by holding the one before it, so that tests that run side by side choose others.
-///
-/// It lies below the ephemeral range, so that no connection takes it during a restart.
-fn reserve_port() -> io::Result<(u16, TcpListener)> {
-    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok();
-    let reserve = |port| {
-        let claim = bind(port - 1)?;
-        bind(port).map(|_| (port, claim))
-    };
-    (19_001..20_000).step_by(2).find_map(reserve).ok_or_else(|| io::Error::other("no free port"))
 }
 
 fn output(command: &mut Command) -> io::Result<String> {

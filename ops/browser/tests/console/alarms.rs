@@ -1,7 +1,7 @@
 //! The pages and forms while a region is away.
 
 use rustix::process::Signal;
-use tombolo_browser::{Cluster, Tab, eventually};
+use tombolo_browser::{Cluster, Tab};
 
 #[test]
 fn a_dead_home_is_one_alarm_on_every_page_and_the_forms_follow() {
@@ -16,7 +16,7 @@ fn a_dead_home_is_one_alarm_on_every_page_and_the_forms_follow() {
     tab.see("#kind-planned:checked", "");
     assert_eq!(tab.count("#kind-unplanned"), 0);
 
-    ap.signal(Signal::KILL);
+    cluster.signal(ap, Signal::KILL);
     tab.see("#alarms-badge.bad", "1 alarm");
     tab.see("#table-alarm", "ap-southeast");
     tab.see("#kind-unplanned:checked", "");
@@ -34,9 +34,7 @@ fn a_dead_home_is_one_alarm_on_every_page_and_the_forms_follow() {
     tab.follow("#table-orders .failing a", "");
     tab.see("#alarm-link-ap-southeast:target", "orders");
 
-    eventually("a living region leads the agreement", || {
-        us.get("/v1/members")["agreement"]["leader"].as_str().is_some_and(|name| name != ap.name)
-    });
+    us.client.wait_leader(&[&ap.name]);
     tab.open("tables/new");
     tab.fill("[name=name]", "tags");
     tab.fill("[name=type]", "set");

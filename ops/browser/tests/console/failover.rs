@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab, eventually};
+use tombolo_browser::{Cluster, Tab};
 
 #[test]
 fn a_home_moves_by_plan_and_from_the_alarm_of_its_death() {
@@ -43,10 +43,8 @@ fn a_home_moves_by_plan_and_from_the_alarm_of_its_death() {
     assert_eq!(ap.value("orders", "unshipped"), 2);
 
     cluster.wait_level();
-    ap.signal(Signal::KILL);
-    eventually("a living region leads the agreement", || {
-        us.get("/v1/members")["agreement"]["leader"].as_str().is_some_and(|name| name != ap.name)
-    });
+    cluster.signal(ap, Signal::KILL);
+    us.client.wait_leader(&[&ap.name]);
     tab.open("overview");
     tab.follow("#alarm-link-ap-southeast a[href^='failover?']", "");
     tab.see("#dry-run", "unplanned move from ap-southeast to us-east");

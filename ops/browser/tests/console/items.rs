@@ -1,7 +1,8 @@
 //! Finding, comparing and writing items, whatever text they hold.
 
 use serde_json::{Value, json};
-use tombolo_browser::{Cluster, Tab, encode, eventually};
+use tombolo_browser::{Cluster, Tab};
+use tombolo_harness::{escaped, eventually};
 
 use crate::pages::assert_readable;
 
@@ -91,7 +92,7 @@ fn text_that_users_wrote_stays_text() {
 
     tab.open("tables");
     see_text("#tables", table);
-    tab.open(&format!("items?table={table}&prefix={}", encode(key)));
+    tab.open(&format!("items?table={table}&prefix={}", escaped(key)));
     assert_eq!(tab.read("[name=prefix]", "value"), *key);
     see_text("#items .excerpt", MARKUP);
     tab.follow("#items a.key", key);
@@ -107,7 +108,7 @@ fn text_that_users_wrote_stays_text() {
     cluster.wait_value(table, key, &Value::Null);
 
     for (page, field) in [("settings", "filter"), ("conflicts", "key"), ("members", "region")] {
-        tab.open(&format!("{page}?{field}={}", encode(key)));
+        tab.open(&format!("{page}?{field}={}", escaped(key)));
         assert_eq!(tab.read(&format!("input[name={field}]"), "value"), *key);
         see_text("h1", "");
     }

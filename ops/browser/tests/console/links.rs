@@ -4,7 +4,8 @@ use std::time::Instant;
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab, eventually};
+use tombolo_browser::{Cluster, Tab};
+use tombolo_harness::eventually;
 
 use crate::pages::assert_readable;
 
@@ -21,7 +22,7 @@ fn a_link_is_cut_on_its_page_and_healed_from_its_alarm() {
     tab.follow("#pause-ap-southeast", "");
     tab.follow("#submit", "");
     tab.see("#link-ap-southeast[data-state=paused]", "");
-    eventually("the peer knows", || ap.link("us-east")["state"] == "paused");
+    eventually("the peer knows", || ap.client.link("us-east")["state"] == "paused");
     us.put("notes", "cut", &json!(1));
 
     tab.open("map");
@@ -53,7 +54,7 @@ fn an_open_page_shows_a_silent_region_its_return_and_its_death_with_since_when()
     let take_down = |signal, how: &str| {
         tab.see("#all-clear", "Every link is up");
         let started = Instant::now();
-        ap.signal(signal);
+        cluster.signal(ap, signal);
         tab.see("#region-ap-southeast[data-state=down]", "");
         tab.see(&format!("{ALARM} .since time"), "");
         println!("a {how} region was shown after {} ms", started.elapsed().as_millis());
@@ -65,18 +66,18 @@ fn an_open_page_shows_a_silent_region_its_return_and_its_death_with_since_when()
     tab.see(&format!("{ALARM} .waiting"), "change");
     tab.see(&format!("{ALARM} .effect"), "notes");
     let before_return = now();
-    ap.signal(Signal::CONT);
+    cluster.signal(ap, Signal::CONT);
     cluster.wait_value("notes", "waiting", &json!(1));
 
     take_down(Signal::KILL, "killed");
     let since = || tab.read(&format!("{ALARM} .since time"), "dateTime");
-    eventually("the page shows the link's time", || since() == us.link(&ap.name)["since"]);
+    eventually("the page shows the link's time", || since() == us.client.link(&ap.name)["since"]);
     assert!(before_return.as_str() <= since().as_str() && since().as_str() <= now().as_str());
     tab.see(&format!("{ALARM} .why"), "");
     assert_readable(&tab);
     assert_eq!(tab.take_faults(), Vec::<String>::new());
 
-    us.signal(Signal::KILL);
+    cluster.signal(us, Signal::KILL);
     tab.see("#offline", "us-east does not answer");
     for fault in tab.finish() {
         assert!(fault.contains("net::ERR_"), "{fault}");

@@ -1,7 +1,8 @@
 //! Properties of all pages: layout, labels, keyboard, themes and the read-only setting.
 
 use serde_json::json;
-use tombolo_browser::{Cluster, ENTER, PAGES, TAB, Tab, eventually, sample};
+use tombolo_browser::{Cluster, ENTER, PAGES, TAB, Tab, sample};
+use tombolo_harness::eventually;
 
 const UNLABELLED: &str = "
     [...document.querySelectorAll('input:not([type=hidden]), select, textarea')]
@@ -137,7 +138,7 @@ fn a_read_only_console_offers_no_action_and_refuses_forms() {
 
     let post = "fetch('links/pause', {method: 'POST', body: new URLSearchParams('peer=eu-west')})";
     assert_eq!(tab.evaluate(&format!("{post}.then((answer) => answer.status)")), 403);
-    assert_ne!(us.link("eu-west")["state"], "paused");
+    assert_ne!(us.client.link("eu-west")["state"], "paused");
     eventually("the browser logs the refusal", || tab.take_faults().concat().contains("403"));
 }
 
@@ -149,7 +150,9 @@ fn a_script_error_and_a_request_to_another_origin_are_noticed() {
     tab.open("tables");
     tab.evaluate("setTimeout(() => { throw new Error('planted') })");
     eventually("the error is noticed", || tab.take_faults().concat().contains("planted"));
-    tab.evaluate(&format!("location.assign('{}/console/members')", eu.admin));
+    tab.evaluate(&format!("location.assign('{}/console/members')", eu.client.admin_url()));
     tab.see("h1", "Members");
-    assert!(tab.finish().contains(&format!("request to {}/console/members", eu.admin)));
+    assert!(
+        tab.finish().contains(&format!("request to {}/console/members", eu.client.admin_url()))
+    );
 }

@@ -2,7 +2,8 @@
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab, eventually};
+use tombolo_browser::{Cluster, Tab};
+use tombolo_harness::eventually;
 
 use crate::pages::assert_readable;
 use crate::tokens::{assert_refused, sign_in};
@@ -20,20 +21,26 @@ fn links_are_paused_and_resumed_in_another_region_which_audits_the_viewer() {
     tab.open("links");
     tab.follow("#regions a", "eu-west");
     tab.see("#link-ap-southeast .chart canvas", "");
-    tab.see("#link-ap-southeast .command", &format!("pause ap-southeast --admin-url {}", eu.admin));
+    tab.see(
+        "#link-ap-southeast .command",
+        &format!("pause ap-southeast --admin-url {}", eu.client.admin_url()),
+    );
     tab.follow("#pause-ap-southeast", "");
     tab.see("#pause-impact", "clients of eu-west: orders");
     assert_readable(&tab);
-    assert_ne!(eu.link(&ap.name)["state"], "paused");
+    assert_ne!(eu.client.link(&ap.name)["state"], "paused");
     tab.follow("#submit", "");
-    assert_eq!(eu.link(&ap.name)["reason"], "paused here");
+    assert_eq!(eu.client.link(&ap.name)["reason"], "paused here");
     tab.follow("#resume-ap-southeast", "");
     cluster.reconnect(ap);
 
     // Now only ap-southeast connects the two.
     eu.call("POST", "/v1/links/us-east/pause", None);
     tab.open("overview");
-    tab.see("#alarms .command", &format!("links resume us-east --admin-url {}", eu.admin));
+    tab.see(
+        "#alarms .command",
+        &format!("links resume us-east --admin-url {}", eu.client.admin_url()),
+    );
     tab.see("#resources-eu-west [data-label=Disk]", "of");
     tab.follow("#resume-eu-west", "");
     tab.see("#all-clear", "Every link is up");
@@ -60,7 +67,10 @@ fn resources_sizes_and_earlier_events_of_all_regions_are_shown() {
     tab.open("overview");
     tab.see("#resources-eu-west [data-label=Memory]", "MB");
     tab.see("#resources-eu-west [data-label=CPU]", "cores");
-    assert_eq!(tab.read("#resources-eu-west .console", "href"), format!("{}/console", eu.admin));
+    assert_eq!(
+        tab.read("#resources-eu-west .console", "href"),
+        format!("{}/console", eu.client.admin_url())
+    );
     tab.open("tables");
     tab.see("#table-orders .size", "kB");
 
@@ -71,7 +81,7 @@ fn resources_sizes_and_earlier_events_of_all_regions_are_shown() {
     tab.see("[data-region=eu-west]", "Raised: ");
     tab.see("[data-region=eu-west]", "Cleared: ");
     assert_eq!(tab.count("[data-kind=link]"), 0);
-    ap.signal(Signal::KILL);
+    cluster.signal(ap, Signal::KILL);
     tab.see("#event-log .note", "The events of ap-southeast are missing");
     assert_readable(&tab);
 }

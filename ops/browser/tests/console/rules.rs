@@ -1,7 +1,8 @@
 //! Bounded counters and custom resolvers.
 
 use serde_json::json;
-use tombolo_browser::{Cluster, ENTER, Tab, eventually};
+use tombolo_browser::{Cluster, ENTER, Tab};
+use tombolo_harness::eventually;
 
 use crate::pages::{assert_readable, tab_to};
 

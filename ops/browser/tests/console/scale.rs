@@ -36,8 +36,9 @@ fn fill(cluster: &Cluster, items: usize, conflicts: usize) {
 
 fn fetch(region: &Region, page: &str) -> (String, Duration) {
     let started = Instant::now();
-    let (status, html) = region.request("GET", &format!("/console/{page}"), None);
-    assert_eq!(status, 200, "{page}: {html}");
+    let reply = region.client.call_admin("GET", &format!("/console/{page}"));
+    let html = reply.text();
+    assert_eq!(reply.status, 200, "{page}: {html}");
     (html, started.elapsed())
 }
 
@@ -79,7 +80,7 @@ fn every_page_answers_and_lists_are_paged_to_their_end() {
     let kept = env::var_os("TOMBOLO_SCALE_DIR").map(PathBuf::from);
     let cluster = Cluster::start_with("none", kept.as_deref(), &[]);
     let us = &cluster.regions[0];
-    if us.request("GET", "/v1/tables/many", None).0 == 404 {
+    if us.client.call_admin("GET", "/v1/tables/many").status == 404 {
         fill(&cluster, items, conflicts);
     }
     let (last_item, last_conflict) = (key(items - 1), key(conflicts - 1));

@@ -1,7 +1,8 @@
 //! The console of regions that ask for tokens.
 
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab, eventually};
+use tombolo_browser::{Cluster, Tab};
+use tombolo_harness::eventually;
 
 pub(crate) fn sign_in(tab: &Tab, token: &str) {
     tab.fill("#login #token", token);

@@ -11,7 +11,7 @@ mod strategies;
 
 use serde_json::{Value, json};
 
-use crate::support::{CliRun, Cluster, Region, eventually};
+use crate::support::{CliRun, Cluster, Region, eventually, free_address};
 
 fn with_tables(region: &Region) {
     region.define("notes", "register");
@@ -108,8 +108,7 @@ fn the_exit_code_reports_the_outcome() {
 #[test]
 fn an_unreachable_region_has_its_own_exit_code() {
     // This port was just free, and lies outside the ephemeral range.
-    let [port] = crate::support::free_ports();
-    let url = format!("127.0.0.1:{port}");
+    let url = free_address().to_string();
     for arguments in [
         &["get", "notes", "k"][..],
         &["put", "notes", "k", "1"],

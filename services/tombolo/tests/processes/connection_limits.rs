@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 
-use crate::support::{Cluster, Distance, Region, eventually, item};
+use crate::support::{Cluster, Distance, Region, eventually, item, metric_in};
 
 /// Each region's limit on open files: enough for about a hundred clients.
 const FILES_MAX: u64 = 400;
@@ -29,9 +29,8 @@ fn idle_client(address: SocketAddr) -> TcpStream {
 
 /// Reads a metric of the API listener.
 fn metric(region: &Region, name: &str) -> usize {
-    let metrics = String::from_utf8(region.call_admin("GET", "/metrics").bytes).unwrap();
-    let series = format!("{name}{{listener=\"api\"}} ");
-    metrics.lines().find_map(|line| line.strip_prefix(&series)).unwrap().parse().unwrap()
+    let page = region.call_admin("GET", "/metrics").text();
+    metric_in(&format!("{name}{{listener=\"api\"}}"), &page).unwrap()
 }
 
 #[test]

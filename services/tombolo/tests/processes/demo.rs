@@ -2,47 +2,45 @@
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
 
-use rustix::process::{Pid, Signal, kill_process};
-use serde_json::{Value, json};
+use rustix::process::Signal;
+use serde_json::json;
 
-use crate::support::{Client, Demo, base_port, eventually, is_gone, tombolo};
+use crate::support::{
+    Credentials, Demo, RegionClient, base_port, eventually, is_gone, item, tombolo,
+};
 
 const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 
-fn kill(pid: u32) {
-    let pid = Pid::from_raw(i32::try_from(pid).unwrap()).unwrap();
-    kill_process(pid, Signal::KILL).unwrap();
+fn write(region: &RegionClient) {
+    region.define("notes", "register");
+    region.call("PUT", &item("notes", "k"), Some(&json!("kept"))).expect(201);
 }
 
-fn value(client: &mut Client) -> Value {
-    let reply = client.call("GET", "/v1/tables/notes/items/k", None).unwrap();
-    reply.body["value"].clone()
-}
-
-fn write(client: &mut Client) {
-    let definition = json!({"type": "register"});
-    client.call("PUT", "/v1/tables/notes", Some(&definition)).unwrap().expect(201);
-    client.call("PUT", "/v1/tables/notes/items/k", Some(&json!("kept"))).unwrap().expect(201);
+/// Starts a secure demo. Returns it with the authority and the token that it prints.
+pub(crate) fn secure_demo(folder: &Path, port: u16, regions: &[&str]) -> (Demo, String, String) {
+    let demo = Demo::start(tombolo(), folder, port, regions, &["--secure"]);
+    let Credentials { ca, token } = demo.regions[0].credentials.clone();
+    (demo, ca.unwrap().display().to_string(), token.unwrap())
 }
 
 #[test]
 fn it_has_the_same_data_when_started_again() {
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
-    let mut demo = Demo::start(folder.path(), port, &REGIONS, &[]);
-    write(&mut demo.client(0));
+    let mut demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
+    write(&demo.regions[0]);
     eventually("the others have it", || {
-        [1, 2].iter().all(|nth| value(&mut demo.client(*nth)) == "kept")
+        [1, 2].iter().all(|nth| demo.regions[*nth].value("notes", "k") == "kept")
     });
 
-    demo.process.signal(Signal::TERM);
-    assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
+    demo.process.stop();
     assert!(demo.pids.iter().all(|pid| is_gone(*pid)));
 
-    let demo = Demo::start(folder.path(), port, &REGIONS, &[]);
-    for nth in 0..3 {
-        assert_eq!(value(&mut demo.client(nth)), "kept", "{}", REGIONS[usize::from(nth)]);
+    let demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
+    for region in &demo.regions {
+        assert_eq!(region.value("notes", "k"), "kept", "{}", region.name);
     }
 }
 
@@ -50,9 +48,8 @@ fn it_has_the_same_data_when_started_again() {
 fn it_keeps_an_edited_log_level_and_logs_nothing_of_actix() {
     let folder = tempfile::tempdir().unwrap();
     let run = || {
-        let mut demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
-        demo.process.signal(Signal::TERM);
-        assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
+        let mut demo = Demo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
+        demo.process.stop();
         demo.process.log()
     };
     assert!(!run().contains(" INFO "));
@@ -68,30 +65,30 @@ fn it_keeps_an_edited_log_level_and_logs_nothing_of_actix() {
 fn its_regions_end_when_it_is_killed_and_lose_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
-    let mut demo = Demo::start(folder.path(), port, &REGIONS, &["--wan", "none"]);
-    write(&mut demo.client(1));
+    let mut demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &["--wan", "none"]);
+    write(&demo.regions[1]);
     demo.process.kill();
     eventually("no region is left", || demo.pids.iter().all(|pid| is_gone(*pid)));
 
-    let demo = Demo::start(folder.path(), port, &REGIONS, &["--wan", "none"]);
-    for nth in 0..3 {
-        eventually("every region has it", || value(&mut demo.client(nth)) == "kept");
+    let demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &["--wan", "none"]);
+    for region in &demo.regions {
+        eventually("every region has it", || region.value("notes", "k") == "kept");
     }
 }
 
 #[test]
 fn a_region_that_dies_stays_away() {
     let folder = tempfile::tempdir().unwrap();
-    let mut demo = Demo::start(folder.path(), base_port(3), &REGIONS, &["--wan", "none"]);
-    write(&mut demo.client(0));
-    kill(demo.pids[1]);
+    let mut demo =
+        Demo::start(tombolo(), folder.path(), base_port(3), &REGIONS, &["--wan", "none"]);
+    write(&demo.regions[0]);
+    demo.signal("eu-west", Signal::KILL);
     let ended = "eu-west stopped with signal: 9 (SIGKILL)";
     assert_eq!(demo.process.line(), ended);
-    eventually("the others go on", || value(&mut demo.client(2)) == "kept");
-    assert!(demo.client(1).call("GET", "/livez", None).is_err());
+    eventually("the others go on", || demo.regions[2].value("notes", "k") == "kept");
+    assert!(demo.regions[1].client().call("GET", "/livez", None).is_err());
 
-    demo.process.signal(Signal::TERM);
-    assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
+    demo.process.stop();
     assert_eq!(demo.process.remaining_lines(), [] as [String; 0]);
 }
 
@@ -99,17 +96,15 @@ fn a_region_that_dies_stays_away() {
 fn the_restart_flag_restarts_a_dead_region() {
     let folder = tempfile::tempdir().unwrap();
     let arguments = ["--wan", "none", "--restart"];
-    let mut demo = Demo::start(folder.path(), base_port(3), &REGIONS, &arguments);
-    write(&mut demo.client(1));
+    let mut demo = Demo::start(tombolo(), folder.path(), base_port(3), &REGIONS, &arguments);
+    write(&demo.regions[1]);
     for _ in 0..2 {
-        kill(demo.pids[1]);
+        demo.signal("eu-west", Signal::KILL);
         let ended = "eu-west stopped with signal: 9 (SIGKILL)";
         assert_eq!(demo.process.line(), ended);
         let again = demo.process.line();
-        let pid = again.rsplit_once("pid=").unwrap().1.parse().unwrap();
-        assert_eq!(again, demo.announcement("eu-west", 1, pid));
-        demo.pids[1] = pid;
-        assert_eq!(value(&mut demo.client(1)), "kept");
+        demo.pids[1] = demo.announced_pid(1, &again);
+        assert_eq!(demo.regions[1].value("notes", "k"), "kept");
     }
 }
 

@@ -21,10 +21,6 @@ fn steps() -> Vec<(&'static str, Vec<&'static str>)> {
     steps.map(|mut lines| (lines.next().unwrap(), lines.collect())).collect()
 }
 
-fn url(demo: &Demo) -> String {
-    format!("http://127.0.0.1:{}", demo.base_port + 1)
-}
-
 /// Runs a command of the page against `demo` and returns its output.
 fn run(demo: &Demo, command: &str) -> String {
     if command == KILL {
@@ -33,7 +29,11 @@ fn run(demo: &Demo, command: &str) -> String {
         eventually("the home is gone", || is_gone(demo.pids[1]));
         return String::new();
     }
-    let line = format!("{} --url {}", command.strip_prefix("tombolo ").unwrap(), url(demo));
+    let line = format!(
+        "{} --url {}",
+        command.strip_prefix("tombolo ").unwrap(),
+        demo.regions[0].api_url()
+    );
     CliRun::standalone(&line.split(' ').collect::<Vec<_>>()).expect(0).out
 }
 
@@ -53,10 +53,10 @@ fn the_page_and_the_demo_walk_through_a_failover() {
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
     let steps = steps();
-    let mut demo = Demo::start(folder.path(), port, &REGIONS, &[]);
+    let mut demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
     for (command, _) in &steps[..3] {
         let line = match command.strip_prefix("tombolo") {
-            Some(arguments) => format!("{arguments} --url {}\n", url(&demo).replace("http://", "")),
+            Some(arguments) => format!("{arguments} --url {}\n", demo.regions[0].api),
             None => format!("  kill -9 {}\n", demo.pids[1]),
         };
         eventually(&format!("it prints {line}"), || demo.process.log().contains(&line));
@@ -71,7 +71,7 @@ fn the_page_and_the_demo_walk_through_a_failover() {
     demo.process.signal(Signal::INT);
     assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
 
-    let demo = Demo::start(folder.path(), port, &REGIONS, &[]);
+    let demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
     eventually("eu-west follows", || !run(&demo, "tombolo failover orders").contains("eu-west"));
     check(&demo, switchover);
 }

@@ -153,7 +153,7 @@ fn idle_and_partial_connections_leak_nothing() {
                 });
             }
         }
-        a.process().resident_bytes()
+        a.process().resident_bytes().unwrap()
     };
     // Memory follows the most connections that were open at once, and any round may set that record.
     // Only a leak grows in every round.

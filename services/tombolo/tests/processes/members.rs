@@ -10,7 +10,7 @@ mod unshipped;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tombolo_causality::RegionId;
+use tombolo_harness::settings::cluster_settings;
 use tombolo_settings::MemberSettings;
 use tombolo_settings::Settings;
 use tombolo_wan::LinkShape;
@@ -18,7 +18,7 @@ use tombolo_wan::LinkShape;
 use crate::kill::{advance, written_by_all};
 use crate::support::{
     Cluster, DataSummary, Distance, Load, Region, Reply, Tally, WAIT_TIMEOUT, converge, eventually,
-    free_ports, item, until,
+    free_address, item, until,
 };
 
 /// Configures a joining region whose settings name itself and `a`.
@@ -37,20 +37,11 @@ fn joining_region_via_address(
     known: (&str, std::net::SocketAddr),
     name: &str,
 ) -> Region {
-    let [api, admin, replication] = free_ports();
-    let address = |port: u16| ([127, 0, 0, 1], port).into();
-    let mut settings =
-        Settings::for_region(RegionId::new(name).unwrap(), cluster.folder().join(name));
-    settings.listen.api = address(api);
-    settings.listen.admin = address(admin);
-    settings.listen.replication = address(replication);
+    let mut settings = cluster_settings(&[name], cluster.folder(), free_address).remove(0);
     settings.http.workers = 1;
-    let known = [known, (name, address(replication))];
-    let member = |(name, replication): (&str, std::net::SocketAddr)| MemberSettings {
-        name: RegionId::new(name).unwrap(),
-        replication: replication.into(),
-    };
-    settings.cluster.regions = known.map(member).to_vec();
+    let (known, address) = known;
+    let known = MemberSettings { name: known.parse().unwrap(), replication: address.into() };
+    settings.cluster.regions.insert(0, known);
     settings.cluster.joins = true;
     Region::new(&settings)
 }

@@ -84,7 +84,7 @@ fn a_region_and_its_peer_stay_within_the_bound_under_ten_times_as_much_data() {
     });
 
     for region in [a, b] {
-        let peak_bytes = region.process().peak_resident_bytes();
+        let peak_bytes = region.process().peak_bytes().unwrap();
         assert!(peak_bytes <= BOUND_BYTES as u64, "{}: {} MiB", region.name, peak_bytes >> 20);
         let used =
             region.metric("tombolo_memory_bytes") / region.metric("tombolo_memory_limit_bytes");

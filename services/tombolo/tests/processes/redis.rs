@@ -10,7 +10,7 @@ mod rest;
 mod restore;
 mod scripts;
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
@@ -18,7 +18,7 @@ use serde_json::json;
 use tombolo_settings::Settings;
 
 use crate::support::{
-    Cluster, Distance, Process, Region, RespClient, WAIT_TIMEOUT, eventually, free_ports,
+    Cluster, Distance, Process, Region, RespClient, WAIT_TIMEOUT, eventually, free_address,
     listen_for_redis, until,
 };
 
@@ -68,11 +68,11 @@ fn await_blocked(region: &Region, count: u8) {
 
 /// Starts the `redis-server` on the `PATH`.
 fn start_redis(folder: &Path, options: &[&str]) -> (Process, SocketAddr, RespClient) {
-    let [port] = free_ports();
+    let address = free_address();
+    let port = address.port();
     let mut command = Command::new("redis-server");
     command.args(["--bind", "127.0.0.1", "--save", "", "--port", &port.to_string()]).args(options);
     let mut process = Process::start(command.current_dir(folder), &folder.join("redis.log"));
     while !process.line().contains("Ready to accept connections") {}
-    let address = (Ipv4Addr::LOCALHOST, port).into();
     (process, address, RespClient::connect(address).unwrap())
 }

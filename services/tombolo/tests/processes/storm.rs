@@ -176,7 +176,7 @@ impl Storm {
 
 /// Asserts that a region's memory and descriptors are within bounds.
 fn assert_small(region: &Region) {
-    let bytes = region.process().resident_bytes();
+    let bytes = region.process().resident_bytes().unwrap();
     let descriptors = region.process().descriptors();
     assert!(bytes < RESIDENT_BYTES_MAX, "{}: {bytes} bytes", region.name);
     assert!(descriptors < DESCRIPTORS_MAX, "{}: {descriptors} descriptors", region.name);

@@ -58,10 +58,7 @@ fn wait_serving(region: &Region, table: &str) {
 pub(crate) fn isolate(cluster: &Cluster, name: &str) {
     control_links(cluster, name, "pause", "paused");
     for other in cluster.all().into_iter().filter(|other| other.name != name) {
-        eventually("the majority has a leader", || {
-            let members = other.call_admin("GET", "/v1/members").expect(200);
-            members["agreement"]["leader"].as_str().is_some_and(|leader| leader != name)
-        });
+        other.wait_leader(&[name]);
     }
 }
 

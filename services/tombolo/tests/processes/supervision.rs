@@ -8,7 +8,9 @@ use std::{fs, thread};
 
 use rustix::process::Signal;
 
-use crate::support::{CliRun, Process, WAIT_TIMEOUT, base_port, eventually, tombolo};
+use crate::support::{
+    CliRun, Process, WAIT_TIMEOUT, base_port, eventually, serve_command, tombolo,
+};
 
 /// Writes the folders of the region `a` and the witness `w`, with TLS and tokens.
 fn init(dir: &Path) -> [PathBuf; 2] {
@@ -20,8 +22,7 @@ fn init(dir: &Path) -> [PathBuf; 2] {
 }
 
 fn serve(config: &Path) -> Process {
-    let mut command = tombolo();
-    command.args(["serve", "--end-with-parent", "--config"]).arg(config);
+    let mut command = serve_command(tombolo(), config);
     command.env("NOTIFY_SOCKET", config.with_file_name("notify"));
     Process::start(&mut command, &config.with_file_name("log"))
 }

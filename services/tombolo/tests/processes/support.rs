@@ -1,4 +1,4 @@
-//! Provides clusters of processes and clients for them.
+//! Provides the harness, and the clusters and clients that only these tests need.
 
 mod caller;
 mod cli_run;
@@ -6,43 +6,36 @@ mod cluster;
 mod consumer;
 mod convergence;
 mod counter;
-mod credentials;
-mod demo;
 mod editor;
-mod escaped;
 mod final_reads;
 mod history;
-mod http;
 mod initialized;
 mod load;
 mod noise;
-mod ports;
-mod process;
 mod region;
 mod resp;
 mod seed;
 mod small_disk;
-mod wait;
+
+pub(crate) use tombolo_harness::tls::{provider, roots};
+pub(crate) use tombolo_harness::{
+    CallError, Client, Credentials, Demo, Process, RegionClient, Reply, WAIT_TIMEOUT, base_port,
+    demo_command, escaped, eventually, free_address, is_gone, item, loopback, metric_in, read_head,
+    read_message, serve_command, throttle, until,
+};
 
 pub(crate) use self::caller::{CallOptions, Caller, Tokens};
-pub(crate) use self::cli_run::CliRun;
+pub(crate) use self::cli_run::{CliRun, tombolo};
 pub(crate) use self::cluster::{Cluster, Distance, NAMES};
 pub(crate) use self::consumer::{Consumer, Events};
 pub(crate) use self::convergence::{DataSummary, converge, dot};
 pub(crate) use self::counter::Counter;
-pub(crate) use self::credentials::{Credentials, provider, roots};
-pub(crate) use self::demo::Demo;
 pub(crate) use self::editor::Editor;
-pub(crate) use self::escaped::escaped;
 pub(crate) use self::history::{Recorder, assert_guarantees};
-pub(crate) use self::http::{CallError, Client, Reply};
 pub(crate) use self::initialized::Initialized;
 pub(crate) use self::load::{Load, Tally};
 pub(crate) use self::noise::noise;
-pub(crate) use self::ports::{base_port, free_ports};
-pub(crate) use self::process::{Process, is_gone, tombolo};
-pub(crate) use self::region::{Region, item};
+pub(crate) use self::region::Region;
 pub(crate) use self::resp::{RespClient, listen_for_redis};
 pub(crate) use self::seed::Seed;
 pub(crate) use self::small_disk::SmallDisk;
-pub(crate) use self::wait::{WAIT_TIMEOUT, eventually, throttle, until};

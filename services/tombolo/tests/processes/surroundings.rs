@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 use rustix::process::Signal;
 
 use crate::support::{
-    CliRun, Client, Cluster, Demo, Distance, Process, Region, base_port, eventually, is_gone,
-    tombolo,
+    CliRun, Client, Cluster, Demo, Distance, Process, Region, base_port, demo_command, eventually,
+    is_gone, loopback, serve_command, tombolo,
 };
 
 const DROPPED: &str = "tombolo_log_lines_dropped_total";
@@ -38,9 +38,7 @@ fn start_on(command: &mut Command, stream: OwnedFd) -> Process {
 }
 
 fn serve_on(region: &Region, stream: OwnedFd) -> Process {
-    let mut command = tombolo();
-    command.args(["serve", "--end-with-parent", "--config"]).arg(&region.settings_file);
-    let process = start_on(&mut command, stream);
+    let process = start_on(&mut serve_command(tombolo(), &region.settings_file), stream);
     eventually("it is ready", || is_ready(Client::new(region.admin)));
     process
 }
@@ -95,10 +93,9 @@ fn a_witness_votes_without_a_reader_of_its_output() {
 fn a_demo_runs_without_a_reader_of_its_output() {
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(1);
-    let mut command = tombolo();
-    command.args(["demo", "--regions", "us-east", "--base-port", &port.to_string()]);
-    let mut demo = start_on(command.arg("--data-dir").arg(folder.path()), closed_pipe());
-    eventually("the region is ready", || is_ready(Client::new(([127, 0, 0, 1], port + 1).into())));
+    let mut command = demo_command(tombolo(), folder.path(), port, &["us-east"]);
+    let mut demo = start_on(&mut command, closed_pipe());
+    eventually("the region is ready", || is_ready(Client::new(loopback(port + 1))));
     demo.signal(Signal::TERM);
     assert!(demo.wait_exit().success());
 }
@@ -106,7 +103,7 @@ fn a_demo_runs_without_a_reader_of_its_output() {
 #[test]
 fn the_regions_of_a_demo_end_with_it() {
     let folder = tempfile::tempdir().unwrap();
-    let mut demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
+    let mut demo = Demo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
     // Like SIGHUP, this signal ends the demo at once. Unlike it, it cannot be ignored by the test's runner.
     demo.process.kill();
     eventually("no region is left", || demo.pids.iter().all(|pid| is_gone(*pid)));
@@ -137,9 +134,7 @@ fn every_command_ends_quietly_at_a_closed_pipe() {
         "settings",
         "verify",
     ] {
-        let mut command = tombolo();
-        command.env("TOMBOLO_URL", format!("http://{}", a.api));
-        command.env("TOMBOLO_ADMIN_URL", format!("http://{}", a.admin));
+        let mut command = a.command(tombolo());
         command.args(arguments.split(' ')).stdin(Stdio::null()).stdout(closed_pipe());
         let output = command.output().unwrap();
         assert!(output.status.success() && output.stderr.is_empty(), "{arguments}: {output:?}");

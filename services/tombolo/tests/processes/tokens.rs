@@ -48,9 +48,7 @@ fn start(distance: Distance, change: &dyn Fn(&mut Settings)) -> Cluster {
     }
     cluster.wait_connected();
     for region in cluster.all() {
-        eventually("the agreement has a leader", || {
-            region.call_admin("GET", "/v1/members").body["agreement"]["leader"].is_string()
-        });
+        region.wait_leader(&[]);
     }
     cluster
 }

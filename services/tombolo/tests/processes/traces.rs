@@ -1,6 +1,6 @@
 //! Follows one write through three processes by the spans that a collector receives.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
@@ -13,7 +13,9 @@ use prost::Message as _;
 use serde_json::json;
 
 use crate::strategies::isolate;
-use crate::support::{Cluster, Distance, NAMES, Region, WAIT_TIMEOUT, eventually, item, until};
+use crate::support::{
+    Cluster, Distance, NAMES, Region, WAIT_TIMEOUT, eventually, item, read_message, until,
+};
 
 const TRACE: u128 = 0x0af7_6519_16cd_43dd_8448_eb21_1c80_319c;
 const CLIENT_SPAN: u64 = 0xb7ad_6b71_6920_3331;
@@ -83,12 +85,7 @@ impl Collector {
 
 /// Reads and answers one message. Returns `None` if its region is killed meanwhile.
 fn receive(mut stream: &TcpStream) -> Option<Vec<Received>> {
-    let mut reader = BufReader::new(stream);
-    let mut head = String::new();
-    while reader.read_line(&mut head).ok()? > "\r\n".len() {}
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length: "))?;
-    let mut body = vec![0; length.parse().unwrap()];
-    reader.read_exact(&mut body).ok()?;
+    let (head, body) = read_message(&mut BufReader::new(stream)).ok()?;
     stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").ok()?;
     let sent = ExportTraceServiceRequest::decode(&*body).unwrap().resource_spans.remove(0);
     let resource = sent.resource.unwrap().attributes;

@@ -14,6 +14,7 @@ use self::damage::{
 };
 use crate::support::{
     CliRun, Cluster, Consumer, DataSummary, Distance, Load, NAMES, Region, Tally, dot, eventually,
+    metric_in,
 };
 
 /// Runs a verification in `region` and returns its result for each peer.
@@ -39,9 +40,7 @@ fn summary(regions: &[Value]) -> Vec<(&str, bool, u64)> {
 #[track_caller]
 fn repaired(region: &Region) -> u64 {
     let page = region.call_admin("GET", "/metrics").text();
-    let mut lines = page.lines();
-    let line = lines.find_map(|line| line.strip_prefix("tombolo_items_repaired_total "));
-    line.unwrap().parse().unwrap()
+    metric_in("tombolo_items_repaired_total", &page).unwrap()
 }
 
 /// Starts a cluster with registers and a counter. Two regions have written `note`.

@@ -1,7 +1,6 @@
 //! Tests backups in S3-compatible storage. They need `weed`, of `SeaweedFS`, on the `PATH`.
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -12,7 +11,7 @@ use super::lose;
 use super::schedule::{
     HOUR_S, alone, configured, last, listed, restart_with_interval, wait_for_backups,
 };
-use crate::support::{Client, Process, Reply, WAIT_TIMEOUT, eventually, free_ports};
+use crate::support::{Client, Process, Reply, WAIT_TIMEOUT, eventually, free_address, loopback};
 
 const URL: &str = "s3://bucket/shop";
 const SECRET: &str = "the-right-secret";
@@ -50,14 +49,14 @@ impl Seaweed {
             "-s3.port.iceberg=0",
             "-s3.localSocket=s3.sock",
         ]);
-        let ports = free_ports::<8>();
+        let ports = [(); 8].map(|()| free_address().port());
         for (nth, part) in ["s3", "filer", "master", "volume"].iter().enumerate() {
             command.arg(format!("-{part}.port={}", ports[nth]));
             command.arg(format!("-{part}.port.grpc={}", ports[nth + 4]));
         }
         let process = Process::start(&mut command, &folder.join("weed.log"));
         let server = Self { _process: process, s3_port: ports[0], filer_port: ports[1] };
-        let mut s3 = Client::new((Ipv4Addr::LOCALHOST, server.s3_port).into());
+        let mut s3 = Client::new(loopback(server.s3_port));
         eventually("SeaweedFS listens", || s3.send("GET", "/status", &[], b"").is_ok());
         eventually("the bucket exists", || server.file("PUT", "other", b"x").status == 201);
         server
@@ -65,7 +64,7 @@ impl Seaweed {
 
     /// Reaches a file of the bucket without S3.
     fn file(&self, method: &str, path: &str, body: &[u8]) -> Reply {
-        let mut filer = Client::new((Ipv4Addr::LOCALHOST, self.filer_port).into());
+        let mut filer = Client::new(loopback(self.filer_port));
         // A new server creates its volumes only after 15 seconds.
         filer.answer_timeout = 2 * WAIT_TIMEOUT;
         filer.send(method, &format!("/buckets/bucket/{path}"), &[], body).unwrap()

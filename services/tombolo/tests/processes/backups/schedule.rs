@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::{back_up, lose};
-use crate::support::{CliRun, Cluster, Distance, Region, eventually};
+use crate::support::{CliRun, Cluster, Distance, Region, eventually, metric_in};
 
 pub(super) const HOUR_S: u64 = 3_600;
 
@@ -31,9 +31,8 @@ pub(super) fn restart_with_interval(region: &mut Region, seconds: u64) {
 
 /// The time of the last `success` or `failure`, as the metrics show it.
 pub(super) fn last(region: &Region, outcome: &str) -> Option<f64> {
-    let name = format!("tombolo_backup_last_{outcome}_time_seconds ");
-    let metrics = region.call_admin("GET", "/metrics").text();
-    metrics.lines().find_map(|line| line.strip_prefix(&name)?.parse().ok())
+    let page = region.call_admin("GET", "/metrics").text();
+    metric_in(&format!("tombolo_backup_last_{outcome}_time_seconds"), &page)
 }
 
 pub(super) fn wait_for_backups(region: &Region, count: usize) {

@@ -9,7 +9,7 @@ use std::thread;
 use serde_json::{Value, json};
 
 use super::session::read_request;
-use crate::support::{CliRun, Cluster, eventually, free_ports, tombolo};
+use crate::support::{CliRun, Cluster, eventually, free_address, tombolo};
 
 /// The measured round trips of the fifteen places.
 const ROUND_TRIPS: &str =
@@ -278,8 +278,8 @@ fn answer(listener: &TcpListener, replies: &[(&str, &str, &str)]) {
 
 #[test]
 fn a_load_waits_for_a_busy_region_and_stops_at_a_full_one() {
-    let [port] = free_ports();
-    let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    let address = free_address();
+    let listener = TcpListener::bind(address).unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     // One key, so that the second line waits for the first.
     fs::write(&file, "{\"key\":\"a\",\"value\":1}\n{\"key\":\"a\",\"value\":2}\n").unwrap();
@@ -293,7 +293,7 @@ fn a_load_waits_for_a_busy_region_and_stops_at_a_full_one() {
         ];
         answer(&listener, &replies);
     });
-    let url = format!("http://127.0.0.1:{port}");
+    let url = format!("http://{address}");
     let load = ["put", "t", "--from", file.path().to_str().unwrap(), "--url", &url];
     let loaded = CliRun::standalone(&load).expect(1);
     region.join().unwrap();

@@ -1,11 +1,8 @@
 //! Tests the commands on documents, deadlines, indexes, transactions and the change feed.
 
-use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Stdio};
-
 use serde_json::{Value, json};
 
-use crate::support::{CliRun, Cluster, Region, eventually, tombolo};
+use crate::support::{CliRun, Cluster, Process, Region, eventually, tombolo};
 
 const FIELDS: &str = r#"{"/views":{"type":"counter"},"/tags":{"type":"set"}}"#;
 
@@ -137,16 +134,6 @@ fn a_transaction_writes_all_of_its_items_or_none() {
     assert_eq!(partial.errors, "tombolo: table \"t\" has no item for [\"new\"] (no_such_item)\n");
 }
 
-/// A command that ends with its test.
-struct Follower(Child);
-
-impl Drop for Follower {
-    fn drop(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
-    }
-}
-
 #[test]
 fn changes_are_printed_and_followed_across_a_restart() {
     let mut cluster = Cluster::start();
@@ -163,27 +150,16 @@ fn changes_are_printed_and_followed_across_a_restart() {
     let since = last.strip_prefix("continue with --since ").unwrap();
 
     let mut command = tombolo();
-    command.args([
-        "changes",
-        "--follow",
-        "-o",
-        "json",
-        "--since",
-        since,
-        "--url",
-        &a.api.to_string(),
-    ]);
-    let mut follower =
-        Follower(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap());
-    let mut lines = BufReader::new(follower.0.stdout.take().unwrap()).lines();
-    let mut notes = BufReader::new(follower.0.stderr.take().unwrap()).lines();
-    let mut next_key =
-        || serde_json::from_str::<Value>(&lines.next().unwrap().unwrap()).unwrap()["key"].take();
+    command.args(["changes", "--follow", "-o", "json", "--since", since]);
+    command.args(["--url", &a.api.to_string()]);
+    let mut follower = Process::start(&mut command, &cluster.folder().join("follower.log"));
+    let key = |line: String| serde_json::from_str::<Value>(&line).unwrap()["key"].take();
     run(a, "put t three 3").expect(0);
-    assert_eq!(next_key(), "three");
+    assert_eq!(key(follower.line()), "three");
     cluster.at_mut("a").kill();
-    assert!(notes.next().unwrap().unwrap().ends_with("; retrying"));
+    eventually("it reports the failure", || follower.log().contains('\n'));
+    assert!(follower.log().lines().next().unwrap().ends_with("; retrying"));
     run(cluster.at("b"), "put t four 4").expect(0);
     cluster.at_mut("a").start();
-    assert_eq!(next_key(), "four");
+    assert_eq!(key(follower.line()), "four");
 }

@@ -1,20 +1,14 @@
 //! Tests that `--session` sends and saves tokens, against a mock server.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::thread;
 
-use crate::support::CliRun;
+use crate::support::{CliRun, read_message};
 
 pub(super) fn read_request(connection: &mut BufReader<TcpStream>) -> String {
-    let mut head = String::new();
-    while !head.ends_with("\r\n\r\n") {
-        assert_ne!(connection.read_line(&mut head).unwrap(), 0, "{head}");
-    }
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-    let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
-    connection.read_exact(&mut body).unwrap();
-    head + core::str::from_utf8(&body).unwrap()
+    let (head, body) = read_message(connection).unwrap();
+    head + str::from_utf8(&body).unwrap()
 }
 
 /// Answers one request with `token`. Returns the address, and a thread that yields the request.

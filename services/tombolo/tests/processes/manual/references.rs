@@ -1,12 +1,11 @@
 //! Every page names only commands, options, routes and parameters that the program has.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
 
 use super::page::{Page, curl_request, shell_words};
-use crate::support::{CliRun, Client, Demo, base_port};
+use crate::support::{CliRun, Demo, base_port, tombolo};
 
 /// Fails with every snippet of the manual that `is_valid` rejects.
 fn assert_all_snippets(mut is_valid: impl FnMut(&str) -> bool) {
@@ -100,15 +99,13 @@ fn has_route(description: &Value, method: Option<&str>, target: &str) -> bool {
 #[test]
 fn all_pages_name_only_routes_and_parameters_that_exist() {
     let folder = tempfile::tempdir().unwrap();
-    let demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
-    let [api, admin] = [1, 2].map(|listener| {
-        let mut client = Client::new((Ipv4Addr::LOCALHOST, demo.base_port + listener).into());
-        client.call("GET", "/openapi.json", None).unwrap().expect(200)
-    });
+    let demo = Demo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
+    let region = &demo.regions[0];
+    let api = region.call("GET", "/openapi.json", None).expect(200);
+    let admin = region.call_admin("GET", "/openapi.json").expect(200);
     let ask = |method: &str, target: &str| {
-        let mut client = Client::new((Ipv4Addr::LOCALHOST, demo.base_port + 1).into());
         let body = (method == "POST").then(|| json!({}));
-        client.call(method, &target.replace("{db}", "errands"), body.as_ref()).unwrap()
+        region.call(method, &target.replace("{db}", "errands"), body.as_ref())
     };
     ask("PUT", "/couch/errands").expect(201);
     // No description has CouchDB's routes, so they are called.

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{add, joining_region, members, remove};
-use crate::support::{Cluster, Region, Reply, eventually, free_ports, item};
+use crate::support::{Cluster, Region, Reply, eventually, free_address, item};
 
 fn define(region: &Region, table: &str, strategy: &Value) -> Reply {
     let definition = json!({"type": "register", "strategy": strategy});
@@ -31,8 +31,7 @@ fn a_region_counts_after_its_address_is_corrected_and_it_has_caught_up() {
 
     let mut d = joining_region(&cluster, "d");
     d.start();
-    let [port] = free_ports();
-    let mistyped = json!({"region": "d", "replication": format!("127.0.0.1:{port}")});
+    let mistyped = json!({"region": "d", "replication": free_address()});
     let added = a.send_admin("POST", "/v1/members", Some(&mistyped)).expect(201);
     let warning = |nth: usize| added["warnings"][nth].as_str().unwrap();
     assert!(warning(0).starts_with("no region answers at 127.0.0.1:"), "{added}");

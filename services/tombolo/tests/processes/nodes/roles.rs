@@ -5,7 +5,9 @@ use serde_json::json;
 use tombolo_postgres_fixture::Server;
 
 use super::{Pair, await_following, await_role};
-use crate::support::{CliRun, Client, Process, base_port, eventually, item, tombolo};
+use crate::support::{
+    CliRun, Client, Process, base_port, demo_command, eventually, item, loopback, tombolo,
+};
 
 #[test]
 fn a_write_to_a_frozen_holder_ends_as_unknown_and_that_node_then_follows() {
@@ -82,9 +84,8 @@ fn a_demo_runs_two_nodes_of_each_region() {
     let database = Server::new().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let base = base_port(12);
-    let mut command = tombolo();
-    command.args(["demo", "--regions=us-east,eu-west", "--nodes=2", "--postgres", &database.url()]);
-    command.arg(format!("--base-port={base}")).arg("--data-dir").arg(folder.path().join("data"));
+    let mut command = demo_command(tombolo(), folder.path(), base, &["us-east", "eu-west"]);
+    command.args(["--nodes=2", "--postgres", &database.url()]);
     let mut demo = Process::start(&mut command, &folder.path().join("demo.log"));
     for node in ["us-east-1", "eu-west-1", "us-east-2", "eu-west-2"] {
         assert!(demo.line().contains(&format!(" node={node} pid=")));
@@ -94,9 +95,8 @@ fn a_demo_runs_two_nodes_of_each_region() {
         (101, "/v1/tables/t", json!({"type": "register"})),
         (111, "/v1/tables/t/items/k?w=2", json!(1)),
     ] {
-        let mut client = Client::new(([127, 0, 0, 1], base + port).into());
+        let mut client = Client::new(loopback(base + port));
         eventually(path, || client.call("PUT", path, Some(&body)).unwrap().status < 300);
     }
-    demo.signal(Signal::TERM);
-    assert!(demo.wait_exit().success(), "{}", demo.log());
+    demo.stop();
 }

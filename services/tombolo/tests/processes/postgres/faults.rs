@@ -2,12 +2,13 @@
 
 use rustix::process::Signal;
 use serde_json::json;
+use tombolo_harness::settings::listeners;
 use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 
 use super::{lone_regions, use_database};
 use crate::support::{
-    Cluster, Distance, Load, Region, Tally, WAIT_TIMEOUT, eventually, free_ports, item, until,
+    Cluster, Distance, Load, Region, Tally, WAIT_TIMEOUT, eventually, free_address, item, until,
 };
 
 /// Region `a` has two nodes on the database, and `b` and `c` use their disks. Clients write to both nodes and to `b`.
@@ -28,9 +29,7 @@ impl Loaded {
         Load::prepare(&cluster);
         let mut settings = Settings::load(&cluster.at("a").settings_file, []).unwrap();
         settings.region.data_dir.set_file_name("second");
-        let listen = &mut settings.listen;
-        [listen.api, listen.admin, listen.replication] =
-            free_ports().map(|port| ([127, 0, 0, 1], port).into());
+        settings.listen = listeners(free_address);
         let mut second = Region::new(&settings);
         second.start();
         // Without its peers, the region must find its writes in the database.
@@ -147,7 +146,7 @@ fn a_restored_database_begins_a_new_incarnation_and_peers_return_its_writes() {
     restored.into_iter().for_each(advance);
     load.end(&mut tally);
     cluster.converge();
-    let before = restored.map(Region::describe);
+    let before = restored.map(|region| region.describe());
     server.restore(earlier).unwrap();
     for (region, before) in restored.into_iter().zip(before) {
         advance(region);

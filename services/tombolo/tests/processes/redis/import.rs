@@ -5,7 +5,8 @@ use tombolo_resp::Reply;
 
 use super::rest::{export, fill};
 use super::{start_alone, start_redis};
-use crate::support::{CliRun, Process, RespClient, base_port, tombolo};
+use crate::demo::secure_demo;
+use crate::support::{CliRun, RespClient, base_port};
 
 fn import(arguments: &str) -> CliRun {
     CliRun::standalone(&format!("import {arguments}").split(' ').collect::<Vec<_>>())
@@ -115,13 +116,7 @@ fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
 fn an_import_uses_tls_tokens_and_passwords_and_shows_no_secret() {
     let root = tempfile::tempdir().unwrap();
     let port = base_port(1);
-    let mut command = tombolo();
-    command.args(["demo", "--secure", "--regions", "us-east", "--base-port", &port.to_string()]);
-    command.arg("--data-dir").arg(root.path().join("data"));
-    let mut demo = Process::start(&mut command, &root.path().join("demo.log"));
-    demo.line();
-    let [ca, token] = ["ca=", "token="].map(|it| demo.line().strip_prefix(it).unwrap().to_owned());
-    assert_eq!(demo.line(), "ready");
+    let (_demo, ca, token) = secure_demo(root.path(), port, &["us-east"]);
     let (_redis, from, mut source) = start_redis(root.path(), &[]);
     source.call("SET k v");
     source.call("ACL SETUSER reader on >sesame/ ~* +@read +select");

@@ -9,7 +9,7 @@ use tombolo_wan::LinkShape;
 use super::Storm;
 use super::directory::{copy_into, replace_contents};
 use crate::identity::OTHER_PORTS;
-use crate::support::{NAMES, Process, Region, SmallDisk, tombolo};
+use crate::support::{NAMES, Process, Region, SmallDisk, serve_command, tombolo};
 
 /// The one-way delay of each link.
 pub(super) const DELAYS_MS: [(&str, &str, u64); 3] = [("a", "b", 4), ("a", "c", 12), ("b", "c", 9)];
@@ -239,9 +239,7 @@ impl Storm {
         self.cluster.at_mut(region).stop();
         copy_into(&self.cluster.at(region).data_dir, &copy);
         self.start(region);
-        let mut command = tombolo();
-        command.arg("serve").arg("--end-with-parent").arg("--config");
-        command.arg(&self.cluster.at(region).settings_file);
+        let mut command = serve_command(tombolo(), &self.cluster.at(region).settings_file);
         command.env("TOMBOLO__REGION__DATA_DIR", &copy).envs(OTHER_PORTS);
         let duplicate = Process::start(&mut command, &copy.with_extension("log"));
         self.active_faults.push(ActiveFault::Duplicate(region, duplicate));

@@ -4,8 +4,15 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
+use tombolo_harness::without_settings;
 
-use super::{Credentials, Region, tombolo};
+use super::RegionClient;
+
+/// Returns a command for this build's binary, or for `TOMBOLO_BIN`.
+pub(crate) fn tombolo() -> Command {
+    let binary = std::env::var_os("TOMBOLO_BIN");
+    without_settings(Command::new(binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_tombolo").into())))
+}
 
 #[derive(Debug)]
 pub(crate) struct CliRun {
@@ -16,27 +23,18 @@ pub(crate) struct CliRun {
 
 impl CliRun {
     /// Runs `tombolo` against `region`.
-    pub(crate) fn at(region: &Region, arguments: &[&str]) -> Self {
+    pub(crate) fn at(region: &RegionClient, arguments: &[&str]) -> Self {
         Self::with_input(region, arguments, "")
     }
 
     /// Runs `tombolo` against `region`, with `input` on standard input.
-    pub(crate) fn with_input(region: &Region, arguments: &[&str], input: &str) -> Self {
-        let mut command = tombolo();
-        let Credentials { ca, token } = &region.credentials;
-        let scheme = if ca.is_some() { "https" } else { "http" };
-        command.env("TOMBOLO_URL", format!("{scheme}://{}", region.api));
-        command.env("TOMBOLO_ADMIN_URL", format!("{scheme}://{}", region.admin));
-        command.envs(ca.iter().map(|ca| ("TOMBOLO_CA", ca)));
-        command.envs(token.iter().map(|token| ("TOMBOLO_TOKEN", token)));
-        Self::run(command.args(arguments), input)
+    pub(crate) fn with_input(region: &RegionClient, arguments: &[&str], input: &str) -> Self {
+        Self::run(region.command(tombolo()).args(arguments), input)
     }
 
     /// Runs `tombolo` with no region address in its environment.
     pub(crate) fn standalone(arguments: &[&str]) -> Self {
-        let mut command = tombolo();
-        command.env_remove("TOMBOLO_URL").env_remove("TOMBOLO_ADMIN_URL");
-        Self::run(command.args(arguments), "")
+        Self::run(tombolo().args(arguments), "")
     }
 
     fn run(command: &mut Command, input: &str) -> Self {

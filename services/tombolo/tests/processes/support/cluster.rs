@@ -1,18 +1,16 @@
 //! Three regions, `a`, `b` and `c`, each a process; `a` founds the agreement.
 
-use std::net::{Ipv4Addr, SocketAddr};
-
 use tempfile::TempDir;
-use tombolo_causality::RegionId;
-use tombolo_settings::MemberSettings;
-use tombolo_settings::Settings;
+use tombolo_harness::settings::{cluster_settings, start_relay};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::region::Change;
-use super::{Region, WAIT_TIMEOUT, free_ports, until};
+use super::{Region, WAIT_TIMEOUT, free_address, until};
 
 /// The regions, in their order.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
+/// The two ends of each link.
+pub(crate) const LINKS: [(&str, &str); 3] = [("a", "b"), ("a", "c"), ("b", "c")];
 
 /// The network between the regions.
 #[derive(Debug, Clone, Copy)]
@@ -41,10 +39,7 @@ impl Cluster {
         let cluster = Self::start_unsettled(distance, change);
         cluster.wait_connected();
         for region in cluster.all() {
-            until(WAIT_TIMEOUT, "the agreement has a leader", || {
-                let now = &region.call_admin("GET", "/v1/members").expect(200)["agreement"];
-                now["leader"].is_string().then_some(()).ok_or_else(|| now.to_string())
-            });
+            region.wait_leader(&[]);
         }
         cluster
     }
@@ -69,36 +64,19 @@ impl Cluster {
     /// Writes the settings and starts only the relay.
     pub(crate) fn unstarted(distance: Distance, change: Change<'_>) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let ports: [u16; 9] = free_ports();
-        let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        let listeners: Vec<[SocketAddr; 3]> =
-            ports.chunks(3).map(|three| std::array::from_fn(|nth| address(three[nth]))).collect();
+        let mut all = cluster_settings(&NAMES, folder.path(), free_address);
         let wan = match distance {
             Distance::None => None,
-            Distance::Relay(shape) => Some(relay(shape, &listeners)),
+            Distance::Relay(shape) => {
+                let link = |plan: WanPlan, (one, other)| plan.link(one, other, shape);
+                Some(start_relay(&mut all, LINKS.into_iter().fold(WanPlan::new(1), link)).unwrap())
+            }
         };
-        let settings = |name: &str, [api, admin, replication]: [SocketAddr; 3]| {
-            let region = RegionId::new(name).unwrap();
-            let mut settings = Settings::for_region(region, folder.path().join(name));
-            settings.listen.api = api;
-            settings.listen.admin = admin;
-            settings.listen.replication = replication;
+        for settings in &mut all {
             settings.http.workers = 1;
-            let member = |(peer, [_, _, direct]): (&&str, &[SocketAddr; 3])| {
-                let relayed = wan.as_ref().filter(|_| *peer != name);
-                let replication = relayed.map_or(*direct, |wan| wan.address(name, peer).unwrap());
-                MemberSettings {
-                    name: RegionId::new(peer).unwrap(),
-                    replication: replication.into(),
-                }
-            };
-            settings.cluster.regions = NAMES.iter().zip(&listeners).map(member).collect();
-            change(&mut settings);
-            settings
-        };
-        let regions = NAMES.iter().zip(&listeners);
-        let regions = regions.map(|(name, listen)| Region::new(&settings(name, *listen))).collect();
-        Self { regions, wan, folder }
+            change(settings);
+        }
+        Self { regions: all.iter().map(Region::new).collect(), wan, folder }
     }
 
     /// Waits until every region has completed its handshake with each peer.
@@ -145,15 +123,4 @@ impl Cluster {
     pub(crate) fn folder(&self) -> &std::path::Path {
         self.folder.path()
     }
-}
-
-fn relay(shape: LinkShape, listeners: &[[SocketAddr; 3]]) -> Wan {
-    let mut plan = WanPlan::new(1);
-    for (name, [_, _, replication]) in NAMES.iter().zip(listeners) {
-        plan = plan.place(name, *replication);
-    }
-    for [from, to] in [["a", "b"], ["a", "c"], ["b", "c"]] {
-        plan = plan.link(from, to, shape);
-    }
-    Wan::start(&plan).unwrap()
 }

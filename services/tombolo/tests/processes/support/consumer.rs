@@ -6,7 +6,7 @@ use std::net::TcpStream;
 
 use serde_json::Value;
 
-use super::{Region, WAIT_TIMEOUT};
+use super::{Region, WAIT_TIMEOUT, read_head};
 
 /// A consumer that keeps a copy of the items.
 #[derive(Debug)]
@@ -81,10 +81,7 @@ impl Events {
         );
         stream.write_all(request.as_bytes()).unwrap();
         let mut connection = BufReader::new(stream);
-        let mut head = String::new();
-        while !head.ends_with("\r\n\r\n") {
-            assert!(connection.read_line(&mut head).unwrap() > 0, "{head}");
-        }
+        let head = read_head(&mut connection).unwrap();
         let (id, comment, received) = Default::default();
         Self { head, id, comment, connection, received }
     }

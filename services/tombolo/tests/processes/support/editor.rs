@@ -1,11 +1,11 @@
 //! An editor speaks y-websocket byte by byte, so a test decides what it sends and when it reads.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufReader, Read, Write};
 use std::net::TcpStream;
 
 use tombolo_text::lib0::{Reader, write_bytes, write_integers};
 
-use super::{Region, WAIT_TIMEOUT, until};
+use super::{Region, WAIT_TIMEOUT, read_head, until};
 
 pub(crate) struct Editor(BufReader<TcpStream>);
 
@@ -29,9 +29,7 @@ impl Editor {
         );
         stream.write_all(head.as_bytes()).unwrap();
         let mut reader = BufReader::new(stream);
-        let lines = reader.by_ref().lines().map(Result::unwrap);
-        let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
-        match head[0][9..12].parse().unwrap() {
+        match read_head(&mut reader).unwrap()[9..12].parse().unwrap() {
             101 => Ok(Self(reader)),
             status => Err(status),
         }

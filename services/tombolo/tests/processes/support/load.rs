@@ -9,9 +9,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tombolo_simulation::Random;
 
-use super::http::CallError;
-use super::region::item;
-use super::{Client, Cluster, Counter, Region, Reply, throttle};
+use super::{CallError, Client, Cluster, Counter, Region, Reply, item, throttle};
 
 /// Clients of each region.
 const CLIENTS: u64 = 2;

@@ -6,12 +6,11 @@ use std::net::{SocketAddr, TcpStream};
 use tombolo_resp::{DecodeError, Reply, encode_request};
 use tombolo_settings::Settings;
 
-use super::{Region, WAIT_TIMEOUT, free_ports};
+use super::{Region, WAIT_TIMEOUT, free_address};
 
 /// Opens a region's Redis listener.
 pub(crate) fn listen_for_redis(settings: &mut Settings) {
-    let [port] = free_ports();
-    settings.listen.redis = Some(SocketAddr::new(settings.listen.api.ip(), port));
+    settings.listen.redis = Some(free_address());
 }
 
 /// One connection. It reads both RESP2 and RESP3.

@@ -1,6 +1,6 @@
 //! Traces reach a collector over https, but only one whose authority the region trusts.
 
-use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::io::{self, BufReader};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::mpsc::channel;
@@ -13,18 +13,14 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use super::{CLUSTER, Issuer};
-use crate::support::{Cluster, Distance, WAIT_TIMEOUT, eventually, provider};
+use crate::support::{Cluster, Distance, WAIT_TIMEOUT, eventually, provider, read_message};
 
 /// Reads one message, and returns its number of spans.
 fn receive(config: &Arc<ServerConfig>, stream: TcpStream) -> io::Result<usize> {
     let tls = ServerConnection::new(Arc::clone(config)).unwrap();
     let mut reader = BufReader::new(StreamOwned::new(tls, stream));
-    let mut head = String::new();
-    while reader.read_line(&mut head)? > "\r\n".len() {}
+    let (head, body) = read_message(&mut reader)?;
     assert!(head.starts_with("POST /v1/traces "), "{head}");
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-    let mut body = vec![0; length.unwrap().parse().unwrap()];
-    reader.read_exact(&mut body)?;
     let sent = ExportTraceServiceRequest::decode(&*body).unwrap();
     Ok(sent.resource_spans[0].scope_spans[0].spans.len())
 }

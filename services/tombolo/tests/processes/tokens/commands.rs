@@ -1,45 +1,24 @@
 //! The command line manages tokens over HTTPS, and shows its own token to nobody.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader};
+use std::io::BufReader;
 use std::net::{Ipv4Addr, TcpListener};
-use std::path::Path;
-
-use rustix::process::Signal;
 
 use super::{assert_not_in_files, id, secret};
+use crate::demo::secure_demo;
 use crate::support::{
-    CliRun, Client, Credentials, Process, WAIT_TIMEOUT, base_port, eventually, tombolo, until,
+    CliRun, Client, Credentials, Process, WAIT_TIMEOUT, base_port, eventually, loopback, read_head,
+    tombolo, until,
 };
-
-/// Starts a secure demo of two regions. Returns it with the authority and the token that it prints.
-fn secure_demo(folder: &Path, port: u16) -> (Process, String, String) {
-    let mut command = tombolo();
-    command.args(["demo", "--secure", "--regions", "us-east,eu-west", "--base-port"]);
-    command.arg(port.to_string()).arg("--data-dir").arg(folder.join("data"));
-    let mut demo = Process::start(&mut command, &folder.join("demo.log"));
-    for api in [port + 1, port + 11] {
-        let urls = format!(" api=https://127.0.0.1:{api} admin=https://127.0.0.1:{} ", api + 1);
-        assert!(demo.line().contains(&urls));
-    }
-    let [ca, token] = ["ca=", "token="].map(|it| demo.line().strip_prefix(it).unwrap().to_owned());
-    assert_eq!(demo.line(), "ready");
-    (demo, ca, token)
-}
-
-fn stop(mut demo: Process) {
-    demo.signal(Signal::TERM);
-    assert!(demo.wait_exit().success(), "{}", demo.log());
-}
 
 #[test]
 fn a_secure_demo_serves_https_and_its_token_manages_others() {
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(2);
-    let (demo, ca, token) = secure_demo(folder.path(), port);
+    let (mut demo, ca, token) = secure_demo(folder.path(), port, &["us-east", "eu-west"]);
     let status = |token: Option<&str>| {
         let credentials = Credentials { ca: Some((&ca).into()), token: token.map(str::to_owned) };
-        let mut client = Client::with((Ipv4Addr::LOCALHOST, port + 11).into(), credentials);
+        let mut client = Client::with(loopback(port + 11), credentials);
         client.call("GET", "/v1/tables", None).unwrap().status
     };
     assert_eq!((status(Some(&token)), status(None)), (200, 401));
@@ -55,7 +34,7 @@ fn a_secure_demo_serves_https_and_its_token_manages_others() {
     eventually("the other region knows it", || status(Some(app)) == 200);
 
     let variables = [("TOMBOLO_URL", &url), ("TOMBOLO_CA", &ca), ("TOMBOLO_TOKEN", &token)];
-    let listed = tombolo().env_remove("TOMBOLO_ADMIN_URL").envs(variables).arg("tokens").output();
+    let listed = tombolo().envs(variables).arg("tokens").output();
     let listed = String::from_utf8(listed.unwrap().stdout).unwrap();
     let rows: Vec<Vec<_>> = listed.lines().map(|row| row.split_whitespace().collect()).collect();
     let of_demo = [id(&token), "demo", "administer", "*", "-", "never"];
@@ -80,12 +59,12 @@ fn a_secure_demo_serves_https_and_its_token_manages_others() {
         row,
         format!("us-east demo ok DELETE /v1/tokens/{{id}} /v1/tokens/{} name=app", id(app))
     );
-    stop(demo);
+    demo.process.stop();
 
-    let (demo, same_ca, next) = secure_demo(folder.path(), port);
+    let (mut demo, same_ca, next) = secure_demo(folder.path(), port, &["us-east", "eu-west"]);
     assert_eq!(same_ca, ca);
     assert_eq!([&next, &token, app].map(|it| status(Some(it))), [200, 200, 401]);
-    stop(demo);
+    demo.process.stop();
     assert_not_in_files(folder.path(), &[&token, &next, app]);
 }
 
@@ -103,9 +82,8 @@ fn a_token_among_the_arguments_leaves_the_process_list() {
         });
         let arguments = fs::read_to_string(format!("/proc/{}/cmdline", command.pid())).unwrap();
         assert!(arguments.contains("tables") && !arguments.contains(&token), "{arguments}");
-        let mut head =
-            BufReader::new(&stream).lines().map(Result::unwrap).take_while(|it| !it.is_empty());
-        assert!(head.any(|line| line.ends_with(&format!(": Bearer {token}"))));
+        let head = read_head(&mut BufReader::new(&stream)).unwrap();
+        assert!(head.lines().any(|line| line.ends_with(&format!(": Bearer {token}"))));
         drop(command);
     }
 }

@@ -1,19 +1,15 @@
 //! Waits for observable conditions instead of fixed times.
 
-use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
 /// The default timeout, after which a test fails.
-pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Polls until the check succeeds. Panics with its last error after `within`.
-pub(crate) fn until<T>(
-    within: Duration,
-    what: &str,
-    mut check: impl FnMut() -> Result<T, String>,
-) -> T {
+#[track_caller]
+pub fn until<T>(within: Duration, what: &str, mut check: impl FnMut() -> Result<T, String>) -> T {
     let started = Instant::now();
     loop {
         let late = started.elapsed() > within;
@@ -26,14 +22,12 @@ pub(crate) fn until<T>(
 }
 
 /// Polls until the check holds. Panics after [`WAIT_TIMEOUT`].
-pub(crate) fn eventually(what: &str, mut check: impl FnMut() -> bool) {
-    until(WAIT_TIMEOUT, what, || {
-        check().then_some(()).ok_or_else(|| "it does not hold".to_owned())
-    });
+#[track_caller]
+pub fn eventually(what: &str, mut check: impl FnMut() -> bool) {
+    until(WAIT_TIMEOUT, what, || if check() { Ok(()) } else { Err("it does not hold".into()) });
 }
 
 /// Sleeps between polls, so that polling does not overload the region.
-pub(crate) fn throttle(pause: Duration) {
-    let (_sender, receiver) = channel::<()>();
-    assert_eq!(receiver.recv_timeout(pause), Err(RecvTimeoutError::Timeout));
+pub fn throttle(pause: Duration) {
+    std::thread::sleep(pause);
 }

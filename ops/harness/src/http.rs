@@ -1,17 +1,15 @@
 //! A blocking HTTP/1.1 client with one persistent connection.
 
 use std::fmt::Debug;
-use std::io::{self, BufRead as _, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::Value;
 
-use super::Credentials;
-use super::credentials::handshake;
-
 /// The default response timeout. A killed or suspended region never responds.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A connection with or without TLS.
 trait Stream: Read + Write + Debug + Send + Sync {}
@@ -20,26 +18,40 @@ impl<T: Read + Write + Debug + Send + Sync> Stream for T {}
 
 type Connection = BufReader<Box<dyn Stream>>;
 
+/// A client's trusted authority and token. The default is plain text without a token.
+#[derive(Debug, Clone, Default)]
+pub struct Credentials {
+    /// The file of the trusted authorities, which each new connection reads. It turns TLS on.
+    pub ca: Option<PathBuf>,
+    /// The bearer token of every request.
+    pub token: Option<String>,
+}
+
+/// A client of one listener. It never repeats a request.
 #[derive(Debug)]
-pub(crate) struct Client {
+pub struct Client {
     address: SocketAddr,
     credentials: Credentials,
     connection: Option<Connection>,
-    pub(crate) answer_timeout: Duration,
+    /// The timeout of each read and write.
+    pub answer_timeout: Duration,
 }
 
+/// A response of any status.
 #[derive(Debug)]
-pub(crate) struct Reply {
-    pub(crate) status: u16,
+pub struct Reply {
+    /// The status code.
+    pub status: u16,
     /// The parsed body; null if it is empty or not JSON.
-    pub(crate) body: Value,
+    pub body: Value,
     /// The raw body.
-    pub(crate) bytes: Vec<u8>,
+    pub bytes: Vec<u8>,
     head: String,
 }
 
+/// The reason that a request has no response.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum CallError {
+pub enum CallError {
     /// There was no connection.
     #[error("nothing was asked: {0}")]
     NotSent(#[source] io::Error),
@@ -50,17 +62,17 @@ pub(crate) enum CallError {
 
 impl Client {
     /// Creates a client that connects on first use.
-    pub(crate) fn new(address: SocketAddr) -> Self {
+    pub fn new(address: SocketAddr) -> Self {
         Self::with(address, Credentials::default())
     }
 
     /// Creates a client that uses TLS or a token, as `credentials` say.
-    pub(crate) fn with(address: SocketAddr, credentials: Credentials) -> Self {
+    pub fn with(address: SocketAddr, credentials: Credentials) -> Self {
         Self { address, credentials, connection: None, answer_timeout: ANSWER_TIMEOUT }
     }
 
     /// Sends a request and returns the response, whatever its status.
-    pub(crate) fn call(
+    pub fn call(
         &mut self,
         method: &str,
         path: &str,
@@ -71,7 +83,7 @@ impl Client {
     }
 
     /// Sends a request with extra headers and a raw body, which is declared as JSON.
-    pub(crate) fn send(
+    pub fn send(
         &mut self,
         method: &str,
         path: &str,
@@ -83,9 +95,8 @@ impl Client {
             None => self.connect().map_err(CallError::NotSent)?,
         };
         let head = self.head(method, path, headers, body.len());
-        let answered = exchange(&mut connection, &head, body);
-        let (reply, is_last) = answered.map_err(CallError::Unanswered)?;
-        if !is_last {
+        let reply = exchange(&mut connection, &head, body).map_err(CallError::Unanswered)?;
+        if reply.header("connection") != Some("close") {
             self.connection = Some(connection);
         }
         Ok(reply)
@@ -112,7 +123,10 @@ impl Client {
         stream.set_read_timeout(Some(self.answer_timeout))?;
         stream.set_write_timeout(Some(self.answer_timeout))?;
         Ok(BufReader::new(match &self.credentials.ca {
-            Some(ca) => Box::new(handshake(stream, ca)?),
+            #[cfg(feature = "tls")]
+            Some(ca) => Box::new(crate::tls::handshake(stream, ca)?),
+            #[cfg(not(feature = "tls"))]
+            Some(_) => panic!("this client needs the feature `tls`"),
             None => Box::new(stream),
         }))
     }
@@ -120,40 +134,51 @@ impl Client {
 
 impl Reply {
     /// The value of a header, by its lower-case name.
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+    pub fn header(&self, name: &str) -> Option<&str> {
         header(&self.head, name)
     }
 
-    pub(crate) fn text(&self) -> String {
+    /// Returns the body as text.
+    pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.bytes).into_owned()
     }
 
     /// Asserts the status and returns the body.
     #[track_caller]
-    pub(crate) fn expect(self, status: u16) -> Value {
+    pub fn expect(self, status: u16) -> Value {
         assert_eq!(self.status, status, "{self:?}");
         self.body
     }
 }
 
-fn exchange(connection: &mut Connection, head: &str, body: &[u8]) -> io::Result<(Reply, bool)> {
+fn exchange(connection: &mut Connection, head: &str, body: &[u8]) -> io::Result<Reply> {
     // Write once, so that a short request is one packet.
     connection.get_mut().write_all(&[head.as_bytes(), body].concat())?;
+    let (head, bytes) = read_message(connection)?;
+    let status = head.get(9..12).and_then(|digits| digits.parse().ok());
+    let status = status.ok_or_else(|| io::Error::other(head.clone()))?;
+    let body = serde_json::from_slice(&bytes).unwrap_or_default();
+    Ok(Reply { status, body, bytes, head })
+}
 
+/// Reads the head of a request or a response, with the empty line after it.
+pub fn read_head(reader: &mut impl BufRead) -> io::Result<String> {
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
-        if connection.read_line(&mut head)? == 0 {
+        if reader.read_line(&mut head)? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
-    let malformed = || io::Error::new(io::ErrorKind::InvalidData, head.clone());
-    let status = head.get(9..12).and_then(|digits| digits.parse().ok()).ok_or_else(malformed)?;
-    let length = header(&head, "content-length").map_or(Some(0), |digits| digits.parse().ok());
-    let mut bytes = vec![0; length.ok_or_else(malformed)?];
-    connection.read_exact(&mut bytes)?;
-    let is_last = header(&head, "connection").is_some_and(|word| word == "close");
-    let body = serde_json::from_slice(&bytes).unwrap_or_default();
-    Ok((Reply { status, body, bytes, head }, is_last))
+    Ok(head)
+}
+
+/// Reads a head, and a body of the length that it declares.
+pub fn read_message(reader: &mut impl BufRead) -> io::Result<(String, Vec<u8>)> {
+    let head = read_head(reader)?;
+    let length = header(&head, "content-length").unwrap_or("0");
+    let mut body = vec![0; length.parse().map_err(io::Error::other)?];
+    reader.read_exact(&mut body)?;
+    Ok((head, body))
 }
 
 fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
@@ -161,4 +186,15 @@ fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
         let (key, value) = line.split_once(':')?;
         key.eq_ignore_ascii_case(name).then_some(value.trim())
     })
+}
+
+/// Escapes every byte but letters, digits and `-._~` (RFC 3986, section 2.3), independently of the product.
+pub fn escaped(text: &str) -> String {
+    let escape = |byte: u8| match byte {
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
+            char::from(byte).to_string()
+        }
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(escape).collect()
 }

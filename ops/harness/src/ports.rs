@@ -4,13 +4,15 @@
 //! process holds the first port of a block instead. No other test uses that block until the process ends.
 //! The blocks lie below the ephemeral range, so outgoing connections take none of their ports.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::Range;
 use std::sync::Mutex;
 
 const FIRST: u16 = 20_000;
 const BLOCK_PORTS: u16 = 125;
 const BLOCKS: u16 = 64;
+/// The distance between the ports of two regions of a demo.
+pub(crate) const DEMO_REGION_PORTS: u16 = 10;
 
 struct Reserved {
     /// The first port of each block of this process.
@@ -46,15 +48,20 @@ impl Reserved {
 }
 
 fn bind(port: u16) -> Option<TcpListener> {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok()
+    TcpListener::bind(loopback(port)).ok()
 }
 
-pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
-    let mut reserved = RESERVED.lock().unwrap();
-    std::array::from_fn(|_| reserved.take(1))
+/// Returns the address of `port` on 127.0.0.1.
+pub fn loopback(port: u16) -> SocketAddr {
+    (Ipv4Addr::LOCALHOST, port).into()
 }
 
-/// Returns the base port for a demo with this many regions. Each region uses the ten ports after the last.
-pub(crate) fn base_port(regions: u16) -> u16 {
-    RESERVED.lock().unwrap().take(10 * regions)
+/// Returns an address that nothing listens on, and that no other caller gets while this process runs.
+pub fn free_address() -> SocketAddr {
+    loopback(RESERVED.lock().unwrap().take(1))
+}
+
+/// Returns the base port for a demo with this many regions.
+pub fn base_port(regions: u16) -> u16 {
+    RESERVED.lock().unwrap().take(DEMO_REGION_PORTS * regions)
 }
