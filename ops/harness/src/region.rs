@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::http::ANSWER_TIMEOUT;
-use crate::{Client, Credentials, Reply, WAIT_TIMEOUT, until};
+use crate::{Client, Credentials, Reply, WAIT_TIMEOUT, eventually, until};
 
 /// A client of a region's two HTTP listeners. Each request has a new connection, so restarts do not affect it.
 #[derive(Debug, Clone)]
@@ -72,6 +72,12 @@ impl RegionClient {
         reply.unwrap_or_else(|error| panic!("{}: {method} {path}: {error}", self.name))
     }
 
+    /// Reads a resource of the API, which must exist.
+    #[track_caller]
+    pub fn get(&self, path: &str) -> Value {
+        self.call("GET", path, None).expect(200)
+    }
+
     /// Sends an admin request.
     #[track_caller]
     pub fn call_admin(&self, method: &str, path: &str) -> Reply {
@@ -88,8 +94,19 @@ impl RegionClient {
     /// Defines a table of this type and waits until all regions hold it.
     #[track_caller]
     pub fn define(&self, table: &str, data_type: &str) {
-        let definition = json!({"type": data_type});
-        self.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        self.define_as(table, &json!({"type": data_type}));
+    }
+
+    /// Defines a new table, and returns the definition that the region shows.
+    #[track_caller]
+    pub fn define_as(&self, table: &str, definition: &Value) -> Value {
+        self.call("PUT", &format!("/v1/tables/{table}"), Some(definition)).expect(201)
+    }
+
+    /// Defines a new table with a strategy.
+    #[track_caller]
+    pub fn define_with(&self, table: &str, data_type: &str, strategy: &Value) -> Value {
+        self.define_as(table, &json!({"type": data_type, "strategy": strategy}))
     }
 
     /// Writes an item of a register table.
@@ -144,7 +161,7 @@ impl RegionClient {
     /// Returns the region's identity and progress.
     #[track_caller]
     pub fn describe(&self) -> Value {
-        self.call("GET", "/v1/region", None).expect(200)
+        self.get("/v1/region")
     }
 
     /// Waits until the link to `peer` is in `state`.
@@ -154,6 +171,12 @@ impl RegionClient {
             let link = self.link(peer);
             if link["state"] == state { Ok(()) } else { Err(link.to_string()) }
         });
+    }
+
+    /// Waits until the region reports that it is ready.
+    #[track_caller]
+    pub fn wait_caught_up(&self) {
+        eventually("it has caught up", || self.call("GET", "/readyz", None).status == 200);
     }
 
     /// Waits until the region knows a leader of the agreement that is not among the `absent`.

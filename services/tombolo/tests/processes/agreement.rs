@@ -1,6 +1,5 @@
 //! Agreement between real processes: elections, relays, witnesses and promotion.
 
-use std::fs;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -51,9 +50,7 @@ pub(crate) fn two_regions(has_witness: bool) -> Cluster {
     if has_witness {
         cluster.at_mut("c").spawn();
     }
-    cluster.at_mut("a").spawn();
-    cluster.at_mut("b").start();
-    cluster.at_mut("a").wait_ready();
+    cluster.start_together(&["a", "b"]);
     cluster
 }
 
@@ -94,12 +91,9 @@ fn after_most_directories_are_lost_the_cluster_agrees_again_by_itself() {
     eventually("it is defined", || defines(cluster.at("c"), "before"));
     cluster.at("c").put("before", "k", 1);
     for name in ["a", "b"] {
-        cluster.at_mut(name).kill();
-        fs::remove_dir_all(&cluster.at(name).data_dir).unwrap();
+        cluster.at_mut(name).kill_and_wipe();
     }
-    cluster.at_mut("a").spawn();
-    cluster.at_mut("b").start();
-    cluster.at_mut("a").wait_ready();
+    cluster.start_together(&["a", "b"]);
     eventually("a new group agrees", || defines(cluster.at("b"), "after"));
     assert_eq!(cluster.converge().items, 1);
 }
@@ -139,8 +133,7 @@ fn an_operator_promotes_the_second_of_two_regions() {
     eventually("it agrees alone", || defines(b, "notes"));
 
     // After a restart it cannot know that the first is still down.
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").start();
+    cluster.at_mut("b").crash_and_start();
     assert!(!defines(cluster.at("b"), "again"));
     promote(cluster.at("b"));
     eventually("it agrees alone again", || defines(cluster.at("b"), "again"));

@@ -14,7 +14,7 @@ fn alter(region: &Region, consistency: &str) -> Reply {
 }
 
 fn default_consistency(region: &Region) -> String {
-    let table = region.call("GET", TABLE, None).expect(200);
+    let table = region.get(TABLE);
     table["consistency"].as_str().unwrap().to_owned()
 }
 
@@ -41,8 +41,7 @@ fn an_alteration_is_confirmed_by_all_regions_and_outlives_kill_and_stop() {
     cluster.start_together(&NAMES);
     assert_eq!(cluster.all().map(default_consistency), ["read_your_writes"; 3]);
     for name in NAMES {
-        cluster.at_mut(name).stop();
-        cluster.at_mut(name).start();
+        cluster.at_mut(name).restart();
     }
     assert_eq!(cluster.all().map(default_consistency), ["read_your_writes"; 3]);
     assert_eq!(cluster.at("b").value("notes", "k"), 2);

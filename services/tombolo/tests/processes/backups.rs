@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::support::{
-    CliRun, Cluster, Consumer, DataSummary, Distance, Load, Region, Tally, eventually, tombolo,
+    CliRun, Cluster, Consumer, DataSummary, Distance, Load, Region, Tally, tombolo,
 };
 
 /// A cluster whose regions may write backups below a directory.
@@ -37,22 +37,13 @@ pub(crate) fn restore(region: &Region, backup: &Path) -> CliRun {
     CliRun::standalone(&["restore", "--from", backup, "--config", settings, "-o", "json"])
 }
 
-pub(crate) fn lose(cluster: &mut Cluster, name: &str) {
-    cluster.at_mut(name).kill();
-    fs::remove_dir_all(&cluster.at(name).data_dir).unwrap();
-}
-
-fn incarnation(region: &Region) -> Value {
-    region.describe()["incarnation"].clone()
-}
-
 #[test]
 fn a_restored_region_receives_the_writes_since_its_backup() {
     let (mut cluster, root) = cluster_with_backups();
     Load::prepare(&cluster);
     let mut tally = Tally::default();
     write(&cluster, 1);
-    let before = incarnation(cluster.at("b"));
+    let before = cluster.at("b").incarnation();
     // Writes continue during the backup.
     let load = Load::begin(&cluster, 2);
     let path = root.path().join("b/first");
@@ -62,15 +53,15 @@ fn a_restored_region_receives_the_writes_since_its_backup() {
     let vector: BTreeMap<String, u64> = serde_json::from_value(backup["vector"].clone()).unwrap();
     assert!(vector.iter().all(|(replica, seq)| summary.vector[replica] >= *seq), "{backup}");
 
-    lose(&mut cluster, "b");
+    cluster.at_mut("b").kill_and_wipe();
     let restored = restore(cluster.at("b"), &path).expect(0).json();
     assert_eq!(restored["region"], "b");
     for member in ["vector", "digest", "items", "taken_at"] {
         assert_eq!(restored[member], backup[member], "{member}");
     }
     cluster.at_mut("b").start_and_catch_up();
-    assert_ne!(incarnation(cluster.at("b")), before);
-    assert_eq!(incarnation(cluster.at("b")), restored["incarnation"]);
+    assert_ne!(cluster.at("b").incarnation(), before);
+    assert_eq!(cluster.at("b").incarnation(), restored["incarnation"]);
     cluster.at("b").increment("hits", "after", 1);
     assert_eq!(cluster.converge().replicas("b").len(), 2);
     tally.check(&cluster);
@@ -80,8 +71,7 @@ fn a_restored_region_receives_the_writes_since_its_backup() {
 #[test]
 fn a_restore_ends_the_positions_of_the_feed_before_and_after_its_backup() {
     let root = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+    let mut cluster = Cluster::unstarted_alone(&|settings| {
         settings.backup.directory = root.path().to_str().unwrap().parse().unwrap();
     });
     let a = cluster.at_mut("a");
@@ -94,7 +84,7 @@ fn a_restore_ends_the_positions_of_the_feed_before_and_after_its_backup() {
     let mut at_backup = Consumer::from_now(a);
     a.put("notes", "lost", 1);
     let after = Consumer::from_now(a);
-    lose(&mut cluster, "a");
+    cluster.at_mut("a").kill_and_wipe();
     let a = cluster.at_mut("a");
     restore(a, &path).expect(0);
     a.start_and_catch_up();
@@ -144,13 +134,13 @@ fn a_cluster_is_restored_from_backups_of_different_ages() {
         assert_eq!(backup["digest"], json!(summary.digest));
     }
     for name in ["a", "b", "c"] {
-        lose(&mut cluster, name);
+        cluster.at_mut(name).kill_and_wipe();
         restore(cluster.at(name), &path(name)).expect(0);
     }
     cluster.start_together(&["a", "b", "c"]);
     // No journal has the changes, so regions use state transfer. Wait for it before reading.
     for region in cluster.all() {
-        eventually("it is ready", || region.call("GET", "/readyz", None).status == 200);
+        region.wait_caught_up();
         assert_eq!(region.describe()["version_vector"], json!(summary.vector));
     }
     assert_eq!(cluster.converge(), summary);
@@ -183,7 +173,7 @@ fn a_refused_restore_has_an_exit_code_and_leaves_no_files() {
     cluster.at_mut("b").start();
     assert_eq!(cluster.converge().replicas("b").len(), 1);
 
-    lose(&mut cluster, "b");
+    cluster.at_mut("b").kill_and_wipe();
     restore(cluster.at("b"), &outside).expect(3);
     let to = cluster.folder().join("of_c");
     let of_c = [("--from", path.as_path()), ("--config", &cluster.at("c").settings_file)];

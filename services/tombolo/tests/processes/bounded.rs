@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use tombolo_wan::LinkShape;
 
-use crate::support::{Cluster, Distance, Region, Reply, eventually, item};
+use crate::support::{Cluster, Distance, Region, Reply, eventually, item, led_by};
 
 const ONE_WAY: Duration = Duration::from_millis(40);
 
@@ -55,7 +55,7 @@ fn a_cut_off_region_forwards_bounded_reads_or_refuses_them() {
     let cluster = delayed_cluster();
     let [a, b, c] = cluster.all();
     b.control_link("a", "pause");
-    eventually("a knows", || a.link("b")["state"] == "paused");
+    a.wait_link("b", "paused");
     // Writes of a still reach b by way of c, but b cannot tell whether any are missing.
     eventually("c answers for b", || {
         is_served_by(&read(b, "max_staleness_ms=1000&wait_ms=0"), "c")
@@ -80,9 +80,7 @@ fn a_cut_off_region_forwards_bounded_reads_or_refuses_them() {
 fn the_bound_of_a_table_with_a_home_concerns_the_home_alone() {
     let mut cluster = Cluster::start();
     for (table, acks) in [("moving", "semi_sync"), ("staying", "async")] {
-        let strategy = json!({"mode": "leader_follower", "home": "a", "acks": acks});
-        let definition = json!({"type": "register", "strategy": strategy});
-        cluster.at("a").call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        cluster.at("a").define_with(table, "register", &led_by("a", acks));
         cluster.at("a").put(table, "k", 1);
     }
     cluster.at("a").define("notes", "register");

@@ -103,12 +103,8 @@ fn everywhere<T: Send>(cluster: &Cluster, work: impl Fn(&Region) -> T + Sync) ->
 
 /// Pauses all links, or resumes them.
 fn control_all_links(cluster: &Cluster, action: &str, state: &str) {
-    for (one, other) in [("a", "b"), ("a", "c"), ("b", "c")] {
-        cluster.at(one).control_link(other, action);
-        for (region, peer) in [(one, other), (other, one)] {
-            eventually(state, || cluster.at(region).link(peer)["state"] == state);
-        }
-    }
+    cluster.control_links(action);
+    cluster.wait_links(state);
 }
 
 fn deficits(region: &Region) -> Value {
@@ -185,8 +181,7 @@ fn shares_follow_demand_before_the_region_runs_out() {
 fn a_region_keeps_what_is_left_of_its_share_through_a_crash() {
     let mut cluster = cluster_with_tea(90);
     take(cluster.at("c"), "tea", 2).expect(200);
-    cluster.at_mut("c").kill();
-    cluster.at_mut("c").start();
+    cluster.at_mut("c").crash_and_start();
     cluster.converge();
     isolate(&cluster, "c");
     let [.., share] = shares(cluster.at("c"), "tea");
@@ -202,8 +197,7 @@ fn a_region_that_restarts_while_a_peer_is_down_sells_only_what_it_borrows_until_
     let mut cluster = cluster_with_tea(90);
     let [borrowable, ..] = shares(cluster.at("a"), "tea");
     cluster.at_mut("b").stop();
-    cluster.at_mut("c").stop();
-    cluster.at_mut("c").start();
+    cluster.at_mut("c").restart();
     let c = cluster.at("c");
     eventually("c borrows all of a's share", || take(c, "tea", borrowable).status == 200);
     assert_eq!(serve(c, 4), 0);

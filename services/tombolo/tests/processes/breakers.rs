@@ -6,7 +6,9 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
-use crate::support::{CliRun, Cluster, Distance, Region, WAIT_TIMEOUT, eventually, item, until};
+use crate::support::{
+    CliRun, Cluster, Distance, Region, WAIT_TIMEOUT, eventually, item, led_by, until,
+};
 
 const CLOSED: [Option<&str>; 3] = [None; 3];
 
@@ -28,10 +30,9 @@ fn wait_for(regions: &[&Region], causes: [Option<&str>; 3]) -> Vec<Value> {
 fn define_tables(a: &Region) {
     for (table, strategy) in [
         ("carts", json!({"mode": "quorum", "preset": "balanced"})),
-        ("orders", json!({"mode": "leader_follower", "home": "b", "acks": "async"})),
+        ("orders", led_by("b", "async")),
     ] {
-        let definition = json!({"type": "register", "strategy": strategy});
-        a.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        a.define_with(table, "register", &strategy);
         a.put(table, "k", 0);
     }
 }

@@ -90,10 +90,7 @@ fn feeds_warn_before_their_limit_and_refusals_of_every_mount_count() {
 
 #[test]
 fn a_full_disk_is_critical_and_its_refusals_count_in_every_protocol() {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
-        listen_for_redis(settings);
-    });
+    let mut cluster = Cluster::unstarted_alone(&listen_for_redis);
     let Some(disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
     cluster.at_mut("a").start();
     let a = cluster.at("a");

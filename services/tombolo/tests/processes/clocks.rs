@@ -14,10 +14,7 @@ const MONTH_MS: i64 = 30 * 86_400_000;
 /// Restarts a region with its clock shifted by `offset_ms`.
 fn set_clock(cluster: &mut Cluster, region: &str, offset_ms: i64) {
     cluster.at_mut(region).stop();
-    let file = &cluster.at(region).settings_file;
-    let settings = std::fs::read_to_string(file).unwrap();
-    let line = settings.lines().find(|line| line.starts_with("offset_ms = ")).unwrap();
-    std::fs::write(file, settings.replace(line, &format!("offset_ms = {offset_ms}"))).unwrap();
+    cluster.at(region).set_clock(offset_ms);
     cluster.at_mut(region).start();
 }
 
@@ -33,7 +30,7 @@ fn shifted(offset_ms: i64) -> impl Fn(&mut Settings) {
 }
 
 fn written_at(region: &Region, key: &str) -> String {
-    let shown = region.call("GET", &item("notes", key), None).expect(200);
+    let shown = region.get(&item("notes", key));
     shown["written_at"].as_str().unwrap().to_owned()
 }
 
@@ -64,17 +61,13 @@ fn last_write_wins_loses_nothing_where_clocks_are_an_hour_apart() {
         wait_visible(region, "seen", "third");
     }
     // The concurrent write with the later clock wins, and the other is kept as a conflict.
-    for peer in ["b", "c"] {
-        a.control_link(peer, "pause");
-    }
+    cluster.control_links_of("a", "pause");
     a.put("notes", "unseen", "ahead");
     b.put("notes", "unseen", "behind");
-    for peer in ["b", "c"] {
-        a.control_link(peer, "resume");
-    }
+    cluster.control_links_of("a", "resume");
     cluster.converge();
     for region in cluster.all() {
-        let listed = region.call("GET", "/v1/conflicts?table=notes", None).expect(200);
+        let listed = region.get("/v1/conflicts?table=notes");
         let conflicts = listed["conflicts"].as_array().unwrap();
         assert_eq!(conflicts.len(), 1, "{listed}");
         assert_eq!(conflicts[0]["lost"]["value"], "behind");
@@ -178,16 +171,12 @@ fn a_region_catches_up_with_one_whose_clock_was_a_month_ahead() {
     let mut cluster = state_transfer::cluster_of_short_logs(&|_| {});
     cluster.at("a").define("notes", "register");
     cluster.converge();
-    for peer in ["b", "c"] {
-        cluster.at("a").control_link(peer, "pause");
-    }
+    cluster.control_links_of("a", "pause");
     set_clock(&mut cluster, "a", MONTH_MS);
     cluster.at("a").put("notes", "k", "ahead");
     set_clock(&mut cluster, "a", 0);
     state_transfer::write_many(cluster.at("a"), 7);
-    for peer in ["b", "c"] {
-        cluster.at("a").control_link(peer, "resume");
-    }
+    cluster.control_links_of("a", "resume");
     for region in ["b", "c"].map(|name| cluster.at(name)) {
         eventually("it has caught up", || {
             let reply = region.call("GET", &item("notes", "k"), None);

@@ -7,9 +7,8 @@ use serde_json::{Value, json};
 use tombolo_settings::Settings;
 use tombolo_simulation::Random;
 
-use crate::identity::copy_directory;
 use crate::state_transfer::{cluster_of_short_logs, has_caught_up, write_many};
-use crate::support::{Cluster, Distance, Region, eventually, item, noise};
+use crate::support::{Cluster, Distance, Region, copy_directory, eventually, item, noise};
 
 /// Items that are deleted.
 const MANY: usize = 60;
@@ -49,9 +48,7 @@ fn collection_waits_for_all_regions_and_keys_can_be_reused() {
     }
     b.increment("hits", "home", 5);
     cluster.converge();
-    for region in [a, b] {
-        region.control_link("c", "pause");
-    }
+    cluster.control_links_to("c", "pause");
     for nth in 0..MANY {
         b.call("DELETE", &item("notes", &key(nth)), None).expect(204);
     }
@@ -65,9 +62,7 @@ fn collection_waits_for_all_regions_and_keys_can_be_reused() {
         });
         assert!(collected(region) < 1.0, "{} forgets what c does not know of", region.name);
     }
-    for region in [a, b] {
-        region.control_link("c", "resume");
-    }
+    cluster.control_links_to("c", "resume");
     for region in cluster.all() {
         eventually("what was deleted is gone", || {
             fill_layer(region, &mut random);

@@ -13,9 +13,18 @@ use serde_json::{Value, json};
 
 use crate::support::{CliRun, Cluster, Region, eventually, free_address};
 
+/// The table that a mock region shows.
+const MOCK_TABLE: &str = r#"{"name":"t","id":"a:1","type":"register","resolver":"last_write_wins",
+    "strategy":{"mode":"multi_leader"},"regions":["a"],"fields":{},"consistency":"eventual"}"#;
+
 fn with_tables(region: &Region) {
     region.define("notes", "register");
     region.define("hits", "counter");
+}
+
+/// Runs a command whose words have no spaces.
+fn run(region: &Region, line: &str) -> CliRun {
+    CliRun::at(region, &line.split(' ').collect::<Vec<_>>())
 }
 
 #[test]
@@ -185,7 +194,7 @@ fn links_are_listed_paused_and_resumed() {
     let paused = run(&["links"]);
     assert!(paused.lines()[1].starts_with("b     paused  "), "{paused:?}");
     assert_eq!(run(&["links", "resume", "b"]).lines().len(), 2);
-    eventually("the link is up again", || a.link("b")["state"] == "up");
+    a.wait_link("b", "up");
 }
 
 #[test]

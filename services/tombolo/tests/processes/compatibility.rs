@@ -21,7 +21,7 @@ fn settings_routes_and_metrics_of_every_release_remain() {
         let region = cluster.at("a");
 
         let mut routes = Facts::default();
-        openapi::read("api", &region.call("GET", "/openapi.json", None).expect(200), &mut routes);
+        openapi::read("api", &region.get("/openapi.json"), &mut routes);
         openapi::read("admin", &region.call_admin("GET", "/openapi.json").expect(200), &mut routes);
         check(&release.join("openapi.txt"), &routes);
 

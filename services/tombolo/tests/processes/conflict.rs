@@ -6,15 +6,8 @@ use serde_json::{Value, json};
 
 use crate::support::{Cluster, Distance, Region, eventually};
 
-/// Pauses or resumes (`action`) every link of `c`.
-pub(crate) fn control_links_of_c(cluster: &Cluster, action: &str) {
-    for peer in ["a", "b"] {
-        cluster.at("c").control_link(peer, action);
-    }
-}
-
 fn item(region: &Region, table: &str, key: &str) -> Value {
-    region.call("GET", &format!("/v1/tables/{table}/items/{key}"), None).expect(200)
+    region.get(&format!("/v1/tables/{table}/items/{key}"))
 }
 
 #[test]
@@ -26,7 +19,7 @@ fn the_later_concurrent_write_wins_in_all_regions() {
     a.put("users", "2", json!({"username": "alice"}));
     cluster.converge();
 
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     a.put("users", "1", json!({"username": "alice_new"}));
     eventually("a's peer has it", || item(b, "users", "1")["value"]["username"] == "alice_new");
     c.put("users", "1", json!({"username": "alice_updated"}));
@@ -42,7 +35,7 @@ fn the_later_concurrent_write_wins_in_all_regions() {
         assert_eq!(item(region, "users", "1")["value"]["username"], name);
     }
 
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
     for (key, name, written_in) in [("1", "alice_updated", "c"), ("2", "alice_new", "a")] {
         let shown = cluster.all().map(|region| item(region, "users", key));
@@ -68,13 +61,13 @@ fn a_later_concurrent_write_wins_over_a_deletion() {
     a.put("users", "gone", 1);
     cluster.converge();
 
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     a.call("DELETE", "/v1/tables/users/items/kept", None).expect(204);
     a.call("DELETE", "/v1/tables/users/items/gone", None).expect(204);
     c.put("users", "kept", 2);
     eventually("a's peer has deleted it", || b.value("users", "gone").is_null());
     assert_eq!(c.value("users", "gone"), 1);
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     assert_eq!(cluster.converge().items, 1);
     for region in cluster.all() {
         assert_eq!(region.value("users", "kept"), 2);
@@ -89,7 +82,7 @@ fn increments_on_both_sides_add_up() {
     a.define("hits", "counter");
     b.increment("hits", "k", 100);
     cluster.converge();
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     a.increment("hits", "k", 5);
     a.increment("hits", "k", -1);
     b.increment("hits", "k", 20);
@@ -97,7 +90,7 @@ fn increments_on_both_sides_add_up() {
     c.increment("hits", "new", 3);
     a.increment("hits", "new", 4);
     assert_eq!(c.value("hits", "k"), 107);
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
     for region in cluster.all() {
         assert_eq!(region.value("hits", "k"), 131);
@@ -115,7 +108,7 @@ fn a_table_is_defined_through_any_region_and_once() {
     let defined = define(b, "register").expect(201);
     for region in [a, b, c] {
         // All regions hold the table by the time the response arrives.
-        assert_eq!(region.call("GET", "/v1/tables/notes", None).expect(200), defined);
+        assert_eq!(region.get("/v1/tables/notes"), defined);
         assert_eq!(define(region, "register").expect(200), defined);
         assert_eq!(define(region, "counter").expect(409)["code"], "table_exists");
     }
@@ -133,10 +126,8 @@ fn a_definition_without_all_regions_names_them_and_is_there_after_healing() {
     let define = |region: &Region, table: &str| {
         region.call("PUT", &format!("/v1/tables/{table}"), Some(&json!({"type": "register"})))
     };
-    eventually("every link is up", || {
-        [a, b].iter().all(|region| region.link("c")["state"] == "up")
-    });
-    control_links_of_c(&cluster, "pause");
+    cluster.wait_links_of("c", "up");
+    cluster.control_links_of("c", "pause");
 
     // Both the sequencer and a forwarding region report that c has not confirmed.
     for (region, table) in [(a, "of_a"), (b, "of_b")] {
@@ -150,7 +141,7 @@ fn a_definition_without_all_regions_names_them_and_is_there_after_healing() {
     assert_eq!(pending["code"], "definition_pending");
     assert_eq!(pending["regions"], json!(["a"]));
 
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     eventually("c has been told of both", || {
         ["of_a", "of_b"]
             .iter()

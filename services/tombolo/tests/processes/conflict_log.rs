@@ -2,12 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::conflict::control_links_of_c;
 use crate::support::{Cluster, Region, eventually};
 
 fn define(region: &Region, table: &str, data_type: &str, resolver: &str) {
-    let definition = json!({"type": data_type, "resolver": resolver});
-    region.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+    region.define_as(table, &json!({"type": data_type, "resolver": resolver}));
 }
 
 fn put(region: &Region, table: &str, value: &Value) {
@@ -27,7 +25,7 @@ fn conflicts(cluster: &Cluster, table: &str) -> Vec<Value> {
 
 #[track_caller]
 fn listed(cluster: &Cluster, path: &str) -> Vec<Value> {
-    let [a, b, c] = cluster.all().map(|region| region.call("GET", path, None).expect(200));
+    let [a, b, c] = cluster.all().map(|region| region.get(path));
     assert_eq!((&a, &a), (&b, &c));
     assert_eq!(cluster.at("a").call_admin("GET", path).expect(200), a);
     a["conflicts"].as_array().unwrap().clone()
@@ -52,10 +50,10 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
     let [a, b, c] = cluster.all();
     define(a, "notes", "register", "last_write_wins");
     cluster.converge();
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     put(a, "notes", &json!("one"));
     put(c, "notes", &json!("other"));
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
 
     let open = conflicts(&cluster, "notes");
@@ -82,8 +80,7 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
     // The conflict stays listed. One region recognizes the retry, and another undoes the restore.
     assert_eq!(settle_once(b, record, "restore"), restored);
     assert_eq!(listed(&cluster, "/v1/conflicts?table=notes"), [restored]);
-    let replaced =
-        || a.call("GET", "/v1/tables/notes/items/k/history", None).expect(200)["replaced"].clone();
+    let replaced = || a.get("/v1/tables/notes/items/k/history")["replaced"].clone();
     let mut comes_back = open[0]["kept"].clone();
     comes_back["conflict"] = record["id"].clone();
     assert_eq!(replaced(), json!([comes_back]));
@@ -114,7 +111,7 @@ fn sets_and_flags_show_the_winning_side_and_log_the_other() {
     }
     cluster.converge();
 
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     for table in ["tags", "bans"] {
         patch(a, table, &json!({"add": ["x", "z"]}));
         patch(c, table, &json!({"remove": ["x"], "add": ["w"]}));
@@ -123,7 +120,7 @@ fn sets_and_flags_show_the_winning_side_and_log_the_other() {
         patch(a, table, &json!({"enable": true}));
         patch(c, table, &json!({"disable": true}));
     }
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
     for region in [a, b, c] {
         assert_eq!(region.value("tags", "k"), json!(["w", "x", "y", "z"]));
@@ -157,17 +154,15 @@ fn siblings_are_shown_until_they_are_replaced_and_extremes_hold_everywhere() {
         define(a, resolver, "register", resolver);
     }
     cluster.converge();
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     for table in ["siblings", "max", "first_write_wins"] {
         put(a, table, &json!(7));
         put(c, table, &json!(3));
     }
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
 
-    let shown = |region: &Region, table: &str| {
-        region.call("GET", &format!("/v1/tables/{table}/items/k"), None).expect(200)
-    };
+    let shown = |region: &Region, table: &str| region.get(&format!("/v1/tables/{table}/items/k"));
     for table in ["siblings", "max", "first_write_wins"] {
         let [a, b, c] = cluster.all().map(|region| shown(region, table));
         assert_eq!((&a, &a), (&b, &c));
@@ -183,9 +178,7 @@ fn siblings_are_shown_until_they_are_replaced_and_extremes_hold_everywhere() {
     assert_eq!(logs.each_ref().map(Vec::len), [1, 1]);
 
     // The log is part of the state: it is there again after a kill.
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").spawn();
-    cluster.at_mut("b").wait_ready();
+    cluster.at_mut("b").crash_and_start();
     cluster.converge();
     assert_eq!(["max", "first_write_wins"].map(|table| conflicts(&cluster, table)), logs);
 

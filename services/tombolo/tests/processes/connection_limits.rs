@@ -51,10 +51,9 @@ fn clients_beyond_the_file_limit_wait_while_the_region_works() {
     let mut clients: Vec<_> = (0..CLIENTS).map(|_| idle_client(address)).collect();
     eventually("no more are accepted", || metric(a, "tombolo_http_connections") == most);
     // A restarted peer can still connect, and connected clients are served.
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").start();
+    cluster.at_mut("b").crash_and_start();
     let a = cluster.at("a");
-    eventually("the link is up", || a.link("b")["state"] == "up");
+    a.wait_link("b", "up");
     let value = json!("x".repeat(1_000_000));
     for nth in 0..LARGE_WRITES {
         let path = item("notes", &nth.to_string());

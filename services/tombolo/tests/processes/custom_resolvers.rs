@@ -5,8 +5,7 @@ mod rehearsal;
 
 use serde_json::{Value, json};
 
-use crate::conflict::control_links_of_c;
-use crate::support::{CliRun, Client, Cluster, Consumer, Events, Region, Reply, item};
+use crate::support::{CliRun, Client, Cluster, Consumer, Events, Region, Reply, column, item};
 
 const FURTHEST: &str = r#"
 function resolve(writes) {   // [{value, deleted, region, written_at}], oldest first
@@ -27,7 +26,7 @@ pub(crate) fn define(region: &Region, source: &str, strategy: &Value) {
     send_source(region, "PUT", "/v1/resolvers/f", source).expect(201);
     let table =
         json!({"type": "register", "resolver": "custom", "function": "f", "strategy": strategy});
-    region.call("PUT", "/v1/tables/t", Some(&table)).expect(201);
+    region.define_as("t", &table);
 }
 
 fn start(source: &str) -> Cluster {
@@ -43,7 +42,7 @@ fn contest(cluster: &Cluster, writes: &[(&str, Value, Value)]) {
         a.put("t", key, 0);
     }
     cluster.converge();
-    control_links_of_c(cluster, "pause");
+    cluster.control_links_of("c", "pause");
     for (key, first, _) in writes {
         a.put("t", key, first.clone());
     }
@@ -53,17 +52,8 @@ fn contest(cluster: &Cluster, writes: &[(&str, Value, Value)]) {
             value => c.put("t", key, value.clone()),
         }
     }
-    control_links_of_c(cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
-}
-
-fn get(region: &Region, path: &str) -> Value {
-    region.call("GET", path, None).expect(200)
-}
-
-/// Returns one member of each element of a list.
-fn column(list: &Value, name: &str) -> Value {
-    list.as_array().unwrap().iter().map(|it| it[name].clone()).collect()
 }
 
 #[test]
@@ -76,9 +66,9 @@ fn every_kind_of_read_shows_the_merged_value_until_a_write_replaces_its_inputs()
     let both = json!([shipped, paid]);
     let reads = json!({"reads": [{"table": "t", "key": "1"}, {"table": "t", "key": "2"}]});
     for region in cluster.all() {
-        assert_eq!(get(region, &item("t", "1")), get(a, &item("t", "1")));
+        assert_eq!(region.get(&item("t", "1")), a.get(&item("t", "1")));
         assert_eq!(json!([region.value("t", "1"), region.value("t", "2")]), both);
-        assert_eq!(column(&get(region, "/v1/tables/t/items")["items"], "value"), both);
+        assert_eq!(column(&region.get("/v1/tables/t/items")["items"], "value"), both);
         let read = region.call("POST", "/v1/reads", Some(&reads)).expect(200);
         assert_eq!(column(&read["items"], "value"), both);
         assert_eq!(region.metric("tombolo_resolver_run_seconds_count").to_string(), "2");
@@ -90,12 +80,12 @@ fn every_kind_of_read_shows_the_merged_value_until_a_write_replaces_its_inputs()
     let exported = CliRun::at(c, &["export", "t"]).expect(0).out;
     assert!(exported.contains("shipped") && !exported.contains("siblings"), "{exported}");
 
-    let history = get(c, "/v1/tables/t/items/1/history");
+    let history = c.get("/v1/tables/t/items/1/history");
     assert_eq!(column(&history["writes"], "value"), both);
     assert_eq!(history["resolution"], json!({"function": "f", "version": 1, "value": shipped}));
     b.put("t", "1", json!({"state": "new"}));
     cluster.converge();
-    let history = get(c, "/v1/tables/t/items/1/history");
+    let history = c.get("/v1/tables/t/items/1/history");
     assert_eq!(column(&history["writes"], "value"), json!([{"state": "new"}]));
     assert_eq!(history.get("resolution"), None);
 }
@@ -127,7 +117,7 @@ fn a_new_version_changes_values_for_cached_and_forwarded_reads() {
     let cluster = start(SUM);
     let [a, b, _] = cluster.all();
     contest(&cluster, &[("k", json!(2), json!(3))]);
-    let before = get(b, &item("t", "k"));
+    let before = b.get(&item("t", "k"));
     assert_eq!(before["value"], 5);
     let product = "const resolve = writes => writes[0].value * writes[1].value";
     send_source(a, "PUT", "/v1/resolvers/f", product).expect(200);

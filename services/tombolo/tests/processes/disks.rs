@@ -92,8 +92,7 @@ fn an_empty_region_refuses_reads_until_it_has_caught_up() {
     cluster.at("a").put("notes", "k", 1);
     cluster.converge();
     for name in ["b", "c"] {
-        cluster.at_mut(name).kill();
-        std::fs::remove_dir_all(&cluster.at(name).data_dir).unwrap();
+        cluster.at_mut(name).kill_and_wipe();
     }
     for name in ["b", "c"] {
         cluster.at_mut(name).spawn();

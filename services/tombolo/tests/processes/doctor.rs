@@ -1,15 +1,16 @@
 //! `tombolo doctor` names the faults of real regions, and is quiet without any.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
 use tombolo_tls::{Authority, Validity};
 
-use crate::support::{CliRun, Initialized, Region, SmallDisk, WAIT_TIMEOUT, eventually, until};
+use crate::support::{
+    CliRun, Initialized, Region, SmallDisk, WAIT_TIMEOUT, eventually, files, led_by, until,
+};
 
 /// Returns the findings as `check: problem`. Leaves out the space of the machine that runs the test.
 fn findings(run: &CliRun) -> Vec<String> {
@@ -44,8 +45,7 @@ fn it_is_quiet_on_a_new_cluster_and_names_a_table_a_pause_and_a_dead_region() {
     await_findings(a, &[]);
 
     let strategy = json!({"mode": "quorum", "preset": "read_heavy"});
-    a.call("PUT", "/v1/tables/t", Some(&json!({"type": "register", "strategy": strategy})))
-        .expect(201);
+    a.define_as("t", &json!({"type": "register", "strategy": strategy}));
     await_findings(a, &["tables: table t fails requests if any region is lost"]);
     let printed = CliRun::at(a, &["doctor"]).expect(4).out;
     let remedy: Vec<_> = printed.split('`').nth(1).unwrap().split(' ').skip(1).collect();
@@ -70,9 +70,7 @@ fn it_agrees_with_the_console_about_a_dead_home_and_its_remedies_bring_writes_ba
     let [a, _, c] = &mut cluster.regions;
     await_findings(a, &[]);
     for (table, home, acks) in [("homed", "c", "async"), ("waiting", "a", "sync")] {
-        let strategy = json!({"mode": "leader_follower", "home": home, "acks": acks});
-        let definition = json!({"type": "register", "strategy": strategy});
-        a.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        a.define_with(table, "register", &led_by(home, acks));
     }
     c.kill();
     let commands = until(WAIT_TIMEOUT, "both tables have a remedy", || {
@@ -132,16 +130,6 @@ fn it_names_each_fault_of_a_neglected_cluster() {
         expected.push("space: ");
         await_findings(&cluster.regions[0], &expected);
     }
-}
-
-/// Returns the content of every file below `directory`.
-pub(crate) fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    paths
-        .flat_map(|it| {
-            if it.is_dir() { files(&it) } else { [(it.clone(), fs::read(it).unwrap())].into() }
-        })
-        .collect()
 }
 
 #[test]

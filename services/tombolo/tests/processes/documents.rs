@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::conflict::control_links_of_c;
-use crate::support::{Cluster, Distance, Region, eventually, item};
+use crate::support::{Cluster, Distance, Region, eventually, item, led_by};
 
 fn define(cluster: &Cluster, strategy: &Value) {
     let fields = json!({
@@ -13,7 +12,7 @@ fn define(cluster: &Cluster, strategy: &Value) {
         "/price": {"type": "register", "resolver": "max"},
     });
     let definition = json!({"type": "document", "fields": fields, "strategy": strategy});
-    let defined = cluster.at("a").call("PUT", "/v1/tables/docs", Some(&definition)).expect(201);
+    let defined = cluster.at("a").define_as("docs", &definition);
     assert_eq!(defined["fields"], fields);
     cluster.converge();
 }
@@ -29,7 +28,7 @@ fn assert_shown(cluster: &Cluster, value: &Value, lost: &Value) -> Vec<Value> {
     cluster.converge();
     let listed = cluster.all().map(|region| {
         assert_eq!(region.call("GET", &item("docs", "k"), None).body["value"], *value);
-        let listed = region.call("GET", "/v1/conflicts?state=open", None).expect(200);
+        let listed = region.get("/v1/conflicts?state=open");
         listed["conflicts"].as_array().unwrap().clone()
     });
     assert!(listed.iter().all(|it| *it == listed[0]), "{listed:?}");
@@ -58,7 +57,7 @@ fn concurrent_edits_merge_and_survive_a_kill() {
         json!({"name": "Ann", "city": "Oslo", "price": 5, "tags": ["x"], "none": null}),
     );
     cluster.converge();
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     a.put(
         "docs",
         "k",
@@ -72,16 +71,14 @@ fn concurrent_edits_merge_and_survive_a_kill() {
     for region in [a, c] {
         patch(region, &json!({"increment": {"/views": 2, "/lines/a~1b/qty": 1}}));
     }
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     let merged = json!({
         "name": "Anna", "city": "Rome", "price": 9, "tags": ["y"], "none": null, "views": 4,
         "lines": {"a/b": {"qty": 2}},
     });
     assert_shown(&cluster, &merged, &json!({"/price": 7}));
-    cluster.at_mut("a").kill();
-    cluster.at_mut("a").start();
-    cluster.at_mut("b").stop();
-    cluster.at_mut("b").start();
+    cluster.at_mut("a").crash_and_start();
+    cluster.at_mut("b").restart();
     assert_shown(&cluster, &merged, &json!({"/price": 7}));
 }
 
@@ -94,10 +91,10 @@ fn a_deletion_hides_concurrent_edits_and_each_is_restored_alone() {
     let [a, b, c] = cluster.all();
     a.put("docs", "k", json!({"name": "Ann", "home": {"city": "Oslo"}}));
     cluster.converge();
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     a.call("DELETE", &item("docs", "k"), None).expect(204);
     patch(c, &json!({"merge": {"home": {"zip": 7}}, "increment": {"/views": 3}}));
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     let hidden = json!({"/home/zip": 7, "/views": 3});
     let conflicts = assert_shown(&cluster, &Value::Null, &hidden);
 
@@ -120,10 +117,10 @@ fn two_writes_to_an_expired_document_leave_one_of_them_whole() {
     eventually("the item expires", || {
         [a, c].iter().all(|it| it.call("GET", &target, None).status == 404)
     });
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     patch(a, &json!({"merge": {"a": 1}}));
     patch(c, &json!({"merge": {"c": 1}}));
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
     let (won, lost) = if a.value("docs", "k")["a"] == 1 { ("a", "/c") } else { ("c", "/a") };
     assert_shown(&cluster, &json!({won: 1}), &json!({lost: 1}));
@@ -132,7 +129,7 @@ fn two_writes_to_an_expired_document_leave_one_of_them_whole() {
 #[test]
 fn a_home_takes_forwarded_patches_and_settlements() {
     let cluster = Cluster::start();
-    define(&cluster, &json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync"}));
+    define(&cluster, &led_by("a", "semi_sync"));
     let [_, b, c] = cluster.all();
     patch(b, &json!({"merge": {"price": 9}, "increment": {"/views": 2}}));
     patch(c, &json!({"merge": {"price": 3}, "increment": {"/views": 5}}));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, Distance, Region, eventually, item};
+use crate::support::{Cluster, Distance, Region, eventually, item, led_by};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -15,11 +15,11 @@ fn write(region: &Region, method: &str, target: &str, body: &Value) -> Value {
 }
 
 fn deadline(region: &Region, table: &str, key: &str) -> Value {
-    region.call("GET", &item(table, key), None).expect(200)["expires_at"].clone()
+    region.get(&item(table, key))["expires_at"].clone()
 }
 
 fn keys(region: &Region, table: &str) -> Vec<Value> {
-    let page = region.call("GET", &format!("/v1/tables/{table}/items"), None).expect(200);
+    let page = region.get(&format!("/v1/tables/{table}/items"));
     page["items"].as_array().unwrap().iter().map(|item| item["key"].clone()).collect()
 }
 
@@ -33,19 +33,14 @@ fn deadlines_replicate_merge_and_survive_a_restart() {
     cluster.converge();
     assert_eq!(write(b, "PATCH", "hits/items/kept", &one)["expires_at"], first);
 
-    for peer in ["b", "c"] {
-        a.control_link(peer, "pause");
-    }
+    cluster.control_links_of("a", "pause");
     let later = write(a, "PATCH", &format!("hits/items/both?ttl_ms={}", 2 * HOUR_MS), &one);
     write(b, "PATCH", "hits/items/both", &one);
     write(c, "PATCH", "hits/items/forever?ttl_ms=none", &one);
     write(c, "PATCH", "hits/items/brief?ttl_ms=1", &json!({"increment": 7}));
-    for peer in ["b", "c"] {
-        a.control_link(peer, "resume");
-    }
+    cluster.control_links_of("a", "resume");
     cluster.converge();
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").start();
+    cluster.at_mut("b").crash_and_start();
     for region in cluster.all() {
         let deadlines = ["kept", "both", "forever"].map(|key| deadline(region, "hits", key));
         assert_eq!(deadlines, [first.clone(), later["expires_at"].clone(), Value::Null]);
@@ -70,7 +65,7 @@ fn idle_regions_collect_expired_items_and_stay_identical() {
         settings.items.removals_forgotten_every = Duration::from_millis(100);
     });
     let [a, b, _] = cluster.all();
-    let home = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync"});
+    let home = led_by("a", "semi_sync");
     write(a, "PUT", "logins", &json!({"type": "register", "ttl_ms": 1}));
     write(a, "PUT", "leases", &json!({"type": "register", "ttl_ms": 1, "strategy": home}));
     for nth in 0..20 {

@@ -11,15 +11,11 @@ use tombolo_protocol::{decode_version, encode_version};
 use tombolo_settings::Settings;
 
 use crate::strategies::{isolate, reconnect};
-use crate::support::{Cluster, Consumer, Distance, Region, Reply, eventually, item};
+use crate::support::{Cluster, Consumer, Region, Reply, column, eventually, home_at, item};
 
 /// Starts `a` as a cluster of its own, with the register table `notes`.
 fn alone(change: &dyn Fn(&mut Settings)) -> Cluster {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
-        change(settings);
-    });
-    cluster.at_mut("a").start();
+    let cluster = Cluster::start_alone(change);
     cluster.at("a").define("notes", "register");
     cluster
 }
@@ -41,7 +37,7 @@ fn transact(region: &Region, keys: &[&str]) {
 }
 
 fn members(page: &Value, name: &str) -> Value {
-    page["changes"].as_array().unwrap().iter().map(|entry| entry[name].clone()).collect()
+    column(&page["changes"], name)
 }
 
 #[test]
@@ -138,7 +134,7 @@ fn a_consumer_hops_between_regions_through_a_cut_and_a_crash() {
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     a.put("notes", "scanned", 1);
-    let scan = a.call("GET", "/v1/tables/notes/items", None).expect(200);
+    let scan = a.get("/v1/tables/notes/items");
     let position = scan["position"].as_str().unwrap().to_owned();
     let mut consumer = Consumer { position, items: [].into() };
     cluster.converge();
@@ -152,11 +148,8 @@ fn a_consumer_hops_between_regions_through_a_cut_and_a_crash() {
     assert_refused(c, &format!("since={}&wait_ms=50", consumer.position), 503, "stale_replica");
     eventually("b has both", || b.value("notes", "both") == "a");
     assert_eq!(consumer.catch_up(b, ""), ["notes/both"]);
-    cluster.at_mut("c").kill();
-    cluster.at_mut("c").start();
-    for peer in ["a", "b"] {
-        cluster.at("c").control_link(peer, "resume");
-    }
+    cluster.at_mut("c").crash_and_start();
+    cluster.control_links_of("c", "resume");
     let c = cluster.at("c");
     assert_eq!(consumer.catch_up(c, "wait_ms=9000&limit=1")[..2], ["notes/of_c", "notes/both"]);
     assert_eq!(json!(consumer.items), json!({"notes/of_a": 1, "notes/of_c": 1, "notes/both": "a"}));
@@ -190,10 +183,7 @@ fn a_later_page_of_a_scan_waits_for_the_position_of_the_first() {
 fn sessions_and_read_levels_make_the_region_catch_up() {
     let cluster = Cluster::start();
     let [a, _, c] = cluster.all();
-    let strategy =
-        json!({"mode": "leader_follower", "home": "a", "acks": "async", "failover_after_ms": null});
-    let definition = json!({"type": "register", "strategy": strategy});
-    a.call("PUT", "/v1/tables/notes", Some(&definition)).expect(201);
+    a.define_with("notes", "register", &home_at("a", "async"));
     for (key, level) in [("0", "consistency=strong"), ("1", "r=3")] {
         a.put("notes", key, 1);
         let page = ask(c, &format!("table=notes&prefix={key}&{level}")).expect(200);

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use tombolo_protocol::TokenFile;
 use tombolo_replication::access::{Token, TokenId};
 
-use crate::identity::{copy_directory, refused, serve};
-use crate::members::{add, eventually_ready, joining_region};
-use crate::support::{CliRun, Cluster, Region, converge, eventually, item};
+use crate::identity::{refused, serve};
+use crate::members::{add, joining_region};
+use crate::support::{CliRun, Cluster, Region, converge, copy_directory, eventually, item};
 
 fn add_element(region: &Region, element: &str) {
     region.call("PATCH", &item("tags", "all"), Some(&json!({"add": [element]}))).expect(200);
@@ -102,7 +102,7 @@ fn assert_both_histories(regions: &[&Region]) {
         }
         assert_eq!(region.value("tags", "all"), json!(["common", "copy", "original"]));
         // One of the concurrent writes wins, and the other is kept as a conflict.
-        let conflicts = region.call("GET", "/v1/conflicts?table=notes", None).expect(200);
+        let conflicts = region.get("/v1/conflicts?table=notes");
         let lost = conflicts["conflicts"].as_array().unwrap();
         assert_eq!((lost.len(), &lost[0]["state"]), (1, &json!("open")), "{conflicts}");
         let mut values = [&region.value("notes", "both"), &lost[0]["lost"]["value"]];
@@ -237,14 +237,14 @@ fn a_region_that_was_added_later_recovers_like_any_other() {
     let mut d = joining_region(&cluster, "d");
     d.start();
     add(cluster.at("a"), &d).expect(201);
-    eventually_ready(&d);
+    d.wait_caught_up();
     copy(&mut d);
     // Its settings name a only; it knows the others by the list of members.
     fork(&mut d, &cluster.all(), "copy");
     assert!(refused(&serve(&d.settings_file, &[])).contains("tombolo recover-fork"));
     assert_eq!(recover(&d, &[]).expect(0).json()["reauthored_changes"], 7);
     d.start();
-    eventually_ready(&d);
+    d.wait_caught_up();
     let [a, b, c] = cluster.all();
     eventually("everybody has what the copy wrote", || {
         [a, b, c, &d].iter().all(|region| region.value("notes", "copy") == "of one")

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::backups::{back_up, cluster_with_backups, lose, restore};
+use crate::backups::{back_up, cluster_with_backups, restore};
 use crate::custom_resolvers::send_source;
 use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_many};
 use crate::support::{Cluster, Consumer, Distance, Region, Reply, eventually, item};
@@ -25,12 +25,6 @@ fn resolvers(region: &Region) -> Value {
     region.call_admin("GET", "/v1/resolvers").expect(200)["resolvers"].clone()
 }
 
-fn control_links_to_c(cluster: &Cluster, action: &str) {
-    for name in ["a", "b"] {
-        cluster.at(name).control_link("c", action);
-    }
-}
-
 /// Waits until a majority has agreed on a change that an absent region cannot confirm.
 #[track_caller]
 fn agree(mut call: impl FnMut() -> Reply) {
@@ -46,16 +40,16 @@ fn open_conflicts_become_inputs_in_every_region_and_the_feed_reports_them() {
         a.put("notes", key, 0);
     }
     cluster.converge();
-    control_links_to_c(&cluster, "pause");
+    cluster.control_links_to("c", "pause");
     for (region, value) in [(a, 1), (c, 2)] {
         region.put("notes", "open", value);
         region.put("notes", "settled", 3);
     }
     a.put("notes", "deleted", 1);
     c.call("DELETE", &item("notes", "deleted"), None).expect(204);
-    control_links_to_c(&cluster, "resume");
+    cluster.control_links_to("c", "resume");
     cluster.converge();
-    let listed = a.call("GET", "/v1/conflicts?table=notes&key=settled", None).expect(200);
+    let listed = a.get("/v1/conflicts?table=notes&key=settled");
     let id = listed["conflicts"][0]["id"].as_str().unwrap();
     assert!(a.call("POST", &format!("/v1/conflicts/{id}/dismiss"), None).status < 300);
     cluster.converge();
@@ -68,7 +62,7 @@ fn open_conflicts_become_inputs_in_every_region_and_the_feed_reports_them() {
     };
     for region in cluster.all() {
         assert_eq!(values(region), json!([["-", 1], [1, 2], 0, 3]));
-        assert_eq!(region.call("GET", "/v1/conflicts", None).expect(200)["conflicts"], json!([]));
+        assert_eq!(region.get("/v1/conflicts")["conflicts"], json!([]));
     }
     for next in [COUNT, INPUTS] {
         cluster.converge();
@@ -79,8 +73,7 @@ fn open_conflicts_become_inputs_in_every_region_and_the_feed_reports_them() {
         install(a, "f", next).expect(200);
     }
 
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").start();
+    cluster.at_mut("b").crash_and_start();
     let b = cluster.at("b");
     assert_eq!(values(b), json!([["-", 1], [1, 2], 0, 3]));
     assert_eq!(resolvers(b), json!([{"name": "f", "version": 3, "tables": ["notes"]}]));
@@ -137,8 +130,7 @@ fn a_region_that_learns_of_a_move_by_state_transfer_has_the_same_inputs() {
     reconnect(&cluster);
     eventually("c has caught up", || has_caught_up(c));
     cluster.converge();
-    cluster.at_mut("c").kill();
-    cluster.at_mut("c").start();
+    cluster.at_mut("c").crash_and_start();
     for region in cluster.all() {
         assert_eq!(resolvers(region), json!([{"name": "f", "version": 1, "tables": ["notes"]}]));
         assert_eq!(
@@ -163,7 +155,7 @@ fn a_cluster_that_is_restored_from_backups_has_its_functions() {
         back_up(cluster.at(name), &root.path().join(name));
     }
     for name in ["a", "b", "c"] {
-        lose(&mut cluster, name);
+        cluster.at_mut(name).kill_and_wipe();
         restore(cluster.at(name), &root.path().join(name)).expect(0);
     }
     cluster.start_together(&["a", "b", "c"]);

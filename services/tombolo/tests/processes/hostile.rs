@@ -12,7 +12,7 @@ use std::time::Duration;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 
-use crate::support::{Cluster, DataSummary, Distance, Region, WAIT_TIMEOUT, eventually};
+use crate::support::{Cluster, DataSummary, Distance, Region, connect, eventually};
 
 /// The number of simultaneous connections.
 const CONNECTIONS: usize = 1_000;
@@ -29,21 +29,14 @@ fn cluster() -> Cluster {
     });
     cluster.at("a").define("notes", "register");
     cluster.at("a").put("notes", "k", 1);
-    eventually_up(&cluster);
+    cluster.wait_links_of("a", "up");
     cluster.converge();
     cluster
 }
 
-fn eventually_up(cluster: &Cluster) {
-    for [one, other] in [["a", "b"], ["b", "a"], ["a", "c"], ["c", "a"]] {
-        eventually("the link is up", || cluster.at(one).link(other)["state"] == "up");
-    }
-}
-
 /// Connects, sends these bytes, and reads until the other side has closed the connection.
 fn send_raw(address: SocketAddr, bytes: &[u8]) -> Vec<u8> {
-    let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+    let mut stream = connect(address);
     // The region may close the connection before it has read everything.
     stream.write_all(bytes).ok();
     read_to_the_end(&mut stream)
@@ -71,7 +64,7 @@ fn assert_refused(what: &str, answer: &[u8]) {
 /// Asserts that the cluster still works and its data is unchanged.
 fn assert_healthy(cluster: &Cluster, before: &DataSummary) {
     assert_eq!(cluster.at("a").value("notes", "k"), 1);
-    eventually_up(cluster);
+    cluster.wait_links_of("a", "up");
     assert_eq!(cluster.converge(), *before);
     cluster.at("a").put("notes", "well", 1);
     cluster.at("a").call("DELETE", "/v1/tables/notes/items/well", None).expect(204);

@@ -53,8 +53,7 @@ fn a_repetition_after_sigkill_is_answered_as_the_first_and_done_once() {
             eventually("there are enough", || done.load(Ordering::Relaxed) >= enough);
             cluster.at("a").process().signal(Signal::KILL);
         });
-        cluster.at_mut("a").kill();
-        cluster.at_mut("a").start();
+        cluster.at_mut("a").crash_and_start();
         answers.push(retry(&cluster, "a", answers.len()));
         for nth in [0, answers.len() / 2, answers.len() - 1, answers.len() - 2] {
             assert_eq!(retry(&cluster, "a", nth), answers[nth], "request {nth}");

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{Cluster, Distance, Region, eventually, tombolo};
+use crate::support::{Cluster, Distance, Region, copy_directory, eventually, tombolo};
 
 /// Runs `serve` with settings and an environment that must make it exit.
 pub(crate) fn serve(settings_file: &Path, environment: &[(&str, &str)]) -> Output {
@@ -45,10 +45,6 @@ fn cluster_with_notes() -> Cluster {
     }
     cluster.converge();
     cluster
-}
-
-fn incarnation(region: &Region) -> String {
-    region.describe()["incarnation"].as_str().unwrap().to_owned()
 }
 
 #[test]
@@ -196,12 +192,12 @@ fn end(region: &mut Region, nth: usize) {
 #[test]
 fn a_restart_keeps_the_incarnation_if_every_peer_confirms_it() {
     let mut cluster = cluster_with_notes();
-    let before = incarnation(cluster.at("b"));
+    let before = cluster.at("b").incarnation();
     for nth in 0..4 {
         cluster.at("b").put("notes", "b", nth);
         end(cluster.at_mut("b"), nth);
         cluster.at_mut("b").start();
-        assert_eq!(incarnation(cluster.at("b")), before);
+        assert_eq!(cluster.at("b").incarnation(), before);
         assert_eq!(cluster.at("b").value("notes", "b"), nth);
     }
     assert_eq!(cluster.converge().replicas("b").len(), 1);
@@ -211,19 +207,19 @@ fn a_restart_keeps_the_incarnation_if_every_peer_confirms_it() {
 fn a_restart_while_a_peer_is_away_begins_a_new_incarnation_and_loses_nothing() {
     for nth in 0..2 {
         let mut cluster = cluster_with_notes();
-        let before = incarnation(cluster.at("b"));
+        let before = cluster.at("b").incarnation();
         cluster.at_mut("c").stop();
         cluster.at("b").put("notes", "unseen", 1);
         end(cluster.at_mut("b"), nth);
         cluster.at_mut("b").start();
         let b = cluster.at("b");
-        assert_ne!(incarnation(b), before);
+        assert_ne!(b.incarnation(), before);
         assert_eq!(b.value("notes", "unseen"), 1);
         b.put("notes", "after", 1);
         cluster.at_mut("c").start();
         let summary = cluster.converge();
         assert_eq!(summary.items, 5);
-        let incarnations = [&before, &incarnation(cluster.at("b"))];
+        let incarnations = [&before, &cluster.at("b").incarnation()];
         let mut replicas = incarnations.map(|id| format!("b:{id}:0"));
         replicas.sort_unstable();
         assert_eq!(summary.replicas("b"), replicas);
@@ -234,13 +230,13 @@ fn a_restart_while_a_peer_is_away_begins_a_new_incarnation_and_loses_nothing() {
 fn regions_that_start_at_the_same_time_confirm_each_other() {
     let mut cluster = cluster_with_notes();
     let names = ["a", "b", "c"];
-    let before = names.map(|name| incarnation(cluster.at(name)));
+    let before = names.map(|name| cluster.at(name).incarnation());
     for nth in 0..2 {
         for name in names {
             end(cluster.at_mut(name), nth);
         }
         cluster.start_together(&names);
-        assert_eq!(names.map(|name| incarnation(cluster.at(name))), before);
+        assert_eq!(names.map(|name| cluster.at(name).incarnation()), before);
     }
 }
 
@@ -273,11 +269,10 @@ fn writes_on_an_isolated_snapshot_merge_with_the_peers_data() {
 #[test]
 fn a_wiped_region_gets_a_new_incarnation_and_its_data_back() {
     let mut cluster = cluster_with_notes();
-    let before = incarnation(cluster.at("b"));
-    cluster.at_mut("b").kill();
-    fs::remove_dir_all(&cluster.at("b").data_dir).unwrap();
+    let before = cluster.at("b").incarnation();
+    cluster.at_mut("b").kill_and_wipe();
     cluster.at_mut("b").start_and_catch_up();
-    assert_ne!(incarnation(cluster.at("b")), before);
+    assert_ne!(cluster.at("b").incarnation(), before);
     assert_eq!(cluster.converge().items, 3);
     cluster.at("b").put("notes", "after", 1);
     let summary = cluster.converge();
@@ -300,8 +295,7 @@ fn a_wiped_sequencer_orders_nothing_until_it_has_caught_up() {
     for name in ["b", "c"] {
         cluster.at_mut(name).stop();
     }
-    cluster.at_mut("a").kill();
-    fs::remove_dir_all(&cluster.at("a").data_dir).unwrap();
+    cluster.at_mut("a").kill_and_wipe();
     cluster.at_mut("a").start();
 
     let refused = defined(cluster.at("a"), "counter").expect(503);
@@ -346,28 +340,14 @@ fn put_back_an_old_copy(cluster: &mut Cluster) {
     cluster.at_mut("b").start();
 }
 
-pub(crate) fn copy_directory(from: &Path, to: &Path) {
-    fs::create_dir(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let (entry, to) = (entry.as_ref().unwrap(), to.join(entry.as_ref().unwrap().file_name()));
-        if entry.file_type().unwrap().is_dir() {
-            copy_directory(&entry.path(), &to);
-        } else {
-            fs::copy(entry.path(), &to).unwrap();
-        }
-    }
-}
-
 #[test]
 fn a_rolled_back_directory_is_detected_and_catches_up() {
     let mut cluster = cluster_with_notes();
-    let before = incarnation(cluster.at("b"));
+    let before = cluster.at("b").incarnation();
     put_back_an_old_copy(&mut cluster);
-    assert_ne!(incarnation(cluster.at("b")), before);
+    assert_ne!(cluster.at("b").incarnation(), before);
     cluster.at("b").put("notes", "after", 1);
     let summary = cluster.converge();
     assert_eq!((summary.items, summary.replicas("b").len()), (9, 2));
-    eventually("every link is up", || {
-        ["a", "c"].iter().all(|peer| cluster.at("b").link(peer)["state"] == "up")
-    });
+    cluster.wait_links_of("b", "up");
 }

@@ -16,7 +16,7 @@ fn keys(regions: &[&Region], path: &str) -> Vec<String> {
     let mut keys = Vec::new();
     let mut cursor = String::new();
     for region in regions.iter().cycle() {
-        let page = region.call("GET", &format!("{path}&cursor={cursor}"), None).expect(200);
+        let page = region.get(&format!("{path}&cursor={cursor}"));
         for item in page["items"].as_array().unwrap() {
             let has_value = item.get("value").or(item.get("siblings")).is_some();
             assert_eq!(has_value, !path.contains("keys_only"), "{item}");
@@ -72,7 +72,7 @@ fn pages_run_in_both_directions_across_regions() {
             assert_eq!(keys(&all, &format!("{TABLE}/{query}&limit={limit}")), expected, "{query}");
         }
     }
-    let page = a.call("GET", &format!("{TABLE}/indexes/i?limit=1"), None).expect(200);
+    let page = a.get(&format!("{TABLE}/indexes/i?limit=1"));
     let cursor = page["next"].as_str().unwrap();
     for (query, status, code) in [
         (format!("items?cursor={cursor}"), 400, "bad_cursor"),
@@ -89,30 +89,25 @@ fn an_added_index_is_built_and_follows_a_cut_and_a_crash() {
     let mut cluster = Cluster::start_with(Distance::None, &|settings| {
         settings.state.cache_bytes = 1 << 20;
     });
-    let [a, b, c] = cluster.all();
+    let [a, _, c] = cluster.all();
     a.call("PUT", TABLE, Some(&json!({"type": "register", "resolver": "siblings"}))).expect(201);
     for nth in 100..400 {
         a.put("orders", &nth.to_string(), json!({"n": nth % 100, "pad": "x".repeat(10_000)}));
     }
     cluster.converge();
     a.call("PATCH", TABLE, Some(&json!({"indexes": {"i": {"fields": ["/n"]}}}))).expect(200);
-    for region in [a, b] {
-        region.control_link("c", "pause");
-    }
+    cluster.control_links_to("c", "pause");
     a.put("orders", "107", json!({"n": 8}));
     c.put("orders", "107", json!({"n": 9}));
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").start();
-    let [a, b, c] = cluster.all();
+    cluster.at_mut("b").crash_and_start();
+    let [a, _, c] = cluster.all();
     let find = |region, n: u8| keys(&[region], &format!("{TABLE}/indexes/i?equal={n}"));
     await_ready(c, TABLE);
     assert_eq!(
         [find(c, 8), find(c, 9)],
         [&["108", "208", "308"][..], &["107", "109", "209", "309"]]
     );
-    for region in [a, b] {
-        region.control_link("c", "resume");
-    }
+    cluster.control_links_to("c", "resume");
     cluster.converge();
     for region in cluster.all() {
         await_ready(region, TABLE);
@@ -128,25 +123,21 @@ fn an_added_index_is_built_and_follows_a_cut_and_a_crash() {
 #[test]
 fn an_index_reads_the_merged_fields_of_documents() {
     let cluster = Cluster::start();
-    let [a, b, c] = cluster.all();
+    let [a, _, c] = cluster.all();
     let fields = json!({"/tags": {"type": "set"}, "/stats/views": {"type": "counter"}});
     let indexes = json!({"i": {"fields": ["/tags", "/stats/views", "/lines/0/sku"]}});
     let table = json!({"type": "document", "fields": fields, "indexes": indexes});
     a.call("PUT", TABLE, Some(&table)).expect(201);
     a.put("orders", "o1", json!({"tags": ["x"], "stats": {"views": 1}, "lines": [{"sku": "s"}]}));
     cluster.converge();
-    for region in [a, b] {
-        region.control_link("c", "pause");
-    }
+    cluster.control_links_to("c", "pause");
     for (region, patch) in [
         (a, json!({"increment": {"/stats/views": 2}, "remove": {"/tags": ["x"]}})),
         (c, json!({"increment": {"/stats/views": 4}, "add": {"/tags": ["y"]}})),
     ] {
         region.call("PATCH", &item("orders", "o1"), Some(&patch)).expect(200);
     }
-    for region in [a, b] {
-        region.control_link("c", "resume");
-    }
+    cluster.control_links_to("c", "resume");
     cluster.converge();
     for region in cluster.all() {
         let count = |query| keys(&[region], &format!("{TABLE}/indexes/i?{query}")).len();
@@ -206,6 +197,6 @@ fn a_query_that_examines_too_much_ends_its_page_and_goes_on() {
         a.put("orders", &nth.to_string(), json!({"n": nth, "pad": "x".repeat(1_000_000)}));
     }
     let path = format!("{TABLE}/indexes/i?keys_only=true");
-    assert_eq!(a.call("GET", &path, None).expect(200)["items"].as_array().unwrap().len(), 34);
+    assert_eq!(a.get(&path)["items"].as_array().unwrap().len(), 34);
     assert_eq!(keys(&[a], &path), (0..36).map(|nth| nth.to_string()).collect::<Vec<_>>());
 }

@@ -34,8 +34,7 @@ fn the_folders_start_a_cluster_that_needs_tls_and_the_first_token() {
     let token = a.credentials.token.clone().unwrap();
     CliRun::at(b, &["tokens", "revoke", &token]).expect(0);
     eventually("c has stored the revocation", || c.call("GET", "/v1/tables", None).status == 401);
-    c.stop();
-    c.start();
+    c.restart();
     c.call("GET", "/v1/tables", None).expect(401);
     eventually("c warns", || c.log().contains("delete security.first_token_hash"));
 }

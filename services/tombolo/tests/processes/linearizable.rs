@@ -10,7 +10,7 @@ use tombolo_settings::places::PLACES;
 use tombolo_wan::LinkShape;
 
 use self::clients::Clients;
-use crate::support::{Cluster, Distance, Region, Seed, eventually, item};
+use crate::support::{Cluster, Distance, Region, Seed, eventually, item, led_by};
 
 const TABLE: &str = "accounts";
 /// The number of writes between two events of a test.
@@ -20,9 +20,7 @@ const WRITES: usize = 20;
 fn cluster(acks: &str) -> Cluster {
     let near = LinkShape::with_delay(Duration::from_millis(3));
     let cluster = Cluster::start_with(Distance::Relay(near), &|_| {});
-    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": acks});
-    let definition = json!({"type": "register", "strategy": strategy});
-    cluster.at("a").call("PUT", &format!("/v1/tables/{TABLE}"), Some(&definition)).expect(201);
+    cluster.at("a").define_with(TABLE, "register", &led_by("a", acks));
     cluster
 }
 
@@ -128,7 +126,7 @@ fn a_region_that_lost_its_disk_completes_no_quorum_that_misses_a_write() {
     let mut cluster = cluster("semi_sync");
     let definition =
         json!({"type": "register", "strategy": {"mode": "quorum", "preset": "balanced"}});
-    cluster.at("a").call("PUT", "/v1/tables/votes", Some(&definition)).expect(201);
+    cluster.at("a").define_as("votes", &definition);
     cluster.wan().cut("a", "c").unwrap();
     cluster.wan().cut("b", "c").unwrap();
     let path = item("votes", "k");

@@ -69,10 +69,6 @@ fn names(region: &Region) -> Vec<String> {
     members.map(|member| member["region"].as_str().unwrap().to_owned()).collect()
 }
 
-pub(crate) fn eventually_ready(region: &Region) {
-    eventually("it is ready", || region.call("GET", "/readyz", None).status == 200);
-}
-
 /// Shortens the wait for a dead member.
 fn short_timeout(settings: &mut Settings) {
     settings.replication.definition_timeout = Duration::from_secs(2);
@@ -114,7 +110,7 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     }
     // Adding is idempotent.
     add(a, &d).expect(200);
-    eventually_ready(&d);
+    d.wait_caught_up();
     wait_for_writes(c);
     eventually("enough is written", || written_by_all(&cluster) > 400);
     let mut tally = Tally::default();
@@ -146,7 +142,7 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     assert_eq!(compared.len(), 3);
     assert!(compared.iter().all(|region| region["identical"] == true), "{compared:?}");
     for peer in ["a", "b", "c"] {
-        eventually("its links are up", || d.link(peer)["state"] == "up");
+        d.wait_link(peer, "up");
     }
 }
 
@@ -214,9 +210,7 @@ fn stranded_writes_of_a_removed_region_are_refused_but_stay_readable() {
     cluster.at("a").define("notes", "register");
     cluster.at("c").put("notes", "shipped", 1);
     cluster.converge();
-    for peer in ["a", "b"] {
-        cluster.at("c").control_link(peer, "pause");
-    }
+    cluster.control_links_of("c", "pause");
     cluster.at("c").put("notes", "stranded", 1);
     let stranded = applied_of(cluster.at("c"), "c");
     cluster.at_mut("c").kill();
@@ -226,9 +220,7 @@ fn stranded_writes_of_a_removed_region_are_refused_but_stay_readable() {
         cluster.at_mut("c").start();
         if woken == 0 {
             // c paused its links, so it learns of its removal only after resuming them.
-            for peer in ["a", "b"] {
-                cluster.at("c").control_link(peer, "resume");
-            }
+            cluster.control_links_of("c", "resume");
         }
         let c = cluster.at("c");
         eventually("c is told", || c.describe()["is_member"] == false);
@@ -259,10 +251,9 @@ fn stranded_writes_of_a_removed_region_are_refused_but_stay_readable() {
     assert_eq!(c.describe()["is_member"], false);
 
     // With an empty directory it joins normally.
-    cluster.at_mut("c").kill();
-    std::fs::remove_dir_all(&cluster.at("c").data_dir).unwrap();
+    cluster.at_mut("c").kill_and_wipe();
     cluster.at_mut("c").start();
-    eventually_ready(cluster.at("c"));
+    cluster.at("c").wait_caught_up();
     cluster.at("c").put("notes", "anew", 2);
     let summary = cluster.converge();
     assert_eq!(summary.replicas("c").len(), 2);
@@ -282,11 +273,10 @@ fn removing_and_adding_a_region_under_load_preserves_totals() {
     for round in 1..=2 {
         remove(cluster.at("b"), "c").expect(204);
         wait_for_writes(cluster.at("a"));
-        cluster.at_mut("c").kill();
-        std::fs::remove_dir_all(&cluster.at("c").data_dir).unwrap();
+        cluster.at_mut("c").kill_and_wipe();
         cluster.at_mut("c").start();
         add(cluster.at("b"), cluster.at("c")).expect(201);
-        eventually_ready(cluster.at("c"));
+        cluster.at("c").wait_caught_up();
         wait_for_writes(cluster.at("b"));
         assert_eq!(members(cluster.at("c"))["epoch"], 2 * round);
     }
@@ -308,21 +298,19 @@ fn restarted_members_learn_the_current_membership() {
     assert_eq!(pending.body["outcome"], "applied_locally");
     assert!(pending.body["detail"].as_str().unwrap().ends_with(" b"), "{pending:?}");
     assert_eq!(members(cluster.at("a"))["members"][3]["unconfirmed_by"], json!(["b"]));
-    cluster.at_mut("a").kill();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").crash_and_start();
     assert_eq!(names(cluster.at("a")), ["a", "b", "c", "d"]);
-    eventually_ready(&d);
+    d.wait_caught_up();
     // a orders nothing new until all members have reported its earlier decisions.
-    eventually("a has met d", || cluster.at("a").link("d")["state"] == "up");
+    cluster.at("a").wait_link("d", "up");
     d.kill();
     cluster.at_mut("b").start();
     add(cluster.at("c"), &d).expect(200);
     d.start();
-    eventually_ready(&d);
+    d.wait_caught_up();
     // d names only a in its file; it knows the others by the list.
     cluster.at_mut("a").kill();
-    d.kill();
-    d.start();
+    d.crash_and_start();
     d.increment("hits", "everyone", 5);
     for name in ["b", "c"] {
         let region = cluster.at(name);
@@ -345,16 +333,15 @@ fn a_region_that_missed_a_join_begins_a_new_incarnation() {
     Load::prepare(&cluster);
     cluster.at("b").increment("hits", "b", 1);
     cluster.converge();
-    let incarnation = |region: &Region| region.describe()["incarnation"].clone();
-    let before = incarnation(cluster.at("b"));
+    let before = cluster.at("b").incarnation();
     cluster.at_mut("b").stop();
     let mut d = joining_region(&cluster, "d");
     d.start();
     add(cluster.at("a"), &d).expect(503);
-    eventually_ready(&d);
+    d.wait_caught_up();
     cluster.at_mut("b").start();
     let [a, b, c] = cluster.all();
-    assert_ne!(incarnation(b), before);
+    assert_ne!(b.incarnation(), before);
     assert_eq!(converge(&[a, b, c, &d]).items, 1);
 }
 
@@ -376,7 +363,7 @@ fn the_next_member_succeeds_a_removed_sequencer() {
     let mut d = joining_region_via(&cluster, "b", "d");
     add(c, &d).expect(201);
     d.start();
-    eventually_ready(&d);
+    d.wait_caught_up();
     wait_for_writes(b);
     let mut tally = Tally::default();
     load.end(&mut tally);
@@ -389,8 +376,7 @@ fn the_next_member_succeeds_a_removed_sequencer() {
     assert_eq!(names(b), ["b"]);
     b.define("alone", "register");
     // The membership survives a restart.
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").start();
+    cluster.at_mut("b").crash_and_start();
     assert_eq!(names(cluster.at("b")), ["b"]);
     cluster.at("b").define("still_alone", "register");
 }

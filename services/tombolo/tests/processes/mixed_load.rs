@@ -45,8 +45,7 @@ const TABLES: [(&str, &str, &str); 6] = [
 /// Defines the tables, writes the round trips and returns their keys.
 fn prepare(cluster: &Cluster, recorder: &Arc<Recorder>) -> Vec<String> {
     for (table, data_type, resolver) in TABLES {
-        let definition = json!({"type": data_type, "resolver": resolver});
-        cluster.at("a").call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        cluster.at("a").define_as(table, &json!({"type": data_type, "resolver": resolver}));
     }
     let mut caller = Caller::new(cluster, usize::MAX, Tokens::None, recorder);
     let lines = fs::read_to_string(ROUND_TRIPS).unwrap();

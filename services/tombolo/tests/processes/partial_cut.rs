@@ -20,18 +20,12 @@ fn wait_paused(cluster: &Cluster) {
     });
 }
 
-pub(crate) fn eventually_up(cluster: &Cluster) {
-    for [one, other] in [["a", "b"], ["b", "a"], ["a", "c"], ["c", "a"], ["b", "c"], ["c", "b"]] {
-        eventually("every link is up", || cluster.at(one).link(other)["state"] == "up");
-    }
-}
-
 #[test]
 fn changes_are_relayed_around_a_paused_link() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     a.control_link("c", "pause");
     wait_paused(&cluster);
     let carried = || {
@@ -56,7 +50,7 @@ fn changes_are_relayed_around_a_paused_link() {
     cluster.converge();
 
     a.control_link("c", "resume");
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     let before = a.link_number("c", "batches_sent");
     a.put("notes", "of_a", "direct");
     eventually("a's write is in c", || c.value("notes", "of_a") == "direct");
@@ -73,7 +67,7 @@ fn a_link_reports_its_state_accurately() {
     let cluster = Cluster::start();
     let [a, _, c] = cluster.all();
     a.define("notes", "register");
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     eventually("a round trip is measured", || a.link("c")["rtt_ms"].is_number());
     let up = a.link("c");
     assert_eq!((&up["reason"], &up["breaker"]), (&Value::Null, &json!("closed")));
@@ -113,7 +107,7 @@ fn a_link_reports_its_state_accurately() {
 fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
     let mut cluster = Cluster::start();
     cluster.at("a").define("notes", "register");
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     for _ in 0..2 {
         assert_eq!(cluster.at("a").control_link("c", "pause")["state"], "paused");
     }
@@ -121,15 +115,13 @@ fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
 
     // The pause survives a restart or a crash of either side.
     for restarted in ["a", "c"] {
-        cluster.at_mut(restarted).stop();
-        cluster.at_mut(restarted).start();
+        cluster.at_mut(restarted).restart();
         until(WAIT_TIMEOUT, "the pause outlives a restart", || {
             let [a, c] = [cluster.at("a").link("c"), cluster.at("c").link("a")];
             let both = a["reason"] == "paused here" && c["reason"] == "paused by a";
             both.then_some(()).ok_or_else(|| format!("{a} {c}"))
         });
-        cluster.at_mut(restarted).kill();
-        cluster.at_mut(restarted).start();
+        cluster.at_mut(restarted).crash_and_start();
         eventually("the pause outlives a crash", || {
             cluster.at("a").link("c")["reason"] == "paused here"
                 && cluster.at("c").link("a")["reason"] == "paused by a"
@@ -149,7 +141,7 @@ fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
     for _ in 0..2 {
         assert_ne!(cluster.at("c").control_link("a", "resume")["reason"], "paused here");
     }
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     cluster.at("a").put("notes", "k", 1);
     cluster.converge();
 }
@@ -202,7 +194,7 @@ fn an_answer_never_shows_before_its_question_while_the_direct_link_is_slow() {
 fn an_answer_never_shows_before_its_question_while_the_direct_link_is_paused() {
     let cluster = Cluster::start_with(Distance::Relay(NEAR), &|_| {});
     cluster.at("a").define("talk", "register");
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     cluster.at("c").control_link("a", "pause");
     wait_paused(&cluster);
     no_answer_before_its_question(&cluster, 60);
@@ -213,18 +205,18 @@ fn a_black_hole_between_two_regions_is_seen_and_bridged() {
     let cluster = Cluster::start_with(Distance::Relay(NEAR), &|_| {});
     let [a, _, c]: [&Region; 3] = cluster.all();
     a.define("notes", "register");
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     cluster.wan().cut("a", "c").unwrap();
     for (region, peer) in [(a, "c"), (c, "a")] {
-        eventually("the cut is seen", || region.link(peer)["state"] == "down");
+        region.wait_link(peer, "down");
         assert!(region.link(peer)["reason"].is_string());
     }
     a.put("notes", "k", 1);
     eventually("a's write is in c", || c.value("notes", "k") == 1);
     cluster.wan().heal("a", "c").unwrap();
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     cluster.wan().sever("a", "c").unwrap();
     a.put("notes", "k", 2);
     cluster.converge();
-    eventually_up(&cluster);
+    cluster.wait_links("up");
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::backups::{back_up, lose, restore};
-use crate::conflict::control_links_of_c;
+use crate::backups::{back_up, restore};
 use crate::support::{
-    CliRun, Cluster, Consumer, Distance, Region, RespClient, eventually, item, listen_for_redis,
+    CliRun, Cluster, Consumer, Distance, Region, RespClient, eventually, item, led_by,
+    listen_for_redis,
 };
 
 const PRUNED: &str = "tombolo_conflicts_pruned_total";
@@ -26,10 +26,10 @@ fn alter(region: &Region, table: &str, change: &Value) -> Value {
 /// Lets `a` and then `c` write concurrently.
 fn contend(cluster: &Cluster, write: impl Fn(&Region)) {
     cluster.converge();
-    control_links_of_c(cluster, "pause");
+    cluster.control_links_of("c", "pause");
     write(cluster.at("a"));
     write(cluster.at("c"));
-    control_links_of_c(cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
 }
 
@@ -63,11 +63,11 @@ fn one_region_prunes_each_table_by_its_own_retention() {
         }
         assert_eq!(RespClient::to(region).ask(&format!("SET k {} EX 3600", region.name)), "OK");
     });
-    let home = json!({"mode": "leader_follower", "home": "b", "acks": "semi_sync"});
+    let home = led_by("b", "semi_sync");
     alter(a, "orders", &json!({"strategy": home}));
     alter(a, "votes", &json!({"strategy": {"mode": "quorum"}}));
     cluster.converge();
-    let read = |table| c.call("GET", &item(table, "k"), None).expect(200);
+    let read = |table| c.get(&item(table, "k"));
     let tables = ["carts", "orders", "votes", "redis-0"];
     let before = tables.map(read);
     let mut watcher = RespClient::to(c);
@@ -152,7 +152,7 @@ fn erased_data_leaves_conflicts_and_backups_and_then_a_restored_directory() {
     cluster.at_mut("a").stop();
     assert!(holds(&cluster.at("a").data_dir, SECRET), "the journal holds the writes");
     cluster.at_mut("a").start();
-    lose(&mut cluster, "a");
+    cluster.at_mut("a").kill_and_wipe();
     restore(cluster.at("a"), &later).expect(0);
     cluster.at_mut("a").start();
     cluster.converge();

@@ -19,26 +19,24 @@ use tombolo_settings::Settings;
 
 use crate::support::{
     Cluster, Distance, Process, Region, RespClient, WAIT_TIMEOUT, eventually, free_address,
-    listen_for_redis, until,
+    home_at, listen_for_redis, until,
 };
 
 /// Starts only `a`, as a cluster of its own.
 pub(crate) fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+    Cluster::start_alone(&|settings| {
         listen_for_redis(settings);
         change(settings);
-    });
-    cluster.at_mut("a").start();
-    cluster
+    })
+}
+
+fn start() -> Cluster {
+    Cluster::start_with(Distance::None, &listen_for_redis)
 }
 
 /// Gives a database the home `a`, and the default read level. Only an operator moves the home.
 fn define_with_home(cluster: &Cluster, database: u8, acks: &str) {
-    let strategy =
-        json!({"mode": "leader_follower", "home": "a", "acks": acks, "failover_after_ms": null});
-    let table = json!({"type": "redis", "strategy": strategy});
-    cluster.at("a").call("PUT", &format!("/v1/tables/redis-{database}"), Some(&table)).expect(201);
+    cluster.at("a").define_with(&format!("redis-{database}"), "redis", &home_at("a", acks));
     for mut client in cluster.all().map(RespClient::to) {
         await_reply(&mut client, &format!("SELECT {database}; DEL nothing"), "OK; 0");
     }

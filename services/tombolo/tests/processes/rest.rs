@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-use crate::conflict::control_links_of_c;
 use crate::support::{Cluster, eventually};
 
 #[test]
@@ -10,8 +9,7 @@ fn a_region_forwards_ttl_reverse_keys_only_and_a_list_of_tokens_to_the_home() {
     let cluster = Cluster::start();
     let [a, b, _] = cluster.all();
     let strategy = json!({"mode": "leader_follower", "home": "a"});
-    a.call("PUT", "/v1/tables/led", Some(&json!({"type": "register", "strategy": strategy})))
-        .expect(201);
+    a.define_as("led", &json!({"type": "register", "strategy": strategy}));
     let replies = ["1", "2?ttl_ms=3600000"]
         .map(|target| b.call("PUT", &format!("/v1/tables/led/items/{target}"), Some(&json!(1))));
     let tokens = replies.each_ref().map(|it| it.header("tombolo-session").unwrap()).join(", ");
@@ -33,19 +31,19 @@ fn a_conflict_is_hidden_once_all_writes_of_its_item_have_expired() {
     let [a, _, c] = cluster.all();
     a.define("logins", "register");
     cluster.converge();
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     for (region, key, ttl) in
         [(a, "gone", "1"), (c, "gone", "1"), (a, "kept", "none"), (c, "kept", "1")]
     {
         let path = format!("/v1/tables/logins/items/{key}?ttl_ms={ttl}");
         region.call("PUT", &path, Some(&json!(region.describe()["region"]))).expect(201);
     }
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
     for region in cluster.all() {
         let status = || region.call("GET", "/v1/tables/logins/items/gone", None).status;
         eventually("the item has expired", || status() == 404);
-        let listed = region.call("GET", "/v1/conflicts", None).expect(200);
+        let listed = region.get("/v1/conflicts");
         let keys = listed["conflicts"].as_array().unwrap().iter().map(|it| it["key"].clone());
         assert_eq!(keys.collect::<Value>(), json!(["kept"]));
     }

@@ -14,24 +14,17 @@ use tombolo_simulation::history::{Operation, Promise, RecordedOutcome};
 use tombolo_wan::LinkShape;
 
 use self::client::RoamingClient;
-use crate::support::{
-    Cluster, Distance, NAMES, Recorder, Seed, Tokens, assert_guarantees, eventually,
-};
+use crate::support::{Cluster, Distance, LINKS, NAMES, Recorder, Seed, Tokens, assert_guarantees};
 
 /// The one-way delay between regions.
 const DELAY: Duration = Duration::from_millis(15);
 const CLIENTS: usize = 6;
 const OPERATIONS: usize = 1_500;
-const LINKS: [(&str, &str); 3] = [("a", "b"), ("a", "c"), ("b", "c")];
 
 fn delayed_cluster() -> Cluster {
     let cluster = Cluster::start_with(Distance::Relay(LinkShape::with_delay(DELAY)), &|_| {});
     cluster.at("a").define("notes", "register");
-    for (one, other) in LINKS {
-        for [region, peer] in [[one, other], [other, one]] {
-            eventually("every link is up", || cluster.at(region).link(peer)["state"] == "up");
-        }
-    }
+    cluster.wait_links("up");
     cluster
 }
 
@@ -67,9 +60,7 @@ fn toggle_links(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> 
         let some = usize::try_from(some).unwrap();
         recorder.wait_for(recorder.len() + some);
     }
-    for (one, other) in LINKS {
-        cluster.at(one).control_link(other, "resume");
-    }
+    cluster.control_links("resume");
     count
 }
 
@@ -146,10 +137,7 @@ fn session_guarantees_hold_for_roaming_clients() {
 fn found_without_tokens(travel: impl Fn(&mut RoamingClient, &mut RoamingClient)) -> Vec<Promise> {
     let cluster = delayed_cluster();
     let recorder = Arc::new(Recorder::new(&[("notes", "last_write_wins")]));
-    for peer in ["a", "b"] {
-        cluster.at("c").control_link(peer, "pause");
-        eventually("it is paused", || cluster.at(peer).link("c")["state"] == "paused");
-    }
+    cluster.cut_off("c");
     let client = |session| RoamingClient::new(&cluster, session, Tokens::Forgotten, &recorder);
     travel(&mut client(0), &mut client(1));
     recorder.history().violations().iter().map(|broken| broken.promise).collect()

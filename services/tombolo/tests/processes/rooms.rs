@@ -3,14 +3,10 @@
 use tombolo_settings::Settings;
 use tombolo_text::{AwarenessState, merge};
 
-use crate::support::{Cluster, Distance, Editor, Region, eventually, item};
+use crate::support::{Cluster, Editor, Region, eventually, item};
 
 fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
-        change(settings);
-    });
-    cluster.at_mut("a").start();
+    let cluster = Cluster::start_alone(change);
     cluster.at("a").define("docs", "text");
     cluster
 }

@@ -51,7 +51,7 @@ fn a_misconfigured_region_can_be_removed_as_lost() {
     let mut cluster = with_two_sequencers();
     cluster.at_mut("b").kill();
     for name in ["a", "c"] {
-        eventually("b is missed", || cluster.at(name).link("b")["state"] == "down");
+        cluster.at(name).wait_link("b", "down");
     }
     let c = cluster.at("c");
     assert_eq!(c.call_admin("DELETE", "/v1/members/b").status, 409);

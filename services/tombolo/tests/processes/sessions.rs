@@ -1,13 +1,11 @@
 //! Tests sessions across regions, forwarding and write concerns.
 
-use std::fs;
 use std::thread;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
-use crate::partial_cut::eventually_up;
 use crate::support::{Cluster, Distance, Region, Reply, WAIT_TIMEOUT, eventually, item, until};
 
 const FAR: LinkShape = LinkShape::with_delay(Duration::from_millis(100));
@@ -36,7 +34,7 @@ fn cluster_with_links(shape: LinkShape) -> Cluster {
     let cluster = Cluster::start_with(Distance::Relay(shape), &|_| {});
     cluster.at("a").define("notes", "register");
     cluster.at("a").define("hits", "counter");
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     cluster
 }
 
@@ -82,7 +80,7 @@ fn around_a_paused_link_a_session_waits_for_the_relay() {
     let cluster = distant_cluster();
     let [a, _, c] = cluster.all();
     a.control_link("c", "pause");
-    eventually("c knows", || c.link("a")["state"] == "paused");
+    c.wait_link("a", "paused");
     for nth in 0..5 {
         let read = get(c, "k", &put(a, "k", nth), "wait_ms=9000");
         assert_eq!(read.body["value"], nth);
@@ -96,9 +94,7 @@ fn an_isolated_region_refuses_a_session_that_is_ahead() {
     let [a, b, c] = cluster.all();
     put(a, "k", 0);
     eventually("c shows the first", || c.value("notes", "k") == 0);
-    for peer in ["a", "b"] {
-        c.control_link(peer, "pause");
-    }
+    cluster.control_links_of("c", "pause");
     eventually("both know", || [a, b].iter().all(|peer| peer.link("c")["state"] == "paused"));
     let token = put(a, "k", 1);
     for parameter in ["", "wait_ms=0", "consistency=read_your_writes"] {
@@ -122,15 +118,11 @@ fn a_lost_write_is_reported_once_and_blocks_no_session() {
     put(cluster.at("a"), "k", 1);
     cluster.converge();
     let b = cluster.at("b");
-    for peer in ["a", "c"] {
-        b.control_link(peer, "pause");
-        eventually("the peer knows", || cluster.at(peer).link("b")["state"] == "paused");
-    }
+    cluster.cut_off("b");
     let seen_by_none = put(b, "k", 2);
-    cluster.at_mut("b").kill();
-    fs::remove_dir_all(&cluster.at("b").data_dir).unwrap();
+    cluster.at_mut("b").kill_and_wipe();
     cluster.at_mut("b").start_and_catch_up();
-    eventually_up(&cluster);
+    cluster.wait_links("up");
     for region in cluster.all() {
         // The read waits until the write is known to be lost.
         eventually("it is known to be lost", || {
@@ -210,7 +202,7 @@ fn a_pause_aborts_a_forwarded_write_with_an_unknown_outcome() {
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     b.control_link("c", "pause");
-    eventually("c knows", || c.link("b")["state"] == "paused");
+    c.wait_link("b", "paused");
     eventually("c has asked a", || {
         let read = get(c, "k", &put(a, "k", 1), "wait_ms=0");
         read.header("tombolo-served-by") == Some("a")
@@ -254,13 +246,13 @@ fn a_write_waits_for_as_many_regions_as_it_asks_for() {
 
     // A region counts even if its acknowledgement is relayed.
     a.control_link("c", "pause");
-    eventually("c knows", || c.link("a")["state"] == "paused");
+    c.wait_link("a", "paused");
     let relayed = put_w(a, 3, 9_000);
     assert_eq!((relayed.status, relayed.header("tombolo-acks")), (200, Some("a,b,c")));
     a.define("more", "register");
 
     b.control_link("c", "pause");
-    eventually("b is paused too", || c.link("b")["state"] == "paused");
+    c.wait_link("b", "paused");
     let two = put_w(a, 2, 5_000);
     assert_eq!((two.status, two.header("tombolo-acks")), (200, Some("a,b")));
     let unmet = put_w(a, 3, 1_200);

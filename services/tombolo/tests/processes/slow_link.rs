@@ -19,9 +19,7 @@ fn the_longest_value_crosses_a_slow_link_and_leaves_it_up() {
     let cluster = Cluster::start_with(Distance::Relay(shape), &|_| {});
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
-    eventually("every link is up", || {
-        [b, c].iter().all(|region| region.link("a")["state"] == "up")
-    });
+    cluster.wait_links_of("a", "up");
     let lost = || cluster.all().map(|region| region.log().matches("the link is down").count());
     let lost_before = lost();
     let value = noise(&mut Random::new(5), CHARACTERS);

@@ -3,7 +3,6 @@
 
 mod spool;
 
-use std::fs;
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -52,15 +51,13 @@ pub(crate) fn cluster_without_c(distance: Distance) -> Cluster {
 }
 
 fn cut_off_c(cluster: Cluster) -> Cluster {
-    let [a, b, c] = cluster.all();
+    let [a, _, c] = cluster.all();
     a.define("notes", "register");
     Load::prepare(&cluster);
     a.put("notes", "before", 1);
     a.put("notes", "gone", 1);
     cluster.converge();
-    for region in [a, b] {
-        region.control_link("c", "pause");
-    }
+    cluster.control_links_to("c", "pause");
     c.increment("hits", "home", 1);
     c.put("notes", "of_c", "written while away");
     cluster
@@ -96,9 +93,7 @@ pub(crate) fn reconnect(cluster: &Cluster) {
         });
     }
     eventually("the logs of a and b have moved on", || is_trimmed(a) && is_trimmed(b));
-    for name in ["a", "b"] {
-        cluster.at(name).control_link("c", "resume");
-    }
+    cluster.control_links_to("c", "resume");
 }
 
 /// Waits until all regions serve requests and have converged.
@@ -112,9 +107,7 @@ fn converge(cluster: &Cluster) -> DataSummary {
         shown[0].0 == 200 && shown[0] == shown[1] && shown[0] == shown[2]
     });
     let summary = cluster.converge();
-    for [one, other] in [["a", "c"], ["c", "a"], ["b", "c"], ["c", "b"]] {
-        eventually("every link is up", || cluster.at(one).link(other)["state"] == "up");
-    }
+    cluster.wait_links_of("c", "up");
     summary
 }
 
@@ -254,8 +247,7 @@ fn state_transfer_restores_a_lost_directory() {
     converge(&cluster);
     write_many(cluster.at("a"), 1);
     converge(&cluster);
-    cluster.at_mut("c").kill();
-    fs::remove_dir_all(&cluster.at("c").data_dir).unwrap();
+    cluster.at_mut("c").kill_and_wipe();
     cluster.at_mut("c").start_and_catch_up();
     let summary = converge(&cluster);
     eventually("c has caught up", || has_caught_up(cluster.at("c")));

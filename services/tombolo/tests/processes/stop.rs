@@ -35,7 +35,7 @@ fn the_lag_to_a_stopped_region_rises_while_the_others_go_on() {
             break;
         }
     }
-    eventually("the link is down", || a.link("b")["state"] == "down");
+    a.wait_link("b", "down");
     assert_ne!(a.link("b")["breaker"], "closed");
 
     b.process().signal(Signal::CONT);
@@ -48,7 +48,7 @@ fn the_lag_to_a_stopped_region_rises_while_the_others_go_on() {
     let summary = cluster.converge();
     assert_eq!(summary.items, 3);
     for [one, other] in [["a", "b"], ["b", "a"], ["b", "c"], ["c", "b"]] {
-        eventually("every link is up", || cluster.at(one).link(other)["state"] == "up");
+        cluster.at(one).wait_link(other, "up");
         assert_eq!(cluster.at(one).link(other)["breaker"], "closed");
     }
 }
@@ -61,8 +61,7 @@ fn a_restart_while_a_peer_is_away_does_not_make_the_lag_smaller() {
     eventually("the lag shows it", || lag(&cluster) > STOPPED_MS);
 
     let before = lag(&cluster);
-    cluster.at_mut("a").kill();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").crash_and_start();
     assert!(lag(&cluster) >= before, "{} ms after {before} ms", lag(&cluster));
 
     cluster.at_mut("b").start();

@@ -5,7 +5,6 @@
 //! test may mount one.
 
 mod client;
-mod directory;
 mod fault;
 
 use std::collections::BTreeMap;

@@ -13,20 +13,9 @@ mod quorum;
 mod void_versions;
 mod void_writes;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::support::{Cluster, Region, Reply, eventually, item};
-
-#[track_caller]
-fn define(region: &Region, table: &str, data_type: &str, strategy: &Value) -> Value {
-    let definition = json!({"type": data_type, "strategy": strategy});
-    region.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201)
-}
-
-/// A strategy whose home moves only when an operator says so.
-fn home_at(region: &str, acks: &str) -> Value {
-    json!({"mode": "leader_follower", "home": region, "acks": acks, "failover_after_ms": null})
-}
 
 /// Writes `target`, a key with an optional query.
 fn put(region: &Region, table: &str, target: &str, headers: &[(&str, &str)], value: u64) -> Reply {
@@ -56,22 +45,13 @@ fn wait_serving(region: &Region, table: &str) {
 
 /// Pauses the links of `name`, and waits for the others' election, which could outlast a request.
 pub(crate) fn isolate(cluster: &Cluster, name: &str) {
-    control_links(cluster, name, "pause", "paused");
+    cluster.cut_off(name);
     for other in cluster.all().into_iter().filter(|other| other.name != name) {
         other.wait_leader(&[name]);
     }
 }
 
 pub(crate) fn reconnect(cluster: &Cluster, name: &str) {
-    control_links(cluster, name, "resume", "up");
-}
-
-fn control_links(cluster: &Cluster, name: &str, action: &str, state: &str) {
-    let region = cluster.at(name);
-    for other in cluster.all().into_iter().filter(|other| other.name != name) {
-        region.control_link(&other.name, action);
-        eventually(state, || {
-            other.link(name)["state"] == state && region.link(&other.name)["state"] == state
-        });
-    }
+    cluster.control_links_of(name, "resume");
+    cluster.wait_links_of(name, "up");
 }

@@ -6,16 +6,19 @@ mod cluster;
 mod consumer;
 mod convergence;
 mod counter;
+mod directory;
 mod editor;
 mod final_reads;
 mod history;
 mod initialized;
+mod json;
 mod load;
 mod noise;
 mod region;
 mod resp;
 mod seed;
 mod small_disk;
+mod sockets;
 
 pub(crate) use tombolo_harness::tls::{provider, roots};
 pub(crate) use tombolo_harness::{
@@ -26,16 +29,19 @@ pub(crate) use tombolo_harness::{
 
 pub(crate) use self::caller::{CallOptions, Caller, Tokens};
 pub(crate) use self::cli_run::{CliRun, tombolo};
-pub(crate) use self::cluster::{Cluster, Distance, NAMES};
+pub(crate) use self::cluster::{Cluster, Distance, LINKS, NAMES};
 pub(crate) use self::consumer::{Consumer, Events};
 pub(crate) use self::convergence::{DataSummary, converge, dot};
 pub(crate) use self::counter::Counter;
+pub(crate) use self::directory::{copy_directory, files, replace_contents};
 pub(crate) use self::editor::Editor;
 pub(crate) use self::history::{Recorder, assert_guarantees};
 pub(crate) use self::initialized::Initialized;
+pub(crate) use self::json::{column, home_at, led_by};
 pub(crate) use self::load::{Load, Tally};
 pub(crate) use self::noise::noise;
 pub(crate) use self::region::Region;
 pub(crate) use self::resp::{RespClient, listen_for_redis};
 pub(crate) use self::seed::Seed;
 pub(crate) use self::small_disk::SmallDisk;
+pub(crate) use self::sockets::{connect, mock_region, mock_response, read_frame};

@@ -143,9 +143,7 @@ fn every_command_ends_quietly_at_a_closed_pipe() {
 
 #[test]
 fn an_error_about_a_file_names_its_path() {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
-    });
+    let mut cluster = Cluster::unstarted_alone(&|_| {});
     let missing = cluster.folder().join("missing").display().to_string();
     let assert_names = |path: &str, arguments: &[&str]| {
         let run = CliRun::standalone(arguments);

@@ -58,8 +58,7 @@ fn every_region_replays_the_first_response_despite_a_killed_sequencer() {
     cluster.at_mut("a").start();
     cluster.all().into_iter().for_each(check);
     // The records also survive a clean stop.
-    cluster.at_mut("a").stop();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").restart();
     check(cluster.at("a"));
 }
 

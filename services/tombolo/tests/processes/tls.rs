@@ -118,7 +118,7 @@ fn settle(cluster: &Cluster) {
     cluster.wait_connected();
     for region in cluster.all() {
         crate::agreement::wait_for_voters(region, &NAMES);
-        eventually("it is ready", || region.call("GET", "/readyz", None).status == 200);
+        region.wait_caught_up();
     }
 }
 

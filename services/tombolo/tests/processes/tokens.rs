@@ -18,7 +18,6 @@ mod redis;
 mod revocation;
 mod rooms;
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 
@@ -26,7 +25,7 @@ use serde_json::{Value, json};
 use tombolo_settings::Settings;
 
 use crate::support::{
-    CliRun, Client, Cluster, Credentials, Distance, NAMES, Region, Reply, eventually,
+    CliRun, Client, Cluster, Credentials, Distance, NAMES, Region, Reply, eventually, files,
 };
 
 /// Writes the settings of three regions that need tokens.
@@ -46,22 +45,14 @@ fn start(distance: Distance, change: &dyn Fn(&mut Settings)) -> Cluster {
         cluster.at_mut(name).credentials.token = Some(token.clone());
         await_verdict(cluster.at(name), &token, SERVED);
     }
-    cluster.wait_connected();
-    for region in cluster.all() {
-        region.wait_leader(&[]);
-    }
+    cluster.wait_settled();
     cluster
-}
-
-/// Makes a region the only member of its cluster.
-fn alone(settings: &mut Settings) {
-    settings.cluster.regions.retain(|member| member.name == settings.region.name);
 }
 
 /// Starts only `a`, like [`start`], as a cluster of its own.
 fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
-    let mut cluster = unstarted(Distance::None, &|settings| {
-        alone(settings);
+    let mut cluster = Cluster::unstarted_alone(&|settings| {
+        settings.security.tokens = true;
         change(settings);
     });
     let a = cluster.at_mut("a");
@@ -142,13 +133,8 @@ fn assert_refused(reply: &Reply, status: u16, code: &str) {
 
 /// Asserts that no file below `folder` holds the secret of one of `tokens`.
 fn assert_not_in_files(folder: &Path, tokens: &[&str]) {
-    for entry in fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            assert_not_in_files(&path, tokens);
-        } else {
-            let text = String::from_utf8_lossy(&fs::read(&path).unwrap()).into_owned();
-            assert!(tokens.iter().all(|it| !text.contains(secret(it))), "{}", path.display());
-        }
+    for (path, bytes) in files(folder) {
+        let text = String::from_utf8_lossy(&bytes);
+        assert!(tokens.iter().all(|token| !text.contains(secret(token))), "{}", path.display());
     }
 }

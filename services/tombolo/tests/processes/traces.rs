@@ -10,11 +10,10 @@ use opentelemetry_proto::tonic::common::v1::KeyValue;
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
-use serde_json::json;
 
 use crate::strategies::isolate;
 use crate::support::{
-    Cluster, Distance, NAMES, Region, WAIT_TIMEOUT, eventually, item, read_message, until,
+    Cluster, Distance, NAMES, Region, WAIT_TIMEOUT, eventually, item, led_by, read_message, until,
 };
 
 const TRACE: u128 = 0x0af7_6519_16cd_43dd_8448_eb21_1c80_319c;
@@ -161,9 +160,7 @@ fn a_forwarded_write_continues_its_trace_at_the_home_if_the_asked_region_samples
     wait_for_leader(&mut cluster);
     let a = cluster.at("a");
     for (table, home) in [("t", "b"), ("u", "c")] {
-        let strategy = json!({"mode": "leader_follower", "home": home, "acks": "async"});
-        let definition = json!({"type": "register", "strategy": strategy});
-        a.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        a.define_with(table, "register", &led_by(home, "async"));
     }
     a.put("u", "unsampled", 1);
     put_traced(a);

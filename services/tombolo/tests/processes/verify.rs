@@ -99,9 +99,7 @@ fn alter_b(cluster: &mut Cluster, alter: impl FnOnce(&Path)) {
     cluster.at_mut("b").stop();
     alter(&cluster.at("b").data_dir);
     cluster.at_mut("b").start();
-    for [one, other] in [["a", "b"], ["c", "b"], ["b", "a"], ["b", "c"]] {
-        eventually("b is reached", || cluster.at(one).link(other)["state"] == "up");
-    }
+    cluster.wait_links_of("b", "up");
 }
 
 /// Damages items of `b`, which then has the same vector but another digest.
@@ -139,8 +137,7 @@ fn the_feed_announces_a_repair_in_every_region() {
     consumer.catch_up(cluster.at("b"), "");
     assert_eq!(consumer.items["notes/of_a"], "zzz");
     verify(cluster.at("a"));
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").start();
+    cluster.at_mut("b").crash_and_start();
     cluster.converge();
     assert_eq!(consumer.catch_up(cluster.at("c"), ""), ["notes/of_a"]);
     assert_eq!(consumer.items["notes/of_a"], 0);
@@ -180,7 +177,7 @@ fn a_corrupt_value_is_repaired_by_the_majority_or_the_author() {
 
 #[track_caller]
 fn conflicts(region: &Region) -> Value {
-    let answer = region.call("GET", "/v1/conflicts?table=notes", None).expect(200);
+    let answer = region.get("/v1/conflicts?table=notes");
     answer["conflicts"].clone()
 }
 
@@ -188,9 +185,7 @@ fn conflicts(region: &Region) -> Value {
 fn settlements_are_repaired_like_writes() {
     let mut cluster = cluster_with_items();
     for action in ["pause", "resume"] {
-        for peer in ["a", "b"] {
-            cluster.at("c").control_link(peer, action);
-        }
+        cluster.control_links_of("c", action);
         if action == "pause" {
             for name in ["a", "c"] {
                 cluster.at(name).put("notes", "note", name);
@@ -285,10 +280,9 @@ fn many_lost_items_are_repaired_and_stay_repaired_over_a_crash() {
     assert_eq!(run.errors, "tombolo: this region's data differed from that of b\n");
     assert_eq!(repaired(cluster.at("b")), 700);
     assert_eq!(cluster.converge().digest, before.digest);
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").start();
+    cluster.at_mut("b").crash_and_start();
     assert_eq!(cluster.converge().digest, before.digest);
-    eventually("a reaches b", || cluster.at("a").link("b")["state"] == "up");
+    cluster.at("a").wait_link("b", "up");
     assert_eq!(summary(&verify(cluster.at("a"))), [("b", true, 0), ("c", true, 0)]);
 }
 

@@ -68,6 +68,6 @@ fn concurrent_alterations_keep_all_their_indexes() {
             scope.spawn(move || client.call("PATCH", TABLE, Some(&body)).unwrap().expect(200));
         }
     });
-    let table = cluster.at("b").call("GET", TABLE, None).expect(200);
+    let table = cluster.at("b").get(TABLE);
     assert_eq!(table["indexes"].as_object().unwrap().keys().collect::<Vec<_>>(), ["a", "b", "c"]);
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::lose;
 use super::schedule::{
     HOUR_S, alone, configured, last, listed, restart_with_interval, wait_for_backups,
 };
@@ -129,7 +128,7 @@ fn backups_are_uploaded_pruned_and_restored_from_a_bucket() {
     let shown = a.log() + &a.call_admin("GET", "/v1/settings").expect(200).to_string();
     assert!(!shown.contains(SECRET) && !shown.contains("cannot prune"), "{shown}");
 
-    lose(&mut cluster, "a");
+    cluster.at_mut("a").kill_and_wipe();
     let a = cluster.at_mut("a");
     assert!(configured(a, &["restore", "--from", URL]).expect(3).errors.contains("--latest"));
     configured(a, &["restore", "--from", URL, "--latest"]).expect(0);

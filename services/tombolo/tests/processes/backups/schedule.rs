@@ -4,15 +4,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::{back_up, lose};
-use crate::support::{CliRun, Cluster, Distance, Region, eventually, metric_in};
+use super::back_up;
+use crate::support::{CliRun, Cluster, Region, eventually, metric_in};
 
 pub(super) const HOUR_S: u64 = 3_600;
 
 /// A cluster of the running region `a` alone, with one item and no schedule yet.
 pub(super) fn alone(root: &Path) -> Cluster {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+    let mut cluster = Cluster::unstarted_alone(&|settings| {
         settings.backup.directory = root.to_str().unwrap().parse().unwrap();
         settings.backup.keep = 2;
     });
@@ -107,7 +106,7 @@ fn pruning_removes_only_the_regions_own_scheduled_backups() {
     eventually("two scheduled backups remain", || listed(a, root).len() == 3);
     assert_eq!(listed(a, root)[0], root.join("manual"));
 
-    lose(&mut cluster, "a");
+    cluster.at_mut("a").kill_and_wipe();
     let restore = ["restore", "--from", root.to_str().unwrap(), "--latest"];
     let refused = configured(cluster.at("b"), &restore).expect(3);
     assert!(refused.errors.contains("no complete backup of b"), "{refused:?}");

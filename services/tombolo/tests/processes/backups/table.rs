@@ -24,7 +24,7 @@ fn restore(region: &Region, backup: &Path, options: &str, code: i32) -> CliRun {
 
 /// Returns the definition and the items.
 fn content(region: &Region, table: &str) -> (Value, String) {
-    let mut definition = region.call("GET", &format!("/v1/tables/{table}"), None).expect(200);
+    let mut definition = region.get(&format!("/v1/tables/{table}"));
     definition
         .as_object_mut()
         .unwrap()
@@ -56,7 +56,7 @@ fn dropped_tables_of_every_type_return_with_their_definitions() {
         (json!({"type": "text"}), r#"put T k "é😀""#),
     ];
     for (nth, (definition, command)) in tables.iter().enumerate() {
-        a.call("PUT", &format!("/v1/tables/t{nth}"), Some(definition)).expect(201);
+        a.define_as(&format!("t{nth}"), definition);
         run(a, &command.replace('T', &format!("t{nth}")), 0);
     }
     back_up(a, &backup);
@@ -144,7 +144,7 @@ fn a_table_restore_keeps_deadlines_and_resumes_only_on_request() {
     let began = std::time::Instant::now();
     restore(a, root.path(), "--latest --table notes --as new", 0);
     let [old, new] = ["notes", "new"].map(|table| {
-        let shown = a.call("GET", &item(table, "brief"), None).expect(200);
+        let shown = a.get(&item(table, "brief"));
         humantime::parse_rfc3339(shown["expires_at"].as_str().unwrap()).unwrap()
     });
     assert!(new.duration_since(old).unwrap() <= began.elapsed());

@@ -128,7 +128,7 @@ fn a_checkout_takes_the_stock_and_writes_the_order_or_does_neither() {
     assert_eq!(placed.iter().sum::<usize>(), 10);
     assert_sold_out(&cluster, "pot");
     for region in cluster.all() {
-        let orders = region.call("GET", "/v1/tables/orders/items", None).expect(200);
+        let orders = region.get("/v1/tables/orders/items");
         assert_eq!(orders["items"].as_array().unwrap().len(), 10);
         assert_eq!(region.value("stock", "tea"), 10);
     }
@@ -164,7 +164,7 @@ fn a_batch_asks_the_peers_once_about_a_sold_out_counter() {
 fn a_quorum_table_sells_its_stock_once() {
     let cluster = Cluster::start();
     let definition = json!({"type": "bounded_counter", "strategy": {"mode": "quorum"}});
-    cluster.at("a").call("PUT", "/v1/tables/stock", Some(&definition)).expect(201);
+    cluster.at("a").define_as("stock", &definition);
     stock(&cluster, "tea", 30);
     let sold = take(cluster.at("b"), "tea", 20);
     assert!(sold.header("tombolo-acks").unwrap().contains(','), "{sold:?}");

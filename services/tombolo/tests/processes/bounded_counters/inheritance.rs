@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use super::{assert_sold_out, cluster_with_tea, deficits, refusal, sell_out, serve, shares, take};
-use crate::members::{add, eventually_ready, joining_region};
+use crate::members::{add, joining_region};
 use crate::support::{Cluster, WAIT_TIMEOUT, converge, eventually, until};
 
 const DEFICITS: &str = "tombolo_oversold_items";
@@ -15,7 +15,7 @@ fn control_at(cluster: &Cluster, peers: &[&str], name: &str, action: &str) {
     for peer in peers {
         cluster.at(peer).control_link(name, action);
         if action == "pause" {
-            eventually("it is paused", || cluster.at(name).link(peer)["state"] == "paused");
+            cluster.at(name).wait_link(peer, "paused");
         }
     }
 }
@@ -78,7 +78,7 @@ fn a_new_member_sells_too() {
     let mut d = joining_region(&cluster, "d");
     d.start();
     eventually("it is added", || add(cluster.at("a"), &d).status < 300);
-    eventually_ready(&d);
+    d.wait_caught_up();
     assert_eq!(sell_out(&d, "tea"), 40);
 }
 

@@ -1,13 +1,9 @@
 //! Tests the batches of `put --from`: what is repeated, halved, or written item by item.
 
-use std::io::{BufReader, Write as _};
-use std::net::TcpListener;
-use std::thread;
-
 use serde_json::{Value, json};
 
-use super::session::read_request;
-use crate::support::{CliRun, Cluster};
+use super::MOCK_TABLE;
+use crate::support::{CliRun, Cluster, mock_region, mock_response};
 
 fn lines(keys: &[&str]) -> String {
     keys.iter().map(|key| json!({"key": key, "value": 1}).to_string() + "\n").collect()
@@ -23,31 +19,22 @@ fn results(statuses: &[u16]) -> (u16, Value) {
 }
 
 fn created() -> (u16, Value) {
-    (201, json!({"version": "AQ"}))
+    (201, json!({"key": "a", "version": "AQ"}))
 }
 
 /// Loads `keys` into a mock that gives `replies`. Returns the run, and the method and keys of each write.
 fn load(keys: &[&str], replies: Vec<(u16, Value)>) -> (CliRun, Vec<String>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = listener.local_addr().unwrap().to_string();
-    let table = (200, json!({"type": "register", "resolver": "last_write_wins"}));
-    let region = thread::spawn(move || {
-        let answer = |(status, body): (u16, Value)| {
-            let mut connection = BufReader::new(listener.accept().unwrap().0);
-            let request = read_request(&mut connection);
-            let body = body.to_string();
-            let head = format!("HTTP/1.1 {status} -\r\nContent-Length: {}", body.len());
-            write!(connection.get_mut(), "{head}\r\nConnection: close\r\n\r\n{body}").unwrap();
-            summary(&request)
-        };
-        [table].into_iter().chain(replies).map(answer).collect::<Vec<_>>()
-    });
+    let mut responses = vec![mock_response(200, "", MOCK_TABLE)];
+    for (status, body) in replies {
+        responses.push(mock_response(status, "", &body.to_string()));
+    }
+    let (url, region) = mock_region(responses);
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, lines(keys)).unwrap();
     // A session makes the requests sequential.
     let file = file.path().to_str().unwrap();
     let run = CliRun::standalone(&["put", "t", "--from", file, "--session", "s", "--url", &url]);
-    (run, region.join().unwrap().split_off(1))
+    (run, region.join().unwrap().iter().skip(1).map(|request| summary(request)).collect())
 }
 
 fn summary(request: &str) -> String {

@@ -1,12 +1,7 @@
 //! Tests the commands on bounded counters: their columns, their exit codes, and files with floors.
 
-use crate::conflict::control_links_of_c;
-use crate::support::{CliRun, Cluster, Region, eventually};
-
-/// Runs a command whose words have no spaces.
-fn run(region: &Region, line: &str) -> CliRun {
-    CliRun::at(region, &line.split(' ').collect::<Vec<_>>())
-}
+use super::run;
+use crate::support::{CliRun, Cluster, eventually};
 
 #[test]
 fn the_exit_code_tells_too_little_from_unreachable_shares() {
@@ -21,14 +16,14 @@ fn the_exit_code_tells_too_little_from_unreachable_shares() {
     assert!(shown().contains("FLOOR  SHARES          VALUE\n"));
     assert_eq!(run(c, "scan stock").expect(0).out, shown());
 
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     let refused = run(c, r#"patch stock tea {"decrement":31} --timeout-ms 200"#).expect(5);
     assert!(refused.errors.ends_with("(allowance_exhausted)\n"), "{refused:?}");
     assert_eq!(
         run(c, r#"patch stock tea {"decrement":30}"#).expect(0).out,
         "KEY  VALUE\ntea  70\n"
     );
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.wait_connected();
     let refused = run(c, r#"patch stock tea {"decrement":61} --timeout-ms 20000"#).expect(4);
     assert!(refused.errors.ends_with("(below_floor)\n"), "{refused:?}");

@@ -1,15 +1,13 @@
 //! Tests `put --from` with whole files and with refused entries.
 
 use std::fs;
-use std::io::{BufReader, Write as _};
-use std::net::TcpListener;
+use std::io::Write as _;
 use std::process::Stdio;
-use std::thread;
 
 use serde_json::{Value, json};
 
-use super::session::read_request;
-use crate::support::{CliRun, Cluster, eventually, free_address, tombolo};
+use super::MOCK_TABLE;
+use crate::support::{CliRun, Cluster, eventually, mock_region, mock_response, tombolo};
 
 /// The measured round trips of the fifteen places.
 const ROUND_TRIPS: &str =
@@ -265,34 +263,17 @@ fn the_last_entry_of_a_key_wins() {
     }
 }
 
-/// Answers one request after the other with a status line, a header and a body.
-fn answer(listener: &TcpListener, replies: &[(&str, &str, &str)]) {
-    for (status, header, reply) in replies {
-        let mut connection = BufReader::new(listener.accept().unwrap().0);
-        read_request(&mut connection);
-        let head = format!("HTTP/1.1 {status}\r\n{header}\r\nContent-Length: {}", reply.len());
-        let answer = format!("{head}\r\nConnection: close\r\n\r\n{reply}");
-        connection.get_mut().write_all(answer.as_bytes()).unwrap();
-    }
-}
-
 #[test]
 fn a_load_waits_for_a_busy_region_and_stops_at_a_full_one() {
-    let address = free_address();
-    let listener = TcpListener::bind(address).unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     // One key, so that the second line waits for the first.
     fs::write(&file, "{\"key\":\"a\",\"value\":1}\n{\"key\":\"a\",\"value\":2}\n").unwrap();
-    let region = thread::spawn(move || {
-        let table = r#"{"type":"register","resolver":"last_write_wins"}"#;
-        let replies = [
-            ("200 OK", "Vary: Accept", table),
-            ("503 Service Unavailable", "Retry-After: 1", ""),
-            ("201 Created", "Vary: Accept", r#"{"key":"a","version":"AQ"}"#),
-            ("507 Insufficient Storage", "Retry-After: 1", ""),
-        ];
-        answer(&listener, &replies);
-    });
+    let (address, region) = mock_region(vec![
+        mock_response(200, "", MOCK_TABLE),
+        mock_response(503, "Retry-After: 1\r\n", ""),
+        mock_response(201, "", r#"{"key":"a","version":"AQ"}"#),
+        mock_response(507, "Retry-After: 1\r\n", ""),
+    ]);
     let url = format!("http://{address}");
     let load = ["put", "t", "--from", file.path().to_str().unwrap(), "--url", &url];
     let loaded = CliRun::standalone(&load).expect(1);

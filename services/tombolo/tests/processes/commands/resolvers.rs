@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-use crate::conflict::control_links_of_c;
 use crate::support::{CliRun, Cluster, Region};
 
 const LARGEST: &str =
@@ -19,12 +18,12 @@ fn contested(keys: &[String]) -> Cluster {
     let cluster = Cluster::start();
     run(cluster.at("a"), "tables define t --type register --resolver siblings", "").expect(0);
     cluster.converge();
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     for (region, n) in [("a", 1), ("c", 2)] {
         let items = keys.iter().map(|key| json!({"key": key, "value": {"n": n}}).to_string());
         run(cluster.at(region), "put t --from -", &items.collect::<String>()).expect(0);
     }
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
     cluster
 }

@@ -2,14 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{CliRun, Cluster, Process, Region, eventually, tombolo};
+use super::run;
+use crate::support::{CliRun, Cluster, Process, eventually, tombolo};
 
 const FIELDS: &str = r#"{"/views":{"type":"counter"},"/tags":{"type":"set"}}"#;
-
-/// Runs a command whose words have no spaces.
-fn run(region: &Region, line: &str) -> CliRun {
-    CliRun::at(region, &line.split(' ').collect::<Vec<_>>())
-}
 
 fn entries(run: &CliRun) -> Vec<Value> {
     run.lines().into_iter().map(|line| serde_json::from_str(line).unwrap()).collect()

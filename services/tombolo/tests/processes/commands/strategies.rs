@@ -65,18 +65,13 @@ fn a_switchover_without_its_home_says_what_to_type_and_stranded_writes_are_liste
     run(a, "failover absent", 3);
     run(a, "failover t --to mars", 4);
 
-    for peer in ["a", "c"] {
-        b.control_link(peer, "pause");
-        eventually("b is cut off", || cluster.at(peer).link("b")["state"] == "paused");
-    }
+    cluster.cut_off("b");
     b.put("t", "unshipped", 7);
     let refused = run(a, "failover t --to c", 1);
     let (_, advised) = refused.rsplit_once(" tombolo ").unwrap();
     assert_eq!(advised, format!("failover t --to c --admin-url http://{} --unplanned", a.admin));
     assert_prints(a, advised, 0, "t c 3 serving b 0 known");
-    for peer in ["a", "c"] {
-        b.control_link(peer, "resume");
-    }
+    cluster.control_links_of("b", "resume");
     eventually("the write is listed", || run(a, "failover t", 0).contains("CHANGE unshipped 20"));
 }
 
@@ -86,10 +81,7 @@ fn an_alteration_in_a_region_that_missed_a_failover_keeps_the_new_home() {
     let [a, b, _] = cluster.all();
     run(a, "tables define t --type register --home b --acks async", 0);
     run(a, "put t k 1 -w 3", 0);
-    for peer in ["a", "c"] {
-        b.control_link(peer, "pause");
-        eventually("b is cut off", || cluster.at(peer).link("b")["state"] == "paused");
-    }
+    cluster.cut_off("b");
     run(a, "failover t --to c --unplanned", 0);
 
     // The request is written by hand, so that it is under way before the links resume.
@@ -98,9 +90,7 @@ fn an_alteration_in_a_region_that_missed_a_failover_keeps_the_new_home() {
     let mut request = TcpStream::connect(b.api).unwrap();
     write!(request, "{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
     assert_prints(b, "tables show t", 0, "home=b");
-    for peer in ["a", "c"] {
-        b.control_link(peer, "resume");
-    }
+    cluster.control_links_of("b", "resume");
     let mut answer = String::new();
     request.read_to_string(&mut answer).unwrap();
     // On a slow machine the links return after the request has given up.

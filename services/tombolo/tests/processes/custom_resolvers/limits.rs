@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{SUM, column, contest, get, send_source, start};
-use crate::support::{Consumer, Region, item};
+use super::{SUM, contest, send_source, start};
+use crate::support::{Consumer, Region, column, item};
 
 /// The later value of an item chooses its fault.
 const FAULTY: &str = r#"function resolve(writes) {
@@ -33,12 +33,12 @@ fn failures(region: &Region) -> Value {
 fn assert_faults(region: &Region) {
     assert_eq!(failures(region), json!([]));
     for key in FAULTS.map(|(key, _)| key).into_iter().chain(["people"]) {
-        assert_eq!(column(&get(region, &item("t", key))["siblings"], "value"), json!([1, key]));
+        assert_eq!(column(&region.get(&item("t", key))["siblings"], "value"), json!([1, key]));
         assert_eq!(
             (region.value("t", "fine"), region.value("t", "plain")),
             (json!("merged"), json!(1))
         );
-        let history = get(region, &format!("/v1/tables/t/items/{key}/history"));
+        let history = region.get(&format!("/v1/tables/t/items/{key}/history"));
         let error = FAULTS.iter().find(|(known, _)| *known == key).map(|(_, error)| *error);
         assert_eq!(history["resolution"]["error"].as_str(), error);
     }
@@ -61,8 +61,7 @@ fn each_fault_costs_one_item_its_merged_value_until_it_is_written_or_the_functio
     cluster.converge();
     assert_faults(cluster.at("a"));
     assert_faults(cluster.at("c"));
-    cluster.at_mut("c").kill();
-    cluster.at_mut("c").start();
+    cluster.at_mut("c").crash_and_start();
     assert_faults(cluster.at("c"));
 
     let [a, _, c] = cluster.all();
@@ -91,7 +90,7 @@ fn scan(region: &Region, query: &str) -> Vec<Vec<String>> {
     let mut pages = Vec::new();
     let mut cursor = Some(String::new());
     while let Some(from) = cursor {
-        let page = get(region, &format!("/v1/tables/t/items?limit=1000&cursor={from}{query}"));
+        let page = region.get(&format!("/v1/tables/t/items?limit=1000&cursor={from}{query}"));
         pages.push(serde_json::from_value(column(&page["items"], "key")).unwrap());
         cursor = page["next"].as_str().map(str::to_owned);
     }

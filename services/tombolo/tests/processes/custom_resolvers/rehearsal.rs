@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{column, contest, get, send_source};
-use crate::support::Cluster;
+use super::{contest, send_source};
+use crate::support::{Cluster, column};
 
 const SOURCE: &str = r#"function resolve(writes) {
   if (writes[0].value === "bad") throw "no rule";
@@ -51,7 +51,7 @@ fn a_rehearsal_changes_nothing_and_shows_what_the_move_does() {
     send_source(a, "PUT", "/v1/resolvers/f", SOURCE).expect(201);
     a.call("PATCH", "/v1/tables/t", Some(&json!({"resolver": "custom", "function": "f"})))
         .expect(200);
-    let values = column(&get(c, "/v1/tables/t/items")["items"], "value");
+    let values = column(&c.get("/v1/tables/t/items")["items"], "value");
     assert_eq!(values, json!([null, 7, 4, null, 1, 3]));
     let page = rehearse("?after=equal", "const resolve = () => null").expect(200);
     let items = json!([

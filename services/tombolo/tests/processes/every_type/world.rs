@@ -72,15 +72,9 @@ impl World {
 
     /// Pauses or resumes (`action`) all links.
     pub(super) fn control_links(&self, action: &str) {
-        for (one, other) in [("a", "b"), ("a", "c"), ("b", "c")] {
-            self.cluster.at(one).control_link(other, action);
-            if action == "pause" {
-                eventually("both ends show the pause", || {
-                    [(one, other), (other, one)].iter().all(|(region, peer)| {
-                        self.cluster.at(region).link(peer)["state"] == "paused"
-                    })
-                });
-            }
+        self.cluster.control_links(action);
+        if action == "pause" {
+            self.cluster.wait_links("paused");
         }
     }
 
@@ -150,7 +144,7 @@ impl World {
             }
         }
         let path = "/v1/conflicts?limit=1000";
-        let [a, b, c] = self.cluster.all().map(|region| region.call("GET", path, None).expect(200));
+        let [a, b, c] = self.cluster.all().map(|region| region.get(path));
         assert_eq!((&a, &a, &a["next"]), (&b, &c, &Value::Null));
         for (expected, _) in self.compare_conflicts(0) {
             self.count(expected.item.0);
@@ -240,7 +234,7 @@ impl World {
     /// Compares a region's conflicts with the model's. Returns them with their ids.
     fn compare_conflicts(&mut self, nth: usize) -> Vec<(Expected, String)> {
         let region = self.cluster.all()[nth];
-        let listed = region.call("GET", "/v1/conflicts?limit=1000", None).expect(200);
+        let listed = region.get("/v1/conflicts?limit=1000");
         let mut listed = listed["conflicts"].as_array().unwrap().clone();
         let mut expected = self.expected(&self.seen[nth]);
         let of = |record: &Value| {

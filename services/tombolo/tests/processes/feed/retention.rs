@@ -47,8 +47,7 @@ fn the_feed_keeps_changes_over_a_restart_up_to_its_size() {
     assert_eq!(late.catch_up(a, "limit=7"), first);
     let second = write(a, 1);
     eventually("the oldest segments are released", || keeps_at_most(a, 8));
-    a.stop();
-    a.start();
+    a.restart();
     eventually("the restart has released them too", || keeps_at_most(a, 8));
 
     assert_eq!(late.catch_up(a, "limit=7"), second);
@@ -69,8 +68,7 @@ fn a_region_tells_the_reach_of_its_feed_and_whether_its_bytes_end_it() {
     let feed = |region: &Region| -> Value { region.describe()["feed"].clone() };
     let reach_s = |region: &Region| feed(region)["reach_s"].as_u64().unwrap();
     let restart = |region: &mut Region| {
-        region.stop();
-        region.start();
+        region.restart();
     };
     a.put("notes", "first", 1);
     eventually("the young feed ages", || reach_s(a) >= 3);
@@ -100,10 +98,7 @@ fn a_region_tells_the_reach_of_its_feed_and_whether_its_bytes_end_it() {
 
 #[test]
 fn by_default_the_feed_takes_at_most_a_tenth_of_the_disk() {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
-        small_segments(settings);
-    });
+    let mut cluster = Cluster::unstarted_alone(&small_segments);
     let Some(_disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
     let a = cluster.at_mut("a");
     a.start();

@@ -1,6 +1,6 @@
 //! A region refuses invalid frames from a fake peer that speaks the replication protocol.
 
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::net::{Shutdown, TcpStream};
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use tombolo_datatypes::{
     CellEntry, DataType, ItemState, JsonText, Live, RegisterState, TypeState, WriteId,
 };
 use tombolo_protocol::{
-    BatchFrame, Echo, FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Purpose,
-    RefusalCode, TableAction, TableReply, TableRequest, decode_frame, encode_frame,
+    BatchFrame, Echo, Frame, Hello, Protocols, Purpose, RefusalCode, TableAction, TableReply,
+    TableRequest, encode_frame,
 };
 use tombolo_replication::reconciler::{Compared, Comparison, ItemCopy, Offer};
 use tombolo_replication::state_transfer::{PartSelector, Pull};
@@ -18,7 +18,7 @@ use tombolo_replication::{Key, RunningHash, TableId};
 use tombolo_simulation::Random;
 
 use super::{assert_healthy, cluster, read_to_the_end, send_raw};
-use crate::support::{Region, WAIT_TIMEOUT, dot, eventually};
+use crate::support::{Region, connect, dot, eventually, read_frame};
 
 pub(super) fn replica(region: &str) -> ReplicaId {
     ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(0xdead))
@@ -41,10 +41,8 @@ pub(super) fn hello(cluster: &str, region: &str) -> Vec<u8> {
 }
 
 /// The frame at the beginning of `bytes`.
-fn decode(bytes: &[u8]) -> Frame {
-    let (header, payload) = bytes.split_at(FRAME_HEADER_BYTES);
-    let header = FrameHeader::decode(header.try_into().unwrap(), 1 << 20).unwrap();
-    decode_frame(header, &payload[..header.payload_bytes]).unwrap()
+fn decode(mut bytes: &[u8]) -> Frame {
+    read_frame(&mut bytes).unwrap()
 }
 
 #[test]
@@ -75,15 +73,10 @@ fn an_invalid_hello_is_refused_with_a_reason() {
 
 /// Connects to `region` as its peer `b`. The region cannot distinguish the two.
 pub(super) fn connect_as_b(region: &Region, purpose: Purpose) -> TcpStream {
-    let mut stream = TcpStream::connect(region.replication).unwrap();
-    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+    let mut stream = connect(region.replication);
     let hello = Hello { purpose, ..hello_of("tombolo", "b") };
     stream.write_all(&encode_frame(&Frame::Hello(hello)).unwrap()).unwrap();
-    let mut header = [0; FRAME_HEADER_BYTES];
-    stream.read_exact(&mut header).unwrap();
-    let mut welcome = vec![0; FrameHeader::decode(header, 1 << 20).unwrap().payload_bytes];
-    stream.read_exact(&mut welcome).unwrap();
-    assert!(matches!(decode(&[&header[..], &welcome].concat()), Frame::Welcome(_)));
+    assert!(matches!(read_frame(&mut stream).unwrap(), Frame::Welcome(_)));
     stream
 }
 
@@ -218,6 +211,6 @@ fn invalid_states_disconnect_a_peer_and_change_nothing() {
 
 /// The dot by which the table of the cluster was defined.
 fn table(region: &Region) -> Dot {
-    let table = region.call("GET", "/v1/tables/notes", None).expect(200);
+    let table = region.get("/v1/tables/notes");
     dot(table["id"].as_str().unwrap())
 }

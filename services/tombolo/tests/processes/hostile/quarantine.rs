@@ -19,7 +19,7 @@ use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_m
 use crate::support::{Cluster, Distance, Region, dot, eventually, item};
 
 fn table(region: &Region, name: &str) -> TableId {
-    let shown = region.call("GET", &format!("/v1/tables/{name}"), None).expect(200);
+    let shown = region.get(&format!("/v1/tables/{name}"));
     TableId(dot(shown["id"].as_str().unwrap()))
 }
 
@@ -113,11 +113,9 @@ fn an_invalid_change_is_quarantined_everywhere_and_streams_continue() {
     }
 
     // The quarantine survives both a kill (by replay) and a clean stop (in the state).
-    cluster.at_mut("a").kill();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").crash_and_start();
     assert_eq!(cluster.at("a").describe()["exceptions"], expected);
-    cluster.at_mut("a").stop();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").restart();
     assert_eq!(cluster.at("a").describe()["exceptions"], expected);
     cluster.at("b").put("notes", "at-last", 1);
     assert_eq!(eventually_the_same(&cluster)["exceptions"], expected);
@@ -144,8 +142,7 @@ fn state_transfer_carries_the_quarantine() {
     assert_eq!(same["exceptions"], expected);
     let c = cluster.at("c");
     assert_eq!((c.value("notes", "k"), c.value("notes", "l")), (Value::Null, json!(7)));
-    cluster.at_mut("c").kill();
-    cluster.at_mut("c").start();
+    cluster.at_mut("c").crash_and_start();
     assert_eq!(cluster.at("c").describe()["exceptions"], expected);
     assert_eq!(eventually_the_same(&cluster), same);
 }

@@ -101,7 +101,7 @@ fn all_pages_name_only_routes_and_parameters_that_exist() {
     let folder = tempfile::tempdir().unwrap();
     let demo = Demo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
     let region = &demo.regions[0];
-    let api = region.call("GET", "/openapi.json", None).expect(200);
+    let api = region.get("/openapi.json");
     let admin = region.call_admin("GET", "/openapi.json").expect(200);
     let ask = |method: &str, target: &str| {
         let body = (method == "POST").then(|| json!({}));

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{add, joining_region, members, remove};
-use crate::support::{Cluster, Region, Reply, eventually, free_address, item};
+use crate::support::{Cluster, Region, Reply, eventually, free_address, item, led_by};
 
 fn define(region: &Region, table: &str, strategy: &Value) -> Reply {
     let definition = json!({"type": "register", "strategy": strategy});
@@ -11,7 +11,7 @@ fn define(region: &Region, table: &str, strategy: &Value) -> Reply {
 }
 
 fn sizes(region: &Region, table: &str) -> Value {
-    let table = region.call("GET", &format!("/v1/tables/{table}"), None).expect(200);
+    let table = region.get(&format!("/v1/tables/{table}"));
     ["n", "w", "r"].iter().map(|name| table["strategy"][name].clone()).collect()
 }
 
@@ -23,7 +23,7 @@ fn write(region: &Region, table: &str) -> Reply {
 fn a_region_counts_after_its_address_is_corrected_and_it_has_caught_up() {
     let cluster = Cluster::start();
     let [a, b, _] = cluster.all();
-    let sync = json!({"mode": "leader_follower", "home": "a", "acks": "sync"});
+    let sync = led_by("a", "sync");
     let fixed = json!({"mode": "quorum", "n": 3, "w": 1, "r": 3});
     define(a, "sync", &sync).expect(201);
     define(a, "fixed", &fixed).expect(201);
@@ -60,7 +60,7 @@ fn a_region_counts_after_its_address_is_corrected_and_it_has_caught_up() {
 #[test]
 fn the_first_definition_is_accepted_while_the_first_home_is_down_and_after_its_removal() {
     let mut cluster = Cluster::start();
-    let first = json!({"mode": "leader_follower", "home": "c", "acks": "semi_sync"});
+    let first = led_by("c", "semi_sync");
     define(cluster.at("a"), "t", &first).expect(201);
     cluster.at_mut("c").kill();
     let a = cluster.at("a");
@@ -69,6 +69,6 @@ fn the_first_definition_is_accepted_while_the_first_home_is_down_and_after_its_r
     assert_ne!(home, "c");
     eventually("c is removed", || remove(a, "c").status == 204);
     assert_eq!(define(a, "t", &first).expect(200)["strategy"]["home"], home);
-    let other = json!({"mode": "leader_follower", "home": "a", "acks": "async"});
+    let other = led_by("a", "async");
     assert_eq!(define(a, "t", &other).body["code"], "table_exists");
 }

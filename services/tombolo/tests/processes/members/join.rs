@@ -2,10 +2,7 @@
 
 use serde_json::json;
 
-use super::{
-    add, eventually_ready, joining_region, joining_region_via, joining_region_via_address,
-    short_timeout,
-};
+use super::{add, joining_region, joining_region_via, joining_region_via_address, short_timeout};
 use crate::support::{Cluster, Distance, Load, converge, eventually};
 
 #[test]
@@ -21,7 +18,7 @@ fn a_joining_region_without_peers_waits_and_refuses_requests() {
     assert_eq!((refused.status, &refused.body["code"]), (503, &json!("catching_up")));
     cluster.at_mut("a").start();
     add(cluster.at("b"), &d).expect(201);
-    eventually_ready(&d);
+    d.wait_caught_up();
     assert_eq!(d.value("notes", "old"), 1);
     d.put("notes", "new", 2);
     let [a, b, c] = cluster.all();
@@ -44,7 +41,7 @@ fn a_joining_region_uses_another_donor_if_the_first_is_down() {
     // b dies before d can receive any state from it.
     cluster.at_mut("b").kill();
     assert_eq!(add(cluster.at("a"), &d).status, 503);
-    eventually_ready(&d);
+    d.wait_caught_up();
     assert_eq!(d.value("hits", "everyone"), 7);
     cluster.at_mut("b").start();
     eventually("b confirms it", || add(cluster.at("a"), &d).status == 200);
@@ -58,13 +55,13 @@ fn joining_through_a_later_member_does_not_evict_it() {
     let mut d = joining_region(&cluster, "d");
     d.start();
     add(cluster.at("a"), &d).expect(201);
-    eventually_ready(&d);
+    d.wait_caught_up();
     // The settings of e list d as if it were a founding member.
     let mut e = joining_region_via_address(&cluster, ("d", d.replication), "e");
     e.start();
     add(cluster.at("b"), &e).expect(201);
-    eventually_ready(&e);
-    eventually("its links are up", || e.link("d")["state"] == "up");
+    e.wait_caught_up();
+    e.wait_link("d", "up");
     assert_eq!(d.describe()["is_member"], true);
     cluster.at("a").define("notes", "register");
     d.put("notes", "of_d", 1);

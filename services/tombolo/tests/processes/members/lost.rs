@@ -26,8 +26,7 @@ fn assert_removal_pending(receiver: &Region, gone: &str) {
 fn a_majority_removes_a_member_that_is_gone_even_after_a_restart() {
     let mut cluster = cluster_with_table();
     cluster.at_mut("c").kill();
-    cluster.at_mut("a").stop();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").restart();
     let [a, b, _] = cluster.all();
     eventually("it is removed", || remove(b, "c").status == 204);
     CliRun::at(b, &["members", "remove", "c", "--lost"]).expect(0);
@@ -40,8 +39,7 @@ fn the_last_survivor_removes_all_lost_members() {
     for name in ["b", "c"] {
         cluster.at_mut(name).kill();
     }
-    cluster.at_mut("a").stop();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").restart();
     let a = cluster.at("a");
     assert_removal_pending(a, "c");
     assert_eq!(members(a)["epoch"], 0);

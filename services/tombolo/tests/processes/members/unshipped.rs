@@ -11,7 +11,7 @@ use super::{remove, short_timeout};
 use crate::postgres::use_database;
 use crate::state_transfer::{cluster_of_short_logs, write_many};
 use crate::strategies::isolate;
-use crate::support::{CliRun, Cluster, Distance, Region, eventually, item};
+use crate::support::{CliRun, Cluster, Distance, Region, eventually, home_at, item};
 
 /// The output of a successful export.
 struct Export {
@@ -57,7 +57,7 @@ fn define(region: &Region, table: &str, definition: &Value) {
 }
 
 fn define_with_home_c(region: &Region, table: &str) {
-    let strategy = json!({"mode": "leader_follower", "home": "c", "acks": "semi_sync", "failover_after_ms": null});
+    let strategy = home_at("c", "semi_sync");
     define(region, table, &json!({"type": "counter", "strategy": strategy}));
     eventually("the home serves", || {
         region.call_admin("GET", &format!("/v1/tables/{table}/home")).body["state"] == "serving"

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use serde_json::json;
 
 use super::{Pair, await_following, await_role, is_local};
-use crate::support::{CliRun, Editor, Events, Region, WAIT_TIMEOUT, eventually, item};
+use crate::support::{CliRun, Editor, Events, Region, connect, eventually, item};
 
 /// Starts both nodes with tokens, and with the register table `t`.
 fn start_with_tokens() -> Pair {
@@ -27,8 +27,7 @@ fn start_with_tokens() -> Pair {
 
 /// Sends a request with the node's token. Its body is announced with `length` bytes.
 fn begin(node: &Region, line: &str, length: usize, body: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(node.api).unwrap();
-    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+    let mut stream = connect(node.api);
     let token = node.credentials.token.as_deref().unwrap();
     let request = format!(
         "{line} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {token}\r\nConnection: close\r\n\

@@ -10,7 +10,7 @@ fn a_node_answers_reads_and_the_feed_itself_and_relays_the_others() {
     let mut pair = Pair::start();
     let [holder, node, _] = &*pair.cluster.processes();
     let indexed = json!({"type": "document", "indexes": {"by_n": {"fields": ["/n"]}}});
-    node.call("PUT", "/v1/tables/d", Some(&indexed)).expect(201);
+    node.define_as("d", &indexed);
     holder.put("d", "k", json!({"n": 1}));
     let many =
         |count| json!({"reads": vec![json!({"table": "d", "key": "k".repeat(count)}); count]});
@@ -28,7 +28,7 @@ fn a_node_answers_reads_and_the_feed_itself_and_relays_the_others() {
         });
     }
     let homed = json!({"type": "register", "strategy": {"mode": "leader_follower", "home": "a", "acks": "async"}});
-    node.call("PUT", "/v1/tables/h", Some(&homed)).expect(201);
+    node.define_as("h", &homed);
     node.put("h", "k", 1);
     eventually("the node has the item", || {
         is_local(node, || drop(node.value("h", "k?consistency=eventual")))

@@ -38,7 +38,7 @@ fn a_node_without_its_database_stops_serving_reads_and_recovers() {
     eventually("the node names the cause", || {
         node.call("GET", &item("t", "k"), None).body["code"] == "storage_unavailable"
     });
-    node.call("GET", "/livez", None).expect(200);
+    node.get("/livez");
     assert_eq!(node.call("GET", "/readyz", None).expect(503)["code"], "not_ready");
     assert!(node.metric("tombolo_database_up") < 0.5);
     pair.database.start().unwrap();

@@ -33,9 +33,7 @@ impl Loaded {
         let mut second = Region::new(&settings);
         second.start();
         // Without its peers, the region must find its writes in the database.
-        for peer in ["b", "c"] {
-            cluster.at(peer).control_link("a", "pause");
-        }
+        cluster.control_links_to("a", "pause");
         let load = Load::begin_on_nodes(&[cluster.at("a"), &second, cluster.at("b")]);
         advance(&second);
         Self { second, cluster, load }
@@ -46,9 +44,7 @@ impl Loaded {
         nodes.into_iter().for_each(advance);
         let mut tally = Tally::default();
         self.load.end(&mut tally);
-        for peer in ["b", "c"] {
-            self.cluster.at(peer).control_link("a", "resume");
-        }
+        self.cluster.control_links_to("a", "resume");
         self.cluster.converge();
         assert!(tally.registers() > 0);
         // The digests are equal, so one region speaks for all.

@@ -21,13 +21,9 @@ fn a_pipeline_is_one_change_and_outlives_a_kill() {
         RespClient::to(a).ask("SET a 1; MULTI; INCR b; EXEC; GET a; HSET c f v"),
         "OK; OK; QUEUED; [1]; 1; 1"
     );
-    let version = |key| {
-        a.call("GET", &format!("/v1/tables/redis-0/items/{key}"), None).expect(200)["version"]
-            .take()
-    };
+    let version = |key| a.get(&format!("/v1/tables/redis-0/items/{key}"))["version"].take();
     assert_eq!([version("b"), version("c")], [version("a"), version("a")]);
-    a.kill();
-    a.start();
+    a.crash_and_start();
     assert_eq!(RespClient::to(a).ask("MGET a b; HGETALL c"), "[1 1]; [f v]");
 }
 

@@ -1,12 +1,8 @@
 //! Replies stay true while a home is cut off, and after a failover has voided its writes.
 
-use super::{await_reply, define_with_home, fail_over};
+use super::{await_reply, define_with_home, fail_over, start};
 use crate::strategies::{isolate, reconnect};
-use crate::support::{Cluster, Distance, RespClient, listen_for_redis};
-
-fn start() -> Cluster {
-    Cluster::start_with(Distance::None, &listen_for_redis)
-}
+use crate::support::RespClient;
 
 #[test]
 fn wait_and_watch_count_no_void_write() {

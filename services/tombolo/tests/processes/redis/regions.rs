@@ -4,19 +4,15 @@ use std::thread;
 
 use serde_json::json;
 
-use super::{await_blocked, await_reply, fail_over};
+use super::{await_blocked, await_reply, fail_over, start};
 use crate::strategies::{isolate, reconnect};
-use crate::support::{Cluster, Distance, RespClient, listen_for_redis};
-
-fn start() -> Cluster {
-    Cluster::start_with(Distance::None, &listen_for_redis)
-}
+use crate::support::{Cluster, RespClient, home_at};
 
 fn start_with_home() -> Cluster {
     let cluster = start();
-    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync", "failover_after_ms": null});
+    let strategy = home_at("a", "semi_sync");
     let table = json!({"type": "redis", "consistency": "strong", "strategy": strategy});
-    cluster.at("a").call("PUT", "/v1/tables/redis-0", Some(&table)).expect(201);
+    cluster.at("a").define_as("redis-0", &table);
     for mut client in cluster.all().map(RespClient::to) {
         await_reply(&mut client, "DEL jobs", "0");
     }
@@ -35,8 +31,7 @@ fn writes_merge_through_a_cut_and_a_kill() {
     );
     assert_eq!(b.ask("DEL hits tags login; HINCRBY h n 10; WAIT 1 0"), "3; 10; 1");
     assert_eq!(c.ask("INCRBY hits 20; HINCRBY h n 100"), "20; 110");
-    cluster.at_mut("c").kill();
-    cluster.at_mut("c").start();
+    cluster.at_mut("c").crash_and_start();
     reconnect(&cluster, "a");
     cluster.converge();
     for mut client in cluster.all().map(RespClient::to) {

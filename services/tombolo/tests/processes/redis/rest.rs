@@ -4,9 +4,10 @@ use serde_json::{Value, json};
 use tombolo_resp::Reply;
 
 use super::start_alone;
-use crate::backups::{back_up, lose, restore};
-use crate::conflict::control_links_of_c;
-use crate::support::{CliRun, Cluster, Distance, Region, RespClient, item, listen_for_redis};
+use crate::backups::{back_up, restore};
+use crate::support::{
+    CliRun, Cluster, Distance, Region, RespClient, item, led_by, listen_for_redis,
+};
 
 const TABLE: &str = "redis-0";
 
@@ -46,11 +47,6 @@ fn content(value: &Value) -> Value {
     members.filter(|(name, _)| !origin.contains(&name.as_str())).collect()
 }
 
-#[track_caller]
-fn get(region: &Region, path: &str) -> Value {
-    region.call("GET", path, None).expect(200)
-}
-
 pub(super) fn export(region: &Region, table: &str) -> Value {
     let run = CliRun::at(region, &["export", table]);
     assert_eq!(run.code, 0, "{run:?}");
@@ -61,22 +57,22 @@ pub(super) fn export(region: &Region, table: &str) -> Value {
 fn every_read_shows_types_and_encodings_at_the_home_and_when_forwarded() {
     let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
     let [a, b, _] = cluster.all();
-    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync"});
+    let strategy = led_by("a", "semi_sync");
     let definition = json!({"type": "redis", "consistency": "strong", "strategy": strategy});
-    a.call("PUT", "/v1/tables/redis-0", Some(&definition)).expect(201);
+    a.define_as("redis-0", &definition);
     let items = fill(&mut RespClient::to(a));
     cluster.converge();
     let reads = json!({"reads": [{"table": TABLE, "key": "h"}]});
     let binary = "/v1/tables/redis-0/items/%EF%BF%BD_w";
     for region in [a, b] {
-        assert_eq!(content(&get(region, binary)), items[6]);
-        assert_eq!(content(&get(region, "/v1/tables/redis-0/items")["items"]), items);
-        let keys = get(region, "/v1/tables/redis-0/items?keys_only=true");
+        assert_eq!(content(&region.get(binary)), items[6]);
+        assert_eq!(content(&region.get("/v1/tables/redis-0/items")["items"]), items);
+        let keys = region.get("/v1/tables/redis-0/items?keys_only=true");
         assert_eq!(content(&keys["items"][6]), json!({"key": "\u{fffd}_w", "key_base64": "/w=="}));
         let read = region.call("POST", "/v1/reads", Some(&reads)).expect(200);
         assert_eq!(content(&read["items"][0]), items[0]);
-        assert_eq!(content(&get(region, "/v1/changes")["changes"]), items);
-        let history = get(region, &format!("{binary}/history"));
+        assert_eq!(content(&region.get("/v1/changes")["changes"]), items);
+        let history = region.get(&format!("{binary}/history"));
         let write = json!({"path": "", "type": "string", "encoding": "base64", "value": "gA==", "stands": true});
         assert_eq!(
             (&history["key_base64"], content(&history["writes"])),
@@ -133,17 +129,17 @@ fn a_lost_string_field_or_type_is_listed_restored_and_undone() {
     let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
     let [a, b, c] = cluster.all();
     b.define(TABLE, "redis");
-    control_links_of_c(&cluster, "pause");
+    cluster.control_links_of("c", "pause");
     RespClient::to(a).ask("SET s a; HSET h f a; SADD k a");
     RespClient::to(c).ask("SET s c; HSET h f c; SET k c");
-    control_links_of_c(&cluster, "resume");
+    cluster.control_links_of("c", "resume");
     cluster.converge();
     for (key, path, writes) in [
         ("s", "", [("string", json!("a")), ("string", json!("c"))]),
         ("h", "/f", [("hash", json!("a")), ("hash", json!("c"))]),
         ("k", "", [("set", json!(["a"])), ("string", json!("c"))]),
     ] {
-        let listed = get(b, &format!("/v1/conflicts?key={key}"));
+        let listed = b.get(&format!("/v1/conflicts?key={key}"));
         let [conflict] = &listed["conflicts"].as_array().unwrap()[..] else { panic!("{listed}") };
         assert_eq!(conflict["path"], path);
         for (action, side) in [("restore", &conflict["lost"]), ("undo", &conflict["kept"])] {
@@ -187,7 +183,7 @@ fn a_file_or_a_table_restores_only_text_and_a_region_restores_all() {
     assert!(copy(TABLE).expect(1).errors.contains("key \"h\" is no string"));
     assert_eq!((copy("texts").code, export(a, "copy")), (0, texts));
 
-    lose(&mut cluster, "a");
+    cluster.at_mut("a").kill_and_wipe();
     restore(cluster.at("a"), &backup).expect(0);
     cluster.at_mut("a").start_and_catch_up();
     assert_eq!(export(cluster.at("a"), TABLE), items);

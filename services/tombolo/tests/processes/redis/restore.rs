@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 
 use super::await_reply;
 use crate::strategies::{isolate, reconnect};
-use crate::support::{CliRun, Cluster, Distance, Region, RespClient, item, listen_for_redis};
+use crate::support::{
+    CliRun, Cluster, Distance, Region, RespClient, home_at, item, listen_for_redis,
+};
 
 const TABLE: &str = "redis-0";
 const HOME: &str = "/v1/tables/redis-0/home";
@@ -15,9 +17,7 @@ const HOME: &str = "/v1/tables/redis-0/home";
 fn fail_over(before: &str, void: &[&str]) -> Cluster {
     let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
     let [a, _, c] = cluster.all();
-    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync", "failover_after_ms": null});
-    let table = json!({"type": "redis", "strategy": strategy});
-    a.call("PUT", &format!("/v1/tables/{TABLE}"), Some(&table)).expect(201);
+    a.define_with(TABLE, "redis", &home_at("a", "semi_sync"));
     await_reply(&mut RespClient::to(a), "SET ready 1", "OK");
     assert!(RespClient::to(a).ask(&format!("{before}; WAIT 2 0")).ends_with("; 2"));
     isolate(&cluster, "a");

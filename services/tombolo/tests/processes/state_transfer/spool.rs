@@ -1,5 +1,7 @@
 //! A region copies over a narrow link while the others write more than their journals hold.
 
+use std::fs;
+
 use super::*;
 
 const DELAY: Duration = Duration::from_millis(2);

@@ -7,9 +7,10 @@ use rustix::process::Signal;
 use tombolo_wan::LinkShape;
 
 use super::Storm;
-use super::directory::{copy_into, replace_contents};
 use crate::identity::OTHER_PORTS;
-use crate::support::{NAMES, Process, Region, SmallDisk, serve_command, tombolo};
+use crate::support::{
+    NAMES, Process, SmallDisk, copy_directory, replace_contents, serve_command, tombolo,
+};
 
 /// The one-way delay of each link.
 pub(super) const DELAYS_MS: [(&str, &str, u64); 3] = [("a", "b", 4), ("a", "c", 12), ("b", "c", 9)];
@@ -127,7 +128,7 @@ impl Storm {
             StormFault::ClockShifted if is_healthy => {
                 let offset_ms = i64::try_from(self.below(2 * 600_000)).unwrap() - SHIFT_MS_MAX;
                 self.cluster.at_mut(region).stop();
-                set_clock(self.cluster.at(region), offset_ms);
+                self.cluster.at(region).set_clock(offset_ms);
                 self.start(region);
             }
             _ => return false,
@@ -210,9 +211,8 @@ impl Storm {
     pub(super) fn copy_one(&mut self) {
         let region = NAMES[self.below(NAMES.len())];
         let copy = self.cluster.folder().join(format!("{region}-copy"));
-        fs::create_dir(&copy).unwrap();
         self.cluster.at_mut(region).stop();
-        copy_into(&self.cluster.at(region).data_dir, &copy);
+        copy_directory(&self.cluster.at(region).data_dir, &copy);
         self.start(region);
         self.copy = Some((region, copy));
     }
@@ -235,21 +235,12 @@ impl Storm {
     fn start_twice(&mut self, region: &'static str) {
         self.duplicates += 1;
         let copy = self.cluster.folder().join(format!("{region}-twin{}", self.duplicates));
-        fs::create_dir(&copy).unwrap();
         self.cluster.at_mut(region).stop();
-        copy_into(&self.cluster.at(region).data_dir, &copy);
+        copy_directory(&self.cluster.at(region).data_dir, &copy);
         self.start(region);
         let mut command = serve_command(tombolo(), &self.cluster.at(region).settings_file);
         command.env("TOMBOLO__REGION__DATA_DIR", &copy).envs(OTHER_PORTS);
         let duplicate = Process::start(&mut command, &copy.with_extension("log"));
         self.active_faults.push(ActiveFault::Duplicate(region, duplicate));
     }
-}
-
-/// Sets the clock offset of a stopped region.
-fn set_clock(region: &Region, offset_ms: i64) {
-    let settings = fs::read_to_string(&region.settings_file).unwrap();
-    let line = settings.lines().find(|line| line.starts_with("offset_ms = ")).unwrap();
-    let settings = settings.replace(line, &format!("offset_ms = {offset_ms}"));
-    fs::write(&region.settings_file, settings).unwrap();
 }

@@ -6,8 +6,8 @@ mod transactions;
 
 use serde_json::{Value, json};
 
-use super::{define, home_at, wait_serving};
-use crate::support::{Cluster, Region, Reply};
+use super::wait_serving;
+use crate::support::{Cluster, Region, Reply, home_at};
 
 fn post(region: &Region, target: &str, key: Option<&str>, body: &Value) -> Reply {
     let headers: Vec<_> = key.map(|key| ("Idempotency-Key", key)).into_iter().collect();
@@ -41,11 +41,6 @@ fn if_match(mut entry: Value, version: &Value) -> Value {
     entry
 }
 
-/// Returns one member of each element of a list.
-fn column(list: &Value, member: &str) -> Value {
-    list.as_array().unwrap().iter().map(|element| element[member].clone()).collect()
-}
-
 /// Returns the status, the code and the index of a refusal.
 fn refusal(reply: &Reply) -> Value {
     json!([reply.status, reply.body["code"], reply.body["index"]])
@@ -56,7 +51,7 @@ fn define_bank(cluster: &Cluster) {
     let mut strategy = home_at("a", "semi_sync");
     strategy["group"] = json!("bank");
     for (table, data_type) in [("accounts", "counter"), ("transfers", "register")] {
-        define(cluster.at("a"), table, data_type, &strategy);
+        cluster.at("a").define_with(table, data_type, &strategy);
         wait_serving(cluster.at("a"), table);
     }
 }

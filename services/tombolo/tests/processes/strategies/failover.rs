@@ -3,8 +3,8 @@
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::{assert_refused, define, get, home, home_at, isolate, put, reconnect, wait_serving};
-use crate::support::{Cluster, Region, Reply, eventually, item};
+use super::{assert_refused, get, home, isolate, put, reconnect, wait_serving};
+use crate::support::{Cluster, Region, Reply, eventually, home_at, item, led_by};
 
 pub(super) fn move_home(region: &Region, table: &str, body: &Value) -> Reply {
     region.send_admin("POST", &format!("/v1/tables/{table}/home"), Some(body))
@@ -19,10 +19,10 @@ fn stranded(report: &Value) -> Value {
 fn stranded_writes_are_listed_and_lose_to_the_later_epoch() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
-    define(a, "t", "register", &home_at("a", "async"));
-    define(a, "hits", "counter", &home_at("a", "async"));
+    a.define_with("t", "register", &home_at("a", "async"));
+    a.define_with("hits", "counter", &home_at("a", "async"));
     let immutable = json!({"type": "register", "resolver": "first_write_wins", "strategy": home_at("a", "async")});
-    a.call("PUT", "/v1/tables/first", Some(&immutable)).expect(201);
+    a.define_as("first", &immutable);
     put(a, "t", "k?w=3", &[], 1).expect(201);
     wait_serving(a, "hits");
     wait_serving(a, "first");
@@ -62,7 +62,7 @@ fn stranded_writes_are_listed_and_lose_to_the_later_epoch() {
     assert_eq!(stranded(&home(b, "t")), json!([["alone", 2], ["k", 4]]));
     assert_eq!([a.value("t", "k"), b.value("t", "alone"), c.value("hits", "k")], [3, 2, 11]);
     assert_eq!(a.value("first", "k"), "acknowledged");
-    let conflict = &a.call("GET", "/v1/conflicts?table=t", None).expect(200)["conflicts"][0];
+    let conflict = &a.get("/v1/conflicts?table=t")["conflicts"][0];
     let restored = a.call(
         "POST",
         &format!("/v1/conflicts/{}/restore", conflict["id"].as_str().unwrap()),
@@ -76,7 +76,7 @@ fn a_sync_table_goes_on_without_its_stopped_home_and_takes_it_back_as_a_follower
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     for acks in ["sync", "async"] {
-        define(a, acks, "register", &json!({"mode": "leader_follower", "home": "a", "acks": acks}));
+        a.define_with(acks, "register", &led_by("a", acks));
     }
     put(c, "sync", "k", &[], 1).expect(201);
     a.process().signal(Signal::STOP);
@@ -95,11 +95,10 @@ fn a_sync_table_goes_on_without_its_stopped_home_and_takes_it_back_as_a_follower
 #[test]
 fn a_home_that_lost_its_disk_serves_only_with_all_that_it_acknowledged() {
     let mut cluster = Cluster::start();
-    define(cluster.at("a"), "t", "register", &home_at("b", "semi_sync"));
+    cluster.at("a").define_with("t", "register", &home_at("b", "semi_sync"));
     put(cluster.at("b"), "t", "k", &[], 1).expect(201);
     let b = cluster.at_mut("b");
-    b.kill();
-    std::fs::remove_dir_all(&b.data_dir).unwrap();
+    b.kill_and_wipe();
     b.start_and_catch_up();
     eventually("it serves", || {
         let read = b.call("GET", &item("t", "k?consistency=strong"), None);
@@ -114,7 +113,7 @@ fn the_tables_of_a_removed_home_move_and_bad_moves_are_refused() {
     let cluster = Cluster::start();
     let a = cluster.at("a");
     a.define("plain", "register");
-    define(a, "t", "register", &home_at("c", "async"));
+    a.define_with("t", "register", &home_at("c", "async"));
     for (table, body, code) in [
         ("plain", json!({"region": "a"}), "strategy_mismatch"),
         ("t", json!({"region": "mars"}), "regions_mismatch"),

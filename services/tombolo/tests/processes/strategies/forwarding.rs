@@ -2,21 +2,21 @@
 
 use serde_json::json;
 
-use super::{assert_refused, define, home_at, put, wait_serving};
-use crate::support::{Cluster, Distance, Reply, item};
+use super::{assert_refused, put, wait_serving};
+use crate::support::{Cluster, Distance, Reply, home_at, item};
 
 #[test]
 fn a_follower_answers_each_request_on_items_as_the_home_does() {
     let cluster = Cluster::start();
     let [a, b, _] = cluster.all();
     for (table, data_type) in [("t", "register"), ("s", "set")] {
-        define(a, table, data_type, &home_at("a", "sync"));
+        a.define_with(table, data_type, &home_at("a", "sync"));
         wait_serving(a, table);
     }
     for key in ["k", "m"] {
         put(a, "t", key, &[], 1).expect(201);
     }
-    let cursor = a.call("GET", "/v1/tables/t/items?limit=1", None).expect(200)["next"].clone();
+    let cursor = a.get("/v1/tables/t/items?limit=1")["next"].clone();
     let foreign = format!("s/items?consistency=strong&cursor={}", cursor.as_str().unwrap());
     let (json, keyed) = (("Content-Type", "application/json"), ("Idempotency-Key", "1"));
     let minimal = [json, ("Idempotency-Key", "2"), ("Prefer", "return=minimal")];
@@ -66,7 +66,7 @@ fn a_request_that_fits_only_as_text_still_reaches_the_home() {
         settings.replication.forward_timeout *= 10;
     });
     let [a, b, _] = cluster.all();
-    define(a, "s", "set", &home_at("a", "async"));
+    a.define_with("s", "set", &home_at("a", "async"));
     wait_serving(a, "s");
     // An element of 128 bytes takes 129 as text, and 130 in a typed request.
     let elements: Vec<_> = (0..BODY_BYTES / 129 - 1).map(|nth| format!("{nth:0126}")).collect();

@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::failover::move_home;
-use super::{assert_refused, define, home, home_at, isolate, put, reconnect, wait_serving};
+use super::{assert_refused, home, isolate, put, reconnect, wait_serving};
 use crate::agreement::wait_for_voters;
-use crate::support::{CliRun, Cluster, Region, Reply, eventually, item};
+use crate::support::{CliRun, Cluster, Region, Reply, eventually, home_at, item, led_by};
 
 const TABLES: [(&str, &str); 2] = [("orders", "register"), ("stock", "counter")];
 
@@ -16,7 +16,7 @@ fn in_shop(mut strategy: Value) -> Value {
 
 fn define_shop(region: &Region, strategy: &Value) {
     for (table, data_type) in TABLES {
-        assert_eq!(define(region, table, data_type, strategy)["strategy"]["group"], "shop");
+        assert_eq!(region.define_with(table, data_type, strategy)["strategy"]["group"], "shop");
     }
 }
 
@@ -27,7 +27,7 @@ fn alter(region: &Region, table: &str, strategy: &Value) -> Reply {
 /// Returns the home and the epoch of the group, after checking that one view shows them for all its tables.
 #[track_caller]
 fn reign(region: &Region) -> (String, u64) {
-    let listed = region.call("GET", "/v1/tables", None).expect(200);
+    let listed = region.get("/v1/tables");
     let tables = listed["tables"].as_array().unwrap().iter();
     let tables = tables.filter(|table| table["strategy"]["group"] == "shop");
     let mut reigns: Vec<_> =
@@ -75,7 +75,7 @@ fn a_move_of_one_table_moves_its_group_and_new_tables_join_the_reign() {
     assert!(refused.text().contains("has `acks` semi_sync"), "{}", refused.text());
 
     // The epoch of `users` is ahead of the group's.
-    define(a, "users", "register", &home_at("a", "semi_sync"));
+    a.define_with("users", "register", &home_at("a", "semi_sync"));
     let joining = json!({"mode": "leader_follower", "group": "shop"});
     assert_refused(&alter(a, "users", &joining), 422, "strategy_mismatch", "not_applied");
     for to in ["c", "a", "b"] {
@@ -92,7 +92,7 @@ fn a_move_of_one_table_moves_its_group_and_new_tables_join_the_reign() {
     for leaving in [json!({"mode": "leader_follower", "group": null}), json!({"mode": "quorum"})] {
         assert_refused(&alter(b, "users", &leaving), 422, "strategy_mismatch", "not_applied");
     }
-    alter(b, "users", &json!({"mode": "leader_follower", "home": "c", "acks": "sync"})).expect(200);
+    alter(b, "users", &led_by("c", "sync")).expect(200);
     a.send_admin("POST", "/v1/failover", Some(&json!({"from": "c", "to": "a"}))).expect(200);
     cluster.converge();
     for region in cluster.all() {
@@ -104,7 +104,7 @@ fn a_move_of_one_table_moves_its_group_and_new_tables_join_the_reign() {
 fn a_group_outlives_its_killed_home_and_a_restart_of_the_next_one() {
     let mut cluster = Cluster::start();
     wait_for_voters(cluster.at("a"), &["a", "b", "c"]);
-    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync"});
+    let strategy = led_by("a", "semi_sync");
     define_shop(cluster.at("a"), &in_shop(strategy));
     let commit = |region: &Region, key: &str| {
         eventually("the checkout commits", || {
@@ -118,8 +118,7 @@ fn a_group_outlives_its_killed_home_and_a_restart_of_the_next_one() {
     let (next, epoch) = reign(cluster.at("c"));
     assert_ne!(next, "a");
     // A home that restarts while a member is away begins a new epoch.
-    cluster.at_mut(&next).kill();
-    cluster.at_mut(&next).start();
+    cluster.at_mut(&next).crash_and_start();
     commit(cluster.at("c"), "3");
     assert!(reign(cluster.at("c")).1 > epoch);
     cluster.at_mut("a").start_and_catch_up();
@@ -163,7 +162,7 @@ fn an_unconfirmed_transaction_is_void_in_all_its_tables_and_can_be_replayed() {
     }
     let b = cluster.at("b");
     CliRun::at(b, &["failover", "stock", "--restore", &stranded(b).1]).expect(0);
-    let order = b.call("GET", &item("orders", "lost"), None).expect(200);
+    let order = b.get(&item("orders", "lost"));
     assert!(order["expires_at"].is_string(), "{order}");
     assert_eq!(b.value("stock", "tea"), -4);
 }

@@ -3,16 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{assert_refused, define, get, home, home_at, put, wait_serving};
+use super::{assert_refused, get, home, put, wait_serving};
 use crate::agreement::{promote, two_regions, wait_for_voters};
-use crate::support::{CliRun, Client, Cluster, Distance, Region, SmallDisk, eventually, item};
-
-/// A strategy with the default failover.
-fn led_by(region: &str, acks: &str) -> Value {
-    json!({"mode": "leader_follower", "home": region, "acks": acks})
-}
+use crate::support::{
+    CliRun, Client, Cluster, Distance, Region, SmallDisk, eventually, home_at, item, led_by,
+};
 
 fn writes(region: &Region, table: &str) -> bool {
     matches!(put(region, table, "k?timeout_ms=500", &[], 1).status, 200 | 201)
@@ -27,9 +24,9 @@ fn a_stopping_home_hands_its_tables_over_and_no_request_fails() {
     let c = others[1];
     wait_for_voters(a, &["a", "b", "c"]);
     for acks in ["async", "semi_sync", "sync"] {
-        define(a, acks, "register", &patient(acks));
+        a.define_with(acks, "register", &patient(acks));
     }
-    define(a, "manual", "register", &home_at("a", "semi_sync"));
+    a.define_with("manual", "register", &home_at("a", "semi_sync"));
     a.define("names", "register");
     let has_stopped = AtomicBool::new(false);
     let rounds = AtomicU64::new(0);
@@ -76,9 +73,9 @@ fn the_tables_of_a_home_move_in_one_change_by_hand_and_by_themselves() {
     let [a, _, c] = cluster.all();
     let tables = ["t1", "t2", "t3"];
     for table in tables {
-        define(a, table, "register", &led_by("a", "semi_sync"));
+        a.define_with(table, "register", &led_by("a", "semi_sync"));
     }
-    define(a, "other", "register", &led_by("c", "semi_sync"));
+    a.define_with("other", "register", &led_by("c", "semi_sync"));
     let run = |line: &str| {
         let printed = CliRun::at(c, &line.split(' ').collect::<Vec<_>>()).expect(0).out;
         printed.split_whitespace().collect::<Vec<_>>().join(" ")
@@ -111,8 +108,8 @@ fn a_home_with_a_full_disk_is_not_ready_and_loses_its_table() {
     let Some(disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
     cluster.start_together(&["a", "b", "c"]);
     let [a, b, _] = cluster.all();
-    define(a, "t", "register", &led_by("a", "semi_sync"));
-    define(a, "manual", "register", &home_at("a", "async"));
+    a.define_with("t", "register", &led_by("a", "semi_sync"));
+    a.define_with("manual", "register", &home_at("a", "async"));
     disk.fill();
     let large = json!("v".repeat(1_000_000));
     eventually("a write finds no room", || {
@@ -164,8 +161,7 @@ fn the_only_voter_names_the_remedy_after_a_restart_and_serves_once_promoted() {
     eventually("it is defined", || a.call("PUT", "/v1/tables/t", Some(&definition)).status < 300);
     put(a, "t", "k", &[], 1).expect(201);
     cluster.at_mut("b").stop();
-    cluster.at_mut("a").stop();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").restart();
     let a = cluster.at("a");
     let refused = put(a, "t", "k?timeout_ms=200", &[], 2);
     assert_refused(&refused, 503, "home_unavailable", "not_applied");
@@ -178,7 +174,7 @@ fn the_only_voter_names_the_remedy_after_a_restart_and_serves_once_promoted() {
 #[test]
 fn an_alteration_that_cannot_complete_is_refused_and_the_table_goes_on() {
     let mut cluster = Cluster::start();
-    define(cluster.at("a"), "led", "register", &home_at("a", "async"));
+    cluster.at("a").define_with("led", "register", &home_at("a", "async"));
     cluster.at("a").define("plain", "register");
     cluster.at_mut("c").stop();
     let a = cluster.at("a");

@@ -2,14 +2,14 @@
 
 use serde_json::json;
 
-use super::{assert_refused, define, get, home_at, isolate, put, reconnect, wait_serving};
-use crate::support::{Cluster, eventually};
+use super::{assert_refused, get, isolate, put, reconnect, wait_serving};
+use crate::support::{Cluster, eventually, home_at};
 
 #[test]
 fn followers_forward_writes_and_strong_reads_and_answer_other_reads() {
     let cluster = Cluster::start();
     let [a, _, c] = cluster.all();
-    assert_eq!(define(c, "t", "register", &home_at("b", "sync"))["epoch"], 1);
+    assert_eq!(c.define_with("t", "register", &home_at("b", "sync"))["epoch"], 1);
     let absent = [("If-None-Match", "*")];
     let created = put(a, "t", "k", &absent, 1);
     let names = ["tombolo-region", "tombolo-served-by", "tombolo-acks", "tombolo-condition-scope"];
@@ -30,7 +30,7 @@ fn a_write_that_followers_miss_is_not_confirmed_and_never_undone() {
     let cluster = Cluster::start();
     let [a, _, c] = cluster.all();
     for acks in ["async", "semi_sync", "sync"] {
-        define(a, acks, "register", &home_at("a", acks));
+        a.define_with(acks, "register", &home_at("a", acks));
         wait_serving(a, acks);
     }
     isolate(&cluster, "c");
@@ -65,8 +65,7 @@ fn the_strategy_changes_online_and_outlives_a_restart() {
         assert_eq!(put(c, "t", "k?w=3", &[], value).header("tombolo-served-by"), Some(by));
         assert_eq!(a.value("t", "k"), value);
     }
-    cluster.at_mut("a").stop();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").restart();
     eventually("the home serves", || {
         get(cluster.at("c"), "t", "k?consistency=strong").body["value"] == 4
     });

@@ -5,8 +5,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::{home_at, wait_serving};
-use crate::support::{Cluster, Distance, Region, RespClient, item, listen_for_redis, throttle};
+use super::wait_serving;
+use crate::support::{
+    Cluster, Distance, Region, RespClient, home_at, item, listen_for_redis, throttle,
+};
 
 /// The time in which the reads reach the home. If they come later, they prove less.
 const ARRIVAL: Duration = Duration::from_millis(200);
@@ -52,7 +54,7 @@ fn no_strong_read_misses_a_lease_that_was_renewed_in_time() {
     let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
     let a = cluster.at("a");
     let table = json!({"type": "redis", "consistency": "strong", "strategy": home_at("a", "sync")});
-    a.call("PUT", "/v1/tables/redis-0", Some(&table)).expect(201);
+    a.define_as("redis-0", &table);
     wait_serving(a, "redis-0");
     let missed = (1..=10).find_map(|attempt| {
         cluster.converge();

@@ -3,16 +3,16 @@
 use serde_json::json;
 
 use super::failover::move_home;
-use super::{assert_refused, define, home_at, isolate, put, wait_serving};
-use crate::support::{Cluster, Consumer, item};
+use super::{assert_refused, isolate, put, wait_serving};
+use crate::support::{Cluster, Consumer, home_at, item};
 
 #[test]
 fn nothing_that_a_client_holds_waits_for_a_deposed_home() {
     let mut cluster = Cluster::start();
     let a = cluster.at("a");
-    define(a, "orders", "register", &home_at("a", "semi_sync"));
-    define(a, "stock", "register", &home_at("b", "semi_sync"));
-    define(a, "carts", "register", &json!({"mode": "quorum"}));
+    a.define_with("orders", "register", &home_at("a", "semi_sync"));
+    a.define_with("stock", "register", &home_at("b", "semi_sync"));
+    a.define_with("carts", "register", &json!({"mode": "quorum"}));
     a.define("views", "register");
     wait_serving(a, "orders");
     wait_serving(a, "stock");

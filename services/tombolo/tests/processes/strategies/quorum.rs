@@ -2,14 +2,14 @@
 
 use serde_json::json;
 
-use super::{assert_refused, define, get, isolate, put, reconnect};
+use super::{assert_refused, get, isolate, put, reconnect};
 use crate::support::{Cluster, eventually, item};
 
 #[test]
 fn a_region_that_missed_a_write_reads_it_and_writes_on_top_of_it() {
     let cluster = Cluster::start();
     let [a, _, c] = cluster.all();
-    let table = define(a, "t", "register", &json!({"mode": "quorum", "preset": "balanced"}));
+    let table = a.define_with("t", "register", &json!({"mode": "quorum", "preset": "balanced"}));
     assert_eq!((&table["consistency"], &table["warning"]), (&json!("quorum"), &json!(null)));
     a.control_link("c", "pause");
     for value in [1, 3] {
@@ -26,7 +26,7 @@ fn a_region_that_missed_a_write_reads_it_and_writes_on_top_of_it() {
 fn quorums_that_do_not_overlap_miss_a_write_and_say_so() {
     let cluster = Cluster::start();
     let [a, _, c] = cluster.all();
-    let table = define(a, "t", "register", &json!({"mode": "quorum", "n": 3, "w": 2, "r": 1}));
+    let table = a.define_with("t", "register", &json!({"mode": "quorum", "n": 3, "w": 2, "r": 1}));
     isolate(&cluster, "c");
     let written = put(a, "t", "k", &[], 1);
     let missed = get(c, "t", "k");
@@ -41,8 +41,8 @@ fn quorums_that_do_not_overlap_miss_a_write_and_say_so() {
 fn a_failed_quorum_names_its_causes_and_an_idempotent_increment_counts_once() {
     let cluster = Cluster::start();
     let [a, _, c] = cluster.all();
-    define(a, "t", "register", &json!({"mode": "quorum"}));
-    define(a, "hits", "counter", &json!({"mode": "quorum"}));
+    a.define_with("t", "register", &json!({"mode": "quorum"}));
+    a.define_with("hits", "counter", &json!({"mode": "quorum"}));
     isolate(&cluster, "c");
     let increment = |target| {
         let path = item("hits", target);
@@ -72,7 +72,7 @@ fn a_failed_quorum_names_its_causes_and_an_idempotent_increment_counts_once() {
 fn new_quorums_are_confirmed_once_earlier_writes_have_their_copies() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
-    define(a, "t", "counter", &json!({"mode": "quorum", "preset": "write_heavy"}));
+    a.define_with("t", "counter", &json!({"mode": "quorum", "preset": "write_heavy"}));
     b.increment("t", "k", 1);
     let read_heavy = json!({"strategy": {"mode": "quorum", "preset": "read_heavy"}});
     a.call("PATCH", "/v1/tables/t", Some(&read_heavy)).expect(200);

@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::failover::move_home;
-use super::{get, home_at, isolate, reconnect, wait_serving};
-use crate::support::{Cluster, Distance, Region, Reply, eventually, item};
+use super::{get, isolate, reconnect, wait_serving};
+use crate::support::{Cluster, Distance, Region, Reply, eventually, home_at, item};
 
 /// Each table, with a committed value and one that becomes void.
 fn tables() -> [(&'static str, Value, [Value; 2]); 5] {
@@ -39,7 +39,7 @@ fn a_void_version_never_matches_and_the_one_before_it_does() {
     for (table, mut definition, [committed, _]) in tables() {
         definition["strategy"] = home_at("a", "semi_sync");
         definition["strategy"]["group"] = json!("all");
-        a.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        a.define_as(table, &definition);
         wait_serving(a, table);
         a.call("PUT", &item(table, "k?w=3"), Some(&committed)).expect(201);
     }

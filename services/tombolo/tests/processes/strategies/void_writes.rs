@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::failover::move_home;
-use super::{assert_refused, define, home, home_at, isolate, reconnect, wait_serving};
-use crate::support::{CliRun, Cluster, Consumer, Region, Reply, eventually, item};
+use super::{assert_refused, home, isolate, reconnect, wait_serving};
+use crate::support::{CliRun, Cluster, Consumer, Region, Reply, eventually, home_at, item};
 
 const TABLES: [(&str, &str, &str); 3] = [
     ("names", "register", "first_write_wins"),
@@ -38,7 +38,7 @@ fn unconfirmed_writes_are_void_listed_and_decided_afresh() {
     for (table, data_type, resolver) in TABLES {
         let body =
             json!({"type": data_type, "resolver": resolver, "strategy": home_at("a", "semi_sync")});
-        a.call("PUT", &format!("/v1/tables/{table}"), Some(&body)).expect(201);
+        a.define_as(table, &body);
         wait_serving(a, table);
     }
     a.define("plain", "register");
@@ -71,7 +71,7 @@ fn unconfirmed_writes_are_void_listed_and_decided_afresh() {
     for region in cluster.all() {
         let values = ["names", "hits", "tags", "plain"].map(|table| region.value(table, "k"));
         assert_eq!(json!(values), json!(["bob", 5, ["kept"], "stays"]));
-        assert_eq!(region.call("GET", "/v1/conflicts", None).expect(200)["conflicts"], json!([]));
+        assert_eq!(region.get("/v1/conflicts")["conflicts"], json!([]));
         for ((method, table, _), body) in &unconfirmed {
             assert_eq!(listed(region, table), json!([["k", true, method, body]]));
         }
@@ -87,22 +87,21 @@ fn unconfirmed_writes_are_void_listed_and_decided_afresh() {
 #[test]
 fn a_follower_that_forgot_the_failover_confirms_nothing_for_the_former_home() {
     let mut cluster = Cluster::start();
-    define(cluster.at("a"), "hits", "counter", &home_at("a", "semi_sync"));
-    define(cluster.at("a"), "views", "counter", &home_at("a", "async"));
+    cluster.at("a").define_with("hits", "counter", &home_at("a", "semi_sync"));
+    cluster.at("a").define_with("views", "counter", &home_at("a", "async"));
     wait_serving(cluster.at("a"), "hits");
     wait_serving(cluster.at("a"), "views");
     isolate(&cluster, "a");
     move_home(cluster.at("c"), "hits", &json!({"region": "b", "kind": "unplanned"})).expect(200);
     cluster.at_mut("b").kill();
-    cluster.at_mut("c").kill();
-    std::fs::remove_dir_all(&cluster.at("c").data_dir).unwrap();
+    cluster.at_mut("c").kill_and_wipe();
     cluster.at("a").control_link("c", "resume");
     cluster.at_mut("c").start();
 
     let a = cluster.at("a");
     let order = ("PATCH", "hits", "order");
     let one = json!({"increment": 1});
-    eventually("c follows a", || a.link("c")["state"] == "up");
+    a.wait_link("c", "up");
     let reply = send(a, order, "?timeout_ms=1000", &one);
     assert_refused(&reply, 504, "write_concern_unmet", "applied_locally");
     assert!(reply.text().contains("c: it has restarted"), "{}", reply.text());
@@ -124,7 +123,7 @@ fn a_follower_that_forgot_the_failover_confirms_nothing_for_the_former_home() {
 fn the_feed_takes_a_void_write_back_in_every_region() {
     let mut cluster = Cluster::start();
     let [a, _, c] = cluster.all();
-    define(a, "hits", "counter", &home_at("a", "semi_sync"));
+    a.define_with("hits", "counter", &home_at("a", "semi_sync"));
     wait_serving(a, "hits");
     let mut consumer = Consumer::from_now(a);
     a.increment("hits", "k", 1);
@@ -150,7 +149,7 @@ fn the_feed_takes_a_void_write_back_in_every_region() {
 fn a_restored_write_clears_the_deadline_again() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
-    define(a, "users", "document", &home_at("a", "semi_sync"));
+    a.define_with("users", "document", &home_at("a", "semi_sync"));
     wait_serving(a, "users");
     let ann = item("users", "ann");
     a.call("PUT", &format!("{ann}?ttl_ms=3600000"), Some(&json!({"paid": false}))).expect(201);
@@ -161,6 +160,6 @@ fn a_restored_write_clears_the_deadline_again() {
     cluster.converge();
     let void = home(b, "users")["stranded"][0].clone();
     CliRun::at(b, &["failover", "users", "--restore", void["change"].as_str().unwrap()]).expect(0);
-    let restored = b.call("GET", &ann, None).expect(200);
+    let restored = b.get(&ann);
     assert_eq!(json!([restored["value"], restored["expires_at"]]), json!([{"paid": true}, null]));
 }

@@ -37,10 +37,7 @@ impl Cluster {
     /// Starts all regions with settings changed by `change`, and waits for all links and a leader.
     pub(crate) fn start_with(distance: Distance, change: Change<'_>) -> Self {
         let cluster = Self::start_unsettled(distance, change);
-        cluster.wait_connected();
-        for region in cluster.all() {
-            region.wait_leader(&[]);
-        }
+        cluster.wait_settled();
         cluster
     }
 
@@ -49,6 +46,21 @@ impl Cluster {
         let mut cluster = Self::unstarted(distance, change);
         cluster.start_together(&NAMES);
         cluster
+    }
+
+    /// Starts only `a`, as a cluster of its own.
+    pub(crate) fn start_alone(change: Change<'_>) -> Self {
+        let mut cluster = Self::unstarted_alone(change);
+        cluster.at_mut("a").start();
+        cluster
+    }
+
+    /// Writes settings in which no region knows another.
+    pub(crate) fn unstarted_alone(change: Change<'_>) -> Self {
+        Self::unstarted(Distance::None, &|settings| {
+            settings.cluster.regions.retain(|member| member.name == settings.region.name);
+            change(settings);
+        })
     }
 
     /// Starts these regions at once, so that none waits in vain for another at its identity check.
@@ -82,12 +94,62 @@ impl Cluster {
     /// Waits until every region has completed its handshake with each peer.
     pub(crate) fn wait_connected(&self) {
         for region in self.all() {
-            for peer in NAMES.into_iter().filter(|peer| *peer != region.name) {
+            for peer in peers_of(&region.name) {
                 until(WAIT_TIMEOUT, "every link is connected", || {
                     let link = region.link(peer);
                     (link["breaker"] == "closed").then_some(()).ok_or_else(|| link.to_string())
                 });
             }
+        }
+    }
+
+    /// Waits for all links, and until every region knows a leader of the agreement.
+    pub(crate) fn wait_settled(&self) {
+        self.wait_connected();
+        for region in self.all() {
+            region.wait_leader(&[]);
+        }
+    }
+
+    /// Pauses or resumes (`action`) every link at one of its ends.
+    pub(crate) fn control_links(&self, action: &str) {
+        for (one, other) in LINKS {
+            self.at(one).control_link(other, action);
+        }
+    }
+
+    /// Makes `name` pause or resume its links.
+    pub(crate) fn control_links_of(&self, name: &str, action: &str) {
+        for peer in peers_of(name) {
+            self.at(name).control_link(peer, action);
+        }
+    }
+
+    /// Makes the other regions pause or resume their links to `name`.
+    pub(crate) fn control_links_to(&self, name: &str, action: &str) {
+        for peer in peers_of(name) {
+            self.at(peer).control_link(name, action);
+        }
+    }
+
+    /// Makes `name` pause its links, and waits until its peers know.
+    pub(crate) fn cut_off(&self, name: &str) {
+        self.control_links_of(name, "pause");
+        self.wait_links_of(name, "paused");
+    }
+
+    /// Waits until both ends of every link show `state`.
+    pub(crate) fn wait_links(&self, state: &str) {
+        for name in NAMES {
+            self.wait_links_of(name, state);
+        }
+    }
+
+    /// Waits until both ends of the links of `name` show `state`.
+    pub(crate) fn wait_links_of(&self, name: &str, state: &str) {
+        for peer in peers_of(name) {
+            self.at(name).wait_link(peer, state);
+            self.at(peer).wait_link(name, state);
         }
     }
 
@@ -123,4 +185,8 @@ impl Cluster {
     pub(crate) fn folder(&self) -> &std::path::Path {
         self.folder.path()
     }
+}
+
+fn peers_of(name: &str) -> impl Iterator<Item = &'static str> {
+    NAMES.into_iter().filter(move |peer| *peer != name)
 }

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 
 use serde_json::Value;
 
-use super::{Region, WAIT_TIMEOUT, read_head};
+use super::{Region, connect, read_head};
 
 /// A consumer that keeps a copy of the items.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ impl Consumer {
     /// Begins at the present of `region`.
     #[track_caller]
     pub(crate) fn from_now(region: &Region) -> Self {
-        let page = region.call("GET", "/v1/changes?since=now", None).expect(200);
+        let page = region.get("/v1/changes?since=now");
         Self { position: page["next"].as_str().unwrap().to_owned(), items: BTreeMap::new() }
     }
 
@@ -28,7 +28,7 @@ impl Consumer {
     #[track_caller]
     pub(crate) fn page(&mut self, region: &Region, query: &str) -> Value {
         let path = format!("/v1/changes?since={}&{query}", self.position);
-        let page = region.call("GET", &path, None).expect(200);
+        let page = region.get(&path);
         for entry in page["changes"].as_array().unwrap() {
             match entry.get("value") {
                 Some(value) => self.items.insert(name(entry), value.clone()),
@@ -72,8 +72,7 @@ impl Events {
     /// Opens a stream with the region's token. `headers` are whole lines.
     #[track_caller]
     pub(crate) fn open(region: &Region, query: &str, headers: &str) -> Self {
-        let mut stream = TcpStream::connect(region.api).unwrap();
-        stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+        let mut stream = connect(region.api);
         let token = region.credentials.token.as_ref();
         let token = token.map(|it| format!("Authorization: Bearer {it}\r\n")).unwrap_or_default();
         let request = format!(

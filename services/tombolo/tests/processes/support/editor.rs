@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use tombolo_text::lib0::{Reader, write_bytes, write_integers};
 
-use super::{Region, WAIT_TIMEOUT, read_head, until};
+use super::{Region, WAIT_TIMEOUT, connect, read_head, until};
 
 pub(crate) struct Editor(BufReader<TcpStream>);
 
@@ -18,8 +18,7 @@ impl Editor {
 
     /// Opens a socket, or returns the status of the refusal.
     pub(crate) fn connect(region: &Region, room: &str, token: Option<&str>) -> Result<Self, u16> {
-        let mut stream = TcpStream::connect(region.api).unwrap();
-        stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+        let mut stream = connect(region.api);
         let token = token.map(|token| format!("Sec-WebSocket-Protocol: bearer, {token}\r\n"));
         let head = format!(
             "GET /yjs/{room} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use tombolo_settings::Settings;
 use tombolo_settings::TlsMode;
 
-use super::{Process, RegionClient, eventually, serve_command, tombolo};
+use super::{Process, RegionClient, serve_command, tombolo};
 
 /// A region's files and its process, if it runs. It dereferences to its client.
 #[derive(Debug)]
@@ -63,9 +63,7 @@ impl Region {
     /// Starts the region on a new or restored directory, and waits until it has caught up.
     pub(crate) fn start_and_catch_up(&mut self) {
         self.start();
-        eventually("it has what the others have", || {
-            self.call("GET", "/readyz", None).status == 200
-        });
+        self.wait_caught_up();
     }
 
     /// Starts the process, which always exits with the test.
@@ -102,6 +100,11 @@ impl Region {
         fs::write(&self.settings_file, settings.to_toml()).unwrap();
     }
 
+    /// Sets the clock offset of the next start.
+    pub(crate) fn set_clock(&self, offset_ms: i64) {
+        self.change_settings(&|settings| settings.clock.offset_ms = offset_ms);
+    }
+
     pub(crate) fn redis(&self) -> SocketAddr {
         Settings::load(&self.settings_file, []).unwrap().listen.redis.unwrap()
     }
@@ -118,6 +121,28 @@ impl Region {
     /// Stops the process gracefully.
     pub(crate) fn stop(&mut self) {
         self.process.take().unwrap().stop();
+    }
+
+    /// Stops the process gracefully, and starts another.
+    pub(crate) fn restart(&mut self) {
+        self.stop();
+        self.start();
+    }
+
+    /// Kills the process, and starts another.
+    pub(crate) fn crash_and_start(&mut self) {
+        self.kill();
+        self.start();
+    }
+
+    /// Kills the process and deletes its directory, as the loss of a machine would.
+    pub(crate) fn kill_and_wipe(&mut self) {
+        self.kill();
+        fs::remove_dir_all(&self.data_dir).unwrap();
+    }
+
+    pub(crate) fn incarnation(&self) -> String {
+        self.describe()["incarnation"].as_str().unwrap().to_owned()
     }
 
     /// Returns the log of all the region's processes.

@@ -13,7 +13,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use super::{CLUSTER, Issuer};
-use crate::support::{Cluster, Distance, WAIT_TIMEOUT, eventually, provider, read_message};
+use crate::support::{Cluster, WAIT_TIMEOUT, eventually, provider, read_message};
 
 /// Reads one message, and returns its number of spans.
 fn receive(config: &Arc<ServerConfig>, stream: TcpStream) -> io::Result<usize> {
@@ -38,8 +38,7 @@ fn first_export(issuer: &Issuer, trusted: &Issuer) -> (io::Result<usize>, Cluste
     let (sender, received) = channel();
     thread::spawn(move || sender.send(receive(&config, listener.accept().unwrap().0)));
 
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+    let mut cluster = Cluster::unstarted_alone(&|settings| {
         settings.telemetry.otlp_endpoint = url.parse().unwrap();
         settings.telemetry.otlp_ca_file = Some(trusted.ca());
     });

@@ -7,10 +7,10 @@ use rustls::version::{TLS12, TLS13};
 use serde_json::json;
 use tombolo_tls::IssuedFiles;
 
-use super::stranger::{connect, dial, greet_as_b};
+use super::stranger::{dial, greet_as_b};
 use super::{CLUSTER, Issuer, PLAIN_CONNECTIONS, ca_file, refusals, trust, unstarted};
 use crate::agreement::wait_for_voters;
-use crate::support::{Client, Cluster, NAMES, Region, eventually};
+use crate::support::{Client, Cluster, NAMES, Region, connect, eventually};
 
 /// Starts the members `a` and `b` and their witness `c`. They also trust `others`.
 fn with_witness(issuer: &Issuer, others: &[&Issuer]) -> Cluster {

@@ -8,13 +8,13 @@ use tombolo_settings::Settings;
 use tombolo_settings::TlsMode;
 use tombolo_tls::Validity;
 
-use super::stranger::{connect, dial, greet_as_b};
+use super::stranger::{dial, greet_as_b};
 use super::traffic::Traffic;
 use super::{
     CLUSTER, Issuer, PLAIN_CONNECTIONS, RELOADED, be_patient, ca_file, days_left, logs, refusals,
     set_modes, settle, show, start, trust,
 };
-use crate::support::{Client, Cluster, Distance, NAMES, Region, eventually};
+use crate::support::{Client, Cluster, Distance, NAMES, Region, connect, eventually};
 
 /// A little more than the time after which a region ends the connections that it no longer trusts.
 const GRACE: Duration = Duration::from_secs(11);

@@ -1,7 +1,7 @@
 //! A stranger dials a replication listener with a certificate of the test's choice.
 
 use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::TcpStream;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -9,19 +9,11 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ClientConnection, StreamOwned, SupportedProtocolVersion};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Purpose, decode_frame, encode_frame,
-};
+use tombolo_protocol::{Frame, Hello, Protocols, Purpose, encode_frame};
 use tombolo_tls::IssuedFiles;
 
 use super::CLUSTER;
-use crate::support::{Region, WAIT_TIMEOUT, provider, roots};
-
-pub(super) fn connect(address: SocketAddr) -> TcpStream {
-    let stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
-    stream
-}
+use crate::support::{Region, connect, provider, read_frame, roots};
 
 /// Dials `region`, which an authority in `ca` must have certified, and shows `own`.
 pub(super) fn dial(
@@ -65,10 +57,5 @@ fn exchange(mut stream: impl Read + Write) -> io::Result<Frame> {
         purpose: Purpose::History,
     };
     stream.write_all(&encode_frame(&Frame::Hello(hello)).unwrap())?;
-    let mut header = [0; FRAME_HEADER_BYTES];
-    stream.read_exact(&mut header)?;
-    let header = FrameHeader::decode(header, 1 << 20).unwrap();
-    let mut payload = vec![0; header.payload_bytes];
-    stream.read_exact(&mut payload)?;
-    Ok(decode_frame(header, &payload).unwrap())
+    read_frame(&mut stream)
 }

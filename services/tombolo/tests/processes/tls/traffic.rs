@@ -1,13 +1,14 @@
 //! Clients of every strategy send requests through a load balancer. They never retry, and none may fail.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, RwLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{Client, Cluster, NAMES, Region, eventually, item, throttle};
+use crate::support::{Client, Cluster, NAMES, Region, eventually, item, led_by, throttle};
 
 /// Each client's table, and the target of its increments.
 const CLIENTS: [(&str, &str); 6] = [
@@ -42,7 +43,7 @@ pub(super) struct Traffic {
 impl Traffic {
     /// Defines the tables and starts the clients.
     pub(super) fn begin(cluster: &Cluster) -> Self {
-        let home = |home| json!({"mode": "leader_follower", "home": home, "acks": "semi_sync"});
+        let home = |home| led_by(home, "semi_sync");
         for (table, strategy) in [
             ("anywhere", json!({"mode": "multi_leader"})),
             ("at_a", home("a")),

@@ -11,7 +11,7 @@ use super::{
     CLUSTER, Issuer, RELOADED, days_left, logs, refusals, set_modes, settle, show, start, unstarted,
 };
 use crate::identity::{refused, serve};
-use crate::support::{Cluster, Distance, NAMES, eventually};
+use crate::support::{Cluster, NAMES, eventually};
 
 const RELOAD_FAILED: &str = "tombolo_tls_reload_failed";
 const UNPROTECTED: &str = "a listener beyond loopback is unprotected";
@@ -31,8 +31,7 @@ fn a_bad_reload_keeps_the_former_certificate_until_the_files_are_mended() {
     assert!(a.metric(RELOAD_FAILED) > 0.0);
     assert_eq!(days(), ["30", "30", "100"]);
     // A peer that restarts needs new handshakes.
-    cluster.at_mut("b").stop();
-    cluster.at_mut("b").start();
+    cluster.at_mut("b").restart();
     cluster.wait_connected();
 
     let a = cluster.at("a");
@@ -82,10 +81,7 @@ fn a_region_with_an_expired_certificate_serves_its_clients_and_rejoins_after_ren
 #[test]
 fn an_unprotected_listener_warns_and_required_security_refuses_it() {
     let issuer = Issuer::new(CLUSTER);
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
-        issuer.equip(settings);
-    });
+    let mut cluster = Cluster::unstarted_alone(&|settings| issuer.equip(settings));
     let a = cluster.at_mut("a");
     // The port admits only members, and this cluster has no others.
     a.replication.set_ip(Ipv4Addr::UNSPECIFIED.into());

@@ -18,7 +18,7 @@ fn the_target_of_a_relayed_action_checks_and_audits_it() {
         client(a.admin, token).call("POST", &path, None).unwrap()
     };
     b.control_link("a", "pause");
-    eventually("a knows of the pause", || a.link("b")["state"] == "paused");
+    a.wait_link("b", "paused");
     for (token, target, status, text, who, outcome) in [
         (&monitor, b, 403, "operate", "mona", "forbidden"),
         (&operator, c, 403, "admin.console_read_only", "olga", "forbidden"),

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use serde_json::{Value, json};
 
 use super::{create, revoke, start_alone};
-use crate::support::{Region, WAIT_TIMEOUT};
+use crate::support::{Region, connect};
 
 /// The end of a chunked answer that is whole.
 const LAST_CHUNK: &str = "\r\n0\r\n\r\n";
@@ -22,8 +22,7 @@ impl Call {
         body: &Value,
         withheld_bytes: usize,
     ) -> Self {
-        let mut stream = TcpStream::connect(region.api).unwrap();
-        stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+        let mut stream = connect(region.api);
         let body = body.to_string();
         let request = format!(
             "{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\n\

@@ -3,15 +3,13 @@
 use serde_json::{Value, json};
 
 use super::{SERVED, await_verdict, client, issue, start};
-use crate::support::Distance;
+use crate::support::{Distance, led_by};
 
 #[test]
 fn an_entry_outside_the_grant_is_named_and_a_key_belongs_to_its_principal() {
     let cluster = start(Distance::None, &|_| {});
     let [a, b, _] = cluster.all();
-    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "sync"});
-    let table = json!({"type": "counter", "strategy": strategy});
-    a.call("PUT", "/v1/tables/t", Some(&table)).expect(201);
+    a.define_with("t", "counter", &led_by("a", "sync"));
     let [ann, bob] = ["ann", "bob"].map(|name| {
         let token =
             issue(b, &json!({"name": name, "scopes": ["read", "write"], "key_prefix": "x"}));

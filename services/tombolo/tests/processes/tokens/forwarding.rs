@@ -1,27 +1,24 @@
 //! A forwarded request keeps its principal, so no token is issued while a member would ignore that.
 
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::net::{TcpListener, TcpStream};
 
 use serde_json::json;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameHeader, Protocols, Purpose, Welcome, decode_frame, encode_frame,
-};
+use tombolo_protocol::{Frame, Protocols, Purpose, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
 
 use super::{
     SERVED, assert_refused, await_verdict, client, create, issue, recover, start, unstarted,
 };
-use crate::support::{Distance, Region, WAIT_TIMEOUT, eventually, item, until};
+use crate::support::{Distance, Region, WAIT_TIMEOUT, eventually, item, read_frame, until};
 
 #[test]
 fn a_forwarded_request_keeps_its_grant_and_its_own_idempotency_keys() {
     let cluster = start(Distance::None, &|_| {});
     let [a, b, c] = cluster.all();
     let home = json!({"mode": "leader_follower", "home": "a", "failover_after_ms": null});
-    let definition = json!({"type": "counter", "strategy": home});
-    b.call("PUT", "/v1/tables/hits", Some(&definition)).expect(201);
+    b.define_with("hits", "counter", &home);
     eventually("the home serves", || {
         a.call_admin("GET", "/v1/tables/hits/home").body["state"] == "serving"
     });
@@ -54,12 +51,7 @@ fn a_forwarded_request_keeps_its_grant_and_its_own_idempotency_keys() {
 /// Welcomes a replication link as `b` with the protocol of release 0.2.0. Returns `None` for other connections.
 fn welcome_as_old_b(mut stream: TcpStream) -> Option<TcpStream> {
     stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
-    let mut header = [0; FRAME_HEADER_BYTES];
-    stream.read_exact(&mut header).ok()?;
-    let header = FrameHeader::decode(header, 1 << 20).unwrap();
-    let mut payload = vec![0; header.payload_bytes];
-    stream.read_exact(&mut payload).ok()?;
-    let Frame::Hello(hello) = decode_frame(header, &payload).unwrap() else { panic!("no hello") };
+    let Frame::Hello(hello) = read_frame(&mut stream).ok()? else { panic!("no hello") };
     let welcome = Frame::Welcome(Welcome {
         replica: ReplicaId::new(RegionId::new("b").unwrap(), Incarnation(1)),
         protocol: Protocols::WITH_AGREEMENT,

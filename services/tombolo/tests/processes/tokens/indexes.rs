@@ -6,8 +6,7 @@ use super::*;
 fn pages_are_the_same_with_and_without_foreign_items() {
     let cluster = start_alone(&|_| {});
     let a = cluster.at("a");
-    let table = json!({"type": "register", "indexes": {"i": {"fields": [""]}}});
-    a.call("PUT", "/v1/tables/t", Some(&table)).expect(201);
+    a.define_as("t", &json!({"type": "register", "indexes": {"i": {"fields": [""]}}}));
     let token = issue(a, &json!({"name": "m", "scopes": ["read"], "key_prefix": "m-"}));
     let pages = |query: &str| {
         let mut pages = Vec::new();

@@ -8,7 +8,7 @@ use tombolo_wan::LinkShape;
 use super::{
     CATCHING_UP, REVOKED, SERVED, await_verdict, client, create, recover, revoke, start, verdict,
 };
-use crate::members::{add, eventually_ready, joining_region};
+use crate::members::{add, joining_region};
 use crate::support::{CliRun, Cluster, Distance, NAMES, Region, eventually, item};
 
 fn verdicts<const N: usize>(region: &Region, tokens: [&str; N]) -> [String; N] {
@@ -121,8 +121,7 @@ fn a_restored_region_never_honours_a_token_that_was_revoked_since_its_backup() {
 
     // A restart does not end the wait.
     let b = cluster.at_mut("b");
-    b.kill();
-    b.start();
+    b.crash_and_start();
     assert_eq!(verdicts(b, [&kept, &revoked]), [CATCHING_UP; 2]);
     assert_eq!(b.call("GET", "/readyz", None).status, 503);
     let recovered = recover(b);
@@ -153,7 +152,7 @@ fn a_region_that_joins_learns_the_tokens_and_passes_on_its_own() {
     d.start();
     assert_eq!(verdict(&d, &kept), CATCHING_UP);
     add(b, &d).expect(201);
-    eventually_ready(&d);
+    d.wait_caught_up();
     assert_eq!(verdicts(&d, [&kept, &revoked]), [SERVED, REVOKED]);
 
     await_everywhere(&cluster, &create(&d, "of d"), SERVED);

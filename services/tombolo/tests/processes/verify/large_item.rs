@@ -1,7 +1,5 @@
 //! Concurrent writes merge into an item that no frame holds. It travels in parts wherever it travels whole.
 
-use std::fs;
-
 use serde_json::json;
 use tombolo_settings::Settings;
 use tombolo_simulation::Random;
@@ -33,10 +31,8 @@ fn small_limits(settings: &mut Settings) {
 }
 
 fn control_links(cluster: &Cluster, action: &str) {
-    for region in cluster.all() {
-        for peer in NAMES.into_iter().filter(|peer| *peer != region.name) {
-            region.control_link(peer, action);
-        }
+    for name in NAMES {
+        cluster.control_links_of(name, action);
     }
 }
 
@@ -62,8 +58,7 @@ fn an_item_larger_than_a_frame_is_transferred_repaired_and_forwarded() {
             kept() < f64::from(u32::try_from(FRAME_BYTES).unwrap())
         });
     }
-    cluster.at_mut("b").kill();
-    fs::remove_dir_all(&cluster.at("b").data_dir).unwrap();
+    cluster.at_mut("b").kill_and_wipe();
     cluster.at_mut("b").start_and_catch_up();
     eventually("b has copied the state", || has_caught_up(cluster.at("b")));
     assert_eq!(cluster.converge().digest, digest);

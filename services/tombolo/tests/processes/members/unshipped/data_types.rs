@@ -3,9 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{Export, write};
-use crate::doctor::files;
 use crate::strategies::isolate;
-use crate::support::{CliRun, Cluster, Distance, Region, RespClient, listen_for_redis};
+use crate::support::{CliRun, Cluster, Distance, Region, RespClient, files, listen_for_redis};
 
 const TYPES: [&str; 8] =
     ["register", "counter", "set", "flag", "document", "bounded_counter", "revisions", "text"];

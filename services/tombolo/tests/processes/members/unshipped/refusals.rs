@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{CliRun, Cluster, Distance, Region};
+use crate::support::{CliRun, Cluster, Region};
 
 fn export(directory: &Path, living: &Region) -> CliRun {
     CliRun::at(living, &["export-unshipped", "--data-dir", directory.to_str().unwrap()])
@@ -16,11 +16,7 @@ fn assert_refused(run: CliRun, code: i32, reason: &str) {
 
 /// Starts `a` as a cluster of its own.
 fn start_alone(id: &str) -> Cluster {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        settings.cluster.regions.retain(|member| member.name == settings.region.name);
-        settings.cluster.id = id.parse().unwrap();
-    });
-    cluster.at_mut("a").start();
+    let cluster = Cluster::start_alone(&|settings| settings.cluster.id = id.parse().unwrap());
     cluster.at("a").define("notes", "register");
     cluster
 }

@@ -4,10 +4,10 @@ use std::sync::mpsc::{TryRecvError, channel};
 
 use serde_json::{Value, json};
 
-use super::{add, check, column, define_bank, if_absent, post, put, writes};
+use super::{add, check, define_bank, if_absent, post, put, writes};
 use crate::strategies::failover::move_home;
-use crate::strategies::{assert_refused, define, home_at, isolate, reconnect, wait_serving};
-use crate::support::{Cluster, Region};
+use crate::strategies::{assert_refused, isolate, reconnect, wait_serving};
+use crate::support::{Cluster, Region, column, home_at};
 
 const TABLES: [&str; 4] = ["plain", "quorum", "at_a", "at_b"];
 
@@ -21,7 +21,7 @@ fn start() -> Cluster {
         home_at("b", "async"),
     ];
     for (table, strategy) in TABLES.into_iter().zip(strategies) {
-        define(cluster.at("a"), table, "counter", &strategy);
+        cluster.at("a").define_with(table, "counter", &strategy);
     }
     wait_serving(cluster.at("a"), "at_a");
     wait_serving(cluster.at("b"), "at_b");
@@ -53,8 +53,7 @@ fn entries_of_every_strategy_apply_in_order_and_are_repeated_after_a_restart() {
     assert_eq!(column(&first["results"], "status"), json!(statuses));
     cluster.converge();
 
-    cluster.at_mut("a").kill();
-    cluster.at_mut("a").start();
+    cluster.at_mut("a").crash_and_start();
     cluster.wait_connected();
     let a = cluster.at("a");
     wait_serving(a, "at_a");

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{add, check, column, define_bank, if_absent, post, refusal, writes};
-use crate::strategies::{assert_refused, define, home_at, isolate};
-use crate::support::{Cluster, Region, Reply, eventually};
+use super::{add, check, define_bank, if_absent, post, refusal, writes};
+use crate::strategies::{assert_refused, isolate};
+use crate::support::{Cluster, Region, Reply, column, eventually, home_at};
 
 fn reads(items: &[(&str, &str)]) -> Value {
     let reads = items.iter().map(|(table, key)| json!({"table": table, "key": key}));
@@ -47,9 +47,9 @@ fn a_read_meets_the_level_of_each_table_and_enters_the_session() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     a.define("plain", "register");
-    define(a, "quorum", "register", &json!({"mode": "quorum"}));
-    define(a, "at_a", "register", &home_at("a", "async"));
-    define(a, "at_b", "register", &home_at("b", "async"));
+    a.define_with("quorum", "register", &json!({"mode": "quorum"}));
+    a.define_with("at_a", "register", &home_at("a", "async"));
+    a.define_with("at_b", "register", &home_at("b", "async"));
     let strong = |second| refusal(&read(c, "?consistency=strong", &[("at_a", "k"), (second, "k")]));
     assert_eq!(strong("at_b"), json!([422, "strategy_mismatch", 1]));
     assert_eq!(strong("plain"), json!([422, "strong_needs_home", 1]));
@@ -84,7 +84,7 @@ fn an_expired_document_is_absent_for_all_three_calls() {
     let [a, b, _] = cluster.all();
     let fields = json!({"/n": {"type": "counter"}});
     let table = json!({"type": "document", "fields": fields, "strategy": home_at("a", "sync")});
-    a.call("PUT", "/v1/tables/t", Some(&table)).expect(201);
+    a.define_as("t", &table);
     let count = |key| json!({"table": "t", "key": key, "patch": {"increment": {"/n": 1}}});
     let expiring = writes(["k", "m", "p"].map(count));
     let first = post(b, "transactions?ttl_ms=300", Some("1"), &expiring).expect(200);

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::{add, check, column, define_bank, if_absent, if_match, post, put, refusal, writes};
+use super::{add, check, define_bank, if_absent, if_match, post, put, refusal, writes};
 use crate::strategies::failover::move_home;
-use crate::strategies::{assert_refused, define, home, home_at, isolate, reconnect, wait_serving};
-use crate::support::{Cluster, Region, Reply, eventually};
+use crate::strategies::{assert_refused, home, isolate, reconnect, wait_serving};
+use crate::support::{Cluster, Region, Reply, column, eventually, home_at};
 
 fn transact(region: &Region, entries: impl IntoIterator<Item = Value>) -> Reply {
     post(region, "transactions", None, &writes(entries))
@@ -30,7 +30,7 @@ fn a_refusal_names_its_entry_and_writes_nothing_under_every_strategy() {
         ("homed", home_at("a", "sync")),
     ];
     for (t, strategy) in &strategies {
-        define(a, t, "register", strategy);
+        a.define_with(t, "register", strategy);
     }
     for (t, _) in strategies {
         let first = transact(b, [put(t, "k", 1), if_absent(check(t, "m"))]).expect(200);
@@ -65,7 +65,7 @@ fn tables_without_a_home_share_a_transaction_if_their_epochs_are_equal() {
     let a = cluster.at("a");
     a.define("plain", "register");
     for table in ["p", "q"] {
-        define(a, table, "register", &home_at("a", "async"));
+        a.define_with(table, "register", &home_at("a", "async"));
         wait_serving(a, table);
     }
     let mismatch = json!([422, "strategy_mismatch", 1]);
@@ -104,8 +104,7 @@ fn a_failover_voids_a_transfer_in_all_its_tables_and_its_repetition_counts_once(
     assert_eq!(void, json!([{"increment": -7}, {"increment": 7}]));
 
     post(a, "transactions", Some("2"), &transfer("t2", 7)).expect(200);
-    cluster.at_mut("b").kill();
-    cluster.at_mut("b").start();
+    cluster.at_mut("b").crash_and_start();
     let [a, b, _] = cluster.all();
     wait_serving(b, "accounts");
     post(b, "transactions", Some("2"), &transfer("t2", 7)).expect(200);
