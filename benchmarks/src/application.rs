@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 pub(crate) struct Options {
     /// The parts to run.
     #[arg(long, default_value = "loading,fields,streams,expiry,stock", value_delimiter = ',')]
-    parts: Vec<Part>,
+    parts: Vec<ApplicationPart>,
     /// The number of rounds. Expiry has one.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=99))]
     rounds: u32,
@@ -37,7 +37,7 @@ pub(crate) struct Options {
 
 #[derive(Clone, Copy, Debug, Serialize, ValueEnum)]
 #[serde(rename_all = "snake_case")]
-enum Part {
+enum ApplicationPart {
     Loading,
     Fields,
     Streams,
@@ -53,11 +53,11 @@ impl Benchmark for Options {
         for part in &self.parts {
             run.report.surroundings.sample().await?;
             match part {
-                Part::Loading => loading::measure(run, self.rounds).await?,
-                Part::Fields => fields::measure(run, self.rounds).await?,
-                Part::Streams => streams::measure(run, self.rounds).await?,
-                Part::Expiry => expiry::measure(run, self.expired).await?,
-                Part::Stock => stock::measure(run, self.rounds).await?,
+                ApplicationPart::Loading => loading::measure(run, self.rounds).await?,
+                ApplicationPart::Fields => fields::measure(run, self.rounds).await?,
+                ApplicationPart::Streams => streams::measure(run, self.rounds).await?,
+                ApplicationPart::Expiry => expiry::measure(run, self.expired).await?,
+                ApplicationPart::Stock => stock::measure(run, self.rounds).await?,
             }
         }
         run.report.surroundings.sample().await

@@ -16,7 +16,7 @@ use tombolo_postgres_fixture::Server;
 use crate::cluster::BenchCluster;
 use crate::growth::GrowingRegion;
 use crate::http::{self, KeepAliveConnection};
-use crate::load::{ITEMS_PATH, KEYS, KEYS_MAX, Load, LoadLength, StoreProtocol, Work};
+use crate::load::{BenchLoad, ITEMS_PATH, KEYS, KEYS_MAX, LoadLength, RequestKind, StoreProtocol};
 use crate::peers::POSTGRES_TABLE;
 use crate::report::GoalThreshold::{AtLeast, AtMost};
 use crate::report::{self, ReportTable, per_second, quotient, whole};
@@ -98,7 +98,8 @@ impl Options {
 
     async fn compare_writes(&self, run: &mut BenchRun, primary: &Server) -> anyhow::Result<()> {
         primary.query(&format!("CREATE ROLE bench SUPERUSER LOGIN; {POSTGRES_TABLE}"))?;
-        let fill = Load::fill(SocketAddr::from((Ipv4Addr::LOCALHOST, primary.port())), self.keys);
+        let fill =
+            BenchLoad::fill(SocketAddr::from((Ipv4Addr::LOCALHOST, primary.port())), self.keys);
         fill.run_in(&StoreProtocol::Postgres).await?;
         let mut ours = self.start(run, primary, "writes", 0).await?;
         ours.fill(self.keys).await?;
@@ -117,16 +118,16 @@ impl Options {
             let seconds = if round > self.rounds { 60 } else { self.seconds };
             let turn = async |side| {
                 if side == 1 {
-                    let load = Load {
+                    let load = BenchLoad {
                         trial: round,
-                        work: Work::Put,
+                        work: RequestKind::Put,
                         length: LoadLength::seconds(1, self.seconds),
                         ..fill
                     };
                     return Ok(load.run_in(&StoreProtocol::Postgres).await?.per_second());
                 }
                 let started = Instant::now();
-                let trial = ours.run(Work::Put, LoadLength::seconds(0, seconds)).await?;
+                let trial = ours.run(RequestKind::Put, LoadLength::seconds(0, seconds)).await?;
                 ours.region.wait_flushed().await?;
                 Ok(trial.per_second * per_second(seconds, started.elapsed()))
             };
@@ -180,7 +181,7 @@ impl Options {
         let digest: Value = serde_json::from_slice(answer.body())?;
         ensure!(digest["items"] == items, "the digest lacks items: {digest}");
         table.push("read all for a digest", [per_second(items.into(), started.elapsed()), peak()?]);
-        for (name, work) in [("random GETs", Work::Get), ("random PUTs", Work::Put)] {
+        for (name, work) in [("random GETs", RequestKind::Get), ("random PUTs", RequestKind::Put)] {
             table.push(
                 name,
                 [holder.run(work, LoadLength::seconds(0, self.seconds)).await?.per_second, peak()?],
@@ -209,7 +210,7 @@ impl Options {
             let mut node = holder.region.start_node(&run.binary, &run.folder().join(name)).await?;
             let ready = started.elapsed().as_secs_f64();
             let written =
-                holder.run(Work::Put, LoadLength::seconds(0, self.seconds)).await?.written;
+                holder.run(RequestKind::Put, LoadLength::seconds(0, self.seconds)).await?.written;
             holder.region.process.signal(signal);
             let started = Instant::now();
             let api = node.api;

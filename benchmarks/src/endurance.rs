@@ -19,9 +19,9 @@ use crate::cluster::BenchCluster;
 use crate::pair::REGIONS;
 use crate::report;
 use crate::run::{BenchRun, Benchmark};
-use history::History;
-use plan::{Fault, Plan};
-use sample::{RegionState, Sample};
+use history::SampleHistory;
+use plan::{EndurancePlan, PlannedFault};
+use sample::{EnduranceSample, RegionState};
 use users::Users;
 
 /// The time for which the empty regions are measured.
@@ -64,7 +64,7 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, three regions over a long time";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let plan = Plan::new(self);
+        let plan = EndurancePlan::new(self);
         let program = users::build()?;
         let (mut cluster, token) = BenchCluster::start_with_tokens(
             &run.binary,
@@ -75,13 +75,13 @@ impl Benchmark for Options {
         )
         .await?;
         let mut states = [RegionState::Healthy; REGIONS.len()];
-        let before = Sample::take(&cluster, &states, None).await?;
+        let before = EnduranceSample::take(&cluster, &states, None).await?;
         sleep(EMPTY_TIME).await;
-        let empty = [before, Sample::take(&cluster, &states, None).await?];
+        let empty = [before, EnduranceSample::take(&cluster, &states, None).await?];
 
         report::progress("preparing the users");
         let mut users = Users::start(&program, run.folder(), &plan, &cluster, &token).await?;
-        let mut history = History::new(plan, empty);
+        let mut history = SampleHistory::new(plan, empty);
         let measured = async {
             endure(&plan, &mut cluster, &mut states, &mut users, &mut history).await?;
             report::progress("checking the acknowledged writes");
@@ -100,11 +100,11 @@ impl Benchmark for Options {
 
 /// Samples the regions at each step of the plan, and causes its faults.
 async fn endure(
-    plan: &Plan,
+    plan: &EndurancePlan,
     cluster: &mut BenchCluster,
     states: &mut [RegionState],
     users: &mut Users,
-    history: &mut History,
+    history: &mut SampleHistory,
 ) -> anyhow::Result<()> {
     let began = Instant::now();
     for step in 0..=plan.steps() {
@@ -114,7 +114,7 @@ async fn endure(
                 region.process.check_running()?;
             }
         }
-        history.push(step, Sample::take(cluster, states, Some(users)).await?);
+        history.push(step, EnduranceSample::take(cluster, states, Some(users)).await?);
         for index in 0..states.len() {
             if states[index] == RegionState::Returning
                 && has_caught_up(cluster, states, index).await?
@@ -126,12 +126,15 @@ async fn endure(
             let region = &mut cluster.regions[index];
             report::progress(&format!("{} {fault}", region.name()));
             match fault {
-                Fault::Leave => region.process.kill(),
-                Fault::Return => region.restart().await.map(drop)?,
-                Fault::Restart => region.crash_and_start().await?,
+                PlannedFault::Leave => region.process.kill(),
+                PlannedFault::Return => region.restart().await.map(drop)?,
+                PlannedFault::Restart => region.crash_and_start().await?,
             }
-            states[index] =
-                if fault == Fault::Leave { RegionState::Down } else { RegionState::Returning };
+            states[index] = if fault == PlannedFault::Leave {
+                RegionState::Down
+            } else {
+                RegionState::Returning
+            };
         }
     }
     Ok(())

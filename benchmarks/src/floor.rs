@@ -130,7 +130,7 @@ fn padded(start: &str, bytes: usize) -> String {
 mod tests {
     use super::*;
     use crate::http;
-    use crate::load::{Load, LoadLength, Work};
+    use crate::load::{BenchLoad, LoadLength, RequestKind};
 
     #[test]
     fn a_load_on_the_floor_is_answered_to_the_last_request() {
@@ -142,17 +142,24 @@ mod tests {
         };
         let load = |trial, work| {
             let length = LoadLength::Requests(1_001);
-            Load { server: options.address, connections: 8, keys: load::KEYS, trial, work, length }
+            BenchLoad {
+                server: options.address,
+                connections: 8,
+                keys: load::KEYS,
+                trial,
+                work,
+                length,
+            }
         };
         actix_web::rt::System::new().block_on(async {
             let server = server(&options).unwrap();
             let handle = server.handle();
             let running = actix_web::rt::spawn(server);
 
-            let puts = load(1, Work::Put).run().await.unwrap();
+            let puts = load(1, RequestKind::Put).run().await.unwrap();
             assert_eq!((puts.answered, puts.latency_ns.len()), (1_001, 1_001));
             assert_eq!(puts.written.len(), 8 * 8);
-            let gets = load(2, Work::Get).run().await.unwrap();
+            let gets = load(2, RequestKind::Get).run().await.unwrap();
             assert_eq!((gets.answered, gets.written.len()), (1_001, 0));
 
             let path = format!("{}k0000001", load::ITEMS_PATH);

@@ -11,7 +11,7 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::disk;
-use crate::load::{KEYS_MAX, LoadLength, Work};
+use crate::load::{KEYS_MAX, LoadLength, RequestKind};
 use crate::noise::MachineNoise;
 use crate::report::whole;
 use crate::run::{BenchRun, Benchmark};
@@ -102,7 +102,7 @@ impl Options {
         if items <= FOOTPRINT_GOAL_ITEMS && is_asked_for(FOOTPRINT_GOAL_ITEMS) {
             for nth in 1..=self.updates {
                 growing.progress(&format!("update {nth} of {}", self.updates));
-                growing.run(Work::Put, LoadLength::Requests(items.into())).await?;
+                growing.run(RequestKind::Put, LoadLength::Requests(items.into())).await?;
             }
         }
         growing.region.wait_at_rest().await?;
@@ -115,7 +115,7 @@ impl Options {
         if is_asked_for(SPEED_GOAL_ITEMS) {
             growing.progress("scattering writes");
             let batches = SCATTERED_WRITES.min(items) / 100;
-            growing.run(Work::Batch(100), LoadLength::Requests(batches.into())).await?;
+            growing.run(RequestKind::Batch(100), LoadLength::Requests(batches.into())).await?;
             // The first turn must inherit background work, as the others do.
             growing.turn(quarter).await?;
             for round in 1..=self.rounds {
@@ -134,7 +134,7 @@ impl Options {
             growing.region.wait_at_rest().await?;
             let length = LoadLength::seconds(self.warm_up_seconds, SHORT_SECONDS);
             for _ in 0..self.rounds {
-                size.gets.push(growing.run(Work::Get, length).await?);
+                size.gets.push(growing.run(RequestKind::Get, length).await?);
             }
         }
         size.peak_bytes = growing.region.process.peak_bytes()?;

@@ -17,11 +17,11 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use crate::cluster::{BenchCluster, NetworkOptions};
-use crate::load::{self, Load, LoadLength, Work};
+use crate::load::{self, BenchLoad, LoadLength, RequestKind};
 use crate::pair::REGIONS;
 use crate::report::{self, GoalThreshold, ReportTable, quotient};
 use crate::run::{BenchRun, Benchmark};
-use drain::Backlog;
+use drain::DrainingBacklog;
 use foreground::{Foreground, PhaseLatencies};
 
 const AWAY: &str = REGIONS[1];
@@ -63,7 +63,7 @@ impl Benchmark for Options {
         .await?;
         cluster.define(load::TABLE_PATH, "register").await?;
         let mut clients = Foreground::new(&cluster, self.rate)?;
-        Load::fill(cluster.regions[0].api, load::KEYS).run().await?;
+        BenchLoad::fill(cluster.regions[0].api, load::KEYS).run().await?;
         let (_, linked_mib) = write(&cluster, 1, self.linked_writes).await?;
         cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
         let before = serve(&cluster, &mut clients, self.seconds).await?;
@@ -75,7 +75,8 @@ impl Benchmark for Options {
 
         report::progress(&format!("{AWAY} comes back"));
         // Latency before the drain begins is not reported, because no region is busy then.
-        let (_, backlog) = clients.during(Backlog::begin(&cluster, &wan, self.writes)).await?;
+        let (_, backlog) =
+            clients.during(DrainingBacklog::begin(&cluster, &wan, self.writes)).await?;
         let (draining, (rate, drain)) = clients.during(backlog.drain(&cluster.regions[1])).await?;
         cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
         let after = serve(&cluster, &mut clients, CONVERGED_TIME_FACTOR * self.seconds).await?;
@@ -118,8 +119,9 @@ async fn serve(
 async fn write(cluster: &BenchCluster, trial: u32, writes: u64) -> anyhow::Result<(f64, Vec<f64>)> {
     report::progress(&format!("{writes} writes"));
     cluster.regions.iter().try_for_each(|region| region.process.reset_peak())?;
-    let fill = Load::fill(cluster.regions[0].api, load::KEYS);
-    let load = Load { trial, work: Work::Put, length: LoadLength::Requests(writes), ..fill };
+    let fill = BenchLoad::fill(cluster.regions[0].api, load::KEYS);
+    let load =
+        BenchLoad { trial, work: RequestKind::Put, length: LoadLength::Requests(writes), ..fill };
     let per_second = load.run().await?.per_second();
     let peaks = cluster.regions.iter().map(|it| Ok(quotient(it.process.peak_bytes()?, 1 << 20)));
     Ok((per_second, peaks.collect::<anyhow::Result<_>>()?))

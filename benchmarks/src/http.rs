@@ -15,7 +15,7 @@ use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 
-pub(crate) use credentials::{ClientCredentials, ClientStream};
+pub(crate) use credentials::{AsyncStream, ClientCredentials};
 use frame::ResponseOutline;
 pub(crate) use pool::{ConnectionPool, TimedResponse};
 
@@ -26,7 +26,7 @@ const RECEIVE_BYTES: usize = 4 << 10;
 
 #[derive(Debug)]
 pub(crate) struct KeepAliveConnection {
-    stream: Box<dyn ClientStream>,
+    stream: Box<dyn AsyncStream>,
     received: Vec<u8>,
 }
 

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::cluster::{BenchCluster, BenchRegion};
 use crate::disk;
 use crate::http::{self, KeepAliveConnection};
-use crate::load::{Load, LoadLength, StoreClient, StoreProtocol, Work};
+use crate::load::{BenchLoad, LoadLength, RequestKind, StoreClient, StoreProtocol};
 use crate::report::{
     self, BenchReport, GoalThreshold, ReportTable, median, mib, per_second, quotient, whole,
 };
@@ -44,7 +44,7 @@ pub(crate) struct Options {
 
 /// The figures of the goals. A run that breaks off leaves some unmeasured.
 #[derive(Debug, Default)]
-struct Findings {
+struct KeyFigures {
     /// The keyed writes that the region took.
     taken: Option<f64>,
     /// The counter's value after its only write was repeated.
@@ -55,7 +55,7 @@ struct Findings {
 }
 
 /// A region, and the number of its loads so far.
-struct Subject {
+struct KeyedRegion {
     region: BenchRegion,
     trials: u32,
 }
@@ -72,8 +72,8 @@ impl Benchmark for Options {
             .await?;
         cluster.define(COUNTERS_PATH, "counter").await?;
         let region = cluster.regions.pop().context("the cluster has no regions")?;
-        let mut subject = Subject { region, trials: 0 };
-        let mut found = Findings::default();
+        let mut subject = KeyedRegion { region, trials: 0 };
+        let mut found = KeyFigures::default();
         let report = &mut run.report;
         let measured = self.examine(&mut subject, &mut found, report).await;
         let writes = quotient(self.writes, 1);
@@ -90,12 +90,12 @@ impl Benchmark for Options {
 impl Options {
     async fn examine(
         &self,
-        subject: &mut Subject,
-        found: &mut Findings,
+        subject: &mut KeyedRegion,
+        found: &mut KeyFigures,
         report: &mut BenchReport,
     ) -> anyhow::Result<()> {
         let first = subject.increment().await?;
-        Load::fill(subject.region.api, ITEMS).run().await?;
+        BenchLoad::fill(subject.region.api, ITEMS).run().await?;
         subject.region.wait_at_rest().await?;
 
         let columns = ["PUT/s", "peak MiB", "journal MiB", "state MiB", "state bytes a key"]
@@ -149,7 +149,7 @@ impl Options {
     }
 
     /// Makes the keyed writes, and adds a row for each part.
-    async fn fill(&self, subject: &mut Subject, table: &mut ReportTable) -> anyhow::Result<()> {
+    async fn fill(&self, subject: &mut KeyedRegion, table: &mut ReportTable) -> anyhow::Result<()> {
         let (_, empty_bytes) = subject.journal_and_state_bytes().await?;
         let mut written = 0;
         for part in 1..=PARTS {
@@ -173,14 +173,20 @@ impl Options {
     }
 }
 
-impl Subject {
+impl KeyedRegion {
     /// Runs a load and reads back its last writes. Returns its rate, up to the flush of its sealed layers.
     async fn write(&mut self, protocol: &StoreProtocol, length: LoadLength) -> anyhow::Result<f64> {
         self.trials += 1;
         let server = self.region.api;
         let trial = self.trials;
-        let load =
-            Load { server, connections: CONNECTIONS, keys: ITEMS, trial, work: Work::Put, length };
+        let load = BenchLoad {
+            server,
+            connections: CONNECTIONS,
+            keys: ITEMS,
+            trial,
+            work: RequestKind::Put,
+            length,
+        };
         let began = Instant::now();
         let outcome = load.run_in(protocol).await?;
         self.region.wait_flushed().await?;
@@ -202,7 +208,7 @@ impl Subject {
     }
 
     /// Repeats the first write. Fails unless it gets the `first` answer, and leaves the counter at 1.
-    async fn repeat(&self, first: &Value, found: &mut Findings) -> anyhow::Result<()> {
+    async fn repeat(&self, first: &Value, found: &mut KeyFigures) -> anyhow::Result<()> {
         let again = self.increment().await?;
         let path = format!("{COUNTERS_PATH}/items/first");
         let item = http::call(self.region.api, "GET", &path, None).await?;

@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 
 use crate::cluster::{BenchCluster, NetworkOptions, PLACES};
 use crate::http::ConnectionPool;
-use crate::noise::Ticks;
+use crate::noise::MachineTicks;
 use crate::report;
 use crate::run::{BenchRun, Benchmark};
 use findings::LatencyResults;
@@ -70,7 +70,7 @@ impl Benchmark for Options {
             defined?.success().with_context(|| subject.name())?;
         }
         let mut findings = LatencyResults::new(places.len())?;
-        let ticks = Ticks::now()?;
+        let ticks = MachineTicks::now()?;
         let mut writers = PacedWriters {
             pools,
             per_second: self.rate,
@@ -91,7 +91,7 @@ impl Benchmark for Options {
             });
             findings = taken.await?.remove(0);
         }
-        let percent = 100.0 * Ticks::now()?.busy_share_since(ticks);
+        let percent = 100.0 * MachineTicks::now()?.busy_share_since(ticks);
         let text = format!("The machine was {percent:.0} % busy. Above 80 %, take a lower --rate.");
         run.report.push("Load", &text, None);
         findings.add_to_report(&mut run.report);

@@ -24,7 +24,7 @@ pub(crate) use request::{
     ITEMS_PATH, KEY_BYTES, KEYS_MAX, KeyNumber, TABLE_PATH, VALUE_BYTES, WriteNumber, parsed_value,
     value,
 };
-use worker::{MeasuredWindow, Worker};
+use worker::{LoadWorker, MeasuredWindow};
 
 /// The default item count.
 pub(crate) const KEYS: u32 = 100_000;
@@ -35,7 +35,7 @@ const PER_SECOND_MIN: u64 = 500;
 
 /// A load on one server.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Load {
+pub(crate) struct BenchLoad {
     /// Its API.
     pub(crate) server: SocketAddr,
     pub(crate) connections: u32,
@@ -43,13 +43,13 @@ pub(crate) struct Load {
     pub(crate) keys: u32,
     /// The number of this load in the run, so that no two write the same values.
     pub(crate) trial: u32,
-    pub(crate) work: Work,
+    pub(crate) work: RequestKind,
     pub(crate) length: LoadLength,
 }
 
 /// The kind of requests that a load sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Work {
+pub(crate) enum RequestKind {
     /// Write the items in order, one per request.
     Fill,
     /// Write random items. Each connection has its own share.
@@ -93,11 +93,11 @@ impl LoadResults {
     }
 }
 
-impl Load {
+impl BenchLoad {
     /// Returns the load that writes each of `keys` items once.
     pub(crate) fn fill(server: SocketAddr, keys: u32) -> Self {
         let length = LoadLength::Requests(keys.into());
-        Self { server, connections: 64, keys, trial: 0, work: Work::Fill, length }
+        Self { server, connections: 64, keys, trial: 0, work: RequestKind::Fill, length }
     }
 
     /// Connects, runs to the end and returns once every request is answered.
@@ -123,7 +123,7 @@ impl Load {
         let window = MeasuredWindow::starting(Instant::now(), self.length);
         let mut workers = JoinSet::new();
         for (index, client) in (0..).zip(clients) {
-            workers.spawn_local(Worker::new(self, index, client, window, &latency_ns).run());
+            workers.spawn_local(LoadWorker::new(self, index, client, window, &latency_ns).run());
         }
         let mut answered = 0;
         let mut written = Vec::new();
@@ -154,8 +154,8 @@ impl LoadLength {
     }
 
     /// Returns the planned duration, or its upper bound.
-    fn duration(self, work: Work) -> Duration {
-        let items = if let Work::Batch(items) = work { u64::from(items) } else { 1 };
+    fn duration(self, work: RequestKind) -> Duration {
+        let items = if let RequestKind::Batch(items) = work { u64::from(items) } else { 1 };
         match self {
             Self::Time { warm_up, measured } => warm_up + measured,
             Self::Requests(requests) => Duration::from_secs(requests * items / PER_SECOND_MIN),
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_counted_load_gets_time_for_each_item_of_its_batches() {
-        let batched = LoadLength::Requests(1_000).duration(Work::Batch(100));
-        assert_eq!(batched, LoadLength::Requests(100_000).duration(Work::Put));
+        let batched = LoadLength::Requests(1_000).duration(RequestKind::Batch(100));
+        assert_eq!(batched, LoadLength::Requests(100_000).duration(RequestKind::Put));
     }
 }

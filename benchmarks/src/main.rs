@@ -50,13 +50,13 @@ use run::{BenchCommand, FinishedRun};
 /// Measures the speed and memory use of Tombolo against baselines.
 #[derive(Debug, Parser)]
 #[command(version)]
-struct Cli {
+struct BenchCli {
     #[command(subcommand)]
-    action: Action,
+    action: BenchAction,
 }
 
 #[derive(Debug, Subcommand)]
-enum Action {
+enum BenchAction {
     #[command(flatten)]
     Measure(Measure),
     /// Compares two runs of one benchmark.
@@ -122,10 +122,10 @@ enum Measure {
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let done = match Cli::parse().action {
-        Action::Measure(benchmark) => measure(&benchmark),
-        Action::Compare(options) => report::compare(&options),
-        Action::Floor(options) => floor::run(&options),
+    let done = match BenchCli::parse().action {
+        BenchAction::Measure(benchmark) => measure(&benchmark),
+        BenchAction::Compare(options) => report::compare(&options),
+        BenchAction::Floor(options) => floor::run(&options),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -37,7 +37,7 @@ pub(crate) struct MachineNoise {
 
 /// Processor time of the machine since its start, in clock ticks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Ticks {
+pub(crate) struct MachineTicks {
     busy: u64,
     /// The busy ticks that the hypervisor gave to other guests.
     stolen: u64,
@@ -47,9 +47,9 @@ pub(crate) struct Ticks {
 impl MachineNoise {
     /// Samples the background load. The servers under test must be idle.
     pub(crate) async fn sample(&mut self) -> anyhow::Result<()> {
-        let before = Ticks::now()?;
+        let before = MachineTicks::now()?;
         sleep(WINDOW).await;
-        let after = Ticks::now()?;
+        let after = MachineTicks::now()?;
         self.busy_shares.push(after.busy_share_since(before));
         Ok(())
     }
@@ -65,12 +65,12 @@ impl MachineNoise {
         mut take: impl AsyncFnMut(usize) -> anyhow::Result<T>,
     ) -> anyhow::Result<Vec<T>> {
         loop {
-            let before = Ticks::now()?;
+            let before = MachineTicks::now()?;
             let mut trials = Vec::new();
             for side in order(nth, sides) {
                 trials.push((side, take(side).await?));
             }
-            let stolen_share = Ticks::now()?.stolen_share_since(before);
+            let stolen_share = MachineTicks::now()?.stolen_share_since(before);
             if self.accepts(stolen_share) {
                 trials.sort_by_key(|(side, _)| *side);
                 return Ok(trials.into_iter().map(|(_, trial)| trial).collect());
@@ -136,7 +136,7 @@ fn order(nth: u32, sides: usize) -> Vec<usize> {
     if nth.is_multiple_of(2) { from_first.rev().collect() } else { from_first.collect() }
 }
 
-impl Ticks {
+impl MachineTicks {
     pub(crate) fn now() -> anyhow::Result<Self> {
         let cpu = KernelStats::current().context("cannot read the CPU statistics")?.total;
         let [iowait, irq, softirq, stolen] =

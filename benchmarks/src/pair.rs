@@ -7,7 +7,7 @@ use hdrhistogram::Histogram;
 use tokio::time::Instant;
 
 use crate::cluster::BenchCluster;
-use crate::load::{self, Load, LoadLength, StoreClient, StoreProtocol, Work};
+use crate::load::{self, BenchLoad, LoadLength, RequestKind, StoreClient, StoreProtocol};
 use crate::report::{self, BenchReport, Percentiles, ReportTable, median, per_second};
 
 /// All regions; the first is written to.
@@ -20,13 +20,13 @@ pub(crate) struct ClusterPair {
     /// The title in the report.
     pub(crate) title: &'static str,
     /// The baseline, and then the cluster that is compared with it.
-    pub(crate) sides: [Side; 2],
+    pub(crate) sides: [ComparedCluster; 2],
     pub(crate) keys: u32,
     pub(crate) rounds: u32,
     pub(crate) measured: Duration,
 }
 
-pub(crate) struct Side {
+pub(crate) struct ComparedCluster {
     pub(crate) name: &'static str,
     pub(crate) cluster: BenchCluster,
     pub(crate) protocol: StoreProtocol,
@@ -43,7 +43,7 @@ impl ClusterPair {
     pub(crate) async fn measure(self, report: &mut BenchReport) -> anyhow::Result<Vec<f64>> {
         let Self { keys, measured, .. } = self;
         for side in &self.sides {
-            side.load(0, keys, Work::Fill, LoadLength::Requests(keys.into())).await?;
+            side.load(0, keys, RequestKind::Fill, LoadLength::Requests(keys.into())).await?;
         }
         let mut trial = 0;
         let mut rounds = Vec::new();
@@ -53,7 +53,7 @@ impl ClusterPair {
                 report::progress(&format!("round {round} of {}, {}", self.rounds, side.name));
                 trial += 1;
                 let length = LoadLength::Time { warm_up: WARM_UP, measured };
-                side.load(trial, keys, Work::Put, length).await
+                side.load(trial, keys, RequestKind::Put, length).await
             });
             rounds.push(taken.await?);
         }
@@ -92,17 +92,17 @@ impl ClusterPair {
     }
 }
 
-impl Side {
+impl ComparedCluster {
     /// Runs a trial, reads it back, and waits until the cluster is idle, so that neither side pays for the other.
     async fn load(
         &self,
         trial: u32,
         keys: u32,
-        work: Work,
+        work: RequestKind,
         length: LoadLength,
     ) -> anyhow::Result<ClusterTrial> {
         let server = self.cluster.regions.first().context("the cluster has no regions")?.api;
-        let load = Load { server, connections: CONNECTIONS, keys, trial, work, length };
+        let load = BenchLoad { server, connections: CONNECTIONS, keys, trial, work, length };
         let outcome = load.run_in(&self.protocol).await.context(self.name)?;
         let answered = Instant::now();
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;

@@ -26,7 +26,7 @@ use clap::Args;
 use serde::Serialize;
 
 pub(crate) use self::postgres::POSTGRES_TABLE;
-use crate::load::{self, KEYS, Load, LoadLength, StoreClient, Work};
+use crate::load::{self, BenchLoad, KEYS, LoadLength, RequestKind, StoreClient};
 use crate::report;
 use crate::run::{BenchRun, Benchmark};
 use crate::trial::LoadTrial;
@@ -125,7 +125,7 @@ impl Bench<'_> {
         }
         for round in 1..=self.options.rounds {
             for (index, kind) in KINDS.into_iter().enumerate() {
-                if self.options.only_goals && kind.work == Work::Get {
+                if self.options.only_goals && kind.work == RequestKind::Get {
                     continue;
                 }
                 let Self { options, run, trial: last_trial, .. } = self;
@@ -137,7 +137,7 @@ impl Bench<'_> {
                     let title = format!("{}, {}", store.title(), kind.title());
                     report::progress(&format!("round {round}: {title}"));
                     *last_trial += 1;
-                    let load = Load {
+                    let load = BenchLoad {
                         server: running.server,
                         connections: kind.connections,
                         keys: store.keys(),
@@ -176,7 +176,7 @@ impl Bench<'_> {
         let running = running.with_context(|| format!("cannot start {}", store.title()))?;
         if store != ComparedStore::Pouchdb {
             let keys = if copies == Copies::None { store.keys() } else { store.keys() / 10 };
-            let load = Load::fill(running.server, keys);
+            let load = BenchLoad::fill(running.server, keys);
             load.run_in(&running.protocol).await.context("the first writes")?;
         }
         Ok(running)

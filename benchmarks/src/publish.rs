@@ -115,13 +115,14 @@ mod tests {
     use super::*;
     use crate::binary::{self, Binary};
     use crate::machine::RunMetadata;
-    use crate::{Action, Cli};
+    use crate::{BenchAction, BenchCli};
 
     #[test]
     fn every_run_is_a_valid_command_line() {
         for line in RUNS {
-            let parsed = Cli::try_parse_from(["benchmarks"].into_iter().chain(line.split(' ')));
-            assert!(matches!(parsed.map(|cli| cli.action), Ok(Action::Measure(_))), "{line}");
+            let parsed =
+                BenchCli::try_parse_from(["benchmarks"].into_iter().chain(line.split(' ')));
+            assert!(matches!(parsed.map(|cli| cli.action), Ok(BenchAction::Measure(_))), "{line}");
         }
     }
 

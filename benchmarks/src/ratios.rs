@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::report::{self, PerformanceGoal};
 use crate::run::{BenchRun, Benchmark, FinishedRun};
-use crate::{Action, Cli};
+use crate::{BenchAction, BenchCli};
 
 /// These runs depend most on the machine's speed, which varies within minutes.
 const WRITE: &str = "write --connections 1,64 --seconds 3 --rounds 2";
@@ -118,7 +118,7 @@ pub(crate) fn gather(goals: &mut Vec<PerformanceGoal>, found: Vec<PerformanceGoa
 pub(crate) async fn measure(line: &str, run: &BenchRun) -> anyhow::Result<FinishedRun> {
     let binary = run.binary.path.to_str().context("the binary's path is not valid UTF-8")?;
     let words = ["ratios"].into_iter().chain(line.split(' ')).chain(["--binary", binary]);
-    let Action::Measure(benchmark) = Cli::try_parse_from(words)?.action else {
+    let BenchAction::Measure(benchmark) = BenchCli::try_parse_from(words)?.action else {
         bail!("`{line}` is not a benchmark")
     };
     // A recursive future must be boxed.
@@ -145,8 +145,8 @@ mod tests {
     fn all_that_is_run_can_be_run_by_hand() {
         for line in RUNS.into_iter().chain(SCALE) {
             let words = ["ratios"].into_iter().chain(line.split(' '));
-            let parsed = Cli::try_parse_from(words).map(|cli| cli.action);
-            assert!(matches!(parsed, Ok(Action::Measure(_))), "{line}: {parsed:?}");
+            let parsed = BenchCli::try_parse_from(words).map(|cli| cli.action);
+            assert!(matches!(parsed, Ok(BenchAction::Measure(_))), "{line}: {parsed:?}");
         }
     }
 

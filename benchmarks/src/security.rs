@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::cluster::BenchCluster;
 use crate::load::{self, StoreProtocol};
-use crate::pair::{ClusterPair, REGIONS, Side};
+use crate::pair::{ClusterPair, ComparedCluster, REGIONS};
 use crate::report::GoalThreshold;
 use crate::run::{BenchRun, Benchmark};
 
@@ -44,8 +44,12 @@ impl Benchmark for Options {
         let pair = ClusterPair {
             title: "Writes with TLS and tokens",
             sides: [
-                Side { name: "without", cluster: plain, protocol: StoreProtocol::Tombolo },
-                Side { name: "TLS and tokens", cluster: secure, protocol },
+                ComparedCluster {
+                    name: "without",
+                    cluster: plain,
+                    protocol: StoreProtocol::Tombolo,
+                },
+                ComparedCluster { name: "TLS and tokens", cluster: secure, protocol },
             ],
             keys: self.items,
             rounds: self.rounds,

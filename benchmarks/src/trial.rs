@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::cluster::{ServerProcess, own_cpu};
-use crate::load::{KeyNumber, Load, LoadResults, StoreProtocol, WriteNumber};
+use crate::load::{BenchLoad, KeyNumber, LoadResults, StoreProtocol, WriteNumber};
 use crate::report::{Percentiles, quotient};
 
 #[derive(Debug, Clone, Default)]
@@ -40,7 +40,7 @@ impl LoadTrial {
     pub(crate) async fn run(
         processes: &[ServerProcess],
         protocol: &StoreProtocol,
-        load: &Load,
+        load: &BenchLoad,
     ) -> anyhow::Result<Self> {
         let cpu_at_rest = async || -> anyhow::Result<Duration> {
             for process in processes {

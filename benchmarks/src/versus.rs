@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::binary::Binary;
 use crate::cluster::BenchCluster;
 use crate::load::{self, StoreProtocol};
-use crate::pair::{ClusterPair, REGIONS, Side};
+use crate::pair::{ClusterPair, ComparedCluster, REGIONS};
 use crate::report::GoalThreshold;
 use crate::run::{BenchRun, Benchmark};
 
@@ -33,7 +33,7 @@ impl Benchmark for Options {
         let side = async |name, binary: &Binary, nth: usize| {
             let cluster =
                 BenchCluster::start(binary, folders[nth].path(), &REGIONS, |_| {}).await?;
-            anyhow::Ok(Side { name, cluster, protocol: StoreProtocol::Tombolo })
+            anyhow::Ok(ComparedCluster { name, cluster, protocol: StoreProtocol::Tombolo })
         };
         let earlier = Binary::find(Some(&self.earlier))?;
         let pair = ClusterPair {

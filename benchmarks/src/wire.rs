@@ -69,7 +69,7 @@ impl Options {
             cluster.define(workload.table(), workload.data_type()).await?;
         }
         let time = Duration::from_secs(self.seconds);
-        let wire = Wire::calibrate(&cluster, &wan, time).await?;
+        let wire = MeasuredLink::calibrate(&cluster, &wan, time).await?;
         let columns = ["one by one: payload", "bytes", "÷ payload", "at once: payload", "bytes"];
         let columns = columns.into_iter().chain(["÷ payload"]).zip([0, 0, 2, 0, 0, 2]);
         let mut table = ReportTable::new("a change", columns);
@@ -100,7 +100,7 @@ impl Options {
 }
 
 /// The measured link and its writers.
-struct Wire<'a> {
+struct MeasuredLink<'a> {
     cluster: &'a BenchCluster,
     wan: &'a EmulatedWan,
     /// The number of writes so far, which keeps them distinct.
@@ -109,7 +109,7 @@ struct Wire<'a> {
     idle_bytes_per_s: f64,
 }
 
-impl<'a> Wire<'a> {
+impl<'a> MeasuredLink<'a> {
     /// Measures the idle traffic for `time`.
     async fn calibrate(
         cluster: &'a BenchCluster,

@@ -18,7 +18,9 @@ use crate::cluster::BenchCluster;
 use crate::disk::SyncProbe;
 use crate::floor::{Floor, ResponseSizes};
 use crate::http::{self, KeepAliveConnection};
-use crate::load::{self, KeyNumber, Load, LoadLength, StoreClient, StoreProtocol, Work};
+use crate::load::{
+    self, BenchLoad, KeyNumber, LoadLength, RequestKind, StoreClient, StoreProtocol,
+};
 use crate::loopback::EchoProbe;
 use crate::report::{self, Percentiles};
 use crate::run::{BenchRun, Benchmark};
@@ -54,8 +56,8 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, durable writes and reads of one region";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let puts = self.connections.iter().map(|connections| (Work::Put, *connections));
-        let works = puts.chain([(Work::Get, GET_CONNECTIONS)]);
+        let puts = self.connections.iter().map(|connections| (RequestKind::Put, *connections));
+        let works = puts.chain([(RequestKind::Get, GET_CONNECTIONS)]);
         let mut all: Vec<_> =
             works.map(|(work, count)| FloorComparison::new(work, count)).collect();
         let measured = self.compare(run, &mut all).await;
@@ -81,7 +83,7 @@ impl Options {
         let region = &mut cluster.regions[0];
         let protocol = StoreProtocol::Tombolo;
         report::progress("filling the table");
-        let mut load = Load::fill(region.api, load::KEYS);
+        let mut load = BenchLoad::fill(region.api, load::KEYS);
         load.run().await?;
         let floor = Floor::start(run.folder(), response_sizes(region.api).await?).await?;
         let mut disk = SyncProbe::create(&run.folder().join("sync.probe"))?;
@@ -99,7 +101,7 @@ impl Options {
                 let taken = run.report.surroundings.round(round, 2, async |side| {
                     load.trial += 1;
                     if side == 1 {
-                        let load = Load { server: floor.address, ..load };
+                        let load = BenchLoad { server: floor.address, ..load };
                         return LoadTrial::run(slice::from_ref(&floor.process), &protocol, &load)
                             .await;
                     }
@@ -110,7 +112,7 @@ impl Options {
                     let trial =
                         LoadTrial::run(slice::from_ref(&region.process), &protocol, &load).await?;
                     probe()?;
-                    if load.work == Work::Put {
+                    if load.work == RequestKind::Put {
                         written.clone_from(&trial.written);
                         StoreClient::open(region.api, &protocol).await?.read_back(&written).await?;
                     }

@@ -52,7 +52,7 @@ pub(crate) struct ReportedLink {
 }
 
 #[derive(Deserialize)]
-struct Links {
+struct ReportedLinks {
     links: Vec<ReportedLink>,
 }
 
@@ -185,7 +185,8 @@ impl BenchRegion {
 
     pub(crate) async fn links(&self) -> anyhow::Result<Vec<ReportedLink>> {
         let body = http::call_as(&self.credentials, self.admin, "GET", "/v1/links", None).await?;
-        let body: Links = serde_json::from_value(body).context("the response lists no links")?;
+        let body: ReportedLinks =
+            serde_json::from_value(body).context("the response lists no links")?;
         Ok(body.links)
     }
 

@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 
 use super::User;
-use super::plan::{FIRST_SPAN, LAST_SPAN, Plan};
-use super::sample::{Figures, RegionUse, Sample, microseconds_each};
-use super::users::Counts;
+use super::plan::{EndurancePlan, FIRST_SPAN, LAST_SPAN};
+use super::sample::{EnduranceSample, RegionMedians, RegionUse, microseconds_each};
+use super::users::UserCounts;
 use crate::pair::REGIONS;
 use crate::report::{
     self, BenchReport, GoalThreshold, ReportTable, mib, per_second, quotient, whole,
@@ -16,10 +16,10 @@ const GROWTH_MAX: f64 = 1.25;
 const ACKNOWLEDGED_SHARE_MIN: f64 = 0.9;
 
 /// A figure's name, and how to read it.
-type Column = (&'static str, fn(&Figures) -> f64);
+type FigureColumn = (&'static str, fn(&RegionMedians) -> f64);
 
 /// The figures that must stay level.
-const LEVEL: [Column; 5] = [
+const LEVEL: [FigureColumn; 5] = [
     ("memory MiB", |figures| figures.memory_mib),
     ("disk MiB", |figures| figures.disk_mib),
     ("journal bytes a write", |figures| figures.bytes_per_write),
@@ -28,14 +28,14 @@ const LEVEL: [Column; 5] = [
 ];
 
 #[derive(Debug)]
-pub(super) struct History {
-    plan: Plan,
+pub(super) struct SampleHistory {
+    plan: EndurancePlan,
     /// Two samples from before the users began.
-    empty: [Sample; 2],
+    empty: [EnduranceSample; 2],
     /// One sample for each step so far.
-    samples: Vec<Sample>,
+    samples: Vec<EnduranceSample>,
     /// The latest counts. After the load they include the writes that were under way.
-    counts: Counts,
+    counts: UserCounts,
     /// The step and the minute of the latest line of progress.
     shown_step: u32,
     shown_minute: u64,
@@ -43,19 +43,19 @@ pub(super) struct History {
 
 /// A region's refusals for lack of room.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Refusals {
+struct RoomRefusals {
     while_healthy: u64,
     otherwise: u64,
 }
 
-impl History {
-    pub(super) fn new(plan: Plan, empty: [Sample; 2]) -> Self {
-        let counts = Counts::default();
+impl SampleHistory {
+    pub(super) fn new(plan: EndurancePlan, empty: [EnduranceSample; 2]) -> Self {
+        let counts = UserCounts::default();
         Self { plan, empty, samples: Vec::new(), counts, shown_step: 0, shown_minute: 0 }
     }
 
     /// Adds the sample of a step, and shows the figures of each minute as it ends.
-    pub(super) fn push(&mut self, step: u32, sample: Sample) {
+    pub(super) fn push(&mut self, step: u32, sample: EnduranceSample) {
         self.counts = sample.counts.clone();
         self.samples.push(sample);
         let minute = self.plan.time_of(step).as_secs() / 60;
@@ -72,7 +72,7 @@ impl History {
         }
     }
 
-    pub(super) fn finish(&mut self, counts: Counts) {
+    pub(super) fn finish(&mut self, counts: UserCounts) {
         self.counts = counts;
     }
 
@@ -108,17 +108,17 @@ impl History {
     }
 
     /// Returns the samples of a span, if the run has got to its end.
-    fn span(&self, percents: &RangeInclusive<u32>) -> Option<&[Sample]> {
+    fn span(&self, percents: &RangeInclusive<u32>) -> Option<&[EnduranceSample]> {
         let step = |percent: u32| (percent * self.plan.steps_per_percent()) as usize;
         self.samples.get(step(*percents.start())..=step(*percents.end()))
     }
 
-    fn figures(&self, percents: &RangeInclusive<u32>, region: usize) -> Option<Figures> {
-        Figures::of(self.span(percents)?, region, self.plan.steps_per_percent() as usize)
+    fn figures(&self, percents: &RangeInclusive<u32>, region: usize) -> Option<RegionMedians> {
+        RegionMedians::of(self.span(percents)?, region, self.plan.steps_per_percent() as usize)
     }
 
-    fn refusals(&self, region: usize) -> Refusals {
-        let mut refusals = Refusals::default();
+    fn refusals(&self, region: usize) -> RoomRefusals {
+        let mut refusals = RoomRefusals::default();
         let mut before = 0;
         for sample in &self.samples {
             let total = sample.counts.refusals[region];
@@ -200,7 +200,7 @@ impl History {
         for (region, name) in REGIONS.iter().enumerate() {
             let healthy = self.samples.iter().filter_map(|sample| sample.regions[region]).count();
             let percent = 100.0 * quotient(healthy as u64, self.samples.len() as u64);
-            let Refusals { while_healthy, otherwise } = self.refusals(region);
+            let RoomRefusals { while_healthy, otherwise } = self.refusals(region);
             table.push(*name, [percent, quotient(while_healthy, 1), quotient(otherwise, 1)]);
         }
         report.push(
@@ -217,11 +217,11 @@ impl History {
     }
 }
 
-fn table_of(span: &[Sample], steps: usize) -> ReportTable {
+fn table_of(span: &[EnduranceSample], steps: usize) -> ReportTable {
     let columns = LEVEL.map(|(name, _)| name).into_iter().chain(["journal MiB"]);
     let mut table = ReportTable::new("", columns.map(|name| (name, 1)));
     for (region, name) in REGIONS.iter().enumerate() {
-        let figures = Figures::of(span, region, steps);
+        let figures = RegionMedians::of(span, region, steps);
         let mut row = LEVEL.map(|(_, read)| figures.as_ref().map(read)).to_vec();
         row.push(figures.map(|figures| figures.journal_mib));
         table.push(*name, row);
@@ -230,7 +230,7 @@ fn table_of(span: &[Sample], steps: usize) -> ReportTable {
 }
 
 /// Describes the users' load. Their own CPU time shows whether the machine's speed has changed.
-fn load_in(span: &[Sample]) -> String {
+fn load_in(span: &[EnduranceSample]) -> String {
     let [first, .., last] = span else { return String::new() };
     let writes = last.writes_since(first);
     let rate = whole(per_second(writes, last.at - first.at));
@@ -245,11 +245,11 @@ mod tests {
     use tokio::time::Instant;
 
     use super::super::plan;
-    use super::super::users::Writes;
+    use super::super::users::WriteCounts;
     use super::*;
 
     /// Returns the sample of a steady run with 1,000 writes a step.
-    fn steady(began: Instant, step: u32) -> Sample {
+    fn steady(began: Instant, step: u32) -> EnduranceSample {
         let writes = 1_000 * u64::from(step);
         let used = RegionUse {
             memory_bytes: 80 << 20,
@@ -258,21 +258,21 @@ mod tests {
             written_bytes: 300 * writes,
             ..RegionUse::default()
         };
-        let counts = Counts {
-            writes: [("shop".to_owned(), Writes { due: writes, acknowledged: writes })].into(),
+        let counts = UserCounts {
+            writes: [("shop".to_owned(), WriteCounts { due: writes, acknowledged: writes })].into(),
             refusals: vec![0; 3],
-            ..Counts::default()
+            ..UserCounts::default()
         };
         let at = began + Duration::from_secs(step.into());
         let users_cpu = Duration::from_micros(100 * writes);
-        Sample { at, counts, users_cpu, regions: vec![Some(used); 3] }
+        EnduranceSample { at, counts, users_cpu, regions: vec![Some(used); 3] }
     }
 
     /// Returns the history of a run that gets to `last_step` of 100.
-    fn history(last_step: u32, change: impl Fn(u32, &mut Sample)) -> History {
+    fn history(last_step: u32, change: impl Fn(u32, &mut EnduranceSample)) -> SampleHistory {
         let began = Instant::now();
         let mut history =
-            History::new(plan::for_tests(1, None), [steady(began, 0), steady(began, 0)]);
+            SampleHistory::new(plan::for_tests(1, None), [steady(began, 0), steady(began, 0)]);
         for step in 0..=last_step {
             let mut sample = steady(began, step);
             change(step, &mut sample);
@@ -281,7 +281,7 @@ mod tests {
         history
     }
 
-    fn unmet_goals(history: &History) -> Vec<(String, Option<f64>)> {
+    fn unmet_goals(history: &SampleHistory) -> Vec<(String, Option<f64>)> {
         let mut report = BenchReport::for_tests("endurance");
         history.add_to_report(&mut report);
         let unmet = report.goals.into_iter().filter(|goal| !goal.is_satisfied());
@@ -334,7 +334,7 @@ mod tests {
                 sample.regions[1] = None;
             }
         });
-        assert_eq!(history.refusals(1), Refusals { while_healthy: 2, otherwise: 7 });
+        assert_eq!(history.refusals(1), RoomRefusals { while_healthy: 2, otherwise: 7 });
         let goal = "refusals for lack of room by healthy regions".to_owned();
         assert_eq!(unmet_goals(&history), [(goal, Some(2.0))]);
     }
@@ -346,8 +346,11 @@ mod tests {
                 sample.regions[1] = None;
             }
         });
-        assert_eq!(Figures::of(&history.samples, 1, 4), None);
-        assert_eq!(Figures::of(&history.samples, 1, 1), Figures::of(&history.samples, 0, 1));
+        assert_eq!(RegionMedians::of(&history.samples, 1, 4), None);
+        assert_eq!(
+            RegionMedians::of(&history.samples, 1, 1),
+            RegionMedians::of(&history.samples, 0, 1)
+        );
     }
 
     #[test]

@@ -26,7 +26,7 @@ const JOURNAL_BYTES_PER_WRITE: u64 = 512;
 const REDIS_PORT_OFFSET: u16 = 10;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Plan {
+pub(super) struct EndurancePlan {
     /// The user that runs alone, if any.
     pub(super) alone: Option<User>,
     /// The life of idempotency keys, short-lived items, conflicts and the feed.
@@ -40,13 +40,13 @@ pub(super) struct Plan {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fault {
+pub(super) enum PlannedFault {
     Leave,
     Return,
     Restart,
 }
 
-impl Plan {
+impl EndurancePlan {
     pub(super) fn new(options: &Options) -> Self {
         let size = |user, size| if options.user.is_none_or(|only| only == user) { size } else { 0 };
         // A user alone keeps more keys, so that their cost shows beside the fixed ones.
@@ -76,11 +76,12 @@ impl Plan {
     }
 
     /// Returns the faults that follow a step's sample, each with its region's index.
-    pub(super) fn faults_at(&self, step: u32) -> Vec<(usize, Fault)> {
-        let restarts = RESTART_PERCENTS.map(|percent| (percent, RESTARTING_REGION, Fault::Restart));
+    pub(super) fn faults_at(&self, step: u32) -> Vec<(usize, PlannedFault)> {
+        let restarts =
+            RESTART_PERCENTS.map(|percent| (percent, RESTARTING_REGION, PlannedFault::Restart));
         let absence = [
-            (LEAVE_PERCENT, ABSENT_REGION, Fault::Leave),
-            (RETURN_PERCENT, ABSENT_REGION, Fault::Return),
+            (LEAVE_PERCENT, ABSENT_REGION, PlannedFault::Leave),
+            (RETURN_PERCENT, ABSENT_REGION, PlannedFault::Return),
         ];
         let faults = restarts.into_iter().chain(absence);
         faults
@@ -134,7 +135,7 @@ pub(super) fn redis_address(api: SocketAddr) -> SocketAddr {
     SocketAddr::new(api.ip(), api.port() + REDIS_PORT_OFFSET)
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for PlannedFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Leave => "is killed, and stays away",
@@ -145,9 +146,9 @@ impl fmt::Display for Fault {
 }
 
 #[cfg(test)]
-pub(super) fn for_tests(minutes: u32, user: Option<User>) -> Plan {
+pub(super) fn for_tests(minutes: u32, user: Option<User>) -> EndurancePlan {
     let base_port = 17_500;
-    Plan::new(&Options {
+    EndurancePlan::new(&Options {
         minutes,
         user,
         shop_rate: 200,
@@ -161,7 +162,7 @@ pub(super) fn for_tests(minutes: u32, user: Option<User>) -> Plan {
 mod tests {
     use super::*;
 
-    fn times_of(plan: &Plan, fault: Fault) -> Vec<Duration> {
+    fn times_of(plan: &EndurancePlan, fault: PlannedFault) -> Vec<Duration> {
         let has_fault = |step: &u32| plan.faults_at(*step).iter().any(|(_, found)| *found == fault);
         (0..=plan.steps()).filter(has_fault).map(|step| plan.time_of(step)).collect()
     }
@@ -172,9 +173,9 @@ mod tests {
             let plan = for_tests(minutes, None);
             let length = Duration::from_mins(minutes.into());
             assert_eq!(plan.time_of(plan.steps()), length);
-            assert_eq!(times_of(&plan, Fault::Restart).len(), 10);
-            let left = times_of(&plan, Fault::Leave)[0];
-            assert_eq!(times_of(&plan, Fault::Return), [left + length / 10]);
+            assert_eq!(times_of(&plan, PlannedFault::Restart).len(), 10);
+            let left = times_of(&plan, PlannedFault::Leave)[0];
+            assert_eq!(times_of(&plan, PlannedFault::Return), [left + length / 10]);
 
             let mut settings = Settings::for_region("a".parse().unwrap(), "/a");
             plan.adjust(&mut settings);

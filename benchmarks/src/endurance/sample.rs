@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::time::{Instant, timeout};
 
-use super::users::{Counts, Users};
+use super::users::{UserCounts, Users};
 use crate::cluster::{BenchCluster, BenchRegion};
 use crate::disk;
 use crate::report::{median, mib, quotient};
@@ -21,9 +21,9 @@ pub(super) enum RegionState {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Sample {
+pub(super) struct EnduranceSample {
     pub(super) at: Instant,
-    pub(super) counts: Counts,
+    pub(super) counts: UserCounts,
     pub(super) users_cpu: Duration,
     /// The use of each region that has been healthy since the previous sample.
     pub(super) regions: Vec<Option<RegionUse>>,
@@ -45,7 +45,7 @@ pub(super) struct RegionUse {
 
 /// The medians of one region over a span.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) struct Figures {
+pub(super) struct RegionMedians {
     pub(super) memory_mib: f64,
     pub(super) disk_mib: f64,
     pub(super) journal_mib: f64,
@@ -55,13 +55,13 @@ pub(super) struct Figures {
     pub(super) cpu_to_users: f64,
 }
 
-impl Sample {
+impl EnduranceSample {
     pub(super) async fn take(
         cluster: &BenchCluster,
         states: &[RegionState],
         users: Option<&mut Users>,
     ) -> anyhow::Result<Self> {
-        let mut counts = Counts::default();
+        let mut counts = UserCounts::default();
         let mut users_cpu = Duration::ZERO;
         if let Some(users) = users {
             counts = users.counts().await?;
@@ -101,10 +101,10 @@ impl RegionUse {
     }
 }
 
-impl Figures {
+impl RegionMedians {
     /// Takes the costs of a write from windows of `steps` steps. Returns `None` unless the region was healthy, and
     /// the users wrote, in one of them.
-    pub(super) fn of(samples: &[Sample], region: usize, steps: usize) -> Option<Self> {
+    pub(super) fn of(samples: &[EnduranceSample], region: usize, steps: usize) -> Option<Self> {
         let mut bytes = Vec::new();
         let mut cpu_us = Vec::new();
         let mut cpu_to_users = Vec::new();

@@ -12,7 +12,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use tombolo_harness::{ProcessSession, Tether};
 
-use super::plan::{Plan, redis_address};
+use super::plan::{EndurancePlan, redis_address};
 use crate::cluster::{BenchCluster, ServerProcess};
 use crate::{binary, http, report};
 
@@ -28,11 +28,11 @@ pub(super) struct Users {
 
 /// The users' counts since their start.
 #[derive(Debug, Clone, Default, Deserialize)]
-pub(super) struct Counts {
+pub(super) struct UserCounts {
     /// `preparing`, `running` or `checked`.
     pub(super) phase: String,
     /// The writes of each user.
-    pub(super) writes: BTreeMap<String, Writes>,
+    pub(super) writes: BTreeMap<String, WriteCounts>,
     /// The refusals for lack of room by each region.
     pub(super) refusals: Vec<u64>,
     /// Refusals and failed calls, by user and cause.
@@ -40,12 +40,12 @@ pub(super) struct Counts {
 }
 
 #[derive(Debug, Clone, Copy, Deserialize)]
-pub(super) struct Writes {
+pub(super) struct WriteCounts {
     pub(super) due: u64,
     pub(super) acknowledged: u64,
 }
 
-impl Counts {
+impl UserCounts {
     pub(super) fn acknowledged(&self) -> u64 {
         self.writes.values().map(|writes| writes.acknowledged).sum()
     }
@@ -67,7 +67,7 @@ impl Users {
     pub(super) async fn start(
         program: &Path,
         folder: &Path,
-        plan: &Plan,
+        plan: &EndurancePlan,
         cluster: &BenchCluster,
         token: &str,
     ) -> anyhow::Result<Self> {
@@ -98,7 +98,7 @@ impl Users {
         Ok(users)
     }
 
-    pub(super) async fn counts(&mut self) -> anyhow::Result<Counts> {
+    pub(super) async fn counts(&mut self) -> anyhow::Result<UserCounts> {
         let answer = http::call(self.control, "GET", "/", None).await;
         if answer.is_err() {
             // A process closes its sockets before it ends, and its log says more than the broken connection.
@@ -109,12 +109,12 @@ impl Users {
     }
 
     /// Ends the load. Fails unless every region comes to hold the acknowledged writes.
-    pub(super) async fn finish(&mut self) -> anyhow::Result<Counts> {
+    pub(super) async fn finish(&mut self) -> anyhow::Result<UserCounts> {
         http::call(self.control, "POST", "/", None).await?;
         self.wait_phase("checked").await
     }
 
-    async fn wait_phase(&mut self, phase: &str) -> anyhow::Result<Counts> {
+    async fn wait_phase(&mut self, phase: &str) -> anyhow::Result<UserCounts> {
         let began = Instant::now();
         loop {
             let counts = self.counts().await?;

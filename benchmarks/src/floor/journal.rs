@@ -23,11 +23,11 @@ const FILE_BYTES: u64 = 64 << 20;
 /// A shared handle to the journal thread.
 #[derive(Debug, Clone)]
 pub(super) struct FloorJournal {
-    records: SyncSender<Record>,
+    records: SyncSender<PendingAppend>,
 }
 
 #[derive(Debug)]
-struct Record {
+struct PendingAppend {
     bytes: Bytes,
     durable: oneshot::Sender<()>,
 }
@@ -47,11 +47,11 @@ impl FloorJournal {
     /// Returns true once `bytes` are durable, or false if the queue is full or the disk has failed.
     pub(super) async fn append(&self, bytes: Bytes) -> bool {
         let (durable, is_durable) = oneshot::channel();
-        self.records.try_send(Record { bytes, durable }).is_ok() && is_durable.await.is_ok()
+        self.records.try_send(PendingAppend { bytes, durable }).is_ok() && is_durable.await.is_ok()
     }
 }
 
-fn write(file: &File, waiting: &Receiver<Record>) -> io::Result<()> {
+fn write(file: &File, waiting: &Receiver<PendingAppend>) -> io::Result<()> {
     let mut group = Vec::new();
     let mut clients = Vec::new();
     let mut at = 0;

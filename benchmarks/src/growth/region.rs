@@ -9,7 +9,9 @@ use tokio::time::{Instant, sleep};
 
 use super::{CONNECTIONS, SHORT_SECONDS};
 use crate::cluster::{BenchCluster, BenchRegion};
-use crate::load::{KeyNumber, Load, LoadLength, StoreClient, StoreProtocol, Work, WriteNumber};
+use crate::load::{
+    BenchLoad, KeyNumber, LoadLength, RequestKind, StoreClient, StoreProtocol, WriteNumber,
+};
 use crate::report::{self, per_second, whole};
 use crate::run::BenchRun;
 use crate::trial::LoadTrial;
@@ -68,7 +70,11 @@ impl GrowingRegion {
     }
 
     /// Runs a load and reads back its last writes.
-    pub(crate) async fn run(&self, work: Work, length: LoadLength) -> anyhow::Result<LoadTrial> {
+    pub(crate) async fn run(
+        &self,
+        work: RequestKind,
+        length: LoadLength,
+    ) -> anyhow::Result<LoadTrial> {
         let cpu_before = self.region.process.cpu()?;
         let outcome = self.load(work, length).run().await?;
         let cpu = self.region.process.cpu()?.saturating_sub(cpu_before);
@@ -78,7 +84,7 @@ impl GrowingRegion {
 
     /// Writes for `seconds`, and leaves the process stopped.
     pub(super) async fn turn(&self, seconds: u64) -> anyhow::Result<LoadTrial> {
-        let puts = self.run(Work::Put, LoadLength::seconds(0, seconds));
+        let puts = self.run(RequestKind::Put, LoadLength::seconds(0, seconds));
         let trial = self.region.process.turn(puts).await?;
         self.progress(&format!("{} PUT/s for {seconds} s", whole(trial.per_second)));
         Ok(trial)
@@ -88,7 +94,7 @@ impl GrowingRegion {
     pub(super) async fn crash(&mut self) -> anyhow::Result<f64> {
         let after = Duration::from_secs(SHORT_SECONDS);
         let started = Instant::now();
-        let load = self.load(Work::Put, LoadLength::UntilKilled { after });
+        let load = self.load(RequestKind::Put, LoadLength::UntilKilled { after });
         let writes = async {
             let outcome = load.run().await?;
             ensure!(started.elapsed() >= after, "the region ended before it was killed");
@@ -113,8 +119,8 @@ impl GrowingRegion {
         // The start has replayed a journal that was written without the bound.
         self.region.wait_at_rest().await?;
         self.region.process.reset_peak()?;
-        self.run(Work::Batch(16), LoadLength::seconds(0, seconds)).await?;
-        self.run(Work::Get, LoadLength::seconds(0, 1)).await?;
+        self.run(RequestKind::Batch(16), LoadLength::seconds(0, seconds)).await?;
+        self.run(RequestKind::Get, LoadLength::seconds(0, 1)).await?;
         self.region.wait_at_rest().await?;
         let peak = self.region.process.peak_bytes()?;
         self.restart_with_bound(0).await?;
@@ -134,10 +140,10 @@ impl GrowingRegion {
         StoreClient::open(self.region.api, &StoreProtocol::Tombolo).await
     }
 
-    fn load(&self, work: Work, length: LoadLength) -> Load {
+    fn load(&self, work: RequestKind, length: LoadLength) -> BenchLoad {
         self.trials.set(self.trials.get() + 1);
         let server = self.region.api;
         let trial = self.trials.get();
-        Load { server, connections: CONNECTIONS, keys: self.items, trial, work, length }
+        BenchLoad { server, connections: CONNECTIONS, keys: self.items, trial, work, length }
     }
 }

@@ -18,7 +18,7 @@ const START_DIVISOR: u64 = 100;
 
 /// A backlog that has begun to drain.
 #[derive(Debug)]
-pub(super) struct Backlog {
+pub(super) struct DrainingBacklog {
     /// The first region's vector when the links healed.
     target: ReportedVector,
     /// The number of changes missing then.
@@ -29,7 +29,7 @@ pub(super) struct Backlog {
     rest: u64,
 }
 
-impl Backlog {
+impl DrainingBacklog {
     /// Heals the links and waits until the drain begins. Fails if fewer than `changes_min` changes are
     /// missing, since the cut then did not hold.
     pub(super) async fn begin(

@@ -27,12 +27,12 @@ const FIRST_CLIENT: u32 = 5_000;
 const GROWTH_MAX: f64 = 2.0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum ForegroundRequest {
     Write,
     Read,
 }
 
-const KINDS: [Kind; 2] = [Kind::Write, Kind::Read];
+const KINDS: [ForegroundRequest; 2] = [ForegroundRequest::Write, ForegroundRequest::Read];
 
 #[derive(Debug)]
 pub(super) struct Foreground {
@@ -90,13 +90,13 @@ impl Foreground {
 /// The clients of one request kind, region and phase.
 #[derive(Debug, Clone, Copy)]
 struct ClientGroup {
-    kind: Kind,
+    kind: ForegroundRequest,
     region: u32,
     phase: u32,
 }
 
 /// The schedule and the latencies that a client group shares.
-type Shared = (Rc<Arrivals>, Rc<RefCell<Histogram<u64>>>);
+type ClientSchedule = (Rc<Arrivals>, Rc<RefCell<Histogram<u64>>>);
 
 impl ClientGroup {
     /// Connects to `server` and sends one request per `interval`, after `offset`.
@@ -105,7 +105,7 @@ impl ClientGroup {
         server: SocketAddr,
         (interval, offset): (Duration, Duration),
         clients: &mut JoinSet<anyhow::Result<()>>,
-    ) -> anyhow::Result<Shared> {
+    ) -> anyhow::Result<ClientSchedule> {
         let mut connections = Vec::new();
         for _ in 0..CLIENTS {
             connections.push(StoreClient::open(server, &StoreProtocol::Tombolo).await?);
@@ -121,12 +121,12 @@ impl ClientGroup {
     async fn run(
         self,
         mut client: StoreClient,
-        (arrivals, times_ns): Shared,
+        (arrivals, times_ns): ClientSchedule,
     ) -> anyhow::Result<()> {
         while let Some(arrival) = arrivals.next().await {
             match self.kind {
-                Kind::Read => client.get(read(arrival.nth)?).await?,
-                Kind::Write => {
+                ForegroundRequest::Read => client.get(read(arrival.nth)?).await?,
+                ForegroundRequest::Write => {
                     let (key, stamp) = self.written(arrival.nth)?;
                     client.put(key, stamp).await?;
                 }

@@ -20,11 +20,11 @@ pub(crate) struct ClientCredentials {
 }
 
 /// A connection with or without TLS.
-pub(crate) trait ClientStream: AsyncRead + AsyncWrite + Unpin + Send + fmt::Debug {}
+pub(crate) trait AsyncStream: AsyncRead + AsyncWrite + Unpin + Send + fmt::Debug {}
 
-impl<S: AsyncRead + AsyncWrite + Unpin + Send + fmt::Debug> ClientStream for S {}
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + fmt::Debug> AsyncStream for S {}
 
-impl dyn ClientStream {
+impl dyn AsyncStream {
     /// Writes `bytes`, and leaves none in the buffer of TLS.
     pub(crate) async fn send(&mut self, bytes: &[u8]) -> std::io::Result<()> {
         self.write_all(bytes).await?;
@@ -47,10 +47,7 @@ impl ClientCredentials {
     }
 
     /// Connects with `TCP_NODELAY`, and completes any TLS handshake.
-    pub(crate) async fn connect(
-        &self,
-        server: SocketAddr,
-    ) -> anyhow::Result<Box<dyn ClientStream>> {
+    pub(crate) async fn connect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn AsyncStream>> {
         let stream = TcpStream::connect(server).await;
         let stream = stream.with_context(|| format!("cannot connect to {server}"))?;
         stream.set_nodelay(true)?;

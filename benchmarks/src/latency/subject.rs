@@ -8,7 +8,7 @@ use crate::load::{self, WriteNumber};
 
 /// A data type under a resolver; each has a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Subject {
+pub(super) struct MeasuredType {
     data_type: DataType,
     resolver: &'static str,
 }
@@ -31,7 +31,7 @@ pub(super) struct SubjectWrite {
     pub(super) value: Value,
 }
 
-pub(super) const SUBJECTS: [Subject; 10] = [
+pub(super) const SUBJECTS: [MeasuredType; 10] = [
     subject(DataType::Register, "last_write_wins"),
     subject(DataType::Register, "first_write_wins"),
     subject(DataType::Register, "siblings"),
@@ -44,11 +44,11 @@ pub(super) const SUBJECTS: [Subject; 10] = [
     subject(DataType::Flag, "disable_wins"),
 ];
 
-const fn subject(data_type: DataType, resolver: &'static str) -> Subject {
-    Subject { data_type, resolver }
+const fn subject(data_type: DataType, resolver: &'static str) -> MeasuredType {
+    MeasuredType { data_type, resolver }
 }
 
-impl Subject {
+impl MeasuredType {
     /// Returns a label with the data type and resolver.
     pub(super) fn name(self) -> String {
         format!("{}, {}", self.type_name(), self.resolver)

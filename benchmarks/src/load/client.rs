@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use super::dialect::{Dialect, StoreReply};
 use super::{KeyNumber, StoreProtocol, WriteNumber, parsed_value};
-use crate::http::ClientStream;
+use crate::http::AsyncStream;
 
 /// The initial capacity of the receive buffer.
 const RECEIVE_BYTES: usize = 4 << 10;
@@ -21,7 +21,7 @@ const ATTEMPTS_MAX: u32 = 3_000;
 
 /// One connection to a store. It is unusable after an error or a cancellation.
 pub(crate) struct StoreClient {
-    stream: Box<dyn ClientStream>,
+    stream: Box<dyn AsyncStream>,
     dialect: Box<dyn Dialect>,
     received: Vec<u8>,
     /// The length of the last response in `received`.

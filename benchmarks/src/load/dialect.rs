@@ -80,17 +80,19 @@ pub(crate) enum StoreProtocol {
 impl StoreProtocol {
     pub(super) fn dialect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn Dialect>> {
         Ok(match self {
-            Self::Tombolo => Box::new(tombolo::Tombolo::new(server, ClientCredentials::default())),
-            Self::KeyedTombolo => {
-                Box::new(tombolo::Tombolo::new(server, ClientCredentials::default()).with_keys())
+            Self::Tombolo => {
+                Box::new(tombolo::TomboloDialect::new(server, ClientCredentials::default()))
             }
+            Self::KeyedTombolo => Box::new(
+                tombolo::TomboloDialect::new(server, ClientCredentials::default()).with_keys(),
+            ),
             Self::SecureTombolo(credentials) => {
-                Box::new(tombolo::Tombolo::new(server, credentials.clone()))
+                Box::new(tombolo::TomboloDialect::new(server, credentials.clone()))
             }
-            Self::Redis => Box::new(redis::Redis::new()),
-            Self::Postgres => Box::new(postgres::Postgres::new()?),
-            Self::Etcd => Box::new(etcd::Etcd::new(server)),
-            Self::Couch(revisions) => Box::new(couch::Couch::new(server, revisions.clone())),
+            Self::Redis => Box::new(redis::RedisDialect::new()),
+            Self::Postgres => Box::new(postgres::PostgresDialect::new()?),
+            Self::Etcd => Box::new(etcd::EtcdDialect::new(server)),
+            Self::Couch(revisions) => Box::new(couch::CouchDialect::new(server, revisions.clone())),
         })
     }
 }

@@ -10,7 +10,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::Instant;
 
 use super::client::StoreDisconnected;
-use super::{KeyNumber, Load, LoadLength, StoreClient, Work, WriteNumber};
+use super::{BenchLoad, KeyNumber, LoadLength, RequestKind, StoreClient, WriteNumber};
 
 /// The number of recent writes that a worker keeps for reading back.
 const REMEMBERED: usize = 8;
@@ -19,11 +19,11 @@ const REMEMBERED: usize = 8;
 pub(super) struct MeasuredWindow {
     /// Requests answered from here on are measured.
     pub(super) measured_from: Instant,
-    end: End,
+    end: LoadEnd,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum End {
+enum LoadEnd {
     At(Instant),
     AfterRequestsOfAll(u64),
     WithServer,
@@ -34,21 +34,21 @@ impl MeasuredWindow {
         match length {
             LoadLength::Time { warm_up, measured } => {
                 let measured_from = now + warm_up;
-                Self { measured_from, end: End::At(measured_from + measured) }
+                Self { measured_from, end: LoadEnd::At(measured_from + measured) }
             }
             LoadLength::Requests(requests) => {
-                Self { measured_from: now, end: End::AfterRequestsOfAll(requests) }
+                Self { measured_from: now, end: LoadEnd::AfterRequestsOfAll(requests) }
             }
-            LoadLength::UntilKilled { .. } => Self { measured_from: now, end: End::WithServer },
+            LoadLength::UntilKilled { .. } => Self { measured_from: now, end: LoadEnd::WithServer },
         }
     }
 }
 
 #[derive(Debug)]
-pub(super) struct Worker {
+pub(super) struct LoadWorker {
     client: StoreClient,
-    work: Work,
-    share: Share,
+    work: RequestKind,
+    share: KeyShare,
     random: SmallRng,
     stamp: WriteNumber,
     window: MeasuredWindow,
@@ -66,20 +66,21 @@ pub(super) struct WorkerResults {
     pub(super) written: Vec<(KeyNumber, WriteNumber)>,
 }
 
-impl Worker {
+impl LoadWorker {
     pub(super) fn new(
-        load: &Load,
+        load: &BenchLoad,
         index: u32,
         client: StoreClient,
         window: MeasuredWindow,
         latency_ns: &Rc<RefCell<Histogram<u64>>>,
     ) -> Self {
-        let own = Share { first: index, of: load.connections, keys: load.keys };
-        let share = if load.work == Work::Get { Share { first: 0, of: 1, ..own } } else { own };
+        let own = KeyShare { first: index, of: load.connections, keys: load.keys };
+        let share =
+            if load.work == RequestKind::Get { KeyShare { first: 0, of: 1, ..own } } else { own };
         let stamp = WriteNumber::before(load.trial, index);
         let requests_max = match window.end {
-            End::At(_) | End::WithServer => u64::MAX,
-            End::AfterRequestsOfAll(requests) => own.part_of(requests),
+            LoadEnd::At(_) | LoadEnd::WithServer => u64::MAX,
+            LoadEnd::AfterRequestsOfAll(requests) => own.part_of(requests),
         };
         Self {
             client,
@@ -98,19 +99,21 @@ impl Worker {
     pub(super) async fn run(mut self) -> anyhow::Result<WorkerResults> {
         let mut answered = 0;
         let mut items = Vec::new();
-        let at_once = if let Work::Batch(items) = self.work { items } else { 1 };
+        let at_once = if let RequestKind::Batch(items) = self.work { items } else { 1 };
         let mut sent_at = Instant::now();
         while answered < self.requests_max && !self.window.is_over(sent_at) {
             items.clear();
             items.extend((0..at_once).map(|_| self.next(answered)));
             let done = match self.work {
-                Work::Get => self.client.get(items[0].0).await,
+                RequestKind::Get => self.client.get(items[0].0).await,
                 _ => self.client.put_all(&items).await,
             };
             // These items have a new value now, or an unknown one.
             self.written.retain(|(written, _)| items.iter().all(|(key, _)| key != written));
             if let Err(error) = done {
-                if !matches!(self.window.end, End::WithServer) || !error.is::<StoreDisconnected>() {
+                if !matches!(self.window.end, LoadEnd::WithServer)
+                    || !error.is::<StoreDisconnected>()
+                {
                     return Err(error);
                 }
                 break;
@@ -120,7 +123,7 @@ impl Worker {
             if self.window.measures(answered_at) {
                 super::record(&mut self.latency_ns.borrow_mut(), answered_at - sent_at);
             }
-            if self.work != Work::Get {
+            if self.work != RequestKind::Get {
                 self.written.truncate(REMEMBERED - 1);
                 self.written.push_front(items[items.len() - 1]);
             }
@@ -131,7 +134,7 @@ impl Worker {
 
     fn next(&mut self, answered: u64) -> (KeyNumber, WriteNumber) {
         let key = match self.work {
-            Work::Fill => self.share.key(answered),
+            RequestKind::Fill => self.share.key(answered),
             _ => self.share.key(self.random.random()),
         };
         self.stamp = self.stamp.next();
@@ -141,7 +144,7 @@ impl Worker {
 
 impl MeasuredWindow {
     fn is_over(&self, now: Instant) -> bool {
-        matches!(self.end, End::At(end) if now >= end)
+        matches!(self.end, LoadEnd::At(end) if now >= end)
     }
 
     fn measures(&self, now: Instant) -> bool {
@@ -151,14 +154,14 @@ impl MeasuredWindow {
 
 /// Every nth key. Workers write disjoint keys, so each knows its items' values.
 #[derive(Debug, Clone, Copy)]
-struct Share {
+struct KeyShare {
     first: u32,
     of: u32,
     /// The total number of keys.
     keys: u32,
 }
 
-impl Share {
+impl KeyShare {
     /// Returns a key of this share. Numbers wrap around.
     fn key(self, number: u64) -> KeyNumber {
         let count = u64::from((self.keys - self.first).div_ceil(self.of));
@@ -190,7 +193,7 @@ mod tests {
         for of in [1, 7, 64, 256] {
             let mut keys = BTreeSet::new();
             for first in 0..of {
-                let share = Share { first, of, keys: KEYS };
+                let share = KeyShare { first, of, keys: KEYS };
                 for number in 0..share.part_of(KEYS.into()) {
                     assert!(keys.insert(share.key(number)), "{of} {first} {number}");
                 }
@@ -203,7 +206,8 @@ mod tests {
     #[test]
     fn the_parts_of_all_clients_are_all_requests() {
         for requests in [0, 1, 63, 64, 65, 100_000] {
-            let parts = (0..64).map(|first| Share { first, of: 64, keys: KEYS }.part_of(requests));
+            let parts =
+                (0..64).map(|first| KeyShare { first, of: 64, keys: KEYS }.part_of(requests));
             assert_eq!(parts.sum::<u64>(), requests);
         }
     }
@@ -237,7 +241,14 @@ mod tests {
                 }
             });
             // With two items, the unanswered write goes to the first item again.
-            let load = Load { server, connections: 1, keys: 2, trial: 0, work: Work::Fill, length };
+            let load = BenchLoad {
+                server,
+                connections: 1,
+                keys: 2,
+                trial: 0,
+                work: RequestKind::Fill,
+                length,
+            };
             let ended = LocalSet::new().block_on(&runtime, load.run_in(&StoreProtocol::Redis));
             serving.join().unwrap();
             match ended {

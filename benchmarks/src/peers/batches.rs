@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::installed::StorePrograms;
 use super::redis::{self, FsyncPolicy};
 use super::tombolo;
-use crate::load::{KEYS, Load, LoadLength, StoreClient, Work};
+use crate::load::{BenchLoad, KEYS, LoadLength, RequestKind, StoreClient};
 use crate::report::{self, GoalThreshold, ReportTable, median};
 use crate::run::{BenchRun, Benchmark};
 
@@ -42,9 +42,9 @@ impl Benchmark for Options {
             let mut turn = async |side: usize| {
                 let (store, items) = [(&ours, entries), (&redis, PIPELINED)][side];
                 let server = store.server;
-                let work = Work::Batch(items);
+                let work = RequestKind::Batch(items);
                 trial += 1;
-                let load = Load { server, connections: 64, keys: KEYS, trial, work, length };
+                let load = BenchLoad { server, connections: 64, keys: KEYS, trial, work, length };
                 let writes = async {
                     let outcome = load.run_in(&store.protocol).await?;
                     let mut reader = StoreClient::open(server, &store.protocol).await?;

@@ -4,28 +4,28 @@ use hdrhistogram::Histogram;
 
 use super::replication::ReplicationCost;
 use super::store::ComparedStore;
-use crate::load::Work;
+use crate::load::RequestKind;
 use crate::report::{BenchReport, GoalThreshold, ReportCell, ReportTable, median, quotient};
 use crate::trial::{LoadTrial, ratios};
 use Better::{Less, More, Neither};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TrialKind {
-    pub(super) work: Work,
+    pub(super) work: RequestKind,
     pub(super) connections: u32,
 }
 
 /// The trials that every store runs, in order.
 pub(super) const KINDS: [TrialKind; 4] = [
-    TrialKind { work: Work::Put, connections: 64 },
-    TrialKind { work: Work::Get, connections: 64 },
-    TrialKind { work: Work::Put, connections: 1 },
-    TrialKind { work: Work::Get, connections: 1 },
+    TrialKind { work: RequestKind::Put, connections: 64 },
+    TrialKind { work: RequestKind::Get, connections: 64 },
+    TrialKind { work: RequestKind::Put, connections: 1 },
+    TrialKind { work: RequestKind::Get, connections: 1 },
 ];
 
 impl TrialKind {
     pub(super) fn title(self) -> String {
-        let work = if self.work == Work::Get { "reads" } else { "writes" };
+        let work = if self.work == RequestKind::Get { "reads" } else { "writes" };
         match self.connections {
             1 => format!("{work}, 1 connection"),
             connections => format!("{work}, {connections} connections"),

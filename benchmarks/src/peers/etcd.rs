@@ -34,7 +34,7 @@ pub(super) async fn start(
     let mut members = Vec::new();
     for (name, listens) in places {
         let advertised = relay.as_ref().map_or(Ok(listens), |relay| relay.address(name))?;
-        members.push(Member { name, listens, advertised, client: free_address() });
+        members.push(EtcdMember { name, listens, advertised, client: free_address() });
     }
     let cluster: Vec<String> = members
         .iter()
@@ -58,7 +58,7 @@ pub(super) async fn start(
     Ok(RunningStore { server, protocol: StoreProtocol::Etcd, processes, replica })
 }
 
-struct Member {
+struct EtcdMember {
     name: &'static str,
     /// The listen address for peers.
     listens: SocketAddr,
@@ -66,7 +66,7 @@ struct Member {
     client: SocketAddr,
 }
 
-impl Member {
+impl EtcdMember {
     fn start(
         &self,
         installed: &StorePrograms,
@@ -89,7 +89,7 @@ impl Member {
 }
 
 /// Waits for a leader and returns its client address.
-async fn leader(members: &[Member]) -> anyhow::Result<SocketAddr> {
+async fn leader(members: &[EtcdMember]) -> anyhow::Result<SocketAddr> {
     let started = Instant::now();
     loop {
         for member in members {

@@ -10,7 +10,7 @@ use hdrhistogram::Histogram;
 use tokio::time::Instant;
 
 use super::running::{RunningStore, StoreReplica};
-use crate::load::{self, KeyNumber, Load, LoadLength, StoreClient, Work, WriteNumber};
+use crate::load::{self, BenchLoad, KeyNumber, LoadLength, RequestKind, StoreClient, WriteNumber};
 use crate::report::quotient;
 
 const ARRIVAL_TIME_MAX: Duration = Duration::from_mins(2);
@@ -93,7 +93,7 @@ async fn bytes_per_write(
     let length = LoadLength::Time { warm_up: Duration::ZERO, measured: time };
     let server = running.server;
     let connections = CONNECTIONS;
-    let load = Load { server, connections, keys, trial, work: Work::Put, length };
+    let load = BenchLoad { server, connections, keys, trial, work: RequestKind::Put, length };
     let outcome = load.run_in(&running.protocol).await?;
     let mut reader = StoreClient::open(replica.server, &running.protocol).await?;
     for (key, stamp) in outcome.written {

@@ -19,7 +19,7 @@ const READ_ALL: Configuration = Configuration::Quorum { w: 1, r: 3, ordered: tru
 const WRITE_ALL: Configuration = Configuration::Quorum { w: 3, r: 1, ordered: true };
 
 /// The figures of one run.
-struct Figures<'a> {
+struct StrategyFigures<'a> {
     healthy: &'a [Measured],
     failures: &'a [(FailureScenario, Vec<FailureImpact>)],
     /// The round trips from the home to its nearest and its farthest peer.
@@ -27,9 +27,9 @@ struct Figures<'a> {
     farthest_ms: f64,
 }
 
-type Check = fn(&Figures<'_>) -> bool;
+type ConclusionCheck = fn(&StrategyFigures<'_>) -> bool;
 
-const CONCLUSIONS: [(&str, Check); 9] = [
+const CONCLUSIONS: [(&str, ConclusionCheck); 9] = [
     (
         "**One copy costs no round trip.** `multi_leader` writes are local in every region, and `async` writes\n  \
          at the home. Other regions lack such a write until it is shipped, so a lost disk can lose it.",
@@ -124,7 +124,7 @@ pub(super) fn list(
 ) -> anyhow::Result<String> {
     let [home, nearest, farthest] = REGIONS;
     let (nearest_ms, farthest_ms) = (round_trip_ms(home, nearest)?, round_trip_ms(home, farthest)?);
-    let figures = Figures { healthy, failures, nearest_ms, farthest_ms };
+    let figures = StrategyFigures { healthy, failures, nearest_ms, farthest_ms };
     let mut list = String::new();
     for (text, holds) in CONCLUSIONS {
         let mark = if holds(&figures) { "" } else { "NOT CONFIRMED BY THIS RUN: " };
@@ -137,7 +137,7 @@ fn is_about(ms: f64, expected_ms: f64) -> bool {
     (ms - expected_ms).abs() < OVERHEAD_MS
 }
 
-impl Figures<'_> {
+impl StrategyFigures<'_> {
     fn measured(&self, configuration: Configuration) -> Option<&Measured> {
         self.healthy.iter().find(|measured| measured.configuration == configuration)
     }

@@ -57,7 +57,7 @@ pub(super) struct FailureImpact {
 }
 
 /// The writes of one client, in order, each with its key.
-type Log = Vec<(String, TimedResponse)>;
+type ClientWrites = Vec<(String, TimedResponse)>;
 
 impl FailureScenario {
     pub(super) const ALL: [Self; 3] = [Self::Follower, Self::Home, Self::Link];
@@ -163,8 +163,8 @@ impl FailureScenario {
         client: TableClient,
         region: usize,
         due: Instant,
-    ) -> anyhow::Result<Log> {
-        let mut log = Log::new();
+    ) -> anyhow::Result<ClientWrites> {
+        let mut log = ClientWrites::new();
         while Instant::now() < due + WINDOW {
             let key = format!("{region}-{}", log.len());
             match client.write(&key).await {
@@ -181,7 +181,7 @@ impl FailureScenario {
 /// Judges one table in the observer while the failure lasts.
 async fn observe(
     client: TableClient,
-    logs: Vec<Log>,
+    logs: Vec<ClientWrites>,
     failed_at: Instant,
 ) -> anyhow::Result<FailureImpact> {
     let is_acknowledged = |(_, reply): &&(String, TimedResponse)| reply.is_success();
@@ -207,7 +207,7 @@ async fn observe(
 }
 
 /// The time from the failure to the acknowledgement of the first later write after which none was refused.
-fn resumed_after(log: &Log, failed_at: Instant) -> Result<Duration, String> {
+fn resumed_after(log: &ClientWrites, failed_at: Instant) -> Result<Duration, String> {
     let newest_first = log.iter().rev().map(|(_, reply)| reply);
     let unbroken = newest_first.take_while(|reply| reply.is_success() && reply.sent >= failed_at);
     unbroken.last().map(|reply| reply.received - failed_at).ok_or_else(|| {

@@ -8,7 +8,7 @@ use super::Options;
 use crate::binary::Binary;
 use crate::cluster::BenchCluster;
 use crate::load::{self, StoreProtocol};
-use crate::pair::{ClusterPair, REGIONS, Side};
+use crate::pair::{ClusterPair, ComparedCluster, REGIONS};
 use crate::report::{BenchReport, GoalThreshold};
 
 /// Measures both sides and adds them to `report`.
@@ -22,7 +22,7 @@ pub(super) async fn measure(
         let folder = folder.join(name);
         fs::create_dir(&folder)?;
         let cluster = BenchCluster::start(binary, &folder, regions, |_| {}).await?;
-        anyhow::Ok(Side { name, cluster, protocol: StoreProtocol::Tombolo })
+        anyhow::Ok(ComparedCluster { name, cluster, protocol: StoreProtocol::Tombolo })
     };
     let pair = ClusterPair {
         title: "Writes with live peers",

@@ -23,9 +23,9 @@ const DOCUMENTS: [&str; 17] = [
 
 /// All documents, split into parts and interleaved. No part repeats before all were used.
 #[derive(Debug)]
-pub(super) struct Texts(Vec<&'static str>);
+pub(super) struct TextCorpus(Vec<&'static str>);
 
-impl Texts {
+impl TextCorpus {
     /// Splits the documents into parts of `bytes`, rounded down to a character boundary.
     pub(super) fn split(bytes: usize) -> Self {
         let mut rests = DOCUMENTS;
@@ -58,7 +58,7 @@ mod tests {
     #[test]
     fn parts_are_distinct_and_have_the_requested_length() {
         // A batch aims at 256 KiB before it is compressed, and is cut where a group of writes ends.
-        let texts = Texts::split(900);
+        let texts = TextCorpus::split(900);
         let parts: BTreeSet<_> = texts.0.iter().collect();
         assert_eq!(parts.len(), texts.0.len());
         assert!(parts.len() > 2 * 64, "{}", parts.len());

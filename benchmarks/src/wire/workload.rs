@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::texts::Texts;
+use super::texts::TextCorpus;
 use crate::load::KeyNumber;
 
 /// Items of a workload that has many.
@@ -25,8 +25,8 @@ pub(super) enum WireWorkload {
 
 #[derive(Debug)]
 pub(super) struct RequestGenerator {
-    short: Texts,
-    long: Texts,
+    short: TextCorpus,
+    long: TextCorpus,
 }
 
 #[derive(Debug)]
@@ -72,7 +72,7 @@ impl WireWorkload {
 
 impl RequestGenerator {
     pub(super) fn new() -> Self {
-        Self { short: Texts::split(85), long: Texts::split(900) }
+        Self { short: TextCorpus::split(85), long: TextCorpus::split(900) }
     }
 
     /// Builds the run's `nth` write, for `workload`.

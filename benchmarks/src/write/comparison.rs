@@ -2,14 +2,14 @@
 
 use anyhow::ensure;
 
-use crate::load::Work;
+use crate::load::RequestKind;
 use crate::report::{GoalThreshold, PerformanceGoal, ReportTable, median};
 use crate::trial::{self, LoadTrial};
 
 /// The trials of both sides under one load, paired by index.
 #[derive(Debug)]
 pub(super) struct FloorComparison {
-    pub(super) work: Work,
+    pub(super) work: RequestKind,
     pub(super) connections: u32,
     pub(super) tombolo: Vec<LoadTrial>,
     pub(super) floor: Vec<LoadTrial>,
@@ -18,22 +18,22 @@ pub(super) struct FloorComparison {
 }
 
 impl FloorComparison {
-    pub(super) fn new(work: Work, connections: u32) -> Self {
+    pub(super) fn new(work: RequestKind, connections: u32) -> Self {
         let (tombolo, floor, probes_ms) = Default::default();
         Self { work, connections, tombolo, floor, probes_ms }
     }
 
     pub(super) fn title(&self) -> String {
         let plural = if self.connections == 1 { "" } else { "s" };
-        let method = if self.work == Work::Get { "GET" } else { "PUT" };
+        let method = if self.work == RequestKind::Get { "GET" } else { "PUT" };
         format!("{method}, {} connection{plural}", self.connections)
     }
 
     /// Returns this load's goal, if it has one.
     pub(super) fn goal(&self) -> Option<PerformanceGoal> {
         let least = match (self.work, self.connections) {
-            (Work::Put, 64) => 0.8,
-            (Work::Get, 64) => 0.7,
+            (RequestKind::Put, 64) => 0.8,
+            (RequestKind::Get, 64) => 0.7,
             _ => return None,
         };
         let name = format!("{}: /s ÷ baseline", self.title());
@@ -45,7 +45,7 @@ impl FloorComparison {
         let rounds = self.tombolo.iter().zip(&self.probes_ms);
         let ratio = median(rounds.map(|(put, [sync_ms, _])| put.p50_ms / sync_ms));
         ensure!(
-            (self.work, self.connections) != (Work::Put, 1) || ratio >= 1.0,
+            (self.work, self.connections) != (RequestKind::Put, 1) || ratio >= 1.0,
             "a lone PUT took {ratio:.2} of the disk's sync: it was not durable, or the machine was not idle"
         );
         Ok(())
@@ -86,7 +86,7 @@ mod tests {
 
     /// Builds a lone client's rounds from the times of a PUT and of a sync.
     fn lone(rounds_ms: &[(f64, f64)]) -> FloorComparison {
-        let mut lone = FloorComparison::new(Work::Put, 1);
+        let mut lone = FloorComparison::new(RequestKind::Put, 1);
         let trial = |p50_ms| LoadTrial { per_second: 1e3 / p50_ms, p50_ms, ..LoadTrial::default() };
         for &(put_ms, sync_ms) in rounds_ms {
             lone.tombolo.push(trial(put_ms));

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_browser::{Cluster, PAGES, Tab, sample};
+use tombolo_browser::{ConsoleCluster, PAGES, Tab, sample};
 use tombolo_harness::throttle;
 
 const HEIGHT: u64 = 800;
@@ -16,7 +16,7 @@ const HEIGHT_MAX: u64 = 2_400;
 fn main() {
     let folder = PathBuf::from(std::env::args_os().nth(1).expect("name a folder"));
     std::fs::create_dir_all(&folder).unwrap();
-    let cluster = Cluster::start_with("real", None, &[]);
+    let cluster = ConsoleCluster::start_with("real", None, &[]);
     let [us, _, ap] = &cluster.regions;
     sample::fill(&cluster);
     us.define_registers("sessions");

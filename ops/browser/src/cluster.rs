@@ -8,17 +8,17 @@ use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 use tombolo_harness::{
-    Demo, ProcessSession, RegionClient, Tether, base_port, eventually, is_gone, until,
+    ProcessSession, RegionClient, RunningDemo, Tether, base_port, eventually, is_gone, until,
     without_settings,
 };
 
-use crate::{PATIENCE, Region};
+use crate::{ConsoleRegion, PATIENCE};
 
 /// Dropping it ends the regions, and fails the test if one has panicked.
-pub struct Cluster {
+pub struct ConsoleCluster {
     /// `us-east`, `eu-west` and `ap-southeast`.
-    pub regions: [Region; 3],
-    demo: Option<Demo>,
+    pub regions: [ConsoleRegion; 3],
+    demo: Option<RunningDemo>,
     folder: TempDir,
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn binary() -> Command {
     without_settings(Tether::kill(ProcessSession::Shared).command(path))
 }
 
-impl Cluster {
+impl ConsoleCluster {
     /// Starts empty regions on loopback, with timeouts that outlast a stalled machine.
     pub fn start() -> Self {
         Self::start_with("none", None, &TIMEOUTS)
@@ -73,8 +73,8 @@ impl Cluster {
         let names = ["us-east", "eu-west", "ap-southeast"];
         let data = kept.unwrap_or(folder.path());
         std::fs::create_dir_all(data).unwrap();
-        let demo = Demo::start(binary, data, base_port(3), &names, &["--wan", wan]);
-        let regions = std::array::from_fn(|nth| Region {
+        let demo = RunningDemo::start(binary, data, base_port(3), &names, &["--wan", wan]);
+        let regions = std::array::from_fn(|nth| ConsoleRegion {
             name: names[nth].to_owned(),
             client: RegionClient { answer_timeout: 3 * PATIENCE, ..demo.regions[nth].clone() },
         });
@@ -90,18 +90,18 @@ impl Cluster {
     }
 
     /// Sends a signal to the process of `region`.
-    pub fn signal(&self, region: &Region, signal: Signal) {
+    pub fn signal(&self, region: &ConsoleRegion, signal: Signal) {
         self.demo.as_ref().unwrap().signal(&region.name, signal);
     }
 
     /// Pauses all links of `region`.
-    pub fn isolate(&self, region: &Region) {
+    pub fn isolate(&self, region: &ConsoleRegion) {
         self.post_to_links(region, "pause");
         self.wait_links(region, "paused");
     }
 
     /// Resumes all links of `region`, and waits until the regions are level.
-    pub fn reconnect(&self, region: &Region) {
+    pub fn reconnect(&self, region: &ConsoleRegion) {
         self.post_to_links(region, "resume");
         self.wait_links(region, "up");
         self.wait_level();
@@ -110,7 +110,7 @@ impl Cluster {
     /// Waits until all regions have applied the same changes.
     pub fn wait_level(&self) {
         eventually("all regions have the same vector", || {
-            let vector = |region: &Region| region.get("/v1/region")["version_vector"].take();
+            let vector = |region: &ConsoleRegion| region.get("/v1/region")["version_vector"].take();
             let [us, eu, ap] = self.regions.each_ref().map(vector);
             us.is_object() && us == eu && us == ap
         });
@@ -136,17 +136,17 @@ impl Cluster {
         self.reconnect(ap);
     }
 
-    fn peers(&self, region: &Region) -> impl Iterator<Item = &Region> {
+    fn peers(&self, region: &ConsoleRegion) -> impl Iterator<Item = &ConsoleRegion> {
         self.regions.iter().filter(|peer| peer.name != region.name)
     }
 
-    fn post_to_links(&self, region: &Region, action: &str) {
+    fn post_to_links(&self, region: &ConsoleRegion, action: &str) {
         for peer in self.peers(region) {
             region.call("POST", &format!("/v1/links/{}/{action}", peer.name), None);
         }
     }
 
-    fn wait_links(&self, region: &Region, state: &str) {
+    fn wait_links(&self, region: &ConsoleRegion, state: &str) {
         for peer in self.peers(region) {
             region.client.wait_link(&peer.name, state);
             peer.client.wait_link(&region.name, state);
@@ -154,7 +154,7 @@ impl Cluster {
     }
 }
 
-impl Drop for Cluster {
+impl Drop for ConsoleCluster {
     fn drop(&mut self) {
         let demo = self.demo.take().unwrap();
         let log = demo.process.log();

@@ -13,7 +13,7 @@ use thirtyfour::error::{WebDriverError, WebDriverResult};
 use thirtyfour::session::http::{self as webdriver, Body};
 use thirtyfour::{Capabilities, WebDriver};
 use tokio::runtime::{Builder, Runtime};
-use tombolo_harness::{Client, Process, ProcessSession, Tether, free_address, until};
+use tombolo_harness::{HttpClient, Process, ProcessSession, Tether, free_address, until};
 
 use crate::PATIENCE;
 
@@ -38,14 +38,14 @@ const FLAGS: [&str; 12] = [
 const SUPERVISOR: &str = r#"trap 'kill -KILL 0' TERM EXIT; "$@" & wait"#;
 
 /// One session. Dropping it ends the browser and then the driver.
-pub(crate) struct Driver {
+pub(crate) struct ChromeDriver {
     session: WebDriver,
     runtime: Runtime,
     supervisor: Process,
     _folder: TempDir,
 }
 
-impl Driver {
+impl ChromeDriver {
     pub(crate) fn start() -> Self {
         let found = Command::new("chromedriver").arg("--version").output();
         assert!(found.is_ok(), "no chromedriver on PATH: install chromium and chromium-driver");
@@ -84,7 +84,7 @@ impl Driver {
     }
 }
 
-impl Drop for Driver {
+impl Drop for ChromeDriver {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("{}", self.supervisor.log());
@@ -102,7 +102,7 @@ impl webdriver::HttpClient for DriverClient {
             Body::Empty => None,
             Body::Json(json) => Some(json),
         };
-        let mut client = Client::new(self.0);
+        let mut client = HttpClient::new(self.0);
         client.answer_timeout = 3 * PATIENCE;
         let reply = client.call(request.method().as_str(), request.uri().path(), body);
         let reply = reply.map_err(|error| WebDriverError::HttpError(error.to_string()))?;

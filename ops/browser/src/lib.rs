@@ -10,8 +10,8 @@ mod tab;
 
 use std::time::Duration;
 
-pub use cluster::Cluster;
-pub use region::Region;
+pub use cluster::ConsoleCluster;
+pub use region::ConsoleRegion;
 pub use tab::{ENTER, TAB, Tab};
 
 /// A page or a call that does not succeed within this time fails the test.

@@ -9,15 +9,15 @@ use tombolo_harness::{RegionClient, escaped, until};
 use crate::PATIENCE;
 use crate::cluster::binary;
 
-/// A region of a [`Cluster`](crate::Cluster).
-pub struct Region {
+/// A region of a [`ConsoleCluster`](crate::ConsoleCluster).
+pub struct ConsoleRegion {
     /// Its name, such as `us-east`.
     pub name: String,
     /// Its client, which repeats no request.
     pub client: RegionClient,
 }
 
-impl Region {
+impl ConsoleRegion {
     /// Sends an admin request that must succeed. It is repeated while the region answers 503 or 504.
     pub fn call(&self, method: &str, target: &str, body: Option<&Value>) -> Value {
         until(PATIENCE, target, || {

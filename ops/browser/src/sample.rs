@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::Cluster;
+use crate::ConsoleCluster;
 
 /// The pages below those of the navigation, each with a name for its screenshot.
 pub const DETAIL_PAGES: [(&str, &str); 14] = [
@@ -23,7 +23,7 @@ pub const DETAIL_PAGES: [(&str, &str); 14] = [
 ];
 
 /// Creates `customers`, with three open conflicts, and `orders`, with its home in `ap-southeast`.
-pub fn fill(cluster: &Cluster) {
+pub fn fill(cluster: &ConsoleCluster) {
     let [us, _, ap] = &cluster.regions;
     us.define_registers("customers");
     us.define_with_home("orders", &ap.name);

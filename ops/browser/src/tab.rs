@@ -7,8 +7,8 @@
 use serde_json::{Value, json};
 use tombolo_harness::until;
 
-use crate::driver::Driver;
-use crate::{PATIENCE, Region};
+use crate::driver::ChromeDriver;
+use crate::{ConsoleRegion, PATIENCE};
 
 /// The Tab key.
 pub const TAB: &str = "\u{e004}";
@@ -31,16 +31,16 @@ const REACH: &str = "
 
 /// A browser with one tab.
 pub struct Tab {
-    driver: Driver,
+    driver: ChromeDriver,
     origin: String,
     is_finished: bool,
 }
 
 impl Tab {
     /// Starts a browser for the console of `region`.
-    pub fn new(region: &Region) -> Self {
+    pub fn new(region: &ConsoleRegion) -> Self {
         let tab = Self {
-            driver: Driver::start(),
+            driver: ChromeDriver::start(),
             origin: format!("{}/", region.client.admin_url()),
             is_finished: false,
         };

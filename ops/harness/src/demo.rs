@@ -6,11 +6,11 @@ use std::process::Command;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::ports::DEMO_REGION_PORTS;
-use crate::{Credentials, Process, RegionClient, demo_command, is_gone, loopback};
+use crate::{HttpCredentials, Process, RegionClient, demo_command, is_gone, loopback};
 
 /// A running demo. Dropping it kills the demo and its regions.
 #[derive(Debug)]
-pub struct Demo {
+pub struct RunningDemo {
     /// The parent of the regions.
     pub process: Process,
     /// A client of each region. Those of a secure demo have the credentials that it printed.
@@ -19,7 +19,7 @@ pub struct Demo {
     pub pids: Vec<u32>,
 }
 
-impl Demo {
+impl RunningDemo {
     /// Starts a demo of these regions with these further arguments, and waits for `ready`.
     pub fn start(
         binary: Command,
@@ -31,7 +31,7 @@ impl Demo {
         let mut command = demo_command(binary, folder, base_port, names);
         let mut process = Process::start(command.args(arguments), &folder.join("demo.log"));
         let announcements: Vec<_> = names.iter().map(|_| process.line()).collect();
-        let mut credentials = Credentials::default();
+        let mut credentials = HttpCredentials::default();
         if arguments.contains(&"--secure") {
             credentials.ca = Some(process.line().strip_prefix("ca=").unwrap().into());
             credentials.token = Some(process.line().strip_prefix("token=").unwrap().into());
@@ -68,7 +68,7 @@ impl Demo {
     }
 }
 
-impl Drop for Demo {
+impl Drop for RunningDemo {
     fn drop(&mut self) {
         self.process.kill();
         // The regions should exit with the demo. Kill any that remain.

@@ -12,15 +12,15 @@ use serde_json::Value;
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A connection with or without TLS.
-trait Stream: Read + Write + Debug + Send + Sync {}
+trait BlockingStream: Read + Write + Debug + Send + Sync {}
 
-impl<T: Read + Write + Debug + Send + Sync> Stream for T {}
+impl<T: Read + Write + Debug + Send + Sync> BlockingStream for T {}
 
-type Connection = BufReader<Box<dyn Stream>>;
+type BufferedStream = BufReader<Box<dyn BlockingStream>>;
 
 /// A client's trusted authority and token. The default is plain text without a token.
 #[derive(Debug, Clone, Default)]
-pub struct Credentials {
+pub struct HttpCredentials {
     /// The file of the trusted authorities, which each new connection reads. It turns TLS on.
     pub ca: Option<PathBuf>,
     /// The bearer token of every request.
@@ -29,17 +29,17 @@ pub struct Credentials {
 
 /// A client of one listener. It never repeats a request.
 #[derive(Debug)]
-pub struct Client {
+pub struct HttpClient {
     address: SocketAddr,
-    credentials: Credentials,
-    connection: Option<Connection>,
+    credentials: HttpCredentials,
+    connection: Option<BufferedStream>,
     /// The timeout of each read and write.
     pub answer_timeout: Duration,
 }
 
 /// A response of any status.
 #[derive(Debug)]
-pub struct Reply {
+pub struct HttpReply {
     /// The status code.
     pub status: u16,
     /// The parsed body; null if it is empty or not JSON.
@@ -51,7 +51,7 @@ pub struct Reply {
 
 /// The reason that a request has no response.
 #[derive(Debug, thiserror::Error)]
-pub enum CallError {
+pub enum HttpCallError {
     /// There was no connection.
     #[error("nothing was asked: {0}")]
     NotSent(#[source] io::Error),
@@ -60,14 +60,14 @@ pub enum CallError {
     Unanswered(#[source] io::Error),
 }
 
-impl Client {
+impl HttpClient {
     /// Creates a client that connects on first use.
     pub fn new(address: SocketAddr) -> Self {
-        Self::with(address, Credentials::default())
+        Self::with(address, HttpCredentials::default())
     }
 
     /// Creates a client that uses TLS or a token, as `credentials` say.
-    pub fn with(address: SocketAddr, credentials: Credentials) -> Self {
+    pub fn with(address: SocketAddr, credentials: HttpCredentials) -> Self {
         Self { address, credentials, connection: None, answer_timeout: ANSWER_TIMEOUT }
     }
 
@@ -77,7 +77,7 @@ impl Client {
         method: &str,
         path: &str,
         body: Option<&Value>,
-    ) -> Result<Reply, CallError> {
+    ) -> Result<HttpReply, HttpCallError> {
         let body = body.map(Value::to_string).unwrap_or_default();
         self.send(method, path, &[], body.as_bytes())
     }
@@ -89,13 +89,13 @@ impl Client {
         path: &str,
         headers: &[(&str, &str)],
         body: &[u8],
-    ) -> Result<Reply, CallError> {
+    ) -> Result<HttpReply, HttpCallError> {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.connect().map_err(CallError::NotSent)?,
+            None => self.connect().map_err(HttpCallError::NotSent)?,
         };
         let head = self.head(method, path, headers, body.len());
-        let reply = exchange(&mut connection, &head, body).map_err(CallError::Unanswered)?;
+        let reply = exchange(&mut connection, &head, body).map_err(HttpCallError::Unanswered)?;
         if reply.header("connection") != Some("close") {
             self.connection = Some(connection);
         }
@@ -117,7 +117,7 @@ impl Client {
         head + &format!("Content-Length: {length}\r\n\r\n")
     }
 
-    fn connect(&self) -> io::Result<Connection> {
+    fn connect(&self) -> io::Result<BufferedStream> {
         let stream = TcpStream::connect(self.address)?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(self.answer_timeout))?;
@@ -132,7 +132,7 @@ impl Client {
     }
 }
 
-impl Reply {
+impl HttpReply {
     /// The value of a header, by its lower-case name.
     pub fn header(&self, name: &str) -> Option<&str> {
         header(&self.head, name)
@@ -151,14 +151,14 @@ impl Reply {
     }
 }
 
-fn exchange(connection: &mut Connection, head: &str, body: &[u8]) -> io::Result<Reply> {
+fn exchange(connection: &mut BufferedStream, head: &str, body: &[u8]) -> io::Result<HttpReply> {
     // Write once, so that a short request is one packet.
     connection.get_mut().write_all(&[head.as_bytes(), body].concat())?;
     let (head, bytes) = read_message(connection)?;
     let status = head.get(9..12).and_then(|digits| digits.parse().ok());
     let status = status.ok_or_else(|| io::Error::other(head.clone()))?;
     let body = serde_json::from_slice(&bytes).unwrap_or_default();
-    Ok(Reply { status, body, bytes, head })
+    Ok(HttpReply { status, body, bytes, head })
 }
 
 /// Reads the head of a request or a response, with the empty line after it.

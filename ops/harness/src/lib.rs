@@ -25,8 +25,10 @@ pub mod tls;
 mod wait;
 
 pub use command::{ProcessSession, Tether, demo_command, serve_command, without_settings};
-pub use demo::Demo;
-pub use http::{CallError, Client, Credentials, Reply, escaped, read_head, read_message};
+pub use demo::RunningDemo;
+pub use http::{
+    HttpCallError, HttpClient, HttpCredentials, HttpReply, escaped, read_head, read_message,
+};
 pub use ports::{base_port, free_address, loopback};
 pub use process::{Process, is_gone};
 pub use region::{RegionClient, item, metric_in};

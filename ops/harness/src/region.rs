@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::http::ANSWER_TIMEOUT;
-use crate::{Client, Credentials, Reply, WAIT_TIMEOUT, eventually, until};
+use crate::{HttpClient, HttpCredentials, HttpReply, WAIT_TIMEOUT, eventually, until};
 
 /// A client of a region's two HTTP listeners. Each request has a new connection, so restarts do not affect it.
 #[derive(Debug, Clone)]
@@ -20,7 +20,7 @@ pub struct RegionClient {
     /// Its listener for operators.
     pub admin: SocketAddr,
     /// The credentials of all requests.
-    pub credentials: Credentials,
+    pub credentials: HttpCredentials,
     /// The timeout of all requests.
     pub answer_timeout: Duration,
 }
@@ -28,7 +28,7 @@ pub struct RegionClient {
 impl RegionClient {
     /// Creates a client without credentials.
     pub fn new(name: &str, api: SocketAddr, admin: SocketAddr) -> Self {
-        let credentials = Credentials::default();
+        let credentials = HttpCredentials::default();
         Self { name: name.to_owned(), api, admin, credentials, answer_timeout: ANSWER_TIMEOUT }
     }
 
@@ -55,19 +55,19 @@ impl RegionClient {
     }
 
     /// Returns a client of the API listener, which keeps its connection.
-    pub fn client(&self) -> Client {
+    pub fn client(&self) -> HttpClient {
         self.client_of(self.api)
     }
 
-    fn client_of(&self, listener: SocketAddr) -> Client {
-        let mut client = Client::with(listener, self.credentials.clone());
+    fn client_of(&self, listener: SocketAddr) -> HttpClient {
+        let mut client = HttpClient::with(listener, self.credentials.clone());
         client.answer_timeout = self.answer_timeout;
         client
     }
 
     /// Sends an API request.
     #[track_caller]
-    pub fn call(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
+    pub fn call(&self, method: &str, path: &str, body: Option<&Value>) -> HttpReply {
         let reply = self.client().call(method, path, body);
         reply.unwrap_or_else(|error| panic!("{}: {method} {path}: {error}", self.name))
     }
@@ -80,13 +80,13 @@ impl RegionClient {
 
     /// Sends an admin request.
     #[track_caller]
-    pub fn call_admin(&self, method: &str, path: &str) -> Reply {
+    pub fn call_admin(&self, method: &str, path: &str) -> HttpReply {
         self.send_admin(method, path, None)
     }
 
     /// Sends an admin request with a body.
     #[track_caller]
-    pub fn send_admin(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
+    pub fn send_admin(&self, method: &str, path: &str, body: Option<&Value>) -> HttpReply {
         let reply = self.client_of(self.admin).call(method, path, body);
         reply.unwrap_or_else(|error| panic!("{}: {method} {path}: {error}", self.name))
     }

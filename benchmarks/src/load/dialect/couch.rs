@@ -27,7 +27,7 @@ impl Revisions {
 }
 
 #[derive(Debug)]
-pub(super) struct Couch {
+pub(super) struct CouchDialect {
     server: SocketAddr,
     revisions: Revisions,
     /// The document being written, or `None` during a read.
@@ -35,13 +35,13 @@ pub(super) struct Couch {
     sent: String,
 }
 
-impl Couch {
+impl CouchDialect {
     pub(super) fn new(server: SocketAddr, revisions: Revisions) -> Self {
         Self { server, revisions, written: None, sent: String::new() }
     }
 }
 
-impl Dialect for Couch {
+impl Dialect for CouchDialect {
     fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
         let revisions = self.revisions.0.borrow();
         let revision = revisions.get(key.0 as usize).map_or("", String::as_str);
@@ -87,8 +87,8 @@ mod tests {
     fn connections_share_revisions() {
         let server = "127.0.0.1:5984".parse().unwrap();
         let revisions = Revisions::new(vec!["1-a".to_owned(), "1-b".to_owned()]);
-        let mut one = Couch::new(server, revisions.clone());
-        let mut other = Couch::new(server, revisions);
+        let mut one = CouchDialect::new(server, revisions.clone());
+        let mut other = CouchDialect::new(server, revisions);
         assert!(
             one.put(KeyNumber(1), WriteNumber(1)).starts_with(b"PUT /bench/k0000001?rev=1-b HTTP")
         );
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn a_value_omits_server_fields() {
         let revisions = Revisions::new(Vec::new());
-        let couch = Couch::new("127.0.0.1:5984".parse().unwrap(), revisions);
+        let couch = CouchDialect::new("127.0.0.1:5984".parse().unwrap(), revisions);
         let body = r#"{"_id":"k0000001","_rev":"1-a","n":1}"#;
         let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         assert_eq!(couch.value(answer.as_bytes()).unwrap(), serde_json::json!({ "n": 1 }));

@@ -18,9 +18,9 @@ const PREFIX_BYTES: usize = 5;
 const ITEM: u64 = 2;
 
 #[derive(Debug)]
-pub(super) struct Etcd {
-    put: Call,
-    range: Call,
+pub(super) struct EtcdDialect {
+    put: GrpcCall,
+    range: GrpcCall,
     /// The stream of the last request; 0 before the first. Clients' streams are odd.
     stream: u32,
     is_reading: bool,
@@ -30,12 +30,12 @@ pub(super) struct Etcd {
 }
 
 #[derive(Debug)]
-struct Call {
+struct GrpcCall {
     headers: Vec<u8>,
     message: Template,
 }
 
-impl Etcd {
+impl EtcdDialect {
     pub(super) fn new(server: SocketAddr) -> Self {
         /// Field 7, `serializable`, is true.
         const SERIALIZABLE: [u8; 2] = [7 << 3, 1];
@@ -43,7 +43,7 @@ impl Etcd {
         let value = value(WriteNumber(0));
         let put = [text_field(1, &key), text_field(2, &value)].concat();
         let range = [&text_field(1, &key)[..], &SERIALIZABLE].concat();
-        let call = |method: &str, message: &[u8]| Call {
+        let call = |method: &str, message: &[u8]| GrpcCall {
             headers: http2::grpc_headers(
                 &server.to_string(),
                 &format!("/etcdserverpb.KV/{method}"),
@@ -63,7 +63,8 @@ impl Etcd {
     fn request(&mut self, is_reading: bool, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
         self.stream += if self.stream == 0 { 1 } else { 2 };
         self.is_reading = is_reading;
-        let Call { headers, message } = if is_reading { &mut self.range } else { &mut self.put };
+        let GrpcCall { headers, message } =
+            if is_reading { &mut self.range } else { &mut self.put };
         self.sent.clear();
         self.sent.append(&mut self.confirmations);
         http2::push_request(&mut self.sent, self.stream, headers, message.patch(key, stamp));
@@ -71,7 +72,7 @@ impl Etcd {
     }
 }
 
-impl Dialect for Etcd {
+impl Dialect for EtcdDialect {
     fn handshake(&mut self) -> Vec<Vec<u8>> {
         vec![http2::opening()]
     }
@@ -181,8 +182,8 @@ fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
 mod tests {
     use super::*;
 
-    fn etcd() -> Etcd {
-        Etcd::new("127.0.0.1:2379".parse().unwrap())
+    fn etcd() -> EtcdDialect {
+        EtcdDialect::new("127.0.0.1:2379".parse().unwrap())
     }
 
     fn answered(frames: &[(Http2FrameKind, u8, u32, &[u8])]) -> Vec<u8> {

@@ -23,7 +23,7 @@ const SCAN: &str = "SELECT key, value FROM bench WHERE key >= $1 ORDER BY key LI
 const READY: &[u8] = b"Z\0\0\0\x05I";
 
 #[derive(Debug)]
-pub(super) struct Postgres {
+pub(super) struct PostgresDialect {
     handshake: Vec<Vec<u8>>,
     put: Template,
     get: Template,
@@ -33,12 +33,13 @@ pub(super) struct Postgres {
 pub(crate) async fn execute(server: SocketAddr, sql: &str) -> anyhow::Result<()> {
     let mut query = BytesMut::new();
     frontend::query(sql, &mut query)?;
-    let session = Postgres { handshake: vec![startup()?, query.into()], ..Postgres::new()? };
+    let session =
+        PostgresDialect { handshake: vec![startup()?, query.into()], ..PostgresDialect::new()? };
     let done = StoreClient::connect(server, Box::new(session)).await;
     done.map(drop).with_context(|| format!("cannot execute {sql}"))
 }
 
-impl Postgres {
+impl PostgresDialect {
     pub(super) fn new() -> anyhow::Result<Self> {
         let key = KeyNumber(0).to_string();
         let value = value(WriteNumber(0));
@@ -55,7 +56,7 @@ impl Postgres {
     }
 }
 
-impl Dialect for Postgres {
+impl Dialect for PostgresDialect {
     fn handshake(&mut self) -> Vec<Vec<u8>> {
         std::mem::take(&mut self.handshake)
     }
@@ -143,7 +144,7 @@ mod tests {
     fn an_execution_binds_executes_and_asks_for_an_answer() {
         let expected = b"B\0\0\0\x1b\0get\0\0\0\0\x01\0\0\0\x08k0000042\0\0\
                          E\0\0\0\x09\0\0\0\0\0S\0\0\0\x04";
-        assert_eq!(Postgres::new().unwrap().get(KeyNumber(42)), expected);
+        assert_eq!(PostgresDialect::new().unwrap().get(KeyNumber(42)), expected);
     }
 
     #[test]
@@ -159,7 +160,7 @@ mod tests {
             let whole = Some(StoreReply { bytes: received.len(), is_done });
             assert_eq!(answer(&received).unwrap(), whole);
         }
-        assert_eq!(Postgres::new().unwrap().value(&row).unwrap(), serde_json::json!({}));
+        assert_eq!(PostgresDialect::new().unwrap().value(&row).unwrap(), serde_json::json!({}));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use crate::load::{KeyNumber, WriteNumber, value};
 const OK: &[u8] = b"+OK\r\n";
 
 #[derive(Debug)]
-pub(super) struct Redis {
+pub(super) struct RedisDialect {
     set: Template,
     get: Template,
     pipeline: Template,
@@ -19,7 +19,7 @@ pub(super) struct Redis {
     expected: Vec<u8>,
 }
 
-impl Redis {
+impl RedisDialect {
     pub(super) fn new() -> Self {
         let key = KeyNumber(0).to_string();
         let value = value(WriteNumber(0));
@@ -32,7 +32,7 @@ impl Redis {
     }
 }
 
-impl Dialect for Redis {
+impl Dialect for RedisDialect {
     fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
         self.set.patch(key, stamp)
     }
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn a_command_counts_its_words_and_their_bytes() {
-        let mut redis = Redis::new();
+        let mut redis = RedisDialect::new();
         assert_eq!(redis.get(KeyNumber(7)), b"*2\r\n$3\r\nGET\r\n$8\r\nk0000007\r\n");
         let set =
             format!("*3\r\n$3\r\nSET\r\n$8\r\nk0000007\r\n$100\r\n{}\r\n", value(WriteNumber(9)));
@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn an_answer_is_whole_with_its_last_byte_and_not_before() {
-        let mut redis = Redis::new();
+        let mut redis = RedisDialect::new();
         for (answer, is_done) in [("+OK\r\n", true), ("$2\r\n{}\r\n", true), ("$-1\r\n", false)] {
             for bytes in 0..answer.len() {
                 assert_eq!(redis.answer(&answer.as_bytes()[..bytes]).unwrap(), None);
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn a_pipeline_needs_an_ok_for_every_write() {
-        let mut redis = Redis::new();
+        let mut redis = RedisDialect::new();
         redis.put_many(&[(KeyNumber(1), WriteNumber(1)); 2]).unwrap();
         assert_eq!(redis.answer(OK).unwrap(), None);
         redis.answer(b"+OK\r\n-OOM\r\n").unwrap_err();
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_refusal_is_an_error_with_its_reason() {
-        let refusal = Redis::new().answer(b"-READONLY no\r\n").unwrap_err();
+        let refusal = RedisDialect::new().answer(b"-READONLY no\r\n").unwrap_err();
         assert_eq!(refusal.to_string(), "a request was refused: -READONLY no");
     }
 }

@@ -13,7 +13,7 @@ use crate::load::request::{REQUEST_KEY, Template};
 use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, value};
 
 #[derive(Debug)]
-pub(super) struct Tombolo {
+pub(super) struct TomboloDialect {
     put: Template,
     get: Template,
     batch: Template,
@@ -23,7 +23,7 @@ pub(super) struct Tombolo {
     credentials: ClientCredentials,
 }
 
-impl Tombolo {
+impl TomboloDialect {
     pub(super) fn new(server: SocketAddr, credentials: ClientCredentials) -> Self {
         let path = format!("{ITEMS_PATH}{}", KeyNumber(0));
         let put = http::request(server, "PUT", &path, Some(&value(WriteNumber(0))));
@@ -40,7 +40,7 @@ impl Tombolo {
     }
 }
 
-impl Dialect for Tombolo {
+impl Dialect for TomboloDialect {
     fn credentials(&self) -> ClientCredentials {
         self.credentials.clone()
     }
@@ -115,7 +115,7 @@ mod tests {
         let server = "127.0.0.1:7401".parse().unwrap();
         let key = KeyNumber(90_417);
         let stamp = WriteNumber(12_000_300_000_045);
-        let mut tombolo = Tombolo::new(server, ClientCredentials::default());
+        let mut tombolo = TomboloDialect::new(server, ClientCredentials::default());
         let path = "/v1/tables/bench/items/k0090417";
         let put = http::request(server, "PUT", path, Some(&value(stamp)));
         assert_eq!(tombolo.put(key, stamp), put.as_bytes());
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn each_write_has_its_own_key_of_32_hex_digits() {
         let server = "127.0.0.1:7401".parse().unwrap();
-        let mut tombolo = Tombolo::new(server, ClientCredentials::default()).with_keys();
+        let mut tombolo = TomboloDialect::new(server, ClientCredentials::default()).with_keys();
         let [first, second, again] = [1, 2, 1].map(|stamp| {
             let stamp = WriteNumber(stamp);
             let put = String::from_utf8(tombolo.put(KeyNumber(7), stamp).to_vec()).unwrap();
@@ -145,7 +145,7 @@ mod tests {
     #[test]
     fn every_request_carries_the_token() {
         let credentials = ClientCredentials::default().with_token("abc");
-        let mut tombolo = Tombolo::new("127.0.0.1:7401".parse().unwrap(), credentials);
+        let mut tombolo = TomboloDialect::new("127.0.0.1:7401".parse().unwrap(), credentials);
         let head = "/v1/tables/bench/items/k0000007 HTTP/1.1\r\nAuthorization: Bearer abc\r\nHost:";
         let put = tombolo.put(KeyNumber(7), WriteNumber(1));
         assert!(put.starts_with(format!("PUT {head}").as_bytes()));
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn a_batch_is_done_only_if_every_entry_is() {
         let mut tombolo =
-            Tombolo::new("127.0.0.1:7401".parse().unwrap(), ClientCredentials::default());
+            TomboloDialect::new("127.0.0.1:7401".parse().unwrap(), ClientCredentials::default());
         let mut answer = |second: &str| {
             tombolo.put_many(&[(KeyNumber(1), WriteNumber(1)); 2]).unwrap();
             let body = format!(r#"{{"results":[{{"status":201}},{{"status":{second}}}]}}"#);

@@ -1,12 +1,15 @@
 //! The pages and forms while a region is away.
 
 use rustix::process::Signal;
-use tombolo_browser::{Cluster, Tab};
+use tombolo_browser::{ConsoleCluster, Tab};
 
 #[test]
 fn a_dead_home_is_one_alarm_on_every_page_and_the_forms_follow() {
-    let cluster =
-        Cluster::start_with("none", None, &[("TOMBOLO__REPLICATION__SILENCE_MS_MAX", "60000")]);
+    let cluster = ConsoleCluster::start_with(
+        "none",
+        None,
+        &[("TOMBOLO__REPLICATION__SILENCE_MS_MAX", "60000")],
+    );
     let [us, _, ap] = &cluster.regions;
     us.define_registers("notes");
     us.define_with_home("orders", &ap.name);

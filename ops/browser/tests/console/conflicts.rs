@@ -1,11 +1,11 @@
 //! The conflict inbox.
 
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab};
+use tombolo_browser::{ConsoleCluster, Tab};
 
 #[test]
 fn a_conflict_is_previewed_restored_and_undone_and_the_selected_ones_are_dismissed() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let us = &cluster.regions[0];
     let [kept, lost] = ["Boston", "Singapore"].map(|city| json!({"city": city, "plan": "team"}));
     us.define_registers("users");
@@ -52,7 +52,7 @@ fn a_conflict_is_previewed_restored_and_undone_and_the_selected_ones_are_dismiss
 
 #[test]
 fn fields_are_picked_from_both_sides_unless_the_item_has_changed() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let [us, _, ap] = &cluster.regions;
     us.define_registers("users");
     cluster.isolate(ap);

@@ -1,13 +1,13 @@
 //! Documents, deadlines, indexes, transactions and the live page of changes.
 
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab};
+use tombolo_browser::{ConsoleCluster, Tab};
 
 use crate::pages::assert_readable;
 
 #[test]
 fn a_document_is_created_patched_and_found_through_an_index() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let us = &cluster.regions[0];
     let tab = Tab::new(us);
     tab.resize(360, 740);
@@ -58,7 +58,7 @@ fn a_document_is_created_patched_and_found_through_an_index() {
 
 #[test]
 fn documents_from_another_region_appear_as_text_among_the_changes() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let [us, eu, _] = &cluster.regions;
     us.define("notes", &json!({"type": "document"}));
     let tab = Tab::new(us);

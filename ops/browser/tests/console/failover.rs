@@ -2,11 +2,11 @@
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab};
+use tombolo_browser::{ConsoleCluster, Tab};
 
 #[test]
 fn a_home_moves_by_plan_and_from_the_alarm_of_its_death() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let [us, eu, ap] = &cluster.regions;
     let home = || us.get("/v1/tables/orders/home")["home"].take();
     us.define_with_home("orders", "us-east");

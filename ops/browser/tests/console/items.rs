@@ -1,7 +1,7 @@
 //! Finding, comparing and writing items, whatever text they hold.
 
 use serde_json::{Value, json};
-use tombolo_browser::{Cluster, Tab};
+use tombolo_browser::{ConsoleCluster, Tab};
 use tombolo_harness::{escaped, eventually};
 
 use crate::pages::assert_readable;
@@ -25,7 +25,7 @@ fn see_copy(tab: &Tab, region: &str, state: &str, text: &str) {
 
 #[test]
 fn an_item_is_found_written_and_compared_between_regions() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let [us, _, ap] = &cluster.regions;
     us.define_registers("users");
     for key in ["alice", "bruno"] {
@@ -64,7 +64,7 @@ fn an_item_is_found_written_and_compared_between_regions() {
 
 #[test]
 fn text_that_users_wrote_stays_text() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let us = &cluster.regions[0];
     // Table names cannot hold markup, but they can be long.
     let table = &"w".repeat(63);

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab};
+use tombolo_browser::{ConsoleCluster, Tab};
 use tombolo_harness::eventually;
 
 use crate::pages::assert_readable;
@@ -13,7 +13,7 @@ const ALARM: &str = "#alarm-link-ap-southeast";
 
 #[test]
 fn a_link_is_cut_on_its_page_and_healed_from_its_alarm() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let [us, _, ap] = &cluster.regions;
     us.define_registers("notes");
     let tab = Tab::new(us);
@@ -44,7 +44,7 @@ fn a_link_is_cut_on_its_page_and_healed_from_its_alarm() {
 
 #[test]
 fn an_open_page_shows_a_silent_region_its_return_and_its_death_with_since_when() {
-    let cluster = Cluster::start_with("none", None, &[]);
+    let cluster = ConsoleCluster::start_with("none", None, &[]);
     let [us, _, ap] = &cluster.regions;
     us.define_registers("notes");
     let tab = Tab::new(us);

@@ -1,7 +1,7 @@
 //! Properties of all pages: layout, labels, keyboard, themes and the read-only setting.
 
 use serde_json::json;
-use tombolo_browser::{Cluster, ENTER, PAGES, TAB, Tab, sample};
+use tombolo_browser::{ConsoleCluster, ENTER, PAGES, TAB, Tab, sample};
 use tombolo_harness::eventually;
 
 const UNLABELLED: &str = "
@@ -41,7 +41,7 @@ pub(crate) fn assert_readable(tab: &Tab) {
 
 #[test]
 fn every_page_shows_its_data_and_fits_360_px() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     sample::fill(&cluster);
     let tab = Tab::new(&cluster.regions[0]);
     tab.resize(360, 740);
@@ -71,7 +71,7 @@ pub(crate) fn tab_to(tab: &Tab, selector: &str) {
 
 #[test]
 fn the_keyboard_alone_creates_a_table_and_keeps_its_focus_through_updates() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let [us, eu, _] = &cluster.regions;
     let tab = Tab::new(us);
     tab.open("tables");
@@ -97,7 +97,7 @@ fn the_keyboard_alone_creates_a_table_and_keeps_its_focus_through_updates() {
 
 #[test]
 fn theme_and_time_zone_can_be_chosen_and_are_remembered() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let tab = Tab::new(&cluster.regions[0]);
     let colour = || tab.evaluate("getComputedStyle(document.body).color");
     let wait_hours_ahead = |hours: u8| {
@@ -124,7 +124,7 @@ fn theme_and_time_zone_can_be_chosen_and_are_remembered() {
 #[test]
 fn a_read_only_console_offers_no_action_and_refuses_forms() {
     let cluster =
-        Cluster::start_with("none", None, &[("TOMBOLO__ADMIN__CONSOLE_READ_ONLY", "true")]);
+        ConsoleCluster::start_with("none", None, &[("TOMBOLO__ADMIN__CONSOLE_READ_ONLY", "true")]);
     let us = &cluster.regions[0];
     sample::fill(&cluster);
     let tab = Tab::new(us);
@@ -144,7 +144,7 @@ fn a_read_only_console_offers_no_action_and_refuses_forms() {
 
 #[test]
 fn a_script_error_and_a_request_to_another_origin_are_noticed() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let [us, eu, _] = &cluster.regions;
     let tab = Tab::new(us);
     tab.open("tables");

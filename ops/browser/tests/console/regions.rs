@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab};
+use tombolo_browser::{ConsoleCluster, Tab};
 use tombolo_harness::eventually;
 
 use crate::pages::assert_readable;
@@ -10,7 +10,7 @@ use crate::tokens::{assert_refused, sign_in};
 
 #[test]
 fn links_are_paused_and_resumed_in_another_region_which_audits_the_viewer() {
-    let (cluster, token) = Cluster::start_with_tokens();
+    let (cluster, token) = ConsoleCluster::start_with_tokens();
     let [us, eu, ap] = &cluster.regions;
     us.define_with_home("orders", &ap.name);
     let tab = Tab::new(us);
@@ -51,7 +51,7 @@ fn links_are_paused_and_resumed_in_another_region_which_audits_the_viewer() {
 
 #[test]
 fn resources_sizes_and_earlier_events_of_all_regions_are_shown() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let [us, eu, ap] = &cluster.regions;
     us.define_with_home("orders", &ap.name);
     us.put("orders", "1", &json!("x".repeat(5_000)));

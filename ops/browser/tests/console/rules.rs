@@ -1,7 +1,7 @@
 //! Bounded counters and custom resolvers.
 
 use serde_json::json;
-use tombolo_browser::{Cluster, ENTER, Tab};
+use tombolo_browser::{ConsoleCluster, ENTER, Tab};
 use tombolo_harness::eventually;
 
 use crate::pages::{assert_readable, tab_to};
@@ -14,7 +14,7 @@ const FURTHEST: &str = r#"function resolve(writes) {
 
 #[test]
 fn a_bounded_counter_is_created_and_stops_at_its_floor() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let tab = Tab::new(&cluster.regions[0]);
     tab.resize(360, 740);
     tab.open("tables/new");
@@ -49,7 +49,7 @@ fn a_bounded_counter_is_created_and_stops_at_its_floor() {
 
 #[test]
 fn a_function_is_corrected_rehearsed_installed_and_raises_an_alarm() {
-    let cluster = Cluster::start();
+    let cluster = ConsoleCluster::start();
     let us = &cluster.regions[0];
     us.define_registers("orders");
     let key = "<b data-planted>1</b>";

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use tombolo_browser::{Cluster, PAGES, Region};
+use tombolo_browser::{ConsoleCluster, ConsoleRegion, PAGES};
 
 const ROWS_MAX: usize = 50;
 
@@ -20,9 +20,9 @@ fn key(nth: usize) -> String {
     format!("key-{nth:07}")
 }
 
-fn fill(cluster: &Cluster, items: usize, conflicts: usize) {
+fn fill(cluster: &ConsoleCluster, items: usize, conflicts: usize) {
     let [us, eu, _] = &cluster.regions;
-    let load = |region: &Region, table, count| {
+    let load = |region: &ConsoleRegion, table, count| {
         region.load(table, (0..count).map(|nth| (key(nth), json!({"n": nth, "by": region.name}))));
     };
     us.define_registers("many");
@@ -34,7 +34,7 @@ fn fill(cluster: &Cluster, items: usize, conflicts: usize) {
     cluster.reconnect(us);
 }
 
-fn fetch(region: &Region, page: &str) -> (String, Duration) {
+fn fetch(region: &ConsoleRegion, page: &str) -> (String, Duration) {
     let started = Instant::now();
     let reply = region.client.call_admin("GET", &format!("/console/{page}"));
     let html = reply.text();
@@ -50,7 +50,7 @@ fn report(name: &str, mut times: Vec<Duration>) {
 }
 
 /// Follows a list to its end. It must show `count` keys, each once and in order.
-fn walk(region: &Region, first: &str, count: usize) {
+fn walk(region: &ConsoleRegion, first: &str, count: usize) {
     let mut next = Some(first.to_owned());
     let mut seen = 0;
     let mut times = Vec::new();
@@ -78,7 +78,7 @@ fn every_page_answers_and_lists_are_paged_to_their_end() {
     let items = size("TOMBOLO_SCALE_ITEMS", 1_020);
     let conflicts = size("TOMBOLO_SCALE_CONFLICTS", 1_020);
     let kept = env::var_os("TOMBOLO_SCALE_DIR").map(PathBuf::from);
-    let cluster = Cluster::start_with("none", kept.as_deref(), &[]);
+    let cluster = ConsoleCluster::start_with("none", kept.as_deref(), &[]);
     let us = &cluster.regions[0];
     if us.client.call_admin("GET", "/v1/tables/many").status == 404 {
         fill(&cluster, items, conflicts);

@@ -1,7 +1,7 @@
 //! The console of regions that ask for tokens.
 
 use serde_json::json;
-use tombolo_browser::{Cluster, Tab};
+use tombolo_browser::{ConsoleCluster, Tab};
 use tombolo_harness::eventually;
 
 pub(crate) fn sign_in(tab: &Tab, token: &str) {
@@ -19,7 +19,7 @@ pub(crate) fn assert_refused(tab: &Tab, status: &str) {
 
 #[test]
 fn an_administrator_creates_and_revokes_a_token_that_sees_only_its_own_pages() {
-    let (cluster, root) = Cluster::start_with_tokens();
+    let (cluster, root) = ConsoleCluster::start_with_tokens();
     let [us, eu, ap] = &cluster.regions;
     us.define_registers("notes");
     us.put("notes", "private-key", &json!(1));

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use tombolo_settings::Settings;
 
 use crate::support::{
-    CliRun, Client, Cluster, Distance, Region, WAIT_TIMEOUT, converge, eventually, until,
+    CliRun, Distance, HttpClient, LocalCluster, LocalRegion, WAIT_TIMEOUT, converge, eventually,
+    until,
 };
 
 /// Shortens the wait for a dead member's confirmation.
@@ -14,12 +15,12 @@ fn short_timeout(settings: &mut Settings) {
     settings.replication.definition_timeout = Duration::from_secs(1);
 }
 
-fn agreement(region: &Region) -> Value {
+fn agreement(region: &LocalRegion) -> Value {
     region.call_admin("GET", "/v1/members").expect(200)["agreement"].clone()
 }
 
 #[track_caller]
-pub(crate) fn wait_for_voters(region: &Region, voters: &[&str]) {
+pub(crate) fn wait_for_voters(region: &LocalRegion, voters: &[&str]) {
     until(WAIT_TIMEOUT, "these voters have a leader", || {
         let now = agreement(region);
         let holds = now["voters"] == json!(voters) && now["leader"].is_string();
@@ -28,19 +29,19 @@ pub(crate) fn wait_for_voters(region: &Region, voters: &[&str]) {
 }
 
 /// Returns true if a majority agrees on a new table in time, even if not all members confirm it.
-fn defines(region: &Region, table: &str) -> bool {
+fn defines(region: &LocalRegion, table: &str) -> bool {
     let path = format!("/v1/tables/{table}");
     region.call("PUT", &path, Some(&json!({"type": "register"})));
     region.call("GET", &path, None).status == 200
 }
 
-pub(crate) fn promote(region: &Region) {
+pub(crate) fn promote(region: &LocalRegion) {
     eventually("it is promoted", || region.call_admin("POST", "/v1/promotion").status == 200);
 }
 
 /// `a` and `b` hold data. `c` is their witness, or does not run.
-pub(crate) fn two_regions(has_witness: bool) -> Cluster {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+pub(crate) fn two_regions(has_witness: bool) -> LocalCluster {
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
         short_timeout(settings);
         let third = settings.cluster.regions.split_off(2);
         if has_witness || settings.region.name.as_str() == "c" {
@@ -56,7 +57,7 @@ pub(crate) fn two_regions(has_witness: bool) -> Cluster {
 
 #[test]
 fn two_of_three_go_on_without_the_first_and_over_a_restart() {
-    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
+    let mut cluster = LocalCluster::start_with(Distance::None, &short_timeout);
     for region in cluster.all() {
         wait_for_voters(region, &["a", "b", "c"]);
     }
@@ -75,7 +76,7 @@ fn two_of_three_go_on_without_the_first_and_over_a_restart() {
 
 #[test]
 fn a_paused_link_is_relayed_around() {
-    let cluster = Cluster::start_with(Distance::None, &short_timeout);
+    let cluster = LocalCluster::start_with(Distance::None, &short_timeout);
     let [a, _, c] = cluster.all();
     wait_for_voters(c, &["a", "b", "c"]);
     a.control_link("c", "pause");
@@ -86,7 +87,7 @@ fn a_paused_link_is_relayed_around() {
 
 #[test]
 fn after_most_directories_are_lost_the_cluster_agrees_again_by_itself() {
-    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
+    let mut cluster = LocalCluster::start_with(Distance::None, &short_timeout);
     wait_for_voters(cluster.at("c"), &["a", "b", "c"]);
     eventually("it is defined", || defines(cluster.at("c"), "before"));
     cluster.at("c").put("before", "k", 1);
@@ -104,7 +105,7 @@ fn two_regions_and_a_witness_survive_the_loss_of_the_first() {
     let [a, b, witness] = cluster.all();
     wait_for_voters(b, &["a", "b", "c"]);
     eventually("the witness is ready", || {
-        Client::new(witness.admin).call("GET", "/readyz", None).is_ok_and(|it| it.status == 200)
+        HttpClient::new(witness.admin).call("GET", "/readyz", None).is_ok_and(|it| it.status == 200)
     });
     assert_eq!(a.describe()["members"], json!(["a", "b"]));
     cluster.at_mut("a").kill();

@@ -5,22 +5,22 @@ mod schemas;
 
 use serde_json::json;
 
-use crate::support::{Cluster, NAMES, Region, Reply, eventually};
+use crate::support::{HttpReply, LocalCluster, LocalRegion, NAMES, eventually};
 
 const TABLE: &str = "/v1/tables/notes";
 
-fn alter(region: &Region, consistency: &str) -> Reply {
+fn alter(region: &LocalRegion, consistency: &str) -> HttpReply {
     region.call("PATCH", TABLE, Some(&json!({"consistency": consistency})))
 }
 
-fn default_consistency(region: &Region) -> String {
+fn default_consistency(region: &LocalRegion) -> String {
     let table = region.get(TABLE);
     table["consistency"].as_str().unwrap().to_owned()
 }
 
 #[test]
 fn an_alteration_is_confirmed_by_all_regions_and_outlives_kill_and_stop() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     // Regions that do not lead the agreement forward the request.
     for (nth, (region, consistency)) in
@@ -52,7 +52,7 @@ fn while_a_region_is_away_an_alteration_is_pending_and_confirmed_when_it_is_back
     let change = &|settings: &mut tombolo_settings::Settings| {
         settings.replication.definition_timeout = std::time::Duration::from_secs(1);
     };
-    let mut cluster = Cluster::start_with(crate::support::Distance::None, change);
+    let mut cluster = LocalCluster::start_with(crate::support::Distance::None, change);
     eventually("the table is defined", || {
         let defined = cluster.at("a").call("PUT", TABLE, Some(&json!({"type": "register"})));
         matches!(defined.status, 200 | 201)

@@ -12,27 +12,28 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::support::{
-    CliRun, Cluster, Consumer, DataSummary, Distance, Load, Region, Tally, tombolo,
+    CliRun, DataSummary, Distance, FeedConsumer, LocalCluster, LocalRegion, WriteLoad, WriteTally,
+    tombolo,
 };
 
 /// A cluster whose regions may write backups below a directory.
-pub(crate) fn cluster_with_backups() -> (Cluster, TempDir) {
+pub(crate) fn cluster_with_backups() -> (LocalCluster, TempDir) {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().to_str().unwrap().to_owned();
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.backup.directory = path.parse().unwrap();
     });
     (cluster, root)
 }
 
 /// Backs up `region` and returns the command's report.
-pub(crate) fn back_up(region: &Region, path: &Path) -> Value {
+pub(crate) fn back_up(region: &LocalRegion, path: &Path) -> Value {
     let run = CliRun::at(region, &["backup", path.to_str().unwrap(), "-o", "json"]);
     run.expect(0).json()
 }
 
 /// Restores the lost directory of `region`, which must be stopped.
-pub(crate) fn restore(region: &Region, backup: &Path) -> CliRun {
+pub(crate) fn restore(region: &LocalRegion, backup: &Path) -> CliRun {
     let [backup, settings] = [backup, &region.settings_file].map(|path| path.to_str().unwrap());
     CliRun::standalone(&["restore", "--from", backup, "--config", settings, "-o", "json"])
 }
@@ -40,12 +41,12 @@ pub(crate) fn restore(region: &Region, backup: &Path) -> CliRun {
 #[test]
 fn a_restored_region_receives_the_writes_since_its_backup() {
     let (mut cluster, root) = cluster_with_backups();
-    Load::prepare(&cluster);
-    let mut tally = Tally::default();
+    WriteLoad::prepare(&cluster);
+    let mut tally = WriteTally::default();
     write(&cluster, 1);
     let before = cluster.at("b").incarnation();
     // Writes continue during the backup.
-    let load = Load::begin(&cluster, 2);
+    let load = WriteLoad::begin(&cluster, 2);
     let path = root.path().join("b/first");
     let backup = back_up(cluster.at("b"), &path);
     load.end(&mut tally);
@@ -71,19 +72,19 @@ fn a_restored_region_receives_the_writes_since_its_backup() {
 #[test]
 fn a_restore_ends_the_positions_of_the_feed_before_and_after_its_backup() {
     let root = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::unstarted_alone(&|settings| {
+    let mut cluster = LocalCluster::unstarted_alone(&|settings| {
         settings.backup.directory = root.path().to_str().unwrap().parse().unwrap();
     });
     let a = cluster.at_mut("a");
     let path = root.path().join("a");
     a.start();
     a.define("notes", "register");
-    let before = Consumer::from_now(a);
+    let before = FeedConsumer::from_now(a);
     a.put("notes", "saved", 1);
     back_up(a, &path);
-    let mut at_backup = Consumer::from_now(a);
+    let mut at_backup = FeedConsumer::from_now(a);
     a.put("notes", "lost", 1);
-    let after = Consumer::from_now(a);
+    let after = FeedConsumer::from_now(a);
     cluster.at_mut("a").kill_and_wipe();
     let a = cluster.at_mut("a");
     restore(a, &path).expect(0);
@@ -98,7 +99,7 @@ fn a_restore_ends_the_positions_of_the_feed_before_and_after_its_backup() {
 }
 
 /// Writes one round in every region. Each counter equals the number of rounds.
-fn write(cluster: &Cluster, round: i64) {
+fn write(cluster: &LocalCluster, round: i64) {
     for region in cluster.all() {
         for nth in 0..5 {
             region.put("marks", &format!("{}-{round}-{nth}", region.name), round);
@@ -108,7 +109,7 @@ fn write(cluster: &Cluster, round: i64) {
     }
 }
 
-fn check(cluster: &Cluster, rounds: i64) {
+fn check(cluster: &LocalCluster, rounds: i64) {
     for region in cluster.all() {
         for name in ["a", "b", "c"] {
             assert_eq!(region.value("hits", name), rounds);
@@ -124,7 +125,7 @@ fn check(cluster: &Cluster, rounds: i64) {
 #[test]
 fn a_cluster_is_restored_from_backups_of_different_ages() {
     let (mut cluster, root) = cluster_with_backups();
-    Load::prepare(&cluster);
+    WriteLoad::prepare(&cluster);
     let path = |name: &str| -> PathBuf { root.path().join(name) };
     let mut summary = cluster.converge();
     for (round, name) in (1..).zip(["a", "b", "c"]) {

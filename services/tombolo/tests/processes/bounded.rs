@@ -5,12 +5,13 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use tombolo_wan::LinkShape;
 
-use crate::support::{Cluster, Distance, Region, Reply, eventually, item, led_by};
+use crate::support::{Distance, HttpReply, LocalCluster, LocalRegion, eventually, item, led_by};
 
 const ONE_WAY: Duration = Duration::from_millis(40);
 
-fn delayed_cluster() -> Cluster {
-    let cluster = Cluster::start_with(Distance::Relay(LinkShape::with_delay(ONE_WAY)), &|_| {});
+fn delayed_cluster() -> LocalCluster {
+    let cluster =
+        LocalCluster::start_with(Distance::Relay(LinkShape::with_delay(ONE_WAY)), &|_| {});
     cluster.at("a").define("notes", "register");
     assert_eq!(cluster.at("a").call("PUT", &item("notes", "k"), Some(&json!(0))).status, 201);
     for region in cluster.all() {
@@ -19,11 +20,11 @@ fn delayed_cluster() -> Cluster {
     cluster
 }
 
-fn read(region: &Region, parameters: &str) -> Reply {
+fn read(region: &LocalRegion, parameters: &str) -> HttpReply {
     region.call("GET", &format!("{}?consistency=bounded&{parameters}", item("notes", "k")), None)
 }
 
-fn is_served_by(reply: &Reply, name: &str) -> bool {
+fn is_served_by(reply: &HttpReply, name: &str) -> bool {
     reply.status == 200 && reply.header("tombolo-served-by") == Some(name)
 }
 
@@ -78,7 +79,7 @@ fn a_cut_off_region_forwards_bounded_reads_or_refuses_them() {
 
 #[test]
 fn the_bound_of_a_table_with_a_home_concerns_the_home_alone() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     for (table, acks) in [("moving", "semi_sync"), ("staying", "async")] {
         cluster.at("a").define_with(table, "register", &led_by("a", acks));
         cluster.at("a").put(table, "k", 1);
@@ -86,7 +87,7 @@ fn the_bound_of_a_table_with_a_home_concerns_the_home_alone() {
     cluster.at("a").define("notes", "register");
     cluster.at_mut("c").kill();
     let [a, b, _] = cluster.all();
-    let read = |region: &Region, table| {
+    let read = |region: &LocalRegion, table| {
         region.call("GET", &item(table, "k?max_staleness_ms=1000&wait_ms=100"), None)
     };
     let is_refused = |region, table| read(region, table).body["code"] == "stale_replica";

@@ -9,32 +9,34 @@ use std::thread;
 use serde_json::{Value, json};
 
 use crate::strategies::{isolate, reconnect};
-use crate::support::{Cluster, NAMES, Region, Reply, WAIT_TIMEOUT, eventually, item, until};
+use crate::support::{
+    HttpReply, LocalCluster, LocalRegion, NAMES, WAIT_TIMEOUT, eventually, item, until,
+};
 
 const BORROW_ROUNDS: &str = "tombolo_borrow_rounds_total";
 
 /// Starts three regions with the table `stock`.
-fn cluster_with_table() -> Cluster {
-    let cluster = Cluster::start();
+fn cluster_with_table() -> LocalCluster {
+    let cluster = LocalCluster::start();
     cluster.at("a").define("stock", "bounded_counter");
     cluster
 }
 
 /// Starts three regions that share `value` units of `tea`.
-fn cluster_with_tea(value: i64) -> Cluster {
+fn cluster_with_tea(value: i64) -> LocalCluster {
     let cluster = cluster_with_table();
     stock(&cluster, "tea", value);
     cluster
 }
 
 /// Creates a counter with a floor of 0, and waits until it has spread.
-fn stock(cluster: &Cluster, key: &str, value: i64) {
+fn stock(cluster: &LocalCluster, key: &str, value: i64) {
     cluster.at("a").put("stock", key, json!({"value": value}));
     wait_spread(cluster, key, value / 5);
 }
 
 /// Waits until all regions know that each has a share of at least `least`.
-fn wait_spread(cluster: &Cluster, key: &str, least: i64) {
+fn wait_spread(cluster: &LocalCluster, key: &str, least: i64) {
     until(WAIT_TIMEOUT, "the shares have spread", || {
         let seen = cluster.all().map(|region| shares(region, key));
         let has_spread = seen.iter().all(|it| *it == seen[0] && it.iter().all(|it| *it >= least));
@@ -44,26 +46,26 @@ fn wait_spread(cluster: &Cluster, key: &str, least: i64) {
 }
 
 /// Returns the shares of `a`, `b` and `c`, as `region` knows them.
-fn shares(region: &Region, key: &str) -> [i64; 3] {
+fn shares(region: &LocalRegion, key: &str) -> [i64; 3] {
     let shown = region.call("GET", &item("stock", key), None).body;
     NAMES.map(|name| shown["shares"][name].as_i64().unwrap_or_default())
 }
 
 /// Decrements `target`, a key with an optional query.
-fn take(region: &Region, target: &str, amount: i64) -> Reply {
+fn take(region: &LocalRegion, target: &str, amount: i64) -> HttpReply {
     region.call("PATCH", &item("stock", target), Some(&json!({"decrement": amount})))
 }
 
 /// Returns the code of a 409 without effect.
 #[track_caller]
-fn refusal(reply: &Reply) -> &str {
+fn refusal(reply: &HttpReply) -> &str {
     let seen = (reply.status, reply.body["outcome"].as_str());
     assert_eq!(seen, (409, Some("not_applied")), "{}", reply.text());
     reply.body["code"].as_str().unwrap()
 }
 
 /// Lets `buyers` ask for one unit of `tea` each, four at a time. Returns the number sold.
-fn serve(region: &Region, buyers: i64) -> i64 {
+fn serve(region: &LocalRegion, buyers: i64) -> i64 {
     let buy = |_| match take(region, "tea?timeout_ms=500", 1) {
         reply if reply.status == 200 => {
             assert!(reply.body["value"].as_i64().unwrap() >= 0, "{}", reply.text());
@@ -81,7 +83,7 @@ fn serve(region: &Region, buyers: i64) -> i64 {
 }
 
 /// Sells single units of `key` until the cluster has none. Returns the number sold.
-fn sell_out(region: &Region, key: &str) -> i64 {
+fn sell_out(region: &LocalRegion, key: &str) -> i64 {
     let mut sold = 0;
     until(WAIT_TIMEOUT, "the stock is sold out", || {
         let mut reply = take(region, key, 1);
@@ -94,7 +96,7 @@ fn sell_out(region: &Region, key: &str) -> i64 {
 }
 
 /// Runs `work` in all regions at once.
-fn everywhere<T: Send>(cluster: &Cluster, work: impl Fn(&Region) -> T + Sync) -> [T; 3] {
+fn everywhere<T: Send>(cluster: &LocalCluster, work: impl Fn(&LocalRegion) -> T + Sync) -> [T; 3] {
     let work = &work;
     thread::scope(|scope| {
         cluster.all().map(|region| scope.spawn(move || work(region))).map(|it| it.join().unwrap())
@@ -102,17 +104,17 @@ fn everywhere<T: Send>(cluster: &Cluster, work: impl Fn(&Region) -> T + Sync) ->
 }
 
 /// Pauses all links, or resumes them.
-fn control_all_links(cluster: &Cluster, action: &str, state: &str) {
+fn control_all_links(cluster: &LocalCluster, action: &str, state: &str) {
     cluster.control_links(action);
     cluster.wait_links(state);
 }
 
-fn deficits(region: &Region) -> Value {
+fn deficits(region: &LocalRegion) -> Value {
     region.describe()["deficits"].take()
 }
 
 #[track_caller]
-fn assert_sold_out(cluster: &Cluster, key: &str) {
+fn assert_sold_out(cluster: &LocalCluster, key: &str) {
     cluster.converge();
     for region in cluster.all() {
         assert_eq!((region.value("stock", key), shares(region, key)), (json!(0), [0; 3]));

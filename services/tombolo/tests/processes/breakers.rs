@@ -7,16 +7,16 @@ use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
 use crate::support::{
-    CliRun, Cluster, Distance, Region, WAIT_TIMEOUT, eventually, item, led_by, until,
+    CliRun, Distance, LocalCluster, LocalRegion, WAIT_TIMEOUT, eventually, item, led_by, until,
 };
 
 const CLOSED: [Option<&str>; 3] = [None; 3];
 
 /// Waits until the replication, forwarding and quorum breakers of all `regions` towards `b` have these causes.
 /// Returns the breakers.
-fn wait_for(regions: &[&Region], causes: [Option<&str>; 3]) -> Vec<Value> {
+fn wait_for(regions: &[&LocalRegion], causes: [Option<&str>; 3]) -> Vec<Value> {
     until(WAIT_TIMEOUT, &format!("the causes are {causes:?}"), || {
-        let of = |region: &&Region| region.link("b")["breakers"].as_array().unwrap().clone();
+        let of = |region: &&LocalRegion| region.link("b")["breakers"].as_array().unwrap().clone();
         let breakers: Vec<_> = regions.iter().flat_map(of).collect();
         let mut pairs = breakers.iter().zip(causes.iter().cycle());
         let is_met = pairs.all(|(breaker, cause)| {
@@ -27,7 +27,7 @@ fn wait_for(regions: &[&Region], causes: [Option<&str>; 3]) -> Vec<Value> {
 }
 
 /// Defines a quorum table and a table at home in `b`, and uses both request paths from `a` to `b`.
-fn define_tables(a: &Region) {
+fn define_tables(a: &LocalRegion) {
     for (table, strategy) in [
         ("carts", json!({"mode": "quorum", "preset": "balanced"})),
         ("orders", led_by("b", "async")),
@@ -38,7 +38,7 @@ fn define_tables(a: &Region) {
 }
 
 /// A write for `b` is refused without being sent, and a quorum does without `b`.
-fn assert_b_is_avoided(a: &Region) {
+fn assert_b_is_avoided(a: &LocalRegion) {
     let refused = a.call("PUT", &item("orders", "k?wait_ms=0"), Some(&json!(1))).expect(503);
     assert_eq!([&refused["code"], &refused["outcome"]], ["home_unavailable", "not_applied"]);
     a.put("carts", "k", 1);
@@ -47,7 +47,7 @@ fn assert_b_is_avoided(a: &Region) {
 
 #[test]
 fn the_breakers_of_a_stopped_region_open_and_say_why() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     define_tables(a);
@@ -97,7 +97,7 @@ fn the_breakers_of_a_stopped_region_open_and_say_why() {
 
 #[test]
 fn a_pause_and_a_crash_are_distinguished_from_silence() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let (b, others) = cluster.split_mut("b");
     others[0].control_link("b", "pause");
     b.control_link("c", "pause");
@@ -112,7 +112,7 @@ fn a_pause_and_a_crash_are_distinguished_from_silence() {
 #[test]
 fn a_slow_region_is_avoided_while_its_replication_goes_on() {
     let delayed = |ms| LinkShape::with_delay(Duration::from_millis(ms));
-    let cluster = Cluster::start_with(Distance::Relay(delayed(1)), &|_| {});
+    let cluster = LocalCluster::start_with(Distance::Relay(delayed(1)), &|_| {});
     let a = cluster.at("a");
     define_tables(a);
     // The delay grows in steps, since one leap would be a silence.

@@ -9,22 +9,22 @@ use tombolo_simulation::Random;
 
 use crate::redis::start_alone;
 use crate::support::{
-    Cluster, Distance, Editor, Events, Region, RespClient, SmallDisk, WAIT_TIMEOUT, eventually,
-    item, listen_for_redis, noise, until,
+    Distance, FeedEvents, LocalCluster, LocalRegion, RawEditor, RespClient, SmallDisk,
+    WAIT_TIMEOUT, eventually, item, listen_for_redis, noise, until,
 };
 
-fn capacity(region: &Region) -> Value {
+fn capacity(region: &LocalRegion) -> Value {
     region.call_admin("GET", "/v1/capacity").expect(200)
 }
 
 /// Returns null if the region does not report `name`.
-fn resource(region: &Region, name: &str) -> Value {
+fn resource(region: &LocalRegion, name: &str) -> Value {
     let report = capacity(region);
     let mut resources = report["resources"].as_array().unwrap().iter();
     resources.find(|resource| resource["name"] == name).cloned().unwrap_or_default()
 }
 
-fn used(region: &Region, name: &str) -> u64 {
+fn used(region: &LocalRegion, name: &str) -> u64 {
     resource(region, name)["used"].as_u64().unwrap()
 }
 
@@ -71,26 +71,26 @@ fn feeds_warn_before_their_limit_and_refusals_of_every_mount_count() {
     a.define("pads", "text");
     let mut streams = Vec::new();
     for level in ["ok", "ok", "ok", "warning", "critical"] {
-        streams.push(Events::open(a, "since=now", ""));
+        streams.push(FeedEvents::open(a, "since=now", ""));
         assert_eq!(resource(a, "feeds")["level"], level, "with {} streams", streams.len());
     }
     assert_eq!(capacity(a)["refusals"]["refused"], 0);
-    assert_eq!(Events::open(a, "since=now", "").status(), 503);
+    assert_eq!(FeedEvents::open(a, "since=now", "").status(), 503);
     assert_eq!(a.call("GET", "/couch/notes/_changes?feed=longpoll", None).status, 503);
     assert_eq!(capacity(a)["refusals"]["codes"], json!({"overloaded": 2}));
 
     drop(streams);
     eventually("the streams have ended", || used(a, "feeds") == 0);
-    let _editors: Vec<_> = (0..12).map(|_| Editor::join(a, "pads/one")).collect();
+    let _editors: Vec<_> = (0..12).map(|_| RawEditor::join(a, "pads/one")).collect();
     assert_eq!(resource(a, "editor_sockets")["level"], "critical");
     assert_eq!(used(a, "editor_rooms"), 1);
-    assert_eq!(Editor::connect(a, "pads/one", None).err(), Some(503));
+    assert_eq!(RawEditor::connect(a, "pads/one", None).err(), Some(503));
     assert_eq!(capacity(a)["refusals"]["codes"], json!({"overloaded": 3}));
 }
 
 #[test]
 fn a_full_disk_is_critical_and_its_refusals_count_in_every_protocol() {
-    let mut cluster = Cluster::unstarted_alone(&listen_for_redis);
+    let mut cluster = LocalCluster::unstarted_alone(&listen_for_redis);
     let Some(disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
     cluster.at_mut("a").start();
     let a = cluster.at("a");
@@ -146,7 +146,7 @@ fn scheduled_backups_warn_while_the_next_one_still_fits() {
 
 #[test]
 fn an_absent_member_holds_collection_until_it_is_removed() {
-    let mut cluster = Cluster::start_with(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.items.removals_forgotten_every = Duration::from_millis(100);
     });
     cluster.at("a").define("online", "set");

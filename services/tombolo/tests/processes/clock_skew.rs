@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use tombolo_wan::LinkShape;
 
-use crate::support::{Cluster, Distance, eventually};
+use crate::support::{Distance, LocalCluster, eventually};
 
 #[test]
 fn link_latency_is_not_mistaken_for_clock_skew() {
     let delay = LinkShape::with_delay(Duration::from_millis(150));
-    let cluster = Cluster::start_with(Distance::Relay(delay), &|_| {});
+    let cluster = LocalCluster::start_with(Distance::Relay(delay), &|_| {});
     let a = cluster.at("a");
     for peer in ["b", "c"] {
         // Without correcting for the return trip, the peer's clock would seem 150 ms behind.

@@ -6,13 +6,13 @@ use serde_json::json;
 use tombolo_settings::Settings;
 
 use crate::state_transfer;
-use crate::support::{Cluster, Distance, Region, eventually, item};
+use crate::support::{Distance, LocalCluster, LocalRegion, eventually, item};
 
 const HALF_AN_HOUR_MS: i64 = 1_800_000;
 const MONTH_MS: i64 = 30 * 86_400_000;
 
 /// Restarts a region with its clock shifted by `offset_ms`.
-fn set_clock(cluster: &mut Cluster, region: &str, offset_ms: i64) {
+fn set_clock(cluster: &mut LocalCluster, region: &str, offset_ms: i64) {
     cluster.at_mut(region).stop();
     cluster.at(region).set_clock(offset_ms);
     cluster.at_mut(region).start();
@@ -29,19 +29,19 @@ fn shifted(offset_ms: i64) -> impl Fn(&mut Settings) {
     }
 }
 
-fn written_at(region: &Region, key: &str) -> String {
+fn written_at(region: &LocalRegion, key: &str) -> String {
     let shown = region.get(&item("notes", key));
     shown["written_at"].as_str().unwrap().to_owned()
 }
 
 /// Waits until `value` is visible in `region`.
-fn wait_visible(region: &Region, key: &str, value: &str) {
+fn wait_visible(region: &LocalRegion, key: &str, value: &str) {
     eventually("it shows what was written elsewhere", || region.value("notes", key) == value);
 }
 
 #[test]
 fn last_write_wins_loses_nothing_where_clocks_are_an_hour_apart() {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         shifted(HALF_AN_HOUR_MS)(settings);
         settings.leader.clock_skew_max = Duration::from_hours(1);
     });
@@ -77,12 +77,12 @@ fn last_write_wins_loses_nothing_where_clocks_are_an_hour_apart() {
 
 #[test]
 fn stamps_do_not_go_back_when_a_clock_is_set_back() {
-    let mut cluster = Cluster::start_with(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
         shifted(HALF_AN_HOUR_MS)(settings);
         settings.leader.clock_skew_max = Duration::from_hours(1);
     });
     cluster.at("a").define("notes", "register");
-    let put = |cluster: &Cluster, value: &str| {
+    let put = |cluster: &LocalCluster, value: &str| {
         cluster.at("a").put("notes", "k", value);
         written_at(cluster.at("a"), "k")
     };
@@ -100,7 +100,7 @@ fn stamps_do_not_go_back_when_a_clock_is_set_back() {
 /// that item's timestamp is affected.
 #[test]
 fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     cluster.converge();
     set_clock(&mut cluster, "a", MONTH_MS);
@@ -143,12 +143,12 @@ fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
 /// The idempotency record is stamped a month ago, but must not expire early.
 #[test]
 fn an_idempotent_request_applies_once_with_a_clock_a_month_behind() {
-    let mut cluster = Cluster::start_with(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.requests.idempotency_ttl = Duration::from_hours(1);
     });
     cluster.at("a").define("hits", "counter");
     cluster.converge();
-    let increment = |region: &Region| {
+    let increment = |region: &LocalRegion| {
         let key = [("Idempotency-Key", "order-17")];
         let body = br#"{"increment":1}"#;
         let reply = region.client().send("PATCH", &item("hits", "k"), &key, body);

@@ -8,7 +8,9 @@ use tombolo_settings::Settings;
 use tombolo_simulation::Random;
 
 use crate::state_transfer::{cluster_of_short_logs, has_caught_up, write_many};
-use crate::support::{Cluster, Distance, Region, copy_directory, eventually, item, noise};
+use crate::support::{
+    Distance, LocalCluster, LocalRegion, copy_directory, eventually, item, noise,
+};
 
 /// Items that are deleted.
 const MANY: usize = 60;
@@ -21,12 +23,12 @@ fn frequent_collection(settings: &mut Settings) {
     settings.overlay.sealed_layers_max = 64;
 }
 
-fn collected(region: &Region) -> f64 {
+fn collected(region: &LocalRegion) -> f64 {
     region.metric("tombolo_items_forgotten_total")
 }
 
 /// Writes more than a layer holds, because tombstones are collected when layers are materialized.
-fn fill_layer(region: &Region, random: &mut Random) {
+fn fill_layer(region: &LocalRegion, random: &mut Random) {
     for nth in 0..8 {
         region.put("notes", &format!("push-{nth}"), noise(random, 12_000));
     }
@@ -38,7 +40,7 @@ fn key(nth: usize) -> String {
 
 #[test]
 fn collection_waits_for_all_regions_and_keys_can_be_reused() {
-    let cluster = Cluster::start_with(Distance::None, &frequent_collection);
+    let cluster = LocalCluster::start_with(Distance::None, &frequent_collection);
     let [a, b, c] = cluster.all();
     let mut random = Random::new(5);
     a.define("notes", "register");
@@ -53,7 +55,7 @@ fn collection_waits_for_all_regions_and_keys_can_be_reused() {
         b.call("DELETE", &item("notes", &key(nth)), None).expect(204);
     }
     a.call("DELETE", &item("hits", "home"), None).expect(204);
-    let moved = |region: &Region| region.metric("tombolo_materialize_duration_seconds_count");
+    let moved = |region: &LocalRegion| region.metric("tombolo_materialize_duration_seconds_count");
     for region in [a, b] {
         let before = moved(region);
         eventually("layers are moved into the state", || {

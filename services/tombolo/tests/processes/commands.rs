@@ -11,25 +11,25 @@ mod strategies;
 
 use serde_json::{Value, json};
 
-use crate::support::{CliRun, Cluster, Region, eventually, free_address};
+use crate::support::{CliRun, LocalCluster, LocalRegion, eventually, free_address};
 
 /// The table that a mock region shows.
 const MOCK_TABLE: &str = r#"{"name":"t","id":"a:1","type":"register","resolver":"last_write_wins",
     "strategy":{"mode":"multi_leader"},"regions":["a"],"fields":{},"consistency":"eventual"}"#;
 
-fn with_tables(region: &Region) {
+fn with_tables(region: &LocalRegion) {
     region.define("notes", "register");
     region.define("hits", "counter");
 }
 
 /// Runs a command whose words have no spaces.
-fn run(region: &Region, line: &str) -> CliRun {
+fn run(region: &LocalRegion, line: &str) -> CliRun {
     CliRun::at(region, &line.split(' ').collect::<Vec<_>>())
 }
 
 #[test]
 fn items_are_written_read_changed_and_deleted() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let run = |arguments: &[&str]| CliRun::at(a, arguments).expect(0);
     with_tables(a);
@@ -64,7 +64,7 @@ fn items_are_written_read_changed_and_deleted() {
 
 #[test]
 fn a_key_is_the_same_item_wherever_it_is_written_in_the_request() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     with_tables(a);
     let keys = ["a/b", "a b+c", "100%", "é", "?x=1&y", "a\\b;c", "...", "tab\there"];
@@ -87,7 +87,7 @@ fn a_key_is_the_same_item_wherever_it_is_written_in_the_request() {
 
 #[test]
 fn the_exit_code_reports_the_outcome() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     with_tables(a);
     let run = |arguments: &[&str], code| CliRun::at(a, arguments).expect(code).errors;
@@ -136,7 +136,7 @@ fn an_unreachable_region_has_its_own_exit_code() {
 
 #[test]
 fn a_conflict_is_dismissed_and_that_is_undone() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let run = |arguments: &[&str]| CliRun::at(a, arguments).expect(0);
     run(&["tables", "define", "best", "--type", "register", "--resolver", "max"]);
@@ -156,7 +156,7 @@ fn a_conflict_is_dismissed_and_that_is_undone() {
 
 #[test]
 fn tables_are_defined_listed_shown_altered_and_dropped() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let run = |arguments: &[&str]| CliRun::at(a, arguments).expect(0);
     let row = "notes  register  last_write_wins  multi_leader  eventual     a,b,c";
@@ -182,7 +182,7 @@ fn tables_are_defined_listed_shown_altered_and_dropped() {
 
 #[test]
 fn links_are_listed_paused_and_resumed() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let run = |arguments: &[&str]| CliRun::at(a, arguments).expect(0);
     eventually("all links are up", || ["b", "c"].iter().all(|peer| a.link(peer)["state"] == "up"));
@@ -199,7 +199,7 @@ fn links_are_listed_paused_and_resumed() {
 
 #[test]
 fn reachable_regions_are_listed_even_if_others_are_down() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let urls = cluster.all().map(|region| region.api.to_string());
     let admins = cluster.all().map(|region| region.admin.to_string());
     let incarnation = cluster.at("a").describe()["incarnation"].clone();

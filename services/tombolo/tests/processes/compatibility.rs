@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use self::facts::Facts;
-use crate::support::{Cluster, Distance, NAMES, WAIT_TIMEOUT, tombolo, until};
+use crate::support::{Distance, LocalCluster, NAMES, WAIT_TIMEOUT, tombolo, until};
 
 /// This variable names a release to record from `TOMBOLO_BIN`.
 const RECORD: &str = "TOMBOLO_RECORD";
@@ -72,8 +72,8 @@ fn check(file: &Path, facts: &Facts) {
 
 /// Starts three regions on a release's example settings. One clock is wrong, so that the metric
 /// for wrong clocks shows its labels.
-fn start(settings: &Path) -> Cluster {
-    let mut cluster = Cluster::unstarted(Distance::None, &|_| {});
+fn start(settings: &Path) -> LocalCluster {
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|_| {});
     let members = cluster.all().map(|it| format!("{}={}", it.name, it.replication)).join(",");
     for name in NAMES {
         let region = cluster.at_mut(name);

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, Distance, Region, eventually};
+use crate::support::{Distance, LocalCluster, LocalRegion, eventually};
 
-fn item(region: &Region, table: &str, key: &str) -> Value {
+fn item(region: &LocalRegion, table: &str, key: &str) -> Value {
     region.get(&format!("/v1/tables/{table}/items/{key}"))
 }
 
 #[test]
 fn the_later_concurrent_write_wins_in_all_regions() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("users", "register");
     a.put("users", "1", json!({"username": "alice"}));
@@ -54,7 +54,7 @@ fn the_later_concurrent_write_wins_in_all_regions() {
 
 #[test]
 fn a_later_concurrent_write_wins_over_a_deletion() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("users", "register");
     a.put("users", "kept", 1);
@@ -77,7 +77,7 @@ fn a_later_concurrent_write_wins_over_a_deletion() {
 
 #[test]
 fn increments_on_both_sides_add_up() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("hits", "counter");
     b.increment("hits", "k", 100);
@@ -100,9 +100,9 @@ fn increments_on_both_sides_add_up() {
 
 #[test]
 fn a_table_is_defined_through_any_region_and_once() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
-    let define = |region: &Region, data_type: &str| {
+    let define = |region: &LocalRegion, data_type: &str| {
         region.call("PUT", "/v1/tables/notes", Some(&json!({"type": data_type})))
     };
     let defined = define(b, "register").expect(201);
@@ -119,11 +119,11 @@ fn a_table_is_defined_through_any_region_and_once() {
 
 #[test]
 fn a_definition_without_all_regions_names_them_and_is_there_after_healing() {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.replication.definition_timeout = Duration::from_secs(1);
     });
     let [a, b, c] = cluster.all();
-    let define = |region: &Region, table: &str| {
+    let define = |region: &LocalRegion, table: &str| {
         region.call("PUT", &format!("/v1/tables/{table}"), Some(&json!({"type": "register"})))
     };
     cluster.wait_links_of("c", "up");

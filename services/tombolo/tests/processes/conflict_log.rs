@@ -2,29 +2,29 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, Region, eventually};
+use crate::support::{LocalCluster, LocalRegion, eventually};
 
-fn define(region: &Region, table: &str, data_type: &str, resolver: &str) {
+fn define(region: &LocalRegion, table: &str, data_type: &str, resolver: &str) {
     region.define_as(table, &json!({"type": data_type, "resolver": resolver}));
 }
 
-fn put(region: &Region, table: &str, value: &Value) {
+fn put(region: &LocalRegion, table: &str, value: &Value) {
     let reply = region.call("PUT", &format!("/v1/tables/{table}/items/k"), Some(value));
     assert!(matches!(reply.status, 200 | 201), "{reply:?}");
 }
 
-fn patch(region: &Region, table: &str, operations: &Value) {
+fn patch(region: &LocalRegion, table: &str, operations: &Value) {
     region.call("PATCH", &format!("/v1/tables/{table}/items/k"), Some(operations)).expect(200);
 }
 
 /// The open conflicts of a table, the same in every region.
 #[track_caller]
-fn conflicts(cluster: &Cluster, table: &str) -> Vec<Value> {
+fn conflicts(cluster: &LocalCluster, table: &str) -> Vec<Value> {
     listed(cluster, &format!("/v1/conflicts?state=open&table={table}"))
 }
 
 #[track_caller]
-fn listed(cluster: &Cluster, path: &str) -> Vec<Value> {
+fn listed(cluster: &LocalCluster, path: &str) -> Vec<Value> {
     let [a, b, c] = cluster.all().map(|region| region.get(path));
     assert_eq!((&a, &a), (&b, &c));
     assert_eq!(cluster.at("a").call_admin("GET", path).expect(200), a);
@@ -32,21 +32,21 @@ fn listed(cluster: &Cluster, path: &str) -> Vec<Value> {
 }
 
 #[track_caller]
-fn settle(region: &Region, record: &Value, action: &str) -> Value {
+fn settle(region: &LocalRegion, record: &Value, action: &str) -> Value {
     let id = record["id"].as_str().unwrap();
     region.call("POST", &format!("/v1/conflicts/{id}/{action}"), None).expect(200)
 }
 
 /// Settles a conflict with an idempotent request, which applies once across all regions.
 #[track_caller]
-fn settle_once(region: &Region, record: &Value, action: &str) -> Value {
+fn settle_once(region: &LocalRegion, record: &Value, action: &str) -> Value {
     let path = format!("/v1/conflicts/{}/{action}", record["id"].as_str().unwrap());
     region.client().send("POST", &path, &[("Idempotency-Key", "once")], b"").unwrap().expect(200)
 }
 
 #[test]
 fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     define(a, "notes", "register", "last_write_wins");
     cluster.converge();
@@ -96,7 +96,7 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
 
 #[test]
 fn sets_and_flags_show_the_winning_side_and_log_the_other() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     for (table, data_type, resolver) in [
         ("tags", "set", "add_wins"),
@@ -148,7 +148,7 @@ fn sets_and_flags_show_the_winning_side_and_log_the_other() {
 
 #[test]
 fn siblings_are_shown_until_they_are_replaced_and_extremes_hold_everywhere() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     for resolver in ["siblings", "max", "first_write_wins"] {
         define(a, resolver, "register", resolver);
@@ -162,7 +162,8 @@ fn siblings_are_shown_until_they_are_replaced_and_extremes_hold_everywhere() {
     cluster.control_links_of("c", "resume");
     cluster.converge();
 
-    let shown = |region: &Region, table: &str| region.get(&format!("/v1/tables/{table}/items/k"));
+    let shown =
+        |region: &LocalRegion, table: &str| region.get(&format!("/v1/tables/{table}/items/k"));
     for table in ["siblings", "max", "first_write_wins"] {
         let [a, b, c] = cluster.all().map(|region| shown(region, table));
         assert_eq!((&a, &a), (&b, &c));

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 
-use crate::support::{Cluster, Distance, Region, eventually, item, metric_in};
+use crate::support::{Distance, LocalCluster, LocalRegion, eventually, item, metric_in};
 
 /// Each region's limit on open files: enough for about a hundred clients.
 const FILES_MAX: u64 = 400;
@@ -28,7 +28,7 @@ fn idle_client(address: SocketAddr) -> TcpStream {
 }
 
 /// Reads a metric of the API listener.
-fn metric(region: &Region, name: &str) -> usize {
+fn metric(region: &LocalRegion, name: &str) -> usize {
     let page = region.call_admin("GET", "/metrics").text();
     metric_in(&format!("{name}{{listener=\"api\"}}"), &page).unwrap()
 }
@@ -36,7 +36,7 @@ fn metric(region: &Region, name: &str) -> usize {
 #[test]
 fn clients_beyond_the_file_limit_wait_while_the_region_works() {
     limit_open_files();
-    let mut cluster = Cluster::start_with(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.journal.segment_bytes = 8 << 20;
     });
     let a = cluster.at("a");
@@ -70,7 +70,7 @@ fn clients_beyond_the_file_limit_wait_while_the_region_works() {
 fn a_region_raises_the_soft_limit_of_open_files() {
     let hard = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: Some(FILES_MAX), maximum: hard }).unwrap();
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let limits =
         std::fs::read_to_string(format!("/proc/{}/limits", cluster.at("a").process().pid()));
     let limits = limits.unwrap();

@@ -5,7 +5,10 @@ mod rehearsal;
 
 use serde_json::{Value, json};
 
-use crate::support::{CliRun, Client, Cluster, Consumer, Events, Region, Reply, column, item};
+use crate::support::{
+    CliRun, FeedConsumer, FeedEvents, HttpClient, HttpReply, LocalCluster, LocalRegion, column,
+    item,
+};
 
 const FURTHEST: &str = r#"
 function resolve(writes) {   // [{value, deleted, region, written_at}], oldest first
@@ -16,27 +19,32 @@ function resolve(writes) {   // [{value, deleted, region, written_at}], oldest f
 
 const SUM: &str = "const resolve = writes => writes.reduce((sum, it) => sum + it.value, 0)";
 
-pub(crate) fn send_source(region: &Region, method: &str, path: &str, source: &str) -> Reply {
-    let mut admin = Client::with(region.admin, region.credentials.clone());
+pub(crate) fn send_source(
+    region: &LocalRegion,
+    method: &str,
+    path: &str,
+    source: &str,
+) -> HttpReply {
+    let mut admin = HttpClient::with(region.admin, region.credentials.clone());
     admin.send(method, path, &[("Content-Type", "text/javascript")], source.as_bytes()).unwrap()
 }
 
 /// Installs the function `f`, and defines the table `t` with it.
-pub(crate) fn define(region: &Region, source: &str, strategy: &Value) {
+pub(crate) fn define(region: &LocalRegion, source: &str, strategy: &Value) {
     send_source(region, "PUT", "/v1/resolvers/f", source).expect(201);
     let table =
         json!({"type": "register", "resolver": "custom", "function": "f", "strategy": strategy});
     region.define_as("t", &table);
 }
 
-fn start(source: &str) -> Cluster {
-    let cluster = Cluster::start();
+fn start(source: &str) -> LocalCluster {
+    let cluster = LocalCluster::start();
     define(cluster.at("a"), source, &json!({"mode": "multi_leader"}));
     cluster
 }
 
 /// Gives each key of `t` a value in `a`, and a later concurrent one in `c`. Null stands for a deletion.
-fn contest(cluster: &Cluster, writes: &[(&str, Value, Value)]) {
+fn contest(cluster: &LocalCluster, writes: &[(&str, Value, Value)]) {
     let [a, _, c] = cluster.all();
     for (key, ..) in writes {
         a.put("t", key, 0);
@@ -61,7 +69,7 @@ fn every_kind_of_read_shows_the_merged_value_until_a_write_replaces_its_inputs()
     let cluster = start(FURTHEST);
     let [a, b, c] = cluster.all();
     let (paid, shipped) = (json!({"state": "paid"}), json!({"state": "shipped"}));
-    let mut consumer = Consumer::from_now(b);
+    let mut consumer = FeedConsumer::from_now(b);
     contest(&cluster, &[("1", shipped.clone(), paid.clone()), ("2", paid.clone(), Value::Null)]);
     let both = json!([shipped, paid]);
     let reads = json!({"reads": [{"table": "t", "key": "1"}, {"table": "t", "key": "2"}]});
@@ -73,7 +81,7 @@ fn every_kind_of_read_shows_the_merged_value_until_a_write_replaces_its_inputs()
         assert_eq!(column(&read["items"], "value"), both);
         assert_eq!(region.metric("tombolo_resolver_run_seconds_count").to_string(), "2");
     }
-    let mut events = Events::open(b, &format!("table=t&since={}", consumer.position), "");
+    let mut events = FeedEvents::open(b, &format!("table=t&since={}", consumer.position), "");
     assert_eq!(events.entry().unwrap()["value"], shipped);
     consumer.catch_up(b, "table=t");
     assert_eq!(consumer.items.values().cloned().collect::<Value>(), both);
@@ -91,7 +99,7 @@ fn every_kind_of_read_shows_the_merged_value_until_a_write_replaces_its_inputs()
 }
 
 /// Writes `value` beside the writes after `version`, and returns the answer.
-pub(crate) fn put_beside(region: &Region, key: &str, version: &Value, value: &str) -> Value {
+pub(crate) fn put_beside(region: &LocalRegion, key: &str, version: &Value, value: &str) -> Value {
     let tag = version.to_string();
     let headers = [("If-Match", tag.as_str()), ("Idempotency-Key", &format!("{key}-{value}"))];
     region.client().send("PUT", &item("t", key), &headers, value.as_bytes()).unwrap().expect(200)
@@ -103,7 +111,7 @@ fn answers_to_writes_and_a_stream_that_is_up_to_date_show_the_merged_value() {
     let a = cluster.at("a");
     let version = a.call("PUT", &item("t", "k"), Some(&json!(0))).expect(201)["version"].clone();
     a.put("t", "k", 1);
-    let mut events = Events::open(a, "table=t&since=now", "");
+    let mut events = FeedEvents::open(a, "table=t&since=now", "");
     assert_eq!(put_beside(a, "k", &version, "10")["value"], 11);
     assert_eq!(events.entry().unwrap()["value"], 11);
     let writes = json!({"writes": [{"table": "t", "key": "k", "put": 100, "if_match": version}]});

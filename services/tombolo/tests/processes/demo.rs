@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use crate::support::{
-    Credentials, Demo, RegionClient, base_port, eventually, is_gone, item, tombolo,
+    HttpCredentials, RegionClient, RunningDemo, base_port, eventually, is_gone, item, tombolo,
 };
 
 const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
@@ -19,9 +19,13 @@ fn write(region: &RegionClient) {
 }
 
 /// Starts a secure demo. Returns it with the authority and the token that it prints.
-pub(crate) fn secure_demo(folder: &Path, port: u16, regions: &[&str]) -> (Demo, String, String) {
-    let demo = Demo::start(tombolo(), folder, port, regions, &["--secure"]);
-    let Credentials { ca, token } = demo.regions[0].credentials.clone();
+pub(crate) fn secure_demo(
+    folder: &Path,
+    port: u16,
+    regions: &[&str],
+) -> (RunningDemo, String, String) {
+    let demo = RunningDemo::start(tombolo(), folder, port, regions, &["--secure"]);
+    let HttpCredentials { ca, token } = demo.regions[0].credentials.clone();
     (demo, ca.unwrap().display().to_string(), token.unwrap())
 }
 
@@ -29,7 +33,7 @@ pub(crate) fn secure_demo(folder: &Path, port: u16, regions: &[&str]) -> (Demo, 
 fn it_has_the_same_data_when_started_again() {
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
-    let mut demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
+    let mut demo = RunningDemo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
     write(&demo.regions[0]);
     eventually("the others have it", || {
         [1, 2].iter().all(|nth| demo.regions[*nth].value("notes", "k") == "kept")
@@ -38,7 +42,7 @@ fn it_has_the_same_data_when_started_again() {
     demo.process.stop();
     assert!(demo.pids.iter().all(|pid| is_gone(*pid)));
 
-    let demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
+    let demo = RunningDemo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
     for region in &demo.regions {
         assert_eq!(region.value("notes", "k"), "kept", "{}", region.name);
     }
@@ -48,7 +52,8 @@ fn it_has_the_same_data_when_started_again() {
 fn it_keeps_an_edited_log_level_and_logs_nothing_of_actix() {
     let folder = tempfile::tempdir().unwrap();
     let run = || {
-        let mut demo = Demo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
+        let mut demo =
+            RunningDemo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
         demo.process.stop();
         demo.process.log()
     };
@@ -65,12 +70,12 @@ fn it_keeps_an_edited_log_level_and_logs_nothing_of_actix() {
 fn its_regions_end_when_it_is_killed_and_lose_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
-    let mut demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &["--wan", "none"]);
+    let mut demo = RunningDemo::start(tombolo(), folder.path(), port, &REGIONS, &["--wan", "none"]);
     write(&demo.regions[1]);
     demo.process.kill();
     eventually("no region is left", || demo.pids.iter().all(|pid| is_gone(*pid)));
 
-    let demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &["--wan", "none"]);
+    let demo = RunningDemo::start(tombolo(), folder.path(), port, &REGIONS, &["--wan", "none"]);
     for region in &demo.regions {
         eventually("every region has it", || region.value("notes", "k") == "kept");
     }
@@ -80,7 +85,7 @@ fn its_regions_end_when_it_is_killed_and_lose_nothing() {
 fn a_region_that_dies_stays_away() {
     let folder = tempfile::tempdir().unwrap();
     let mut demo =
-        Demo::start(tombolo(), folder.path(), base_port(3), &REGIONS, &["--wan", "none"]);
+        RunningDemo::start(tombolo(), folder.path(), base_port(3), &REGIONS, &["--wan", "none"]);
     write(&demo.regions[0]);
     demo.signal("eu-west", Signal::KILL);
     let ended = "eu-west stopped with signal: 9 (SIGKILL)";
@@ -96,7 +101,7 @@ fn a_region_that_dies_stays_away() {
 fn the_restart_flag_restarts_a_dead_region() {
     let folder = tempfile::tempdir().unwrap();
     let arguments = ["--wan", "none", "--restart"];
-    let mut demo = Demo::start(tombolo(), folder.path(), base_port(3), &REGIONS, &arguments);
+    let mut demo = RunningDemo::start(tombolo(), folder.path(), base_port(3), &REGIONS, &arguments);
     write(&demo.regions[1]);
     for _ in 0..2 {
         demo.signal("eu-west", Signal::KILL);

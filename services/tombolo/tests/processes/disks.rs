@@ -4,16 +4,18 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, Distance, Region, SmallDisk, WAIT_TIMEOUT, eventually, item};
+use crate::support::{
+    Distance, LocalCluster, LocalRegion, SmallDisk, WAIT_TIMEOUT, eventually, item,
+};
 
 /// Returns the status of a write, and its code if it was refused.
-fn put(region: &Region, value: &Value) -> (u16, Value) {
+fn put(region: &LocalRegion, value: &Value) -> (u16, Value) {
     let reply = region.call("PUT", &item("notes", "written"), Some(value));
     (reply.status, reply.body["code"].clone())
 }
 
 /// Fills the disk, and exhausts the region's preallocated space.
-fn fill_up(disk: &SmallDisk, region: &Region) {
+fn fill_up(disk: &SmallDisk, region: &LocalRegion) {
     disk.fill();
     let large = json!("v".repeat(1_000_000));
     eventually("a write finds no room", || put(region, &large) == (507, json!("storage_full")));
@@ -22,7 +24,7 @@ fn fill_up(disk: &SmallDisk, region: &Region) {
 
 /// Restarts a region on a full disk, then frees space.
 fn fill_and_restart(mount: impl Fn(&Path) -> Option<SmallDisk>) {
-    let mut cluster = Cluster::unstarted(Distance::None, &|_| {});
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|_| {});
     let Some(disk) = mount(&cluster.at("b").data_dir) else { return };
     cluster.start_together(&["a", "b", "c"]);
     cluster.at("a").define("notes", "register");
@@ -61,7 +63,7 @@ fn a_region_restarts_on_a_full_btrfs_disk() {
 /// The state exceeds its cache, and is materialized while the disk is full.
 #[test]
 fn a_region_on_a_full_disk_serves_reads_and_stops_cleanly() {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
         settings.state.cache_bytes = 1 << 20;
         settings.overlay.seal_bytes = 1 << 20;
         settings.overlay.recent_bytes_max = 0;
@@ -87,7 +89,7 @@ fn a_region_on_a_full_disk_serves_reads_and_stops_cleanly() {
 /// Two regions lose their directories while the third keeps the data.
 #[test]
 fn an_empty_region_refuses_reads_until_it_has_caught_up() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     cluster.at("a").put("notes", "k", 1);
     cluster.converge();
@@ -119,7 +121,7 @@ fn an_empty_region_refuses_reads_until_it_has_caught_up() {
 /// Simulates a power cut that destroys one disk. The other regions start a moment later.
 #[test]
 fn a_region_that_begins_empty_waits_for_others_that_are_just_starting() {
-    let mut cluster = Cluster::start_with(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.replication.identity_check = WAIT_TIMEOUT;
     });
     cluster.at("a").define("notes", "register");
@@ -130,7 +132,7 @@ fn a_region_that_begins_empty_waits_for_others_that_are_just_starting() {
     }
     std::fs::remove_dir_all(&cluster.at("b").data_dir).unwrap();
     cluster.at_mut("b").spawn();
-    let code = |region: &Region| {
+    let code = |region: &LocalRegion| {
         let reply = region.client().call("GET", &item("notes", "k"), None).ok()?;
         assert_ne!(reply.status, 404, "{reply:?}");
         Some(reply.body["code"].clone())

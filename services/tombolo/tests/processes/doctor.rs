@@ -9,7 +9,7 @@ use serde_json::json;
 use tombolo_tls::{Authority, Validity};
 
 use crate::support::{
-    CliRun, Initialized, Region, SmallDisk, WAIT_TIMEOUT, eventually, files, led_by, until,
+    CliRun, Initialized, LocalRegion, SmallDisk, WAIT_TIMEOUT, eventually, files, led_by, until,
 };
 
 /// Returns the findings as `check: problem`. Leaves out the space of the machine that runs the test.
@@ -29,7 +29,7 @@ fn findings(run: &CliRun) -> Vec<String> {
 
 /// Waits until the findings at `region` are exactly those that begin with `expected`.
 #[track_caller]
-fn await_findings(region: &Region, expected: &[&str]) {
+fn await_findings(region: &LocalRegion, expected: &[&str]) {
     until(WAIT_TIMEOUT, &format!("it finds {expected:#?}"), || {
         let found = findings(&CliRun::at(region, &["doctor", "-o", "json"]));
         let has_all = expected.iter().all(|start| found.iter().any(|it| it.starts_with(start)));

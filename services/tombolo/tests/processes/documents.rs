@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, Distance, Region, eventually, item, led_by};
+use crate::support::{Distance, LocalCluster, LocalRegion, eventually, item, led_by};
 
-fn define(cluster: &Cluster, strategy: &Value) {
+fn define(cluster: &LocalCluster, strategy: &Value) {
     let fields = json!({
         "/views": {"type": "counter"}, "/tags": {"type": "set"}, "/lines/*/qty": {"type": "counter"},
         "/price": {"type": "register", "resolver": "max"},
@@ -18,13 +18,13 @@ fn define(cluster: &Cluster, strategy: &Value) {
 }
 
 #[track_caller]
-fn patch(region: &Region, operations: &Value) {
+fn patch(region: &LocalRegion, operations: &Value) {
     region.call("PATCH", &item("docs", "k"), Some(operations)).expect(200);
 }
 
 /// Asserts every region's value and open conflicts, by path and lost value. Returns the conflicts.
 #[track_caller]
-fn assert_shown(cluster: &Cluster, value: &Value, lost: &Value) -> Vec<Value> {
+fn assert_shown(cluster: &LocalCluster, value: &Value, lost: &Value) -> Vec<Value> {
     cluster.converge();
     let listed = cluster.all().map(|region| {
         assert_eq!(region.call("GET", &item("docs", "k"), None).body["value"], *value);
@@ -39,7 +39,7 @@ fn assert_shown(cluster: &Cluster, value: &Value, lost: &Value) -> Vec<Value> {
     listed
 }
 
-fn settle(region: &Region, conflicts: &[Value], path: &str, action: &str) {
+fn settle(region: &LocalRegion, conflicts: &[Value], path: &str, action: &str) {
     let id = conflicts.iter().find(|it| it["path"] == path).unwrap()["id"].as_str().unwrap();
     let target = format!("/v1/conflicts/{id}/{action}");
     let key = [("Idempotency-Key", action)];
@@ -48,7 +48,7 @@ fn settle(region: &Region, conflicts: &[Value], path: &str, action: &str) {
 
 #[test]
 fn concurrent_edits_merge_and_survive_a_kill() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     define(&cluster, &json!({"mode": "multi_leader"}));
     let [a, _, c] = cluster.all();
     a.put(
@@ -84,7 +84,7 @@ fn concurrent_edits_merge_and_survive_a_kill() {
 
 #[test]
 fn a_deletion_hides_concurrent_edits_and_each_is_restored_alone() {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.items.removals_forgotten_every = Duration::from_millis(100);
     });
     define(&cluster, &json!({"mode": "multi_leader"}));
@@ -108,7 +108,7 @@ fn a_deletion_hides_concurrent_edits_and_each_is_restored_alone() {
 
 #[test]
 fn two_writes_to_an_expired_document_leave_one_of_them_whole() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     define(&cluster, &json!({"mode": "multi_leader"}));
     let [a, _, c] = cluster.all();
     let target = item("docs", "k");
@@ -128,7 +128,7 @@ fn two_writes_to_an_expired_document_leave_one_of_them_whole() {
 
 #[test]
 fn a_home_takes_forwarded_patches_and_settlements() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     define(&cluster, &led_by("a", "semi_sync"));
     let [_, b, c] = cluster.all();
     patch(b, &json!({"merge": {"price": 9}, "increment": {"/views": 2}}));
@@ -143,9 +143,9 @@ fn a_home_takes_forwarded_patches_and_settlements() {
 
 #[test]
 fn a_claimed_document_is_created_once_and_then_merges() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     define(&cluster, &json!({"mode": "multi_leader"}));
-    let claim = |region: &Region, body: &str| {
+    let claim = |region: &LocalRegion, body: &str| {
         let target = format!("{}?scope=global", item("docs", "k"));
         region.client().send("PUT", &target, &[("If-None-Match", "*")], body.as_bytes()).unwrap()
     };

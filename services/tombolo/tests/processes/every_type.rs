@@ -11,8 +11,8 @@ mod tables;
 mod world;
 
 use self::tables::TABLES;
-use self::world::World;
-use crate::support::Seed;
+use self::world::CheckedCluster;
+use crate::support::TestSeed;
 
 /// The tables in which nothing is ever discarded.
 const MERGING: [&str; 3] = ["siblings", "counter", "bounded_counter"];
@@ -20,8 +20,8 @@ const MERGING: [&str; 3] = ["siblings", "counter", "bounded_counter"];
 #[test]
 fn concurrent_writes_resolve_identically_in_all_regions() {
     let test = "concurrent_writes_resolve_identically_in_all_regions";
-    let seed = Seed::of(test, 1);
-    let mut world = World::new(seed.get());
+    let seed = TestSeed::of(test, 1);
+    let mut world = CheckedCluster::new(seed.get());
     for _ in 0..3 {
         world.control_links("pause");
         world.write_partitioned(6);
@@ -40,8 +40,8 @@ fn concurrent_writes_resolve_identically_in_all_regions() {
 #[test]
 fn settlements_apply_identically_in_all_regions() {
     let test = "settlements_apply_identically_in_all_regions";
-    let seed = Seed::of(test, 2);
-    let mut world = World::new(seed.get());
+    let seed = TestSeed::of(test, 2);
+    let mut world = CheckedCluster::new(seed.get());
     for _ in 0..3 {
         world.control_links("pause");
         world.write_partitioned(4);

@@ -4,28 +4,28 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, Distance, Region, eventually, item, led_by};
+use crate::support::{Distance, LocalCluster, LocalRegion, eventually, item, led_by};
 
 const HOUR_MS: u64 = 3_600_000;
 
-fn write(region: &Region, method: &str, target: &str, body: &Value) -> Value {
+fn write(region: &LocalRegion, method: &str, target: &str, body: &Value) -> Value {
     let reply = region.call(method, &format!("/v1/tables/{target}"), Some(body));
     assert!(matches!(reply.status, 200 | 201), "{}", reply.text());
     reply.body
 }
 
-fn deadline(region: &Region, table: &str, key: &str) -> Value {
+fn deadline(region: &LocalRegion, table: &str, key: &str) -> Value {
     region.get(&item(table, key))["expires_at"].clone()
 }
 
-fn keys(region: &Region, table: &str) -> Vec<Value> {
+fn keys(region: &LocalRegion, table: &str) -> Vec<Value> {
     let page = region.get(&format!("/v1/tables/{table}/items"));
     page["items"].as_array().unwrap().iter().map(|item| item["key"].clone()).collect()
 }
 
 #[test]
 fn deadlines_replicate_merge_and_survive_a_restart() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     write(a, "PUT", "hits", &json!({"type": "counter", "ttl_ms": HOUR_MS}));
     let one = json!({"increment": 1});
@@ -61,7 +61,7 @@ fn deadlines_replicate_merge_and_survive_a_restart() {
 
 #[test]
 fn idle_regions_collect_expired_items_and_stay_identical() {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.items.removals_forgotten_every = Duration::from_millis(100);
     });
     let [a, b, _] = cluster.all();
@@ -99,7 +99,7 @@ fn idle_regions_collect_expired_items_and_stay_identical() {
 
 #[test]
 fn a_region_whose_clock_is_disputed_expires_items_by_its_peers() {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.clock.offset_ms =
             if settings.region.name.as_str() == "c" { 86_400_000 } else { 0 };
     });

@@ -11,26 +11,28 @@ use tombolo_protocol::{decode_version, encode_version};
 use tombolo_settings::Settings;
 
 use crate::strategies::{isolate, reconnect};
-use crate::support::{Cluster, Consumer, Region, Reply, column, eventually, home_at, item};
+use crate::support::{
+    FeedConsumer, HttpReply, LocalCluster, LocalRegion, column, eventually, home_at, item,
+};
 
 /// Starts `a` as a cluster of its own, with the register table `notes`.
-fn alone(change: &dyn Fn(&mut Settings)) -> Cluster {
-    let cluster = Cluster::start_alone(change);
+fn alone(change: &dyn Fn(&mut Settings)) -> LocalCluster {
+    let cluster = LocalCluster::start_alone(change);
     cluster.at("a").define("notes", "register");
     cluster
 }
 
-fn ask(region: &Region, query: &str) -> Reply {
+fn ask(region: &LocalRegion, query: &str) -> HttpReply {
     region.call("GET", &format!("/v1/changes?{query}"), None)
 }
 
 #[track_caller]
-fn assert_refused(region: &Region, query: &str, status: u16, code: &str) {
+fn assert_refused(region: &LocalRegion, query: &str, status: u16, code: &str) {
     assert_eq!(ask(region, query).expect(status)["code"], code);
 }
 
 #[track_caller]
-fn transact(region: &Region, keys: &[&str]) {
+fn transact(region: &LocalRegion, keys: &[&str]) {
     let writes: Value =
         keys.iter().map(|key| json!({"table": "notes", "key": key, "put": 1})).collect();
     region.call("POST", "/v1/transactions", Some(&json!({"writes": writes}))).expect(200);
@@ -59,7 +61,7 @@ fn entries_show_values_deletions_and_dropped_tables() {
     assert_eq!(members(&page, "key"), json!(["kept", "gone", "gone", "brief"]));
     assert_eq!(members(&page, "deleted"), json!([null, true, true, true]));
 
-    let mut consumer = Consumer::from_now(a);
+    let mut consumer = FeedConsumer::from_now(a);
     a.put("notes", "last", 1);
     a.call("DELETE", "/v1/tables/notes", None).expect(204);
     let page = consumer.page(a, "table=notes&prefix=x");
@@ -76,7 +78,7 @@ fn entries_show_values_deletions_and_dropped_tables() {
 fn a_page_holds_whole_transactions_and_each_position_resumes() {
     let cluster = alone(&|_| {});
     let a = cluster.at("a");
-    let mut consumer = Consumer::from_now(a);
+    let mut consumer = FeedConsumer::from_now(a);
     a.put("notes", "0", 1);
     transact(a, &["1", "2", "3"]);
     a.put("notes", "4", 1);
@@ -100,7 +102,7 @@ fn a_page_holds_whole_transactions_and_each_position_resumes() {
 fn a_page_of_large_items_ends_at_its_size() {
     let cluster = alone(&|_| {});
     let a = cluster.at("a");
-    let mut consumer = Consumer::from_now(a);
+    let mut consumer = FeedConsumer::from_now(a);
     for key in ["0", "1", "2", "3", "4"] {
         a.put("notes", key, "v".repeat(1_000_000));
     }
@@ -130,13 +132,13 @@ fn a_request_waits_for_its_first_entry() {
 
 #[test]
 fn a_consumer_hops_between_regions_through_a_cut_and_a_crash() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     a.put("notes", "scanned", 1);
     let scan = a.get("/v1/tables/notes/items");
     let position = scan["position"].as_str().unwrap().to_owned();
-    let mut consumer = Consumer { position, items: [].into() };
+    let mut consumer = FeedConsumer { position, items: [].into() };
     cluster.converge();
     isolate(&cluster, "c");
     c.put("notes", "of_c", 1);
@@ -157,14 +159,14 @@ fn a_consumer_hops_between_regions_through_a_cut_and_a_crash() {
 
 #[test]
 fn a_later_page_of_a_scan_waits_for_the_position_of_the_first() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     // This waits for protocol 4, which the cursors need.
     a.define("pages", "document");
     transact(a, &["1", "2", "4"]);
     cluster.converge();
-    let scan = |region: &Region, page: &Value, query: &str| {
+    let scan = |region: &LocalRegion, page: &Value, query: &str| {
         let cursor = page["next"].as_str().unwrap_or_default();
         region.call("GET", &format!("/v1/tables/notes/items?limit=1&cursor={cursor}&{query}"), None)
     };
@@ -181,7 +183,7 @@ fn a_later_page_of_a_scan_waits_for_the_position_of_the_first() {
 
 #[test]
 fn sessions_and_read_levels_make_the_region_catch_up() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     a.define_with("notes", "register", &home_at("a", "async"));
     for (key, level) in [("0", "consistency=strong"), ("1", "r=3")] {
@@ -199,12 +201,12 @@ fn sessions_and_read_levels_make_the_region_catch_up() {
 
 #[test]
 fn a_position_whose_changes_will_never_come_has_expired() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     a.define("notes", "register");
     a.put("notes", "k", 1);
     let own: ReplicaId = cluster.converge().replicas("a")[0].parse().unwrap();
-    let present = decode_version(&Consumer::from_now(a).position).unwrap();
+    let present = decode_version(&FeedConsumer::from_now(a).position).unwrap();
     let stranger = ReplicaId::new(RegionId::new("elsewhere").unwrap(), Incarnation(1));
     let ended = ReplicaId { incarnation: Incarnation(1), ..own };
     for (region, replica) in [(a, own), (b, stranger), (b, ended)] {

@@ -9,14 +9,16 @@ use tombolo_replication::access::{Token, TokenId};
 
 use crate::identity::{refused, serve};
 use crate::members::{add, joining_region};
-use crate::support::{CliRun, Cluster, Region, converge, copy_directory, eventually, item};
+use crate::support::{
+    CliRun, LocalCluster, LocalRegion, converge, copy_directory, eventually, item,
+};
 
-fn add_element(region: &Region, element: &str) {
+fn add_element(region: &LocalRegion, element: &str) {
     region.call("PATCH", &item("tags", "all"), Some(&json!({"add": [element]}))).expect(200);
 }
 
 /// Writes the seven changes of one history.
-fn write(region: &Region, history: &str, by: i64) {
+fn write(region: &LocalRegion, history: &str, by: i64) {
     region.put("notes", "both", history);
     region.put("notes", history, "of one");
     for _ in 0..3 {
@@ -28,7 +30,7 @@ fn write(region: &Region, history: &str, by: i64) {
 
 /// Forks `region` and leaves it stopped. Its directory holds `unshipped`, written while its links were
 /// paused. Its peers hold other changes under the same dots, written on an older copy.
-fn fork(region: &mut Region, peers: &[&Region], unshipped: &str) {
+fn fork(region: &mut LocalRegion, peers: &[&LocalRegion], unshipped: &str) {
     let name = region.name.clone();
     let directory = region.data_dir.clone();
     let control_links = |action| {
@@ -53,15 +55,15 @@ fn fork(region: &mut Region, peers: &[&Region], unshipped: &str) {
 }
 
 /// Copies the directory of `region`, for [`fork`].
-fn copy(region: &mut Region) {
+fn copy(region: &mut LocalRegion) {
     region.stop();
     copy_directory(&region.data_dir, &region.data_dir.with_extension("copy"));
     region.start();
 }
 
 /// Tables in which every region has written.
-fn cluster_with_tables() -> Cluster {
-    let cluster = Cluster::start();
+fn cluster_with_tables() -> LocalCluster {
+    let cluster = LocalCluster::start();
     for (table, data_type) in [("notes", "register"), ("hits", "counter"), ("tags", "set")] {
         cluster.at("a").define(table, data_type);
     }
@@ -75,7 +77,7 @@ fn cluster_with_tables() -> Cluster {
 }
 
 /// A cluster whose `b` is stopped on a history that its peers do not know.
-fn forked() -> Cluster {
+fn forked() -> LocalCluster {
     let mut cluster = cluster_with_tables();
     let (b, others) = cluster.split_mut("b");
     copy(b);
@@ -83,13 +85,13 @@ fn forked() -> Cluster {
     cluster
 }
 
-fn recover(region: &Region, more: &[&str]) -> CliRun {
+fn recover(region: &LocalRegion, more: &[&str]) -> CliRun {
     let settings = region.settings_file.to_str().unwrap();
     CliRun::standalone(&[&["recover-fork", "--config", settings, "-o", "json"], more].concat())
 }
 
 /// Asserts that all regions hold the writes of both histories exactly once.
-fn assert_both_histories(regions: &[&Region]) {
+fn assert_both_histories(regions: &[&LocalRegion]) {
     converge(regions);
     for region in regions {
         assert_eq!(region.value("hits", "both"), 300 + 3 + 30, "{}", region.name);

@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 use crate::backups::{back_up, cluster_with_backups, restore};
 use crate::custom_resolvers::send_source;
 use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_many};
-use crate::support::{Cluster, Consumer, Distance, Region, Reply, eventually, item};
+use crate::support::{
+    Distance, FeedConsumer, HttpReply, LocalCluster, LocalRegion, eventually, item,
+};
 
 /// Lists its inputs in an order that no clock affects.
 const INPUTS: &str =
@@ -13,27 +15,27 @@ const INPUTS: &str =
 const COUNT: &str = "function resolve(writes) { return writes.length; }";
 const NOTES: &str = "/v1/tables/notes";
 
-pub(crate) fn install(region: &Region, name: &str, source: &str) -> Reply {
+pub(crate) fn install(region: &LocalRegion, name: &str, source: &str) -> HttpReply {
     send_source(region, "PUT", &format!("/v1/resolvers/{name}"), source)
 }
 
-fn move_to(region: &Region, table: &str, function: &str) -> Reply {
+fn move_to(region: &LocalRegion, table: &str, function: &str) -> HttpReply {
     region.call("PATCH", table, Some(&json!({"resolver": "custom", "function": function})))
 }
 
-fn resolvers(region: &Region) -> Value {
+fn resolvers(region: &LocalRegion) -> Value {
     region.call_admin("GET", "/v1/resolvers").expect(200)["resolvers"].clone()
 }
 
 /// Waits until a majority has agreed on a change that an absent region cannot confirm.
 #[track_caller]
-fn agree(mut call: impl FnMut() -> Reply) {
+fn agree(mut call: impl FnMut() -> HttpReply) {
     eventually("the change is agreed", || call().body["outcome"] == "applied_locally");
 }
 
 #[test]
 fn open_conflicts_become_inputs_in_every_region_and_the_feed_reports_them() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     for key in ["deleted", "plain"] {
@@ -54,10 +56,10 @@ fn open_conflicts_become_inputs_in_every_region_and_the_feed_reports_them() {
     assert!(a.call("POST", &format!("/v1/conflicts/{id}/dismiss"), None).status < 300);
     cluster.converge();
 
-    let mut consumer = Consumer::from_now(b);
+    let mut consumer = FeedConsumer::from_now(b);
     install(c, "f", INPUTS).expect(201);
     move_to(a, NOTES, "f").expect(200);
-    let values = |region: &Region| {
+    let values = |region: &LocalRegion| {
         json!(["deleted", "open", "plain", "settled"].map(|key| region.value("notes", key)))
     };
     for region in cluster.all() {
@@ -84,7 +86,7 @@ fn open_conflicts_become_inputs_in_every_region_and_the_feed_reports_them() {
 
 #[test]
 fn a_table_moves_under_every_strategy_and_its_first_definition_stays_harmless() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     install(a, "f", INPUTS).expect(201);
     install(b, "g", COUNT).expect(201);

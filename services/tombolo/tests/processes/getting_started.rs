@@ -4,7 +4,7 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
-use crate::support::{CliRun, Demo, base_port, eventually, is_gone, tombolo};
+use crate::support::{CliRun, RunningDemo, base_port, eventually, is_gone, tombolo};
 
 const PAGE: &str = include_str!("../../../../docs/start/demo.md");
 
@@ -22,7 +22,7 @@ fn steps() -> Vec<(&'static str, Vec<&'static str>)> {
 }
 
 /// Runs a command of the page against `demo` and returns its output.
-fn run(demo: &Demo, command: &str) -> String {
+fn run(demo: &RunningDemo, command: &str) -> String {
     if command == KILL {
         let kill = format!("kill -9 {}", demo.pids[1]);
         assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
@@ -38,7 +38,7 @@ fn run(demo: &Demo, command: &str) -> String {
 }
 
 /// Runs a step and compares its output. An ellipsis stands for the rest of a line.
-fn check(demo: &Demo, (command, expected): &(&str, Vec<&str>)) {
+fn check(demo: &RunningDemo, (command, expected): &(&str, Vec<&str>)) {
     let out = run(demo, command);
     assert_eq!(out.lines().count(), expected.len(), "{command}\n{out}");
     for (line, expected) in out.lines().zip(expected) {
@@ -53,7 +53,7 @@ fn the_page_and_the_demo_walk_through_a_failover() {
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
     let steps = steps();
-    let mut demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
+    let mut demo = RunningDemo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
     for (command, _) in &steps[..3] {
         let line = match command.strip_prefix("tombolo") {
             Some(arguments) => format!("{arguments} --url {}\n", demo.regions[0].api),
@@ -71,7 +71,7 @@ fn the_page_and_the_demo_walk_through_a_failover() {
     demo.process.signal(Signal::INT);
     assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
 
-    let demo = Demo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
+    let demo = RunningDemo::start(tombolo(), folder.path(), port, &REGIONS, &[]);
     eventually("eu-west follows", || !run(&demo, "tombolo failover orders").contains("eu-west"));
     check(&demo, switchover);
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 
-use crate::support::{Cluster, DataSummary, Distance, Region, connect, eventually};
+use crate::support::{DataSummary, Distance, LocalCluster, LocalRegion, connect, eventually};
 
 /// The number of simultaneous connections.
 const CONNECTIONS: usize = 1_000;
@@ -22,8 +22,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(2_500);
 const RESIDENT_BYTES_SLACK: u64 = 8 << 20;
 
 /// Starts a cluster with one item and 300 ms timeouts for hellos and bodies.
-fn cluster() -> Cluster {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+fn cluster() -> LocalCluster {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.replication.hello_timeout = Duration::from_millis(300);
         settings.http.body_timeout = Duration::from_millis(300);
     });
@@ -62,7 +62,7 @@ fn assert_refused(what: &str, answer: &[u8]) {
 }
 
 /// Asserts that the cluster still works and its data is unchanged.
-fn assert_healthy(cluster: &Cluster, before: &DataSummary) {
+fn assert_healthy(cluster: &LocalCluster, before: &DataSummary) {
     assert_eq!(cluster.at("a").value("notes", "k"), 1);
     cluster.wait_links_of("a", "up");
     assert_eq!(cluster.converge(), *before);
@@ -70,7 +70,7 @@ fn assert_healthy(cluster: &Cluster, before: &DataSummary) {
     cluster.at("a").call("DELETE", "/v1/tables/notes/items/well", None).expect(204);
 }
 
-fn links_lost(region: &Region) -> usize {
+fn links_lost(region: &LocalRegion) -> usize {
     region.log().matches("the link is down").count()
 }
 
@@ -161,7 +161,7 @@ fn idle_and_partial_connections_leak_nothing() {
 
 #[test]
 fn slow_clients_are_disconnected() {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.replication.hello_timeout = Duration::from_millis(300);
         settings.http.body_timeout = Duration::from_millis(300);
     });

@@ -8,18 +8,18 @@ use rustix::process::Signal;
 use serde_json::Value;
 use tombolo_simulation::Random;
 
-use crate::support::{Client, Cluster, Reply, eventually, item};
+use crate::support::{HttpClient, HttpReply, LocalCluster, eventually, item};
 
 const BODY: &[u8] = br#"{"increment":1}"#;
 const ROUNDS: usize = 4;
 
-fn increment(client: &mut Client, nth: usize) -> Option<Reply> {
+fn increment(client: &mut HttpClient, nth: usize) -> Option<HttpReply> {
     let key = format!("request-{nth}");
     client.send("PATCH", &item("hits", "k"), &[("Idempotency-Key", &key)], BODY).ok()
 }
 
 /// Retries on new connections until the request succeeds.
-fn retry(cluster: &Cluster, region: &str, nth: usize) -> Value {
+fn retry(cluster: &LocalCluster, region: &str, nth: usize) -> Value {
     let mut answer = Value::Null;
     eventually("the request is answered", || {
         match increment(&mut cluster.at(region).client(), nth) {
@@ -35,7 +35,7 @@ fn retry(cluster: &Cluster, region: &str, nth: usize) -> Value {
 #[test]
 fn a_repetition_after_sigkill_is_answered_as_the_first_and_done_once() {
     let mut random = Random::new(11);
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("hits", "counter");
     let mut answers: Vec<Value> = Vec::new();
     for _ in 0..ROUNDS {

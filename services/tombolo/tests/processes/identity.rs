@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{Cluster, Distance, Region, copy_directory, eventually, tombolo};
+use crate::support::{Distance, LocalCluster, LocalRegion, copy_directory, eventually, tombolo};
 
 /// Runs `serve` with settings and an environment that must make it exit.
 pub(crate) fn serve(settings_file: &Path, environment: &[(&str, &str)]) -> Output {
@@ -37,8 +37,8 @@ pub(crate) const OTHER_PORTS: [(&str, &str); 3] = [
 ];
 
 /// The cluster after one register was written in each region and arrived everywhere.
-fn cluster_with_notes() -> Cluster {
-    let cluster = Cluster::start();
+fn cluster_with_notes() -> LocalCluster {
+    let cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     for region in cluster.all() {
         region.put("notes", &region.name, 1);
@@ -80,7 +80,7 @@ fn a_damaged_directory_is_reported_with_advice() {
 fn a_second_process_on_a_copy_of_the_directory_is_refused_while_the_first_runs() {
     let mut cluster = cluster_with_notes();
     let copy = cluster.folder().join("copy");
-    let start_copy = |cluster: &Cluster| {
+    let start_copy = |cluster: &LocalCluster| {
         let data_dir = ("TOMBOLO__REGION__DATA_DIR", copy.to_str().unwrap());
         serve(&cluster.at("b").settings_file, &[&OTHER_PORTS[..], &[data_dir]].concat())
     };
@@ -185,7 +185,7 @@ fn the_directory_of_another_region_or_cluster_is_refused() {
 }
 
 /// Kills the region if `nth` is even, and stops it gracefully otherwise.
-fn end(region: &mut Region, nth: usize) {
+fn end(region: &mut LocalRegion, nth: usize) {
     if nth.is_multiple_of(2) { region.kill() } else { region.stop() }
 }
 
@@ -281,10 +281,10 @@ fn a_wiped_region_gets_a_new_incarnation_and_its_data_back() {
 
 #[test]
 fn a_wiped_sequencer_orders_nothing_until_it_has_caught_up() {
-    let mut cluster = Cluster::start_with(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.replication.definition_timeout = Duration::from_millis(300);
     });
-    let defined = |region: &Region, data_type: &str| {
+    let defined = |region: &LocalRegion, data_type: &str| {
         region.call("PUT", "/v1/tables/notes", Some(&json!({"type": data_type})))
     };
     eventually("the table is defined", || {
@@ -324,7 +324,7 @@ fn a_wiped_sequencer_orders_nothing_until_it_has_caught_up() {
 
 /// Stops `b`, puts back a copy of its directory that is older than what its peers know of it, and
 /// starts it.
-fn put_back_an_old_copy(cluster: &mut Cluster) {
+fn put_back_an_old_copy(cluster: &mut LocalCluster) {
     cluster.at_mut("b").stop();
     let directory = cluster.at("b").data_dir.clone();
     let copy = cluster.folder().join("copy");

@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 use tombolo_settings::Settings;
 
 use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_many};
-use crate::support::{Cluster, Distance, Region, eventually, item};
+use crate::support::{Distance, LocalCluster, LocalRegion, eventually, item};
 
 const TABLE: &str = "/v1/tables/orders";
 
 /// Returns the keys of all pages of `path`. The regions answer in turn.
 #[track_caller]
-fn keys(regions: &[&Region], path: &str) -> Vec<String> {
+fn keys(regions: &[&LocalRegion], path: &str) -> Vec<String> {
     let mut keys = Vec::new();
     let mut cursor = String::new();
     for region in regions.iter().cycle() {
@@ -28,12 +28,12 @@ fn keys(regions: &[&Region], path: &str) -> Vec<String> {
     keys
 }
 
-fn refusal(region: &Region, path: &str) -> (u16, Value) {
+fn refusal(region: &LocalRegion, path: &str) -> (u16, Value) {
     let reply = region.call("GET", path, None);
     (reply.status, reply.body["code"].clone())
 }
 
-fn await_ready(region: &Region, table: &str) {
+fn await_ready(region: &LocalRegion, table: &str) {
     eventually("the index is ready", || {
         let listed = region.call("GET", &format!("{table}/indexes"), None);
         listed.body["indexes"][0]["state"] == "ready"
@@ -42,7 +42,7 @@ fn await_ready(region: &Region, table: &str) {
 
 #[test]
 fn pages_run_in_both_directions_across_regions() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let all @ [a, b, _] = cluster.all();
     let indexes = json!({"i": {"fields": ["/customer", "/total"]}});
     a.call("PUT", TABLE, Some(&json!({"type": "register", "indexes": indexes}))).expect(201);
@@ -86,7 +86,7 @@ fn pages_run_in_both_directions_across_regions() {
 
 #[test]
 fn an_added_index_is_built_and_follows_a_cut_and_a_crash() {
-    let mut cluster = Cluster::start_with(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.state.cache_bytes = 1 << 20;
     });
     let [a, _, c] = cluster.all();
@@ -122,7 +122,7 @@ fn an_added_index_is_built_and_follows_a_cut_and_a_crash() {
 
 #[test]
 fn an_index_reads_the_merged_fields_of_documents() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     let fields = json!({"/tags": {"type": "set"}, "/stats/views": {"type": "counter"}});
     let indexes = json!({"i": {"fields": ["/tags", "/stats/views", "/lines/0/sku"]}});
@@ -170,7 +170,7 @@ fn a_state_transfer_brings_the_items_of_an_index() {
 
 #[test]
 fn expired_items_leave_the_index_and_the_state_file_of_an_idle_region() {
-    let cluster = Cluster::start_with(Distance::None, &|settings: &mut Settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings: &mut Settings| {
         settings.items.removals_forgotten_every = Duration::from_millis(100);
     });
     let a = cluster.at("a");
@@ -189,7 +189,7 @@ fn expired_items_leave_the_index_and_the_state_file_of_an_idle_region() {
 
 #[test]
 fn a_query_that_examines_too_much_ends_its_page_and_goes_on() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let table = json!({"type": "register", "indexes": {"i": {"fields": ["/n"]}}});
     a.call("PUT", TABLE, Some(&table)).expect(201);

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::json;
 use tombolo_settings::Settings;
 
-use crate::support::{CliRun, Client, Credentials, Initialized, eventually, tombolo};
+use crate::support::{CliRun, HttpClient, HttpCredentials, Initialized, eventually, tombolo};
 
 #[test]
 fn the_folders_start_a_cluster_that_needs_tls_and_the_first_token() {
@@ -22,8 +22,11 @@ fn the_folders_start_a_cluster_that_needs_tls_and_the_first_token() {
     });
     assert_eq!(c.value("t", "k"), 7);
     for (ca, status) in [(None, 400), (b.credentials.ca.clone(), 401)] {
-        let reply =
-            Client::with(b.api, Credentials { ca, token: None }).call("GET", "/v1/tables", None);
+        let reply = HttpClient::with(b.api, HttpCredentials { ca, token: None }).call(
+            "GET",
+            "/v1/tables",
+            None,
+        );
         assert_eq!(reply.unwrap().status, status);
     }
 

@@ -4,10 +4,10 @@
 use serde_json::Value;
 use tombolo_simulation::Random;
 
-use crate::support::{Cluster, Load, Region, Tally, eventually, noise};
+use crate::support::{LocalCluster, LocalRegion, WriteLoad, WriteTally, eventually, noise};
 
 /// Counts the changes that this region's replicas have written.
-fn written(region: &Region) -> u64 {
+fn written(region: &LocalRegion) -> u64 {
     let about = region.describe();
     let own = |(replica, _): &(&String, &Value)| replica.split(':').next() == Some(&region.name);
     let vector = about["version_vector"].as_object().unwrap();
@@ -15,21 +15,26 @@ fn written(region: &Region) -> u64 {
 }
 
 /// Waits until a region has written `changes` more changes.
-pub(crate) fn advance(region: &Region, changes: u64) {
+pub(crate) fn advance(region: &LocalRegion, changes: u64) {
     let before = written(region);
     eventually("the load goes on", || written(region) >= before + changes);
 }
 
 /// Counts the changes of all regions. A third of a load's changes are register writes.
-pub(crate) fn written_by_all(cluster: &Cluster) -> u64 {
+pub(crate) fn written_by_all(cluster: &LocalCluster) -> u64 {
     cluster.all().into_iter().map(written).sum()
 }
 
 /// Kills the victims under load and restarts them together, at random moments. The load then continues
 /// briefly in all regions.
-fn round(cluster: &mut Cluster, random: &mut Random, victims: &[&str], tally: &mut Tally) {
+fn round(
+    cluster: &mut LocalCluster,
+    random: &mut Random,
+    victims: &[&str],
+    tally: &mut WriteTally,
+) {
     let before = written_by_all(cluster);
-    let load = Load::begin(cluster, random.next_u64());
+    let load = WriteLoad::begin(cluster, random.next_u64());
     for victim in victims {
         advance(cluster.at(victim), 1 + random.below(200));
         cluster.at_mut(victim).kill();
@@ -51,9 +56,9 @@ fn round(cluster: &mut Cluster, random: &mut Random, victims: &[&str], tally: &m
 
 fn rounds(seed: u64, victims: &[&[&str]]) {
     let mut random = Random::new(seed);
-    let mut cluster = Cluster::start();
-    Load::prepare(&cluster);
-    let mut tally = Tally::default();
+    let mut cluster = LocalCluster::start();
+    WriteLoad::prepare(&cluster);
+    let mut tally = WriteTally::default();
     for victims in victims {
         round(&mut cluster, &mut random, victims, &mut tally);
         tally.check(&cluster);
@@ -78,7 +83,7 @@ fn every_acknowledged_write_outlives_the_killing_of_all_regions() {
 
 /// Sums the bytes and batches sent to b. It requests missed changes from the first peer that it reaches,
 /// regardless of their origin.
-fn to_b(cluster: &Cluster) -> (u64, u64) {
+fn to_b(cluster: &LocalCluster) -> (u64, u64) {
     let sent = |what| ["a", "c"].iter().map(|peer| cluster.at(peer).link_number("b", what)).sum();
     (sent("bytes_sent"), sent("batches_sent"))
 }
@@ -88,9 +93,9 @@ fn a_region_that_was_away_fetches_what_it_missed_and_no_more() {
     const VALUES: u64 = 500;
     const MISSED: u64 = 25;
     let mut random = Random::new(4);
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
-    let mut put = |cluster: &Cluster, nth: u64| {
+    let mut put = |cluster: &LocalCluster, nth: u64| {
         cluster.at("a").put("notes", &format!("k{nth}"), noise(&mut random, 1_024));
     };
     (0..VALUES).for_each(|nth| put(&cluster, nth));

@@ -10,27 +10,27 @@ use tombolo_settings::places::PLACES;
 use tombolo_wan::LinkShape;
 
 use self::clients::Clients;
-use crate::support::{Cluster, Distance, Region, Seed, eventually, item, led_by};
+use crate::support::{Distance, LocalCluster, LocalRegion, TestSeed, eventually, item, led_by};
 
 const TABLE: &str = "accounts";
 /// The number of writes between two events of a test.
 const WRITES: usize = 20;
 
 /// A cluster whose table has its home in `a`.
-fn cluster(acks: &str) -> Cluster {
+fn cluster(acks: &str) -> LocalCluster {
     let near = LinkShape::with_delay(Duration::from_millis(3));
-    let cluster = Cluster::start_with(Distance::Relay(near), &|_| {});
+    let cluster = LocalCluster::start_with(Distance::Relay(near), &|_| {});
     cluster.at("a").define_with(TABLE, "register", &led_by("a", acks));
     cluster
 }
 
-fn reign(region: &Region) -> Value {
+fn reign(region: &LocalRegion) -> Value {
     region.call_admin("GET", &format!("/v1/tables/{TABLE}/home")).expect(200)
 }
 
 #[test]
 fn planned_switchovers_are_linearizable_and_fail_no_request() {
-    let seed = Seed::of("planned_switchovers_are_linearizable", 1);
+    let seed = TestSeed::of("planned_switchovers_are_linearizable", 1);
     for acks in ["async", "semi_sync", "sync"] {
         let cluster = cluster(acks);
         let clients = Clients::start(&cluster, seed.get());
@@ -51,7 +51,7 @@ fn planned_switchovers_are_linearizable_and_fail_no_request() {
 
 #[test]
 fn a_home_that_is_cut_off_link_by_link_and_returns_is_linearizable() {
-    let seed = Seed::of("a_home_that_is_cut_off_link_by_link", 2);
+    let seed = TestSeed::of("a_home_that_is_cut_off_link_by_link", 2);
     let cluster = cluster("semi_sync");
     let wan = cluster.wan();
     let clients = Clients::start(&cluster, seed.get());
@@ -71,7 +71,7 @@ fn a_home_that_is_cut_off_link_by_link_and_returns_is_linearizable() {
 
 #[test]
 fn a_killed_home_is_replaced_across_the_world_and_nothing_is_lost() {
-    let seed = Seed::of("a_killed_home_is_replaced", 3);
+    let seed = TestSeed::of("a_killed_home_is_replaced", 3);
     let place = |name| PLACES.iter().find(|place| place.name == name).unwrap();
     let [a, b, c] = [("a", "us-east"), ("b", "eu-west"), ("c", "ap-southeast")];
     for acks in ["semi_sync", "sync"] {
@@ -94,7 +94,7 @@ fn a_repetition_never_confirms_a_stranded_write_that_lost() {
     let cluster = cluster("async");
     let [a, b, _] = cluster.all();
     let wan = cluster.wan();
-    let put = |region: &Region, name| {
+    let put = |region: &LocalRegion, name| {
         region.client().send("PUT", &item(TABLE, "k"), &[("Idempotency-Key", name)], b"1").unwrap()
     };
     put(a, "first").expect(201);

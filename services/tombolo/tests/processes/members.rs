@@ -17,53 +17,53 @@ use tombolo_wan::LinkShape;
 
 use crate::kill::{advance, written_by_all};
 use crate::support::{
-    Cluster, DataSummary, Distance, Load, Region, Reply, Tally, WAIT_TIMEOUT, converge, eventually,
-    free_address, item, until,
+    DataSummary, Distance, HttpReply, LocalCluster, LocalRegion, WAIT_TIMEOUT, WriteLoad,
+    WriteTally, converge, eventually, free_address, item, until,
 };
 
 /// Configures a joining region whose settings name itself and `a`.
-pub(crate) fn joining_region(cluster: &Cluster, name: &str) -> Region {
+pub(crate) fn joining_region(cluster: &LocalCluster, name: &str) -> LocalRegion {
     joining_region_via(cluster, "a", name)
 }
 
 /// Configures a joining region whose settings name itself and `known`.
-fn joining_region_via(cluster: &Cluster, known: &str, name: &str) -> Region {
+fn joining_region_via(cluster: &LocalCluster, known: &str, name: &str) -> LocalRegion {
     joining_region_via_address(cluster, (known, cluster.at(known).replication), name)
 }
 
 /// Configures a joining region with the name and address of any member.
 fn joining_region_via_address(
-    cluster: &Cluster,
+    cluster: &LocalCluster,
     known: (&str, std::net::SocketAddr),
     name: &str,
-) -> Region {
+) -> LocalRegion {
     let mut settings = cluster_settings(&[name], cluster.folder(), free_address).remove(0);
     settings.http.workers = 1;
     let (known, address) = known;
     let known = MemberSettings { name: known.parse().unwrap(), replication: address.into() };
     settings.cluster.regions.insert(0, known);
     settings.cluster.joins = true;
-    Region::new(&settings)
+    LocalRegion::new(&settings)
 }
 
 /// Sends `asked` a request to add `region`.
 #[track_caller]
-pub(crate) fn add(receiver: &Region, region: &Region) -> Reply {
+pub(crate) fn add(receiver: &LocalRegion, region: &LocalRegion) -> HttpReply {
     let body = json!({"region": region.name, "replication": region.replication.to_string()});
     receiver.send_admin("POST", "/v1/members", Some(&body))
 }
 
 /// Sends `asked` a request to remove the region `name`.
 #[track_caller]
-fn remove(receiver: &Region, name: &str) -> Reply {
+fn remove(receiver: &LocalRegion, name: &str) -> HttpReply {
     receiver.call_admin("DELETE", &format!("/v1/members/{name}"))
 }
 
-fn members(region: &Region) -> Value {
+fn members(region: &LocalRegion) -> Value {
     region.call_admin("GET", "/v1/members").expect(200)
 }
 
-fn names(region: &Region) -> Vec<String> {
+fn names(region: &LocalRegion) -> Vec<String> {
     let shown = members(region);
     let members = shown["members"].as_array().unwrap().iter();
     members.map(|member| member["region"].as_str().unwrap().to_owned()).collect()
@@ -74,16 +74,16 @@ fn short_timeout(settings: &mut Settings) {
     settings.replication.definition_timeout = Duration::from_secs(2);
 }
 
-fn wait_for_writes(region: &Region) {
+fn wait_for_writes(region: &LocalRegion) {
     advance(region, 50);
 }
 
 #[test]
 fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
-    Load::prepare(&cluster);
-    let load = Load::begin(&cluster, 1);
+    WriteLoad::prepare(&cluster);
+    let load = WriteLoad::begin(&cluster, 1);
     wait_for_writes(a);
 
     // A region may start before it is added. It refuses requests and keeps connecting.
@@ -113,7 +113,7 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     d.wait_caught_up();
     wait_for_writes(c);
     eventually("enough is written", || written_by_all(&cluster) > 400);
-    let mut tally = Tally::default();
+    let mut tally = WriteTally::default();
     load.end(&mut tally);
     let all = [a, b, c, &d];
     converge(&all);
@@ -147,7 +147,7 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
 }
 
 /// Counts the changes of region `name` that `region` has applied.
-fn applied_of(region: &Region, name: &str) -> u64 {
+fn applied_of(region: &LocalRegion, name: &str) -> u64 {
     let summary = DataSummary::of(region);
     summary.replicas(name).iter().map(|replica| summary.vector[*replica]).sum()
 }
@@ -155,13 +155,13 @@ fn applied_of(region: &Region, name: &str) -> u64 {
 #[test]
 fn members_converge_on_a_removed_regions_writes_around_a_cut() {
     let near = LinkShape::with_delay(Duration::from_millis(1));
-    let cluster = Cluster::start_with(Distance::Relay(near), &|_| {});
+    let cluster = LocalCluster::start_with(Distance::Relay(near), &|_| {});
     let [a, b, c] = cluster.all();
-    Load::prepare(&cluster);
+    WriteLoad::prepare(&cluster);
     cluster.converge();
     // From now on, c's writes reach a only through b.
     cluster.wan().cut("a", "c").unwrap();
-    let load = Load::begin_in(&[a, b], 2);
+    let load = WriteLoad::begin_in(&[a, b], 2);
     for nth in 0..50 {
         c.put("marks", &format!("of_c{nth}"), nth);
     }
@@ -169,7 +169,7 @@ fn members_converge_on_a_removed_regions_writes_around_a_cut() {
     remove(b, "c").expect(204);
     remove(a, "c").expect(204);
     wait_for_writes(a);
-    let mut tally = Tally::default();
+    let mut tally = WriteTally::default();
     load.end(&mut tally);
     converge(&[a, b]);
     tally.check_in(&[a, b]);
@@ -206,7 +206,7 @@ fn members_converge_on_a_removed_regions_writes_around_a_cut() {
 
 #[test]
 fn stranded_writes_of_a_removed_region_are_refused_but_stay_readable() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     cluster.at("c").put("notes", "shipped", 1);
     cluster.converge();
@@ -262,14 +262,14 @@ fn stranded_writes_of_a_removed_region_are_refused_but_stay_readable() {
 
 #[test]
 fn removing_and_adding_a_region_under_load_preserves_totals() {
-    let mut cluster = Cluster::start();
-    Load::prepare(&cluster);
-    let mut tally = Tally::default();
-    let everywhere = Load::begin(&cluster, 3);
+    let mut cluster = LocalCluster::start();
+    WriteLoad::prepare(&cluster);
+    let mut tally = WriteTally::default();
+    let everywhere = WriteLoad::begin(&cluster, 3);
     wait_for_writes(cluster.at("c"));
     everywhere.end(&mut tally);
     cluster.converge();
-    let load = Load::begin_in(&[cluster.at("a"), cluster.at("b")], 4);
+    let load = WriteLoad::begin_in(&[cluster.at("a"), cluster.at("b")], 4);
     for round in 1..=2 {
         remove(cluster.at("b"), "c").expect(204);
         wait_for_writes(cluster.at("a"));
@@ -287,8 +287,8 @@ fn removing_and_adding_a_region_under_load_preserves_totals() {
 
 #[test]
 fn restarted_members_learn_the_current_membership() {
-    let mut cluster = Cluster::start();
-    Load::prepare(&cluster);
+    let mut cluster = LocalCluster::start();
+    WriteLoad::prepare(&cluster);
     let mut d = joining_region(&cluster, "d");
     d.start();
     cluster.at_mut("b").kill();
@@ -329,8 +329,8 @@ fn restarted_members_learn_the_current_membership() {
 /// list.
 #[test]
 fn a_region_that_missed_a_join_begins_a_new_incarnation() {
-    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
-    Load::prepare(&cluster);
+    let mut cluster = LocalCluster::start_with(Distance::None, &short_timeout);
+    WriteLoad::prepare(&cluster);
     cluster.at("b").increment("hits", "b", 1);
     cluster.converge();
     let before = cluster.at("b").incarnation();
@@ -347,10 +347,10 @@ fn a_region_that_missed_a_join_begins_a_new_incarnation() {
 
 #[test]
 fn the_next_member_succeeds_a_removed_sequencer() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
-    Load::prepare(&cluster);
-    let load = Load::begin_in(&[b, c], 5);
+    WriteLoad::prepare(&cluster);
+    let load = WriteLoad::begin_in(&[b, c], 5);
     let refused = remove(a, "a");
     assert_eq!((refused.status, &refused.body["code"]), (409, &json!("asked_to_leave")));
     remove(c, "a").expect(204);
@@ -365,7 +365,7 @@ fn the_next_member_succeeds_a_removed_sequencer() {
     d.start();
     d.wait_caught_up();
     wait_for_writes(b);
-    let mut tally = Tally::default();
+    let mut tally = WriteTally::default();
     load.end(&mut tally);
     let all = [b, c, &d];
     converge(&all);
@@ -383,7 +383,7 @@ fn the_next_member_succeeds_a_removed_sequencer() {
 
 #[test]
 fn invalid_membership_changes_are_refused() {
-    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
+    let mut cluster = LocalCluster::start_with(Distance::None, &short_timeout);
     let a = cluster.at("a");
     assert_eq!(members(a)["epoch"], 0);
     let post = |body: Value| {

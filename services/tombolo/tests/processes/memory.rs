@@ -6,7 +6,7 @@ use std::{fs, thread};
 use tombolo_settings::MEMORY_BYTES_MIN;
 
 use crate::support::{
-    Client, Cluster, Distance, Region, Reply, WAIT_TIMEOUT, item, tombolo, until,
+    Distance, HttpClient, HttpReply, LocalCluster, LocalRegion, WAIT_TIMEOUT, item, tombolo, until,
 };
 
 const BOUND_BYTES: usize = MEMORY_BYTES_MIN;
@@ -21,8 +21,8 @@ fn items() -> usize {
 }
 
 /// Writes the settings of a cluster of `a` and `b`. They list every setting.
-fn bounded_pair() -> Cluster {
-    Cluster::unstarted(Distance::None, &|settings| {
+fn bounded_pair() -> LocalCluster {
+    LocalCluster::unstarted(Distance::None, &|settings| {
         if settings.region.name.as_str() != "c" {
             settings.cluster.regions.truncate(2);
         }
@@ -31,13 +31,13 @@ fn bounded_pair() -> Cluster {
 }
 
 /// Removes the sections that have no names and addresses, so that their settings follow the bound.
-fn leave_out_defaults(region: &Region) {
+fn leave_out_defaults(region: &LocalRegion) {
     let text = fs::read_to_string(&region.settings_file).unwrap();
     fs::write(&region.settings_file, text.split_once("[http]").unwrap().0).unwrap();
 }
 
 /// Sends a request until the region has room for it.
-fn send(client: &mut Client, method: &str, path: &str, body: &str) -> Reply {
+fn send(client: &mut HttpClient, method: &str, path: &str, body: &str) -> HttpReply {
     until(WAIT_TIMEOUT, "the region takes the request", || {
         let reply = client.send(method, path, &[], body.as_bytes()).unwrap();
         if reply.status != 503 {
@@ -49,7 +49,7 @@ fn send(client: &mut Client, method: &str, path: &str, body: &str) -> Reply {
 }
 
 /// Calls `request` with the path and the value of every item, from concurrent clients.
-fn for_all_items(region: &Region, request: impl Fn(&mut Client, &str, &str) + Sync) {
+fn for_all_items(region: &LocalRegion, request: impl Fn(&mut HttpClient, &str, &str) + Sync) {
     thread::scope(|scope| {
         for first in 0..CLIENTS {
             let mut client = region.client();

@@ -18,10 +18,11 @@ use serde_json::{Value, json};
 use tombolo_simulation::Random;
 use tombolo_simulation::history::{ClientHistory, RecordedOutcome, RecordedRequest};
 
-use self::client::Worker;
+use self::client::MixedClient;
 use self::zipf::Zipf;
 use crate::support::{
-    CallOptions, Caller, Cluster, NAMES, Recorder, Seed, Tokens, assert_guarantees,
+    CallOptions, LocalCluster, NAMES, Recorder, RecordingClient, SessionTokens, TestSeed,
+    assert_guarantees,
 };
 
 const OPERATIONS: u64 = 40_000;
@@ -43,11 +44,11 @@ const TABLES: [(&str, &str, &str); 6] = [
 ];
 
 /// Defines the tables, writes the round trips and returns their keys.
-fn prepare(cluster: &Cluster, recorder: &Arc<Recorder>) -> Vec<String> {
+fn prepare(cluster: &LocalCluster, recorder: &Arc<Recorder>) -> Vec<String> {
     for (table, data_type, resolver) in TABLES {
         cluster.at("a").define_as(table, &json!({"type": data_type, "resolver": resolver}));
     }
-    let mut caller = Caller::new(cluster, usize::MAX, Tokens::None, recorder);
+    let mut caller = RecordingClient::new(cluster, usize::MAX, SessionTokens::None, recorder);
     let lines = fs::read_to_string(ROUND_TRIPS).unwrap();
     let items = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let keys = items.map(|item| {
@@ -68,17 +69,23 @@ fn prepare(cluster: &Cluster, recorder: &Arc<Recorder>) -> Vec<String> {
 }
 
 /// Runs the clients, which share `operations` equally.
-fn work(cluster: &Cluster, recorder: &Arc<Recorder>, keys: &[String], seed: u64, operations: u64) {
+fn work(
+    cluster: &LocalCluster,
+    recorder: &Arc<Recorder>,
+    keys: &[String],
+    seed: u64,
+    operations: u64,
+) {
     let mut seeds = Random::new(seed);
     let places = NAMES.iter().flat_map(|name| (0..CLIENTS).map(move |_| *name));
     let share = operations / (NAMES.len() * CLIENTS) as u64;
     let workers: Vec<_> = places
         .enumerate()
         .map(|(nth, name)| {
-            let caller = Caller::new(cluster, nth, Tokens::None, recorder);
+            let caller = RecordingClient::new(cluster, nth, SessionTokens::None, recorder);
             let random = Random::new(seeds.next_u64());
             let zipf = Zipf::new(keys.to_vec());
-            let mut worker = Worker::new(nth, name, caller, random, zipf);
+            let mut worker = MixedClient::new(nth, name, caller, random, zipf);
             thread::spawn(move || (0..share).for_each(|_| worker.step()))
         })
         .collect();
@@ -108,10 +115,10 @@ fn lost(history: &ClientHistory) -> usize {
 #[test]
 fn under_mixed_load_every_acknowledged_write_is_accounted_for_in_every_region() {
     let test = "under_mixed_load_every_acknowledged_write_is_accounted_for_in_every_region";
-    let seed = Seed::of(test, 1);
+    let seed = TestSeed::of(test, 1);
     let operations = env::var("TOMBOLO_MIXED_OPERATIONS");
     let operations = operations.map_or(OPERATIONS, |count| count.parse().unwrap());
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let recorder = Arc::new(Recorder::new(&TABLES.map(|(table, _, resolver)| (table, resolver))));
     let keys = prepare(&cluster, &recorder);
 

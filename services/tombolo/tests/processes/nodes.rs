@@ -10,22 +10,22 @@ use std::time::Duration;
 use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 
-use crate::support::{Cluster, Distance, Region, eventually};
+use crate::support::{Distance, LocalCluster, LocalRegion, eventually};
 
 /// A lease that a busy machine does not lose.
 const LEASE: Duration = Duration::from_secs(4);
 
 /// The processes `a` and `b` of a cluster as the nodes of the region `a`.
-struct Pair {
-    cluster: Cluster,
+struct NodePair {
+    cluster: LocalCluster,
     database: Server,
 }
 
-impl Pair {
+impl NodePair {
     /// Writes the settings. With `peers` = `["c"]`, that region dials the second node.
     fn unstarted(peers: &[&str], change: &dyn Fn(&mut Settings)) -> Self {
         let database = Server::new().unwrap();
-        let cluster = Cluster::unstarted(Distance::None, &|settings| {
+        let cluster = LocalCluster::unstarted(Distance::None, &|settings| {
             let members = &mut settings.cluster.regions;
             let name = settings.region.name;
             members[0].replication = members.remove(1).replication;
@@ -53,21 +53,21 @@ impl Pair {
 }
 
 /// Returns true if `node` has answered the request of `call` itself.
-fn is_local(node: &Region, call: impl FnOnce()) -> bool {
+fn is_local(node: &LocalRegion, call: impl FnOnce()) -> bool {
     let count = || node.metric(r#"tombolo_node_requests_total{result="local"}"#);
     let before = count();
     call();
     count() > before
 }
 
-fn await_following(node: &Region) {
+fn await_following(node: &LocalRegion) {
     eventually("the node serves reads", || {
         node.call_admin("GET", "/metrics").status == 200
             && is_local(node, || drop(node.call("GET", "/v1/changes", None)))
     });
 }
 
-fn await_role(node: &Region, holds_lease: bool) {
+fn await_role(node: &LocalRegion, holds_lease: bool) {
     eventually("the node has its role", || {
         node.call("GET", "/readyz", None).body["holds_lease"] == holds_lease
     });

@@ -7,10 +7,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
-use crate::support::{Cluster, Distance, Region, WAIT_TIMEOUT, eventually, until};
+use crate::support::{Distance, LocalCluster, LocalRegion, WAIT_TIMEOUT, eventually, until};
 
 /// Waits until both ends of the link between `a` and `c` show it paused.
-fn wait_paused(cluster: &Cluster) {
+fn wait_paused(cluster: &LocalCluster) {
     until(WAIT_TIMEOUT, "both ends show the pause", || {
         let states = [("a", "c"), ("c", "a")].map(|(one, other)| {
             let link = cluster.at(one).link(other);
@@ -22,7 +22,7 @@ fn wait_paused(cluster: &Cluster) {
 
 #[test]
 fn changes_are_relayed_around_a_paused_link() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     cluster.wait_links("up");
@@ -64,7 +64,7 @@ fn changes_are_relayed_around_a_paused_link() {
 
 #[test]
 fn a_link_reports_its_state_accurately() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     a.define("notes", "register");
     cluster.wait_links("up");
@@ -105,7 +105,7 @@ fn a_link_reports_its_state_accurately() {
 
 #[test]
 fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     cluster.wait_links("up");
     for _ in 0..2 {
@@ -147,7 +147,7 @@ fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
 }
 
 /// Writes questions in `a` and answers in `b`, and checks that `c` never exposes an answer first.
-fn no_answer_before_its_question(cluster: &Cluster, questions: u64) {
+fn no_answer_before_its_question(cluster: &LocalCluster, questions: u64) {
     let [a, b, c] = cluster.all();
     let mut client = c.client();
     // The observer ends after the last answer, or when the region stops.
@@ -184,7 +184,7 @@ const FAR: LinkShape = LinkShape::with_delay(Duration::from_millis(150));
 
 #[test]
 fn an_answer_never_shows_before_its_question_while_the_direct_link_is_slow() {
-    let cluster = Cluster::start_with(Distance::Relay(NEAR), &|_| {});
+    let cluster = LocalCluster::start_with(Distance::Relay(NEAR), &|_| {});
     cluster.at("a").define("talk", "register");
     cluster.wan().slow("a", "c", FAR).unwrap();
     no_answer_before_its_question(&cluster, 60);
@@ -192,7 +192,7 @@ fn an_answer_never_shows_before_its_question_while_the_direct_link_is_slow() {
 
 #[test]
 fn an_answer_never_shows_before_its_question_while_the_direct_link_is_paused() {
-    let cluster = Cluster::start_with(Distance::Relay(NEAR), &|_| {});
+    let cluster = LocalCluster::start_with(Distance::Relay(NEAR), &|_| {});
     cluster.at("a").define("talk", "register");
     cluster.wait_links("up");
     cluster.at("c").control_link("a", "pause");
@@ -202,8 +202,8 @@ fn an_answer_never_shows_before_its_question_while_the_direct_link_is_paused() {
 
 #[test]
 fn a_black_hole_between_two_regions_is_seen_and_bridged() {
-    let cluster = Cluster::start_with(Distance::Relay(NEAR), &|_| {});
-    let [a, _, c]: [&Region; 3] = cluster.all();
+    let cluster = LocalCluster::start_with(Distance::Relay(NEAR), &|_| {});
+    let [a, _, c]: [&LocalRegion; 3] = cluster.all();
     a.define("notes", "register");
     cluster.wait_links("up");
     cluster.wan().cut("a", "c").unwrap();

@@ -6,7 +6,7 @@ mod setup;
 use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 
-use crate::support::Cluster;
+use crate::support::LocalCluster;
 
 /// Puts the region into the database at `url`. Small layers make it write and read its state there.
 pub(crate) fn use_database(settings: &mut Settings, url: &str) {
@@ -18,8 +18,8 @@ pub(crate) fn use_database(settings: &mut Settings, url: &str) {
 }
 
 /// Returns unstarted regions on `server` that have no peers.
-fn lone_regions(server: &Server) -> Cluster {
-    Cluster::unstarted_alone(&|settings| {
+fn lone_regions(server: &Server) -> LocalCluster {
+    LocalCluster::unstarted_alone(&|settings| {
         use_database(settings, &server.url());
         settings.storage.lease *= 10;
     })

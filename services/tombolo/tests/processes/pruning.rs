@@ -8,23 +8,23 @@ use serde_json::{Value, json};
 
 use crate::backups::{back_up, restore};
 use crate::support::{
-    CliRun, Cluster, Consumer, Distance, Region, RespClient, eventually, item, led_by,
-    listen_for_redis,
+    CliRun, Distance, FeedConsumer, LocalCluster, LocalRegion, RespClient, eventually, item,
+    led_by, listen_for_redis,
 };
 
 const PRUNED: &str = "tombolo_conflicts_pruned_total";
 
-fn conflicts(region: &Region, table: &str) -> usize {
+fn conflicts(region: &LocalRegion, table: &str) -> usize {
     let page = region.call("GET", &format!("/v1/conflicts?limit=1000&table={table}"), None);
     page.expect(200)["conflicts"].as_array().unwrap().len()
 }
 
-fn alter(region: &Region, table: &str, change: &Value) -> Value {
+fn alter(region: &LocalRegion, table: &str, change: &Value) -> Value {
     region.call("PATCH", &format!("/v1/tables/{table}"), Some(change)).expect(200)
 }
 
 /// Lets `a` and then `c` write concurrently.
-fn contend(cluster: &Cluster, write: impl Fn(&Region)) {
+fn contend(cluster: &LocalCluster, write: impl Fn(&LocalRegion)) {
     cluster.converge();
     cluster.control_links_of("c", "pause");
     write(cluster.at("a"));
@@ -33,7 +33,7 @@ fn contend(cluster: &Cluster, write: impl Fn(&Region)) {
     cluster.converge();
 }
 
-fn await_pruning(regions: &[&Region], table: &str) {
+fn await_pruning(regions: &[&LocalRegion], table: &str) {
     for region in regions {
         eventually("the conflicts are pruned", || conflicts(region, table) == 0);
     }
@@ -50,7 +50,7 @@ fn holds(path: &Path, text: &str) -> bool {
 
 #[test]
 fn one_region_prunes_each_table_by_its_own_retention() {
-    let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+    let cluster = LocalCluster::start_with(Distance::None, &listen_for_redis);
     let [a, b, c] = cluster.all();
     let tables = ["carts", "orders", "votes"];
     for table in tables.into_iter().chain(["kept"]) {
@@ -72,7 +72,7 @@ fn one_region_prunes_each_table_by_its_own_retention() {
     let before = tables.map(read);
     let mut watcher = RespClient::to(c);
     assert_eq!(watcher.ask("WATCH k"), "OK");
-    let mut consumer = Consumer::from_now(c);
+    let mut consumer = FeedConsumer::from_now(c);
 
     let altered = CliRun::at(c, &["tables", "alter", "carts", "--conflict-retention", "1s"]);
     assert!(altered.expect(0).out.contains("CONFLICT RETENTION"));
@@ -103,7 +103,7 @@ fn one_region_prunes_each_table_by_its_own_retention() {
 
 #[test]
 fn the_next_member_prunes_many_pages_while_the_first_is_away() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("cache", "register");
     let writes = (0..2_500).map(|nth| json!({"table": "cache", "key": nth.to_string(), "put": 1}));
     let writes: Vec<_> = writes.collect();
@@ -129,7 +129,7 @@ fn the_next_member_prunes_many_pages_while_the_first_is_away() {
 fn erased_data_leaves_conflicts_and_backups_and_then_a_restored_directory() {
     const SECRET: &str = "Quince Lane";
     let backups = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start_with(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.items.removals_forgotten_every = Duration::from_millis(100);
         settings.backup.directory = backups.path().to_str().unwrap().parse().unwrap();
     });

@@ -18,24 +18,24 @@ use serde_json::json;
 use tombolo_settings::Settings;
 
 use crate::support::{
-    Cluster, Distance, Process, Region, RespClient, WAIT_TIMEOUT, eventually, free_address,
-    home_at, listen_for_redis, until,
+    Distance, LocalCluster, LocalRegion, Process, RespClient, WAIT_TIMEOUT, eventually,
+    free_address, home_at, listen_for_redis, until,
 };
 
 /// Starts only `a`, as a cluster of its own.
-pub(crate) fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
-    Cluster::start_alone(&|settings| {
+pub(crate) fn start_alone(change: &dyn Fn(&mut Settings)) -> LocalCluster {
+    LocalCluster::start_alone(&|settings| {
         listen_for_redis(settings);
         change(settings);
     })
 }
 
-fn start() -> Cluster {
-    Cluster::start_with(Distance::None, &listen_for_redis)
+fn start() -> LocalCluster {
+    LocalCluster::start_with(Distance::None, &listen_for_redis)
 }
 
 /// Gives a database the home `a`, and the default read level. Only an operator moves the home.
-fn define_with_home(cluster: &Cluster, database: u8, acks: &str) {
+fn define_with_home(cluster: &LocalCluster, database: u8, acks: &str) {
     cluster.at("a").define_with(&format!("redis-{database}"), "redis", &home_at("a", acks));
     for mut client in cluster.all().map(RespClient::to) {
         await_reply(&mut client, &format!("SELECT {database}; DEL nothing"), "OK; 0");
@@ -43,7 +43,7 @@ fn define_with_home(cluster: &Cluster, database: u8, acks: &str) {
 }
 
 /// Makes `b` the home of database 0, without `a`.
-fn fail_over(cluster: &Cluster) {
+fn fail_over(cluster: &LocalCluster) {
     let target = json!({"region": "b", "kind": "unplanned"});
     eventually("b becomes the home", || {
         cluster.at("b").send_admin("POST", "/v1/tables/redis-0/home", Some(&target)).status == 200
@@ -57,7 +57,7 @@ fn await_reply(client: &mut RespClient, commands: &str, expected: &str) {
     });
 }
 
-fn await_blocked(region: &Region, count: u8) {
+fn await_blocked(region: &LocalRegion, count: u8) {
     let mut client = RespClient::to(region);
     eventually("the clients are blocked", || {
         client.ask("INFO clients").contains(&format!("blocked_clients:{count}"))

@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, eventually};
+use crate::support::{LocalCluster, eventually};
 
 #[test]
 fn a_region_forwards_ttl_reverse_keys_only_and_a_list_of_tokens_to_the_home() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     let strategy = json!({"mode": "leader_follower", "home": "a"});
     a.define_as("led", &json!({"type": "register", "strategy": strategy}));
@@ -27,7 +27,7 @@ fn a_region_forwards_ttl_reverse_keys_only_and_a_list_of_tokens_to_the_home() {
 
 #[test]
 fn a_conflict_is_hidden_once_all_writes_of_its_item_have_expired() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     a.define("logins", "register");
     cluster.converge();

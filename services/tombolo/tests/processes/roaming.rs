@@ -14,15 +14,17 @@ use tombolo_simulation::history::{Operation, Promise, RecordedOutcome};
 use tombolo_wan::LinkShape;
 
 use self::client::RoamingClient;
-use crate::support::{Cluster, Distance, LINKS, NAMES, Recorder, Seed, Tokens, assert_guarantees};
+use crate::support::{
+    Distance, LINKS, LocalCluster, NAMES, Recorder, SessionTokens, TestSeed, assert_guarantees,
+};
 
 /// The one-way delay between regions.
 const DELAY: Duration = Duration::from_millis(15);
 const CLIENTS: usize = 6;
 const OPERATIONS: usize = 1_500;
 
-fn delayed_cluster() -> Cluster {
-    let cluster = Cluster::start_with(Distance::Relay(LinkShape::with_delay(DELAY)), &|_| {});
+fn delayed_cluster() -> LocalCluster {
+    let cluster = LocalCluster::start_with(Distance::Relay(LinkShape::with_delay(DELAY)), &|_| {});
     cluster.at("a").define("notes", "register");
     cluster.wait_links("up");
     cluster
@@ -34,7 +36,7 @@ fn paused(links: [bool; 3]) -> usize {
 
 /// Pauses and resumes links at intervals counted in operations, until enough have ended. Returns the number
 /// of pauses.
-fn toggle_links(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize {
+fn toggle_links(cluster: &LocalCluster, recorder: &Recorder, random: &mut Random) -> usize {
     let mut is_paused = [false; 3];
     let mut count = 0;
     // Timing decides how many pauses and refusals fit in, so the run goes on until there are enough.
@@ -88,14 +90,14 @@ fn tally<'a>(history: impl Iterator<Item = &'a Operation>) -> BTreeMap<String, u
 #[test]
 fn session_guarantees_hold_for_roaming_clients() {
     let test = "session_guarantees_hold_for_roaming_clients";
-    let seed = Seed::of(test, 1);
+    let seed = TestSeed::of(test, 1);
     let mut random = Random::new(seed.get());
     let cluster = delayed_cluster();
     let recorder = Arc::new(Recorder::new(&[("notes", "last_write_wins")]));
     let is_over = Arc::new(AtomicBool::new(false));
     let clients: Vec<_> = (0..CLIENTS)
         .map(|session| {
-            let mut client = RoamingClient::new(&cluster, session, Tokens::Kept, &recorder);
+            let mut client = RoamingClient::new(&cluster, session, SessionTokens::Kept, &recorder);
             let mut random = Random::new(random.next_u64());
             let is_over = Arc::clone(&is_over);
             thread::spawn(move || {
@@ -138,7 +140,8 @@ fn found_without_tokens(travel: impl Fn(&mut RoamingClient, &mut RoamingClient))
     let cluster = delayed_cluster();
     let recorder = Arc::new(Recorder::new(&[("notes", "last_write_wins")]));
     cluster.cut_off("c");
-    let client = |session| RoamingClient::new(&cluster, session, Tokens::Forgotten, &recorder);
+    let client =
+        |session| RoamingClient::new(&cluster, session, SessionTokens::Forgotten, &recorder);
     travel(&mut client(0), &mut client(1));
     recorder.history().violations().iter().map(|broken| broken.promise).collect()
 }

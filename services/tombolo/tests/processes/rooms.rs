@@ -3,15 +3,15 @@
 use tombolo_settings::Settings;
 use tombolo_text::{AwarenessState, merge};
 
-use crate::support::{Cluster, Editor, Region, eventually, item};
+use crate::support::{LocalCluster, LocalRegion, RawEditor, eventually, item};
 
-fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
-    let cluster = Cluster::start_alone(change);
+fn start_alone(change: &dyn Fn(&mut Settings)) -> LocalCluster {
+    let cluster = LocalCluster::start_alone(change);
     cluster.at("a").define("docs", "text");
     cluster
 }
 
-fn shows(region: &Region, series: &str, value: f64) -> bool {
+fn shows(region: &LocalRegion, series: &str, value: f64) -> bool {
     (region.metric(series) - value).abs() < 0.5
 }
 
@@ -23,15 +23,15 @@ fn awareness(clock: u64, json: Option<&str>) -> Vec<u8> {
 fn a_slow_editor_is_cut_off_and_the_others_go_on() {
     let cluster = start_alone(&|_| {});
     let a = cluster.at("a");
-    let slow = Editor::join(a, "docs/k");
-    let mut fast = Editor::join(a, "docs/k");
+    let slow = RawEditor::join(a, "docs/k");
+    let mut fast = RawEditor::join(a, "docs/k");
     let json = format!("{:?}", "x".repeat(60_000));
     let mut clocks = 1..;
     while shows(a, r#"tombolo_yjs_closed_total{cause="slow"}"#, 0.0) {
         assert!(clocks.start < 2_000, "the slow editor is not cut off");
         for state in clocks.by_ref().take(50).map(|clock| awareness(clock, Some(&json))) {
-            fast.send(Editor::AWARENESS, &state);
-            assert_eq!(fast.receive(Editor::AWARENESS), state);
+            fast.send(RawEditor::AWARENESS, &state);
+            assert_eq!(fast.receive(RawEditor::AWARENESS), state);
         }
     }
     assert_eq!(slow.closed(), "1008 The editor reads too slowly");
@@ -42,10 +42,10 @@ fn a_slow_editor_is_cut_off_and_the_others_go_on() {
 fn an_idle_room_is_evicted_and_a_returning_editor_writes_nothing() {
     let cluster = start_alone(&|_| {});
     let a = cluster.at("a");
-    let update = merge(&[&Editor::insertion(1, "ab"), &[0, 1, 1, 1, 0, 1]]);
-    let mut editor = Editor::join(a, "docs/k");
-    editor.send(Editor::UPDATE, &update);
-    assert_eq!(editor.receive(Editor::UPDATE), update);
+    let update = merge(&[&RawEditor::insertion(1, "ab"), &[0, 1, 1, 1, 0, 1]]);
+    let mut editor = RawEditor::join(a, "docs/k");
+    editor.send(RawEditor::UPDATE, &update);
+    assert_eq!(editor.receive(RawEditor::UPDATE), update);
     assert!(shows(a, "tombolo_yjs_rooms", 1.0));
     drop(editor);
     eventually("the room is evicted", || {
@@ -53,8 +53,8 @@ fn an_idle_room_is_evicted_and_a_returning_editor_writes_nothing() {
             .iter()
             .all(|it| shows(a, &format!("tombolo_yjs_{it}"), 0.0))
     });
-    let mut editor = Editor::join(a, "docs/k");
-    editor.send(Editor::DIFFERENCE, &update);
+    let mut editor = RawEditor::join(a, "docs/k");
+    editor.send(RawEditor::DIFFERENCE, &update);
     editor.document();
     assert!(shows(a, "tombolo_yjs_writes_total", 1.0));
     assert_eq!(a.value("docs", "k"), "b");
@@ -63,34 +63,34 @@ fn an_idle_room_is_evicted_and_a_returning_editor_writes_nothing() {
 #[test]
 fn an_editor_that_is_ahead_of_the_room_is_asked_for_the_rest() {
     let cluster = start_alone(&|_| {});
-    let mut editor = Editor::join(cluster.at("a"), "docs/k");
+    let mut editor = RawEditor::join(cluster.at("a"), "docs/k");
     let second = b"\x01\x01\x01\x01\x84\x01\x00\x01b\x00";
-    editor.send(Editor::UPDATE, second);
-    assert_eq!(editor.receive(Editor::VECTOR), [0]);
-    editor.send(Editor::DIFFERENCE, &Editor::insertion(1, "ab"));
-    assert_eq!(editor.receive(Editor::UPDATE), Editor::insertion(1, "ab"));
+    editor.send(RawEditor::UPDATE, second);
+    assert_eq!(editor.receive(RawEditor::VECTOR), [0]);
+    editor.send(RawEditor::DIFFERENCE, &RawEditor::insertion(1, "ab"));
+    assert_eq!(editor.receive(RawEditor::UPDATE), RawEditor::insertion(1, "ab"));
 }
 
 #[test]
 fn an_update_that_is_not_stored_closes_its_socket_and_reaches_nobody() {
     let cluster = start_alone(&|settings| settings.items.item_bytes_max = 1 << 20);
     let a = cluster.at("a");
-    let mut watcher = Editor::join(a, "docs/k");
+    let mut watcher = RawEditor::join(a, "docs/k");
     let half = "x".repeat(600_000);
-    watcher.send(Editor::UPDATE, &Editor::insertion(1, &half));
-    watcher.receive(Editor::UPDATE);
+    watcher.send(RawEditor::UPDATE, &RawEditor::insertion(1, &half));
+    watcher.receive(RawEditor::UPDATE);
     let inside_a_string = b"\x01\x01\x02\x00\x04\x00\x01\x00\x01y\x00".to_vec();
     for (update, reason) in [
         (inside_a_string, "4400 Invalid message: a block has an invalid parent"),
-        (Editor::insertion(2, &half), "1013 "),
+        (RawEditor::insertion(2, &half), "1013 "),
     ] {
-        let mut editor = Editor::join(a, "docs/k");
-        editor.send(Editor::UPDATE, &update);
+        let mut editor = RawEditor::join(a, "docs/k");
+        editor.send(RawEditor::UPDATE, &update);
         let closed = editor.closed();
         assert!(closed.starts_with(reason), "{closed}");
     }
-    watcher.send(Editor::UPDATE, &Editor::insertion(2, "y"));
-    assert_eq!(watcher.receive(Editor::UPDATE), Editor::insertion(2, "y"));
+    watcher.send(RawEditor::UPDATE, &RawEditor::insertion(2, "y"));
+    assert_eq!(watcher.receive(RawEditor::UPDATE), RawEditor::insertion(2, "y"));
 }
 
 #[test]
@@ -100,14 +100,14 @@ fn a_deletion_a_dropped_table_and_a_stop_close_sockets() {
     a.define("drafts", "text");
     a.put("docs", "old", "a");
     let [deleted, dropped, stopped] =
-        ["docs/old", "drafts/k", "docs/k"].map(|it| Editor::join(a, it));
+        ["docs/old", "drafts/k", "docs/k"].map(|it| RawEditor::join(a, it));
     a.call("DELETE", &item("docs", "old"), None);
     assert_eq!(deleted.closed(), "4404 The document was deleted");
     a.call("DELETE", "/v1/tables/drafts", None);
     assert_eq!(dropped.closed(), "4404 The table was dropped");
-    assert_eq!(Editor::connect(a, "drafts/k", None).err(), Some(404));
+    assert_eq!(RawEditor::connect(a, "drafts/k", None).err(), Some(404));
     a.define("drafts", "counter");
-    assert_eq!(Editor::connect(a, "drafts/k", None).err(), Some(409));
+    assert_eq!(RawEditor::connect(a, "drafts/k", None).err(), Some(409));
     a.stop();
     assert!(stopped.closed().starts_with("1013 "));
 }
@@ -116,21 +116,21 @@ fn a_deletion_a_dropped_table_and_a_stop_close_sockets() {
 fn sockets_leave_a_quarter_of_the_connections() {
     let cluster = start_alone(&|settings| settings.http.connections_max = 64);
     let a = cluster.at("a");
-    let _editors: Vec<_> = (0..48).map(|_| Editor::join(a, "docs/k")).collect();
-    assert_eq!(Editor::connect(a, "docs/k", None).err(), Some(503));
+    let _editors: Vec<_> = (0..48).map(|_| RawEditor::join(a, "docs/k")).collect();
+    assert_eq!(RawEditor::connect(a, "docs/k", None).err(), Some(503));
     a.put("docs", "k", "a");
 }
 
 #[test]
 fn a_newcomer_in_another_region_sees_who_is_present_and_who_leaves() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     cluster.at("a").define("docs", "text");
     cluster.converge();
-    let mut first = Editor::join(cluster.at("a"), "docs/k");
-    first.send(Editor::AWARENESS, &awareness(1, Some("{}")));
-    first.receive(Editor::AWARENESS);
-    let mut second = Editor::join(cluster.at("b"), "docs/k");
-    assert_eq!(second.receive(Editor::AWARENESS), awareness(1, Some("{}")));
+    let mut first = RawEditor::join(cluster.at("a"), "docs/k");
+    first.send(RawEditor::AWARENESS, &awareness(1, Some("{}")));
+    first.receive(RawEditor::AWARENESS);
+    let mut second = RawEditor::join(cluster.at("b"), "docs/k");
+    assert_eq!(second.receive(RawEditor::AWARENESS), awareness(1, Some("{}")));
     drop(first);
-    assert_eq!(second.receive(Editor::AWARENESS), awareness(1, None));
+    assert_eq!(second.receive(RawEditor::AWARENESS), awareness(1, None));
 }

@@ -5,15 +5,15 @@ use std::fs;
 use serde_json::json;
 use tombolo_settings::Settings;
 
-use crate::support::{Cluster, Distance, Region, Reply, eventually};
+use crate::support::{Distance, HttpReply, LocalCluster, LocalRegion, eventually};
 
-fn define(region: &Region) -> Reply {
+fn define(region: &LocalRegion) -> HttpReply {
     region.call("PUT", "/v1/tables/notes", Some(&json!({"type": "register"})))
 }
 
 /// Starts a cluster in which both a and b are configured as sequencer, and waits until all regions notice.
-fn with_two_sequencers() -> Cluster {
-    let cluster = Cluster::start_unsettled(Distance::None, &|settings: &mut Settings| {
+fn with_two_sequencers() -> LocalCluster {
+    let cluster = LocalCluster::start_unsettled(Distance::None, &|settings: &mut Settings| {
         if settings.region.name.as_str() == "b" {
             settings.cluster.regions.swap(0, 1);
         }

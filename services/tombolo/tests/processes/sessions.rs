@@ -6,32 +6,34 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
-use crate::support::{Cluster, Distance, Region, Reply, WAIT_TIMEOUT, eventually, item, until};
+use crate::support::{
+    Distance, HttpReply, LocalCluster, LocalRegion, WAIT_TIMEOUT, eventually, item, until,
+};
 
 const FAR: LinkShape = LinkShape::with_delay(Duration::from_millis(100));
 
 /// Writes an item and returns the session token.
-fn put(region: &Region, key: &str, value: impl Into<Value>) -> String {
+fn put(region: &LocalRegion, key: &str, value: impl Into<Value>) -> String {
     let reply = region.call("PUT", &item("notes", key), Some(&value.into()));
     assert!(matches!(reply.status, 200 | 201), "{reply:?}");
     token(&reply)
 }
 
-fn token(reply: &Reply) -> String {
+fn token(reply: &HttpReply) -> String {
     reply.header("tombolo-session").unwrap().to_owned()
 }
 
 /// Reads an item with a token and a further parameter.
-fn get(region: &Region, key: &str, token: &str, parameter: &str) -> Reply {
+fn get(region: &LocalRegion, key: &str, token: &str, parameter: &str) -> HttpReply {
     region.call("GET", &format!("{}?session={token}&{parameter}", item("notes", key)), None)
 }
 
-fn distant_cluster() -> Cluster {
+fn distant_cluster() -> LocalCluster {
     cluster_with_links(FAR)
 }
 
-fn cluster_with_links(shape: LinkShape) -> Cluster {
-    let cluster = Cluster::start_with(Distance::Relay(shape), &|_| {});
+fn cluster_with_links(shape: LinkShape) -> LocalCluster {
+    let cluster = LocalCluster::start_with(Distance::Relay(shape), &|_| {});
     cluster.at("a").define("notes", "register");
     cluster.at("a").define("hits", "counter");
     cluster.wait_links("up");
@@ -39,7 +41,7 @@ fn cluster_with_links(shape: LinkShape) -> Cluster {
 }
 
 #[track_caller]
-fn assert_served(reply: &Reply, asked: &str, by: &str) {
+fn assert_served(reply: &HttpReply, asked: &str, by: &str) {
     let headers = ["tombolo-region", "tombolo-served-by"].map(|name| reply.header(name).unwrap());
     assert_eq!(headers, [asked, by], "{reply:?}");
 }
@@ -139,7 +141,7 @@ fn a_lost_write_is_reported_once_and_blocks_no_session() {
 }
 
 /// Repeats a request to `c` until `a` answers it. After a stall `c` has the write and answers itself.
-fn forwarded(mut send: impl FnMut() -> Reply) -> Reply {
+fn forwarded(mut send: impl FnMut() -> HttpReply) -> HttpReply {
     until(WAIT_TIMEOUT, "a answers for c", || {
         let reply = send();
         assert!(reply.status < 500, "{reply:?}");
@@ -192,7 +194,7 @@ fn a_request_that_cannot_wait_is_forwarded() {
 
 #[test]
 fn a_pause_aborts_a_forwarded_write_with_an_unknown_outcome() {
-    let cluster = Cluster::start_with(Distance::Relay(FAR), &|settings| {
+    let cluster = LocalCluster::start_with(Distance::Relay(FAR), &|settings| {
         // Keep other traffic off the link, and prevent timeouts.
         settings.replication.heartbeat = Duration::from_secs(3);
         settings.replication.silence_max = Duration::from_mins(1);
@@ -225,7 +227,7 @@ fn a_pause_aborts_a_forwarded_write_with_an_unknown_outcome() {
 }
 
 /// Writes an item that is to be held by `w` regions.
-fn put_w(region: &Region, w: u64, timeout_ms: u64) -> Reply {
+fn put_w(region: &LocalRegion, w: u64, timeout_ms: u64) -> HttpReply {
     let path = format!("{}?w={w}&timeout_ms={timeout_ms}", item("notes", "k"));
     region.call("PUT", &path, Some(&json!(w)))
 }
@@ -268,7 +270,7 @@ fn a_write_waits_for_as_many_regions_as_it_asks_for() {
 #[test]
 fn an_acknowledgement_does_not_wait_for_a_heartbeat() {
     const HEARTBEAT: Duration = Duration::from_secs(3);
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.replication.heartbeat = HEARTBEAT;
         settings.replication.silence_max = 4 * HEARTBEAT;
         settings.replication.definition_timeout = 4 * HEARTBEAT;

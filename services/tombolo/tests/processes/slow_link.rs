@@ -6,7 +6,7 @@ use std::time::Duration;
 use tombolo_simulation::Random;
 use tombolo_wan::LinkShape;
 
-use crate::support::{Cluster, Distance, eventually, noise};
+use crate::support::{Distance, LocalCluster, eventually, noise};
 
 /// A megabyte takes several times as long as a peer may be silent.
 const BYTES_PER_S: NonZeroU64 = NonZeroU64::new(256 << 10).unwrap();
@@ -16,7 +16,7 @@ const CHARACTERS: usize = (1 << 20) - 16;
 #[test]
 fn the_longest_value_crosses_a_slow_link_and_leaves_it_up() {
     let shape = LinkShape::with_delay(Duration::from_millis(5)).bandwidth(BYTES_PER_S);
-    let cluster = Cluster::start_with(Distance::Relay(shape), &|_| {});
+    let cluster = LocalCluster::start_with(Distance::Relay(shape), &|_| {});
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     cluster.wait_links_of("a", "up");

@@ -14,8 +14,8 @@ use tombolo_simulation::Random;
 use tombolo_wan::LinkShape;
 
 use crate::support::{
-    CliRun, Client, Cluster, DataSummary, Distance, Load, Region, Tally, WAIT_TIMEOUT, eventually,
-    item, noise, throttle, until,
+    CliRun, DataSummary, Distance, HttpClient, LocalCluster, LocalRegion, WAIT_TIMEOUT, WriteLoad,
+    WriteTally, eventually, item, noise, throttle, until,
 };
 
 /// Enough writes to exceed the journal's retention.
@@ -38,22 +38,22 @@ fn short_log(settings: &mut Settings) {
 }
 
 /// Starts a cluster with minimal journal retention, and applies `change` to its settings.
-pub(crate) fn cluster_of_short_logs(change: &dyn Fn(&mut Settings)) -> Cluster {
-    Cluster::start_with(Distance::None, &|settings| {
+pub(crate) fn cluster_of_short_logs(change: &dyn Fn(&mut Settings)) -> LocalCluster {
+    LocalCluster::start_with(Distance::None, &|settings| {
         short_log(settings);
         change(settings);
     })
 }
 
 /// A cluster in which `c` has been cut off after a first write.
-pub(crate) fn cluster_without_c(distance: Distance) -> Cluster {
-    cut_off_c(Cluster::start_with(distance, &short_log))
+pub(crate) fn cluster_without_c(distance: Distance) -> LocalCluster {
+    cut_off_c(LocalCluster::start_with(distance, &short_log))
 }
 
-fn cut_off_c(cluster: Cluster) -> Cluster {
+fn cut_off_c(cluster: LocalCluster) -> LocalCluster {
     let [a, _, c] = cluster.all();
     a.define("notes", "register");
-    Load::prepare(&cluster);
+    WriteLoad::prepare(&cluster);
     a.put("notes", "before", 1);
     a.put("notes", "gone", 1);
     cluster.converge();
@@ -64,7 +64,7 @@ fn cut_off_c(cluster: Cluster) -> Cluster {
 }
 
 /// Writes more than the journal retains. Each write depends on the previous one.
-pub(crate) fn write_many(region: &Region, seed: u64) {
+pub(crate) fn write_many(region: &LocalRegion, seed: u64) {
     let value = noise(&mut Random::new(seed), CHARACTERS);
     for nth in 0..MANY {
         region.put("notes", &key(region, nth), value.as_str());
@@ -73,16 +73,16 @@ pub(crate) fn write_many(region: &Region, seed: u64) {
 }
 
 /// Returns true if the journal of `region` retains less than [`write_many`] writes.
-fn is_trimmed(region: &Region) -> bool {
+fn is_trimmed(region: &LocalRegion) -> bool {
     region.metric("tombolo_journal_kept_bytes") < 2_000_000.0
 }
 
-fn key(region: &Region, nth: usize) -> String {
+fn key(region: &LocalRegion, nth: usize) -> String {
     format!("many-{}-{nth:03}", region.name)
 }
 
 /// Reconnects `c` once both peers have trimmed the changes that it missed.
-pub(crate) fn reconnect(cluster: &Cluster) {
+pub(crate) fn reconnect(cluster: &LocalCluster) {
     let [a, b, _] = cluster.all();
     // Writes may go on meanwhile, so the two vectors need never be equal.
     for (author, reader) in [(a, b), (b, a)] {
@@ -97,7 +97,7 @@ pub(crate) fn reconnect(cluster: &Cluster) {
 }
 
 /// Waits until all regions serve requests and have converged.
-fn converge(cluster: &Cluster) -> DataSummary {
+fn converge(cluster: &LocalCluster) -> DataSummary {
     eventually("all have the same vector and may be asked", || {
         let shown = cluster.all().map(|region| {
             let reply = region.call_admin("GET", "/v1/digests");
@@ -111,12 +111,12 @@ fn converge(cluster: &Cluster) -> DataSummary {
     summary
 }
 
-pub(crate) fn has_caught_up(region: &Region) -> bool {
+pub(crate) fn has_caught_up(region: &LocalRegion) -> bool {
     region.log().contains("state transfer finished")
 }
 
 /// Checks repeatedly that `later` is never visible without its dependency `earlier`.
-fn watch(mut client: Client, later: &str, earlier: &str, is_over: &AtomicBool) {
+fn watch(mut client: HttpClient, later: &str, earlier: &str, is_over: &AtomicBool) {
     let mut shown = |path: &str| {
         let reply = client.call("GET", path, None).unwrap();
         let is_refused = reply.status == 503 && reply.body["code"] == "catching_up";
@@ -138,7 +138,7 @@ fn a_region_behind_all_journals_uses_state_transfer() {
     let [a, b, c] = cluster.all();
     a.call("DELETE", &item("notes", "gone"), None).expect(204);
     b.increment("hits", "home", 10);
-    let idempotent = |region: &Region| {
+    let idempotent = |region: &LocalRegion| {
         let body = br#"{"increment":100}"#;
         let headers = [("Idempotency-Key", "only-once")];
         region.client().send("PATCH", &item("hits", "home"), &headers, body).unwrap().expect(200)
@@ -211,7 +211,7 @@ fn an_interrupted_transfer_exposes_nothing_and_resumes() {
     for peer in ["a", "b"] {
         cluster.wan().slow(peer, "c", narrow).unwrap();
     }
-    let ready = |cluster: &Cluster| cluster.at("c").call("GET", "/readyz", None).status == 200;
+    let ready = |cluster: &LocalCluster| cluster.at("c").call("GET", "/readyz", None).status == 200;
     for kill in [true, false] {
         if kill {
             reconnect(&cluster);
@@ -261,11 +261,11 @@ fn state_transfer_restores_a_lost_directory() {
 #[test]
 fn writes_go_on_in_all_regions_while_one_catches_up_and_none_is_lost() {
     let cluster = cluster_without_c(Distance::None);
-    let mut tally = Tally::default();
-    let before = Load::begin(&cluster, 1);
+    let mut tally = WriteTally::default();
+    let before = WriteLoad::begin(&cluster, 1);
     write_many(cluster.at("a"), 1);
     before.end(&mut tally);
-    let meanwhile = Load::begin(&cluster, 2);
+    let meanwhile = WriteLoad::begin(&cluster, 2);
     reconnect(&cluster);
     eventually("c catches up", || has_caught_up(cluster.at("c")));
     meanwhile.end(&mut tally);

@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 
-use crate::support::{Cluster, eventually};
+use crate::support::{LocalCluster, eventually};
 
 /// A lag that a healthy link never reaches.
 const LAG_MS: u64 = 500;
@@ -11,7 +11,7 @@ const STOPPED_MS: u64 = 4_000;
 
 #[test]
 fn the_lag_to_a_stopped_region_rises_while_the_others_go_on() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     b.put("notes", "before", 0);
@@ -55,9 +55,9 @@ fn the_lag_to_a_stopped_region_rises_while_the_others_go_on() {
 
 #[test]
 fn a_restart_while_a_peer_is_away_does_not_make_the_lag_smaller() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at_mut("b").kill();
-    let lag = |cluster: &Cluster| cluster.at("a").link_number("b", "inbound_lag_ms");
+    let lag = |cluster: &LocalCluster| cluster.at("a").link_number("b", "inbound_lag_ms");
     eventually("the lag shows it", || lag(&cluster) > STOPPED_MS);
 
     let before = lag(&cluster);

@@ -24,7 +24,8 @@ use tombolo_simulation::history::{ClientHistory, Operation, RecordedOutcome};
 use self::client::{StormClient, TABLES};
 use self::fault::{ActiveFault, DELAYS_MS, ON_SMALL_DISK, StormFault, shape};
 use crate::support::{
-    Cluster, Distance, NAMES, Recorder, Region, Seed, SmallDisk, assert_guarantees, eventually,
+    Distance, LocalCluster, LocalRegion, NAMES, Recorder, SmallDisk, TestSeed, assert_guarantees,
+    eventually,
 };
 
 const SECONDS: u64 = 25;
@@ -53,7 +54,7 @@ struct Loss {
 struct Storm {
     /// Declared first, so that it is unmounted before the cluster's folder is removed.
     small_disk: Option<SmallDisk>,
-    cluster: Cluster,
+    cluster: LocalCluster,
     recorder: Arc<Recorder>,
     random: Random,
     active_faults: Vec<ActiveFault>,
@@ -66,7 +67,7 @@ struct Storm {
 impl Storm {
     fn new(seed: u64) -> Self {
         let (a, b, _) = DELAYS_MS[0];
-        let mut cluster = Cluster::unstarted(Distance::Relay(shape(a, b)), &|settings| {
+        let mut cluster = LocalCluster::unstarted(Distance::Relay(shape(a, b)), &|settings| {
             settings.http.value_bytes_max = 64 << 10;
             settings.leader.group_bytes_max = 256 << 10;
             settings.journal.segment_bytes = 1 << 20;
@@ -174,7 +175,7 @@ impl Storm {
 }
 
 /// Asserts that a region's memory and descriptors are within bounds.
-fn assert_small(region: &Region) {
+fn assert_small(region: &LocalRegion) {
     let bytes = region.process().resident_bytes().unwrap();
     let descriptors = region.process().descriptors();
     assert!(bytes < RESIDENT_BYTES_MAX, "{}: {bytes} bytes", region.name);
@@ -188,7 +189,7 @@ fn count(history: &ClientHistory, is_counted: impl Fn(&RecordedOutcome) -> bool)
 #[test]
 fn all_guarantees_hold_in_a_storm_of_faults() {
     let test = "all_guarantees_hold_in_a_storm_of_faults";
-    let seed = Seed::of(test, 1);
+    let seed = TestSeed::of(test, 1);
     let seconds = env::var("TOMBOLO_STORM_SECONDS");
     let seconds = seconds.map_or(SECONDS, |seconds| seconds.parse().unwrap());
     let mut storm = Storm::new(seed.get());

@@ -22,26 +22,26 @@ mod sockets;
 
 pub(crate) use tombolo_harness::tls::{provider, roots};
 pub(crate) use tombolo_harness::{
-    CallError, Client, Credentials, Demo, Process, RegionClient, Reply, WAIT_TIMEOUT, base_port,
-    demo_command, escaped, eventually, free_address, is_gone, item, loopback, metric_in, read_head,
-    read_message, serve_command, throttle, until,
+    HttpCallError, HttpClient, HttpCredentials, HttpReply, Process, RegionClient, RunningDemo,
+    WAIT_TIMEOUT, base_port, demo_command, escaped, eventually, free_address, is_gone, item,
+    loopback, metric_in, read_head, read_message, serve_command, throttle, until,
 };
 
-pub(crate) use self::caller::{CallOptions, Caller, Tokens};
+pub(crate) use self::caller::{CallOptions, RecordingClient, SessionTokens};
 pub(crate) use self::cli_run::{CliRun, tombolo};
-pub(crate) use self::cluster::{Cluster, Distance, LINKS, NAMES};
-pub(crate) use self::consumer::{Consumer, Events};
+pub(crate) use self::cluster::{Distance, LINKS, LocalCluster, NAMES};
+pub(crate) use self::consumer::{FeedConsumer, FeedEvents};
 pub(crate) use self::convergence::{DataSummary, converge, dot};
 pub(crate) use self::counter::Counter;
 pub(crate) use self::directory::{copy_directory, files, replace_contents};
-pub(crate) use self::editor::Editor;
+pub(crate) use self::editor::RawEditor;
 pub(crate) use self::history::{Recorder, assert_guarantees};
 pub(crate) use self::initialized::Initialized;
 pub(crate) use self::json::{column, home_at, led_by};
-pub(crate) use self::load::{Load, Tally};
+pub(crate) use self::load::{WriteLoad, WriteTally};
 pub(crate) use self::noise::noise;
-pub(crate) use self::region::Region;
+pub(crate) use self::region::LocalRegion;
 pub(crate) use self::resp::{RespClient, listen_for_redis};
-pub(crate) use self::seed::Seed;
+pub(crate) use self::seed::TestSeed;
 pub(crate) use self::small_disk::SmallDisk;
 pub(crate) use self::sockets::{connect, mock_region, mock_response, read_frame};

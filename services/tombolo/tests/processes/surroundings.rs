@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 use rustix::process::Signal;
 
 use crate::support::{
-    CliRun, Client, Cluster, Demo, Distance, Process, Region, base_port, demo_command, eventually,
-    is_gone, loopback, serve_command, tombolo,
+    CliRun, Distance, HttpClient, LocalCluster, LocalRegion, Process, RunningDemo, base_port,
+    demo_command, eventually, is_gone, loopback, serve_command, tombolo,
 };
 
 const DROPPED: &str = "tombolo_log_lines_dropped_total";
@@ -37,18 +37,18 @@ fn start_on(command: &mut Command, stream: OwnedFd) -> Process {
     Process::start_unobserved(command.stdout(stream.try_clone().unwrap()).stderr(stream))
 }
 
-fn serve_on(region: &Region, stream: OwnedFd) -> Process {
+fn serve_on(region: &LocalRegion, stream: OwnedFd) -> Process {
     let process = start_on(&mut serve_command(tombolo(), &region.settings_file), stream);
-    eventually("it is ready", || is_ready(Client::new(region.admin)));
+    eventually("it is ready", || is_ready(HttpClient::new(region.admin)));
     process
 }
 
-fn is_ready(mut client: Client) -> bool {
+fn is_ready(mut client: HttpClient) -> bool {
     client.call("GET", "/readyz", None).is_ok_and(|reply| reply.status == 200)
 }
 
 /// Makes the process log until it drops lines, and then stops it.
-fn assert_drops_lines_and_stops(region: &Region, mut process: Process) {
+fn assert_drops_lines_and_stops(region: &LocalRegion, mut process: Process) {
     eventually("lines are dropped and counted", || {
         process.signal(Signal::HUP);
         region.metric(DROPPED) > 0.0
@@ -59,7 +59,7 @@ fn assert_drops_lines_and_stops(region: &Region, mut process: Process) {
 
 #[test]
 fn a_region_replicates_whatever_the_reader_of_its_output_does() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     cluster.at("a").process().signal(Signal::HUP);
     eventually("it says so", || cluster.at("a").log().contains("SIGHUP: reloading"));
@@ -81,7 +81,7 @@ fn a_region_replicates_whatever_the_reader_of_its_output_does() {
 
 #[test]
 fn a_witness_votes_without_a_reader_of_its_output() {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
         settings.cluster.witnesses = settings.cluster.regions.split_off(2);
     });
     cluster.start_together(&["a", "b"]);
@@ -95,7 +95,7 @@ fn a_demo_runs_without_a_reader_of_its_output() {
     let port = base_port(1);
     let mut command = demo_command(tombolo(), folder.path(), port, &["us-east"]);
     let mut demo = start_on(&mut command, closed_pipe());
-    eventually("the region is ready", || is_ready(Client::new(loopback(port + 1))));
+    eventually("the region is ready", || is_ready(HttpClient::new(loopback(port + 1))));
     demo.signal(Signal::TERM);
     assert!(demo.wait_exit().success());
 }
@@ -103,7 +103,7 @@ fn a_demo_runs_without_a_reader_of_its_output() {
 #[test]
 fn the_regions_of_a_demo_end_with_it() {
     let folder = tempfile::tempdir().unwrap();
-    let mut demo = Demo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
+    let mut demo = RunningDemo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
     // Like SIGHUP, this signal ends the demo at once. Unlike it, it cannot be ignored by the test's runner.
     demo.process.kill();
     eventually("no region is left", || demo.pids.iter().all(|pid| is_gone(*pid)));
@@ -111,7 +111,7 @@ fn the_regions_of_a_demo_end_with_it() {
 
 #[test]
 fn every_command_ends_quietly_at_a_closed_pipe() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("notes", "register");
     // The value exceeds every buffer on its way out.
@@ -143,7 +143,7 @@ fn every_command_ends_quietly_at_a_closed_pipe() {
 
 #[test]
 fn an_error_about_a_file_names_its_path() {
-    let mut cluster = Cluster::unstarted_alone(&|_| {});
+    let mut cluster = LocalCluster::unstarted_alone(&|_| {});
     let missing = cluster.folder().join("missing").display().to_string();
     let assert_names = |path: &str, arguments: &[&str]| {
         let run = CliRun::standalone(arguments);

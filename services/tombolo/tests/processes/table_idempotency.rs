@@ -5,37 +5,43 @@ use std::thread;
 
 use serde_json::json;
 
-use crate::support::{Cluster, NAMES, Region, Reply, eventually};
+use crate::support::{HttpReply, LocalCluster, LocalRegion, NAMES, eventually};
 
 const TABLE: &str = "/v1/tables/notes";
 const REGISTER: &str = r#"{"type":"register"}"#;
 const SESSION: &str = r#"{"consistency":"session"}"#;
 
-fn call(region: &Region, method: &str, query: &str, headers: &[(&str, &str)], body: &str) -> Reply {
+fn call(
+    region: &LocalRegion,
+    method: &str,
+    query: &str,
+    headers: &[(&str, &str)],
+    body: &str,
+) -> HttpReply {
     let path = format!("{TABLE}{query}");
     region.client().send(method, &path, headers, body.as_bytes()).unwrap()
 }
 
 /// Sends a request with the idempotency key `once`.
-fn idempotent(region: &Region, method: &str, body: &str) -> Reply {
+fn idempotent(region: &LocalRegion, method: &str, body: &str) -> HttpReply {
     call(region, method, "", &[("Idempotency-Key", "once")], body)
 }
 
 /// Returns the parts of a response that a retry must reproduce.
-fn answer(reply: &Reply) -> (u16, Vec<u8>, Option<String>) {
+fn answer(reply: &HttpReply) -> (u16, Vec<u8>, Option<String>) {
     (reply.status, reply.bytes.clone(), reply.header("etag").map(str::to_owned))
 }
 
 #[test]
 fn every_region_replays_the_first_response_despite_a_killed_sequencer() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     // `b` forwards to `a`, which orders definitions.
     let defined = idempotent(cluster.at("b"), "PUT", REGISTER);
     assert_eq!(defined.status, 201);
     let altered = idempotent(cluster.at("b"), "PATCH", SESSION);
     assert_eq!((altered.status, &altered.body["consistency"]), (200, &json!("session")));
     let firsts = [("PUT", REGISTER, answer(&defined)), ("PATCH", SESSION, answer(&altered))];
-    let check = |region: &Region| {
+    let check = |region: &LocalRegion| {
         for (method, body, first) in &firsts {
             assert_eq!(
                 &answer(&idempotent(region, method, body)),
@@ -64,7 +70,7 @@ fn every_region_replays_the_first_response_despite_a_killed_sequencer() {
 
 #[test]
 fn a_retried_drop_spares_a_new_table_of_the_same_name() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     let end = |name| call(cluster.at(name), "DELETE", "?w=3", &[("Idempotency-Key", "once")], "");
     let ended = end("c");
@@ -81,7 +87,7 @@ fn a_retried_drop_spares_a_new_table_of_the_same_name() {
 
 #[test]
 fn only_one_concurrent_conditional_alteration_succeeds() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let absent = [("If-None-Match", "*")];
     let defined = call(cluster.at("b"), "PUT", "", &absent, REGISTER);
     let tag = defined.header("etag").unwrap().to_owned();

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use crate::support::{Cluster, WAIT_TIMEOUT, until};
+use crate::support::{LocalCluster, WAIT_TIMEOUT, until};
 
 const NAMES: [&str; 8] =
     ["api", "admin", "leader", "materializer", "links", "answers", "background", "log"];
@@ -18,7 +18,7 @@ fn thread_names(pid: u32) -> BTreeSet<String> {
 
 #[test]
 fn threads_are_named_for_their_work() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     until(WAIT_TIMEOUT, "every thread has its name", || {
         let names = thread_names(cluster.at("a").process().pid());
         let has_all = NAMES.iter().all(|name| names.contains(*name));

@@ -18,7 +18,7 @@ use tombolo_settings::Settings;
 use tombolo_settings::TlsMode;
 use tombolo_tls::{Authority, IssuedFiles, Validity};
 
-use crate::support::{Cluster, Distance, NAMES, Region, eventually};
+use crate::support::{Distance, LocalCluster, LocalRegion, NAMES, eventually};
 
 const CLUSTER: &str = "tombolo";
 const PLAIN_CONNECTIONS: &str = "tombolo_plain_peer_connections";
@@ -88,8 +88,8 @@ fn set_modes(settings: &mut Settings, mode: TlsMode) {
 }
 
 /// Prepares three regions that require TLS on all listeners.
-fn unstarted(issuer: &Issuer, change: &dyn Fn(&mut Settings)) -> Cluster {
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+fn unstarted(issuer: &Issuer, change: &dyn Fn(&mut Settings)) -> LocalCluster {
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
         issuer.equip(settings);
         set_modes(settings, TlsMode::Required);
         change(settings);
@@ -106,7 +106,7 @@ fn be_patient(settings: &mut Settings) {
 }
 
 /// Starts three regions that require TLS, and waits for their links and a leader.
-fn start(issuer: &Issuer) -> Cluster {
+fn start(issuer: &Issuer) -> LocalCluster {
     let mut cluster = unstarted(issuer, &be_patient);
     cluster.start_together(&NAMES);
     settle(&cluster);
@@ -114,7 +114,7 @@ fn start(issuer: &Issuer) -> Cluster {
 }
 
 /// Waits until any one region may stop.
-fn settle(cluster: &Cluster) {
+fn settle(cluster: &LocalCluster) {
     cluster.wait_connected();
     for region in cluster.all() {
         crate::agreement::wait_for_voters(region, &NAMES);
@@ -124,20 +124,20 @@ fn settle(cluster: &Cluster) {
 
 /// Runs `cause`, and waits until `region` has logged `line` once more.
 #[track_caller]
-fn logs(region: &Region, line: &str, cause: impl FnOnce()) {
+fn logs(region: &LocalRegion, line: &str, cause: impl FnOnce()) {
     let count = || region.log().matches(line).count();
     let before = count();
     cause();
     eventually(&format!("{} logs {line:?}", region.name), || count() > before);
 }
 
-fn refusals(region: &Region, listener: &str, reason: &str) -> f64 {
+fn refusals(region: &LocalRegion, listener: &str, reason: &str) -> f64 {
     let labels = format!("listener=\"{listener}\",reason=\"{reason}\"");
     region.metric(&format!("tombolo_tls_refusals_total{{{labels}}}"))
 }
 
 /// Returns the days until one of a region's certificates ends, to the nearest day.
-fn days_left(region: &Region, certificate: &str) -> String {
+fn days_left(region: &LocalRegion, certificate: &str) -> String {
     let series = format!("tombolo_certificate_expiry_days{{certificate=\"{certificate}\"}}");
     format!("{:.0}", region.metric(&series))
 }

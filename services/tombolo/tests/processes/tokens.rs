@@ -25,19 +25,20 @@ use serde_json::{Value, json};
 use tombolo_settings::Settings;
 
 use crate::support::{
-    CliRun, Client, Cluster, Credentials, Distance, NAMES, Region, Reply, eventually, files,
+    CliRun, Distance, HttpClient, HttpCredentials, HttpReply, LocalCluster, LocalRegion, NAMES,
+    eventually, files,
 };
 
 /// Writes the settings of three regions that need tokens.
-fn unstarted(distance: Distance, change: &dyn Fn(&mut Settings)) -> Cluster {
-    Cluster::unstarted(distance, &|settings| {
+fn unstarted(distance: Distance, change: &dyn Fn(&mut Settings)) -> LocalCluster {
+    LocalCluster::unstarted(distance, &|settings| {
         settings.security.tokens = true;
         change(settings);
     })
 }
 
 /// Starts three regions that need tokens. Their own clients send the `administer` token `recovered`.
-fn start(distance: Distance, change: &dyn Fn(&mut Settings)) -> Cluster {
+fn start(distance: Distance, change: &dyn Fn(&mut Settings)) -> LocalCluster {
     let mut cluster = unstarted(distance, change);
     cluster.start_together(&NAMES);
     let token = recover(cluster.at("a"));
@@ -50,8 +51,8 @@ fn start(distance: Distance, change: &dyn Fn(&mut Settings)) -> Cluster {
 }
 
 /// Starts only `a`, like [`start`], as a cluster of its own.
-fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
-    let mut cluster = Cluster::unstarted_alone(&|settings| {
+fn start_alone(change: &dyn Fn(&mut Settings)) -> LocalCluster {
+    let mut cluster = LocalCluster::unstarted_alone(&|settings| {
         settings.security.tokens = true;
         change(settings);
     });
@@ -61,13 +62,13 @@ fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
     cluster
 }
 
-fn run_recover(region: &Region) -> CliRun {
+fn run_recover(region: &LocalRegion) -> CliRun {
     CliRun::standalone(&["tokens", "recover", "--config", region.settings_file.to_str().unwrap()])
 }
 
 /// Gets an `administer` token as an operator on the region's machine does.
 #[track_caller]
-fn recover(region: &Region) -> String {
+fn recover(region: &LocalRegion) -> String {
     let run = run_recover(region);
     assert_eq!((run.code, run.lines().len()), (0, 1), "{run:?}");
     run.out.trim_end().to_owned()
@@ -75,7 +76,7 @@ fn recover(region: &Region) -> String {
 
 /// Returns a new token for `request`.
 #[track_caller]
-fn issue(region: &Region, request: &Value) -> String {
+fn issue(region: &LocalRegion, request: &Value) -> String {
     let created = region.send_admin("POST", "/v1/tokens", Some(request)).expect(201);
     let token = created["token"].as_str().unwrap();
     assert_eq!(created["id"], id(token));
@@ -84,12 +85,12 @@ fn issue(region: &Region, request: &Value) -> String {
 
 /// Returns a new token that reads and writes all items.
 #[track_caller]
-fn create(region: &Region, name: &str) -> String {
+fn create(region: &LocalRegion, name: &str) -> String {
     issue(region, &json!({"name": name, "scopes": ["read", "write"]}))
 }
 
 #[track_caller]
-fn revoke(region: &Region, token: &str) {
+fn revoke(region: &LocalRegion, token: &str) {
     region.call_admin("DELETE", &format!("/v1/tokens/{}", id(token))).expect(204);
 }
 
@@ -102,8 +103,8 @@ fn secret(token: &str) -> &str {
     &token[token.len() - 64..]
 }
 
-fn client(address: SocketAddr, token: &str) -> Client {
-    Client::with(address, Credentials { ca: None, token: Some(token.to_owned()) })
+fn client(address: SocketAddr, token: &str) -> HttpClient {
+    HttpClient::with(address, HttpCredentials { ca: None, token: Some(token.to_owned()) })
 }
 
 const SERVED: &str = "served";
@@ -111,7 +112,7 @@ const REVOKED: &str = "revoked";
 const CATCHING_UP: &str = "catching up";
 
 /// Returns what `region` makes of a request with `token`: one of the words above, or its whole answer.
-fn verdict(region: &Region, token: &str) -> String {
+fn verdict(region: &LocalRegion, token: &str) -> String {
     let reply = client(region.api, token).call("GET", "/v1/tables", None).unwrap();
     match reply.status {
         200 => SERVED.to_owned(),
@@ -121,13 +122,13 @@ fn verdict(region: &Region, token: &str) -> String {
     }
 }
 
-fn await_verdict(region: &Region, token: &str, expected: &str) {
+fn await_verdict(region: &LocalRegion, token: &str, expected: &str) {
     let what = format!("the token is {expected} in {}", region.name);
     eventually(&what, || verdict(region, token) == expected);
 }
 
 #[track_caller]
-fn assert_refused(reply: &Reply, status: u16, code: &str) {
+fn assert_refused(reply: &HttpReply, status: u16, code: &str) {
     assert_eq!((reply.status, reply.body["code"].as_str()), (status, Some(code)), "{reply:?}");
 }
 

@@ -13,7 +13,8 @@ use prost::Message as _;
 
 use crate::strategies::isolate;
 use crate::support::{
-    Cluster, Distance, NAMES, Region, WAIT_TIMEOUT, eventually, item, led_by, read_message, until,
+    Distance, LocalCluster, LocalRegion, NAMES, WAIT_TIMEOUT, eventually, item, led_by,
+    read_message, until,
 };
 
 const TRACE: u128 = 0x0af7_6519_16cd_43dd_8448_eb21_1c80_319c;
@@ -22,19 +23,19 @@ const PUT: &str = "PUT /v1/tables/{table}/items/{key}";
 
 /// A span, with the HTTP head and the resource of its message.
 #[derive(Clone, Debug)]
-struct Received {
+struct ReceivedSpan {
     head: String,
     resource: Vec<KeyValue>,
     span: Span,
 }
 
-struct Collector {
+struct MockCollector {
     url: String,
-    incoming: Receiver<Vec<Received>>,
-    received: Vec<Received>,
+    incoming: Receiver<Vec<ReceivedSpan>>,
+    received: Vec<ReceivedSpan>,
 }
 
-impl Collector {
+impl MockCollector {
     fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
@@ -50,7 +51,7 @@ impl Collector {
     fn find(&mut self, region: &str, name: &str, is_wanted: impl Fn(&Span) -> bool) -> Span {
         until(WAIT_TIMEOUT, &format!("{region} sends one {name}"), || {
             self.received.extend(self.incoming.try_iter().flatten());
-            let found = self.received.iter().filter(|Received { resource, span, .. }| {
+            let found = self.received.iter().filter(|ReceivedSpan { resource, span, .. }| {
                 text(resource, "service.instance.id") == region
                     && span.name == name
                     && is_wanted(span)
@@ -83,7 +84,7 @@ impl Collector {
 }
 
 /// Reads and answers one message. Returns `None` if its region is killed meanwhile.
-fn receive(mut stream: &TcpStream) -> Option<Vec<Received>> {
+fn receive(mut stream: &TcpStream) -> Option<Vec<ReceivedSpan>> {
     let (head, body) = read_message(&mut BufReader::new(stream)).ok()?;
     stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").ok()?;
     let sent = ExportTraceServiceRequest::decode(&*body).unwrap().resource_spans.remove(0);
@@ -91,7 +92,7 @@ fn receive(mut stream: &TcpStream) -> Option<Vec<Received>> {
     let spans = sent.scope_spans.into_iter().flat_map(|scope| scope.spans);
     Some(
         spans
-            .map(|span| Received { head: head.clone(), resource: resource.clone(), span })
+            .map(|span| ReceivedSpan { head: head.clone(), resource: resource.clone(), span })
             .collect(),
     )
 }
@@ -108,20 +109,20 @@ fn is_below(span: &Span, parent: &[u8]) -> bool {
     span.trace_id == TRACE.to_be_bytes() && span.parent_span_id == parent
 }
 
-fn put_traced(region: &Region) {
+fn put_traced(region: &LocalRegion) {
     let parent = format!("00-{TRACE:032x}-{CLIENT_SPAN:016x}-01");
     let headers = [("traceparent", &*parent), ("tracestate", "a=1"), ("tracestate", "b=2")];
     let reply = region.client().send("PUT", &item("t", "k"), &headers, b"1");
     reply.unwrap().expect(201);
 }
 
-fn cluster(collector: &Collector) -> Cluster {
-    Cluster::start_with(Distance::None, &|settings| {
+fn cluster(collector: &MockCollector) -> LocalCluster {
+    LocalCluster::start_with(Distance::None, &|settings| {
         settings.telemetry.otlp_endpoint = collector.url.parse().unwrap();
     })
 }
 
-fn wait_for_leader(cluster: &mut Cluster) {
+fn wait_for_leader(cluster: &mut LocalCluster) {
     for name in NAMES {
         cluster.at_mut(name).wait_ready();
     }
@@ -132,7 +133,7 @@ fn wait_for_leader(cluster: &mut Cluster) {
 
 #[test]
 fn a_write_is_traced_to_both_other_regions_once_its_links_resume() {
-    let mut collector = Collector::start();
+    let mut collector = MockCollector::start();
     let cluster = cluster(&collector);
     let a = cluster.at("a");
     a.define("t", "register");
@@ -147,8 +148,8 @@ fn a_write_is_traced_to_both_other_regions_once_its_links_resume() {
 
 #[test]
 fn a_forwarded_write_continues_its_trace_at_the_home_if_the_asked_region_samples_it() {
-    let mut collector = Collector::start();
-    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+    let mut collector = MockCollector::start();
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
         settings.telemetry.otlp_endpoint = collector.url.parse().unwrap();
     });
     // Region a samples only what its client has sampled. The homes b and c would decide the opposite.
@@ -175,8 +176,8 @@ fn a_forwarded_write_continues_its_trace_at_the_home_if_the_asked_region_samples
 
 #[test]
 fn standard_variables_set_collector_headers_resource_and_sampler() {
-    let mut collector = Collector::start();
-    let mut cluster = Cluster::unstarted(Distance::None, &|_| {});
+    let mut collector = MockCollector::start();
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|_| {});
     for name in NAMES {
         cluster.at_mut(name).spawn_with(&[
             ("OTEL_EXPORTER_OTLP_ENDPOINT", &collector.url),
@@ -196,7 +197,7 @@ fn standard_variables_set_collector_headers_resource_and_sampler() {
     collector.follow("a", &CLIENT_SPAN.to_be_bytes());
 
     assert_eq!(collector.received.len(), 10, "only the sampled write: {:?}", collector.received);
-    for Received { head, resource, .. } in &collector.received {
+    for ReceivedSpan { head, resource, .. } in &collector.received {
         assert!(head.starts_with("POST /v1/traces "), "{head}");
         assert!(head.contains("x-tenant: night shift\r\n"), "{head}");
         assert_eq!([text(resource, "service.name"), text(resource, "stage")], ["store", "test"]);

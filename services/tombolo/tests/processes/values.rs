@@ -6,7 +6,7 @@ mod keys;
 mod numbers;
 mod unicode;
 
-use crate::support::{Cluster, Region, Reply, escaped};
+use crate::support::{HttpReply, LocalCluster, LocalRegion, escaped};
 
 /// Returns an item's address with the key in the path.
 fn in_path(table: &str, key: &str) -> String {
@@ -19,12 +19,12 @@ fn in_query(table: &str, key: &str) -> String {
 }
 
 #[track_caller]
-fn send(region: &Region, method: &str, path: &str, body: &[u8]) -> Reply {
+fn send(region: &LocalRegion, method: &str, path: &str, body: &[u8]) -> HttpReply {
     region.client().send(method, path, &[], body).unwrap()
 }
 
 #[track_caller]
-fn refused(region: &Region, method: &str, path: &str, body: &[u8], expected: (u16, &str)) {
+fn refused(region: &LocalRegion, method: &str, path: &str, body: &[u8], expected: (u16, &str)) {
     let reply = send(region, method, path, body);
     let code = reply.body["code"].as_str().unwrap_or_default();
     let excerpt = String::from_utf8_lossy(body.get(..100).unwrap_or(body));
@@ -34,7 +34,7 @@ fn refused(region: &Region, method: &str, path: &str, body: &[u8], expected: (u1
 
 /// The text of an item's value, as the answer writes it.
 #[track_caller]
-fn value_text(region: &Region, path: &str) -> String {
+fn value_text(region: &LocalRegion, path: &str) -> String {
     let reply = send(region, "GET", path, b"");
     assert_eq!(reply.status, 200, "{path}: {reply:?}");
     text_of(&reply)
@@ -42,15 +42,15 @@ fn value_text(region: &Region, path: &str) -> String {
 
 /// The text between `"value":` and the version that follows it.
 #[track_caller]
-fn text_of(reply: &Reply) -> String {
+fn text_of(reply: &HttpReply) -> String {
     let text = std::str::from_utf8(&reply.bytes).unwrap();
     let before = text.find("\"value\":").unwrap();
     let after = text.rfind(",\"version\":").unwrap();
     text[before + "\"value\":".len()..after].to_owned()
 }
 
-fn with_tables(tables: &[(&str, &str)]) -> Cluster {
-    let cluster = Cluster::start();
+fn with_tables(tables: &[(&str, &str)]) -> LocalCluster {
+    let cluster = LocalCluster::start();
     for (table, data_type) in tables {
         cluster.at("a").define(table, data_type);
     }

@@ -13,13 +13,13 @@ use self::damage::{
     Damage, damage, erased, quarantine, with_another_value, with_nothing_settled, without_context,
 };
 use crate::support::{
-    CliRun, Cluster, Consumer, DataSummary, Distance, Load, NAMES, Region, Tally, dot, eventually,
-    metric_in,
+    CliRun, DataSummary, Distance, FeedConsumer, LocalCluster, LocalRegion, NAMES, WriteLoad,
+    WriteTally, dot, eventually, metric_in,
 };
 
 /// Runs a verification in `region` and returns its result for each peer.
 #[track_caller]
-fn verify(region: &Region) -> Vec<Value> {
+fn verify(region: &LocalRegion) -> Vec<Value> {
     let answer = region.call_admin("POST", "/v1/verify").expect(200);
     answer["regions"].as_array().unwrap().clone()
 }
@@ -38,14 +38,14 @@ fn summary(regions: &[Value]) -> Vec<(&str, bool, u64)> {
 
 /// Returns the number of items that `region` has repaired locally.
 #[track_caller]
-fn repaired(region: &Region) -> u64 {
+fn repaired(region: &LocalRegion) -> u64 {
     let page = region.call_admin("GET", "/metrics").text();
     metric_in("tombolo_items_repaired_total", &page).unwrap()
 }
 
 /// Starts a cluster with registers and a counter. Two regions have written `note`.
-fn cluster_with_items() -> Cluster {
-    let cluster = Cluster::start();
+fn cluster_with_items() -> LocalCluster {
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     for (table, data_type) in [("notes", "register"), ("hits", "counter")] {
         a.define(table, data_type);
@@ -95,7 +95,7 @@ fn commands_report_verifications_counts_and_settings() {
 }
 
 /// Stops `b`, alters its directory and restarts it.
-fn alter_b(cluster: &mut Cluster, alter: impl FnOnce(&Path)) {
+fn alter_b(cluster: &mut LocalCluster, alter: impl FnOnce(&Path)) {
     cluster.at_mut("b").stop();
     alter(&cluster.at("b").data_dir);
     cluster.at_mut("b").start();
@@ -103,7 +103,7 @@ fn alter_b(cluster: &mut Cluster, alter: impl FnOnce(&Path)) {
 }
 
 /// Damages items of `b`, which then has the same vector but another digest.
-fn damage_b(cluster: &mut Cluster, items: &[(&str, Damage)]) {
+fn damage_b(cluster: &mut LocalCluster, items: &[(&str, Damage)]) {
     alter_b(cluster, |directory| damage(directory, "notes", items));
     let [of_a, of_b] = ["a", "b"].map(|name| DataSummary::of(cluster.at(name)));
     assert_eq!(of_a.vector, of_b.vector);
@@ -133,7 +133,7 @@ fn a_lost_or_incomplete_item_is_repaired_from_either_side() {
 fn the_feed_announces_a_repair_in_every_region() {
     let mut cluster = cluster_with_items();
     damage_b(&mut cluster, &[("of_a", with_another_value)]);
-    let mut consumer = Consumer { position: String::new(), items: [].into() };
+    let mut consumer = FeedConsumer { position: String::new(), items: [].into() };
     consumer.catch_up(cluster.at("b"), "");
     assert_eq!(consumer.items["notes/of_a"], "zzz");
     verify(cluster.at("a"));
@@ -176,7 +176,7 @@ fn a_corrupt_value_is_repaired_by_the_majority_or_the_author() {
 }
 
 #[track_caller]
-fn conflicts(region: &Region) -> Value {
+fn conflicts(region: &LocalRegion) -> Value {
     let answer = region.get("/v1/conflicts?table=notes");
     answer["conflicts"].clone()
 }
@@ -194,7 +194,7 @@ fn settlements_are_repaired_like_writes() {
     }
     cluster.converge();
     let id = conflicts(cluster.at("a"))[0]["id"].as_str().unwrap().to_owned();
-    let settle = |cluster: &Cluster, name, verb| {
+    let settle = |cluster: &LocalCluster, name, verb| {
         cluster.at(name).call("POST", &format!("/v1/conflicts/{id}/{verb}"), None).expect(200)
     };
     let open = conflicts(cluster.at("a"));
@@ -289,9 +289,9 @@ fn many_lost_items_are_repaired_and_stay_repaired_over_a_crash() {
 #[test]
 fn writes_in_flight_are_not_differences() {
     let shape = LinkShape::with_delay(Duration::from_millis(20));
-    let cluster = Cluster::start_with(Distance::Relay(shape), &|_| {});
-    Load::prepare(&cluster);
-    let load = Load::begin(&cluster, 1);
+    let cluster = LocalCluster::start_with(Distance::Relay(shape), &|_| {});
+    WriteLoad::prepare(&cluster);
+    let load = WriteLoad::begin(&cluster, 1);
     // Items in flight are not compared, so all regions need a hundred besides the counters.
     eventually("all write", || DataSummary::of(cluster.at("c")).items > 110);
     let written = DataSummary::of(cluster.at("c")).vector;
@@ -307,7 +307,7 @@ fn writes_in_flight_are_not_differences() {
             assert!(region["compared_items"].as_u64().unwrap() > 100, "{region}");
         }
     }
-    let mut tally = Tally::default();
+    let mut tally = WriteTally::default();
     load.end(&mut tally);
     cluster.converge();
     tally.check(&cluster);

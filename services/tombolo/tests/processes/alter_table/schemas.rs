@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, Region, Reply};
+use crate::support::{HttpReply, LocalCluster, LocalRegion};
 
 const TABLE: &str = "/v1/tables/orders";
 
-fn send(region: &Region, method: &str, headers: &[(&str, &str)], body: &Value) -> Reply {
+fn send(region: &LocalRegion, method: &str, headers: &[(&str, &str)], body: &Value) -> HttpReply {
     region.client().send(method, TABLE, headers, body.to_string().as_bytes()).unwrap()
 }
 
@@ -16,7 +16,7 @@ fn schema(table: &Value) -> Value {
 
 #[test]
 fn a_schema_is_altered_once_and_its_first_definition_stays_a_repetition() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     let fields = json!({"/views": {"type": "counter"}});
     let index = |field| json!({"fields": [field]});
@@ -58,7 +58,7 @@ fn a_schema_is_altered_once_and_its_first_definition_stays_a_repetition() {
 
 #[test]
 fn concurrent_alterations_keep_all_their_indexes() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     cluster.at("a").define("orders", "register");
     std::thread::scope(|scope| {
         for region in cluster.all() {

@@ -10,7 +10,9 @@ use serde_json::json;
 use super::schedule::{
     HOUR_S, alone, configured, last, listed, restart_with_interval, wait_for_backups,
 };
-use crate::support::{Client, Process, Reply, WAIT_TIMEOUT, eventually, free_address, loopback};
+use crate::support::{
+    HttpClient, HttpReply, Process, WAIT_TIMEOUT, eventually, free_address, loopback,
+};
 
 const URL: &str = "s3://bucket/shop";
 const SECRET: &str = "the-right-secret";
@@ -55,15 +57,15 @@ impl Seaweed {
         }
         let process = Process::start(&mut command, &folder.join("weed.log"));
         let server = Self { _process: process, s3_port: ports[0], filer_port: ports[1] };
-        let mut s3 = Client::new(loopback(server.s3_port));
+        let mut s3 = HttpClient::new(loopback(server.s3_port));
         eventually("SeaweedFS listens", || s3.send("GET", "/status", &[], b"").is_ok());
         eventually("the bucket exists", || server.file("PUT", "other", b"x").status == 201);
         server
     }
 
     /// Reaches a file of the bucket without S3.
-    fn file(&self, method: &str, path: &str, body: &[u8]) -> Reply {
-        let mut filer = Client::new(loopback(self.filer_port));
+    fn file(&self, method: &str, path: &str, body: &[u8]) -> HttpReply {
+        let mut filer = HttpClient::new(loopback(self.filer_port));
         // A new server creates its volumes only after 15 seconds.
         filer.answer_timeout = 2 * WAIT_TIMEOUT;
         filer.send(method, &format!("/buckets/bucket/{path}"), &[], body).unwrap()

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::back_up;
-use crate::support::{CliRun, Cluster, Region, eventually, metric_in};
+use crate::support::{CliRun, LocalCluster, LocalRegion, eventually, metric_in};
 
 pub(super) const HOUR_S: u64 = 3_600;
 
 /// A cluster of the running region `a` alone, with one item and no schedule yet.
-pub(super) fn alone(root: &Path) -> Cluster {
-    let mut cluster = Cluster::unstarted_alone(&|settings| {
+pub(super) fn alone(root: &Path) -> LocalCluster {
+    let mut cluster = LocalCluster::unstarted_alone(&|settings| {
         settings.backup.directory = root.to_str().unwrap().parse().unwrap();
         settings.backup.keep = 2;
     });
@@ -22,19 +22,19 @@ pub(super) fn alone(root: &Path) -> Cluster {
     cluster
 }
 
-pub(super) fn restart_with_interval(region: &mut Region, seconds: u64) {
+pub(super) fn restart_with_interval(region: &mut LocalRegion, seconds: u64) {
     region.kill();
     region.change_settings(&|settings| settings.backup.interval = Duration::from_secs(seconds));
     region.start();
 }
 
 /// The time of the last `success` or `failure`, as the metrics show it.
-pub(super) fn last(region: &Region, outcome: &str) -> Option<f64> {
+pub(super) fn last(region: &LocalRegion, outcome: &str) -> Option<f64> {
     let page = region.call_admin("GET", "/metrics").text();
     metric_in(&format!("tombolo_backup_last_{outcome}_time_seconds"), &page)
 }
 
-pub(super) fn wait_for_backups(region: &Region, count: usize) {
+pub(super) fn wait_for_backups(region: &LocalRegion, count: usize) {
     for _ in 0..count {
         let before = last(region, "success");
         eventually("a backup succeeds", || last(region, "success") > before);
@@ -42,12 +42,12 @@ pub(super) fn wait_for_backups(region: &Region, count: usize) {
 }
 
 /// Runs a command with the settings of `region`.
-pub(super) fn configured(region: &Region, arguments: &[&str]) -> CliRun {
+pub(super) fn configured(region: &LocalRegion, arguments: &[&str]) -> CliRun {
     let options = ["--config", region.settings_file.to_str().unwrap(), "-o", "json"];
     CliRun::at(region, &[arguments, &options].concat())
 }
 
-pub(super) fn listed(region: &Region, location: impl AsRef<Path>) -> Vec<PathBuf> {
+pub(super) fn listed(region: &LocalRegion, location: impl AsRef<Path>) -> Vec<PathBuf> {
     let list =
         configured(region, &["backups", location.as_ref().to_str().unwrap()]).expect(0).json();
     list["backups"]

@@ -7,23 +7,23 @@ use serde_json::{Value, json};
 
 use super::schedule::alone;
 use super::{back_up, cluster_with_backups};
-use crate::support::{CliRun, Region, item};
+use crate::support::{CliRun, LocalRegion, item};
 
 /// Runs a command whose arguments have no spaces.
 #[track_caller]
-fn run(region: &Region, line: &str, code: i32) -> CliRun {
+fn run(region: &LocalRegion, line: &str, code: i32) -> CliRun {
     let run = CliRun::at(region, &line.split(' ').collect::<Vec<_>>());
     assert_eq!(run.code, code, "{line}: {run:?}");
     run
 }
 
 #[track_caller]
-fn restore(region: &Region, backup: &Path, options: &str, code: i32) -> CliRun {
+fn restore(region: &LocalRegion, backup: &Path, options: &str, code: i32) -> CliRun {
     run(region, &format!("restore --from {} {options}", backup.display()), code)
 }
 
 /// Returns the definition and the items.
-fn content(region: &Region, table: &str) -> (Value, String) {
+fn content(region: &LocalRegion, table: &str) -> (Value, String) {
     let mut definition = region.get(&format!("/v1/tables/{table}"));
     definition
         .as_object_mut()

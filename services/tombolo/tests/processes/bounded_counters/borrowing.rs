@@ -7,7 +7,7 @@ use super::{
     sell_out, shares, stock, take,
 };
 use crate::strategies::{isolate, reconnect};
-use crate::support::{Cluster, Region, Reply, item};
+use crate::support::{HttpReply, LocalCluster, LocalRegion, item};
 
 #[test]
 fn one_decrement_borrows_the_shares_of_all_regions() {
@@ -44,7 +44,7 @@ fn allowance_exhausted_says_how_much_is_where_and_its_key_can_be_repeated() {
     };
     let refused = order("?timeout_ms=500");
     assert_eq!(refusal(&refused), "allowance_exhausted");
-    let Reply { body, .. } = &refused;
+    let HttpReply { body, .. } = &refused;
     assert_eq!((&body["retryable"], &body["regions"]), (&json!(true), &json!(["c"])));
     let listed = body["shares"].as_object().unwrap().values().map(|it| it.as_i64().unwrap());
     assert_eq!((listed.sum::<i64>(), &body["shares"]["c"]), (90, &json!(away)), "{body}");
@@ -100,7 +100,7 @@ fn one_of_several_regions_that_each_want_more_than_half_gets_it() {
 }
 
 /// Takes two units of tea and one pot, and writes the order.
-fn check_out(region: &Region, order: &str) -> Reply {
+fn check_out(region: &LocalRegion, order: &str) -> HttpReply {
     let writes = json!({"writes": [
         {"table": "orders", "key": order, "put": "tea and a pot", "if_none_match": "*"},
         {"table": "stock", "key": "tea", "patch": {"decrement": 2}},
@@ -118,8 +118,9 @@ fn a_checkout_takes_the_stock_and_writes_the_order_or_does_neither() {
         // The regions ask for 3, 6 and 9 pots, so some must borrow.
         let buyers = 3 * (1 + region.name.as_bytes()[0] - b'a');
         let replies = (0..buyers).map(|nth| check_out(region, &format!("{}{nth}", region.name)));
-        let refused =
-            |reply: &Reply| (refusal(reply), &reply.body["index"]) == ("below_floor", &json!(2));
+        let refused = |reply: &HttpReply| {
+            (refusal(reply), &reply.body["index"]) == ("below_floor", &json!(2))
+        };
         replies
             .inspect(|it| assert!(it.status == 200 || refused(it), "{}", it.text()))
             .filter(|reply| reply.status == 200)
@@ -162,7 +163,7 @@ fn a_batch_asks_the_peers_once_about_a_sold_out_counter() {
 
 #[test]
 fn a_quorum_table_sells_its_stock_once() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let definition = json!({"type": "bounded_counter", "strategy": {"mode": "quorum"}});
     cluster.at("a").define_as("stock", &definition);
     stock(&cluster, "tea", 30);

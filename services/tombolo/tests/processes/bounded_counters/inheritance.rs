@@ -6,12 +6,12 @@ use serde_json::json;
 
 use super::{assert_sold_out, cluster_with_tea, deficits, refusal, sell_out, serve, shares, take};
 use crate::members::{add, joining_region};
-use crate::support::{Cluster, WAIT_TIMEOUT, converge, eventually, until};
+use crate::support::{LocalCluster, WAIT_TIMEOUT, converge, eventually, until};
 
 const DEFICITS: &str = "tombolo_oversold_items";
 
 /// Pauses or resumes the links of `name` with `peers`, at the peers, which keep their directories.
-fn control_at(cluster: &Cluster, peers: &[&str], name: &str, action: &str) {
+fn control_at(cluster: &LocalCluster, peers: &[&str], name: &str, action: &str) {
     for peer in peers {
         cluster.at(peer).control_link(name, action);
         if action == "pause" {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::MOCK_TABLE;
-use crate::support::{CliRun, Cluster, mock_region, mock_response};
+use crate::support::{CliRun, LocalCluster, mock_region, mock_response};
 
 fn lines(keys: &[&str]) -> String {
     keys.iter().map(|key| json!({"key": key, "value": 1}).to_string() + "\n").collect()
@@ -91,7 +91,7 @@ fn a_failed_batch_stops_the_load_at_its_first_line() {
 
 #[test]
 fn batches_keep_the_rules_of_each_kind_of_table() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let file = |value: fn(u64) -> u64| {
         (0..64)
@@ -125,7 +125,7 @@ fn batches_keep_the_rules_of_each_kind_of_table() {
 
 #[test]
 fn a_value_as_deep_as_a_single_write_takes_loads_beside_others() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("t", "register");
     let deep = format!("{{\"key\":\"deep\",\"value\":{}{}}}\n", "[".repeat(64), "]".repeat(64));

@@ -1,11 +1,11 @@
 //! Tests the commands on bounded counters: their columns, their exit codes, and files with floors.
 
 use super::run;
-use crate::support::{CliRun, Cluster, eventually};
+use crate::support::{CliRun, LocalCluster, eventually};
 
 #[test]
 fn the_exit_code_tells_too_little_from_unreachable_shares() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let c = cluster.at("c");
     run(c, "tables define stock --type bounded_counter").expect(0);
     let create = r#"put stock tea {"floor":10,"value":100}"#;
@@ -32,7 +32,7 @@ fn the_exit_code_tells_too_little_from_unreachable_shares() {
 
 #[test]
 fn an_export_loads_again_with_its_floors_in_every_format() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let load = |table, file: &str| CliRun::with_input(a, &["put", table, "--from", "-"], file);
     for table in ["stock", "json", "csv", "tsv", "scan"] {

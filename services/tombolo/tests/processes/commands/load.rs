@@ -7,7 +7,7 @@ use std::process::Stdio;
 use serde_json::{Value, json};
 
 use super::MOCK_TABLE;
-use crate::support::{CliRun, Cluster, eventually, mock_region, mock_response, tombolo};
+use crate::support::{CliRun, LocalCluster, eventually, mock_region, mock_response, tombolo};
 
 /// The measured round trips of the fifteen places.
 const ROUND_TRIPS: &str =
@@ -26,7 +26,7 @@ fn items(lines: &str) -> Vec<(String, Value)> {
 
 #[test]
 fn the_210_round_trips_come_back_from_another_region_as_they_were_loaded() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     CliRun::at(a, &["tables", "define", "round_trips", "--type", "register"]).expect(0);
     let loaded = CliRun::at(a, &["put", "round_trips", "--from", ROUND_TRIPS]).expect(0);
@@ -57,7 +57,7 @@ fn the_210_round_trips_come_back_from_another_region_as_they_were_loaded() {
 
 #[test]
 fn a_scan_of_more_than_a_page_shows_everything_once() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("notes", "register");
     let object: serde_json::Map<_, _> =
@@ -72,7 +72,7 @@ fn a_scan_of_more_than_a_page_shows_everything_once() {
 
 #[test]
 fn an_entry_that_is_refused_is_named_and_the_others_are_written() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("lists", "set");
     let lines = "{\"key\":\"a\",\"value\":[1]}\n{\"key\":\"b\",\"value\":2}\n{\"key\":\"c\",\"value\":[3]}\n";
@@ -90,7 +90,7 @@ fn an_entry_that_is_refused_is_named_and_the_others_are_written() {
 
 #[test]
 fn an_invalid_file_writes_nothing() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("notes", "register");
     let load = ["put", "notes", "--from", "-"];
@@ -120,7 +120,7 @@ fn an_invalid_file_writes_nothing() {
 /// load.
 #[test]
 fn exports_load_unchanged_and_idempotently() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let define = |table: &str, more: &[&str]| {
         CliRun::at(a, &[&["tables", "define", table, "--type"], more].concat()).expect(0);
@@ -166,7 +166,7 @@ fn exports_load_unchanged_and_idempotently() {
 
 #[test]
 fn a_set_longer_than_a_request_loads_and_exports_unchanged() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("t", "set");
     let elements: Vec<_> = (0..2_500).map(|nth| format!("\"{nth:01000}\"")).collect();
@@ -179,7 +179,7 @@ fn a_set_longer_than_a_request_loads_and_exports_unchanged() {
 
 #[test]
 fn a_document_longer_than_a_request_loads_and_exports_unchanged() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let fields = r#"{"/n":{"type":"counter"},"/s":{"type":"set"}}"#;
     CliRun::at(a, &["tables", "define", "t", "--type", "document", "--fields", fields]).expect(0);
@@ -194,7 +194,7 @@ fn a_document_longer_than_a_request_loads_and_exports_unchanged() {
 
 #[test]
 fn an_export_for_excel_begins_with_a_mark_and_loads_unchanged() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("t", "register");
     a.define("copy", "register");
@@ -210,7 +210,7 @@ fn an_export_for_excel_begins_with_a_mark_and_loads_unchanged() {
 
 #[test]
 fn a_losing_value_is_skipped_without_a_conflict() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     for (resolver, written, kept) in [("max", "c", "b"), ("min", "b", "c")] {
         let define = ["tables", "define", resolver, "--type", "register", "--resolver", resolver];
@@ -230,7 +230,7 @@ fn a_losing_value_is_skipped_without_a_conflict() {
 
 #[test]
 fn lines_of_an_open_stream_are_written_as_they_arrive() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("notes", "register");
     let mut command = tombolo();
@@ -252,7 +252,7 @@ fn lines_of_an_open_stream_are_written_as_they_arrive() {
 
 #[test]
 fn the_last_entry_of_a_key_wins() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("notes", "register");
     let line = |nth| format!("{{\"key\":\"k{}\",\"value\":{nth}}}\n", nth % 5);
@@ -285,7 +285,7 @@ fn a_load_waits_for_a_busy_region_and_stops_at_a_full_one() {
 
 #[test]
 fn a_load_does_not_start_if_the_region_is_unreachable() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at_mut("a").kill();
     let load = ["put", "notes", "--from", "-"];
     let loaded =

@@ -2,20 +2,20 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{CliRun, Cluster, Region};
+use crate::support::{CliRun, LocalCluster, LocalRegion};
 
 const LARGEST: &str =
     "function resolve(writes) {\n\treturn {n: Math.max(...writes.map(w => w.value.n))};\n}";
 const THROWING: &str = "function resolve(writes) { throw new Error('no rule') }";
 
 /// Runs a command whose words have no spaces, with `input` on standard input.
-fn run(region: &Region, line: &str, input: &str) -> CliRun {
+fn run(region: &LocalRegion, line: &str, input: &str) -> CliRun {
     CliRun::with_input(region, &line.split(' ').collect::<Vec<_>>(), input)
 }
 
 /// A cluster whose table `t` has the siblings `{"n":1}` and `{"n":2}` under each of `keys`.
-fn contested(keys: &[String]) -> Cluster {
-    let cluster = Cluster::start();
+fn contested(keys: &[String]) -> LocalCluster {
+    let cluster = LocalCluster::start();
     run(cluster.at("a"), "tables define t --type register --resolver siblings", "").expect(0);
     cluster.converge();
     cluster.control_links_of("c", "pause");

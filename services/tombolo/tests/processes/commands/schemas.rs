@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::run;
-use crate::support::{CliRun, Cluster, Process, eventually, tombolo};
+use crate::support::{CliRun, LocalCluster, Process, eventually, tombolo};
 
 const FIELDS: &str = r#"{"/views":{"type":"counter"},"/tags":{"type":"set"}}"#;
 
@@ -18,7 +18,7 @@ fn keys(run: CliRun) -> String {
 
 #[test]
 fn documents_are_patched_and_exported_unchanged() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     for table in ["docs", "json", "csv"] {
         let defined = run(a, &format!("tables define {table} --type document --fields {FIELDS}"));
@@ -45,7 +45,7 @@ fn documents_are_patched_and_exported_unchanged() {
 
 #[test]
 fn deadlines_are_set_shown_exported_and_loaded() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     for table in ["logins", "json", "csv"] {
         let defined = run(a, &format!("tables define {table} --type register --ttl 2h")).expect(0);
@@ -82,7 +82,7 @@ fn deadlines_are_set_shown_exported_and_loaded() {
 
 #[test]
 fn an_index_is_added_queried_and_dropped() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("t", "register");
     let file =
@@ -104,7 +104,7 @@ fn an_index_is_added_queried_and_dropped() {
 
 #[test]
 fn a_transaction_writes_all_of_its_items_or_none() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     for table in ["t", "u"] {
         let defined = run(a, &format!("tables define {table} --type register --home a --group g"));
@@ -132,7 +132,7 @@ fn a_transaction_writes_all_of_its_items_or_none() {
 
 #[test]
 fn changes_are_printed_and_followed_across_a_restart() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("t", "register");
     for line in ["put t one 1", "put t two 2", "delete t two"] {

@@ -3,24 +3,24 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use crate::support::{CliRun, Cluster, Region, eventually};
+use crate::support::{CliRun, LocalCluster, LocalRegion, eventually};
 
 /// Runs a command that must end with `code`. Returns its output and errors with single spaces between words.
 #[track_caller]
-fn run(region: &Region, line: &str, code: i32) -> String {
+fn run(region: &LocalRegion, line: &str, code: i32) -> String {
     let output = CliRun::at(region, &line.split(' ').collect::<Vec<_>>()).expect(code);
     (output.out + &output.errors).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[track_caller]
-fn assert_prints(region: &Region, line: &str, code: i32, expected: &str) {
+fn assert_prints(region: &LocalRegion, line: &str, code: i32, expected: &str) {
     let printed = run(region, line, code);
     assert!(printed.contains(expected), "{line}: {printed}");
 }
 
 #[test]
 fn a_table_goes_through_every_strategy_and_is_read_at_every_level() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     assert_prints(
         a,
@@ -56,7 +56,7 @@ fn a_table_goes_through_every_strategy_and_is_read_at_every_level() {
 
 #[test]
 fn a_switchover_without_its_home_says_what_to_type_and_stranded_writes_are_listed() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     run(a, "tables define t --type register --home a --acks async", 0);
     assert_prints(a, "failover t --to b --dry-run", 0, "nothing was changed");
@@ -77,7 +77,7 @@ fn a_switchover_without_its_home_says_what_to_type_and_stranded_writes_are_liste
 
 #[test]
 fn an_alteration_in_a_region_that_missed_a_failover_keeps_the_new_home() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     run(a, "tables define t --type register --home b --acks async", 0);
     run(a, "put t k 1 -w 3", 0);

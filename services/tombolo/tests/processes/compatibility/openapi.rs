@@ -14,12 +14,12 @@ use super::Facts;
 const MISSING_FEATURE: &str = "not_supported_yet";
 
 #[derive(Clone, Copy, Debug)]
-enum Direction {
+enum BodyDirection {
     Request,
     Response,
 }
 
-struct Reader<'a> {
+struct OpenApiReader<'a> {
     listener: &'a str,
     document: &'a Value,
     facts: &'a mut Facts,
@@ -28,7 +28,7 @@ struct Reader<'a> {
 
 /// Adds the facts of one listener's document.
 pub(super) fn read(listener: &str, document: &Value, facts: &mut Facts) {
-    let mut reader = Reader { listener, document, facts, visited_schemas: BTreeSet::new() };
+    let mut reader = OpenApiReader { listener, document, facts, visited_schemas: BTreeSet::new() };
     for (path, methods) in members(&document["paths"]) {
         for (method, operation) in members(methods) {
             let subject = format!("{listener}.{}", text(&operation["operationId"]));
@@ -42,20 +42,20 @@ pub(super) fn read(listener: &str, document: &Value, facts: &mut Facts) {
     }
 }
 
-impl Reader<'_> {
+impl OpenApiReader<'_> {
     fn request(&mut self, subject: &str, operation: &Value) {
         for parameter in elements(&operation["parameters"]) {
             let name = format!("{}.{}", text(&parameter["in"]), text(&parameter["name"]));
-            self.presence(subject, &name, parameter["required"] == true, Direction::Request);
-            self.schema(subject, &name, &parameter["schema"], Direction::Request);
+            self.presence(subject, &name, parameter["required"] == true, BodyDirection::Request);
+            self.schema(subject, &name, &parameter["schema"], BodyDirection::Request);
         }
-        self.body(subject, &operation["requestBody"], Direction::Request);
+        self.body(subject, &operation["requestBody"], BodyDirection::Request);
     }
 
     fn response(&mut self, subject: &str, response: &Value) {
         for (name, header) in members(&response["headers"]) {
             self.facts.add(subject, name);
-            self.presence(subject, name, header["required"] == true, Direction::Response);
+            self.presence(subject, name, header["required"] == true, BodyDirection::Response);
         }
         // A problem's description lists its codes as "`code`: title".
         for part in text(&response["description"]).split("; ") {
@@ -65,25 +65,25 @@ impl Reader<'_> {
                 self.facts.add(subject, format!("code={code}"));
             }
         }
-        self.body(subject, response, Direction::Response);
+        self.body(subject, response, BodyDirection::Response);
     }
 
-    fn body(&mut self, subject: &str, message: &Value, direction: Direction) {
+    fn body(&mut self, subject: &str, message: &Value, direction: BodyDirection) {
         for (media_type, content) in members(&message["content"]) {
             self.facts.add(subject, media_type);
             self.schema(subject, "body", &content["schema"], direction);
         }
     }
 
-    fn presence(&mut self, subject: &str, name: &str, required: bool, direction: Direction) {
+    fn presence(&mut self, subject: &str, name: &str, required: bool, direction: BodyDirection) {
         match (direction, required) {
-            (Direction::Request, false) => self.facts.add(subject, format!("{name}?")),
-            (Direction::Response, true) => self.facts.add(subject, format!("{name}!")),
+            (BodyDirection::Request, false) => self.facts.add(subject, format!("{name}?")),
+            (BodyDirection::Response, true) => self.facts.add(subject, format!("{name}!")),
             _ => {}
         }
     }
 
-    fn schema(&mut self, subject: &str, name: &str, schema: &Value, direction: Direction) {
+    fn schema(&mut self, subject: &str, name: &str, schema: &Value, direction: BodyDirection) {
         if let Some(reference) = schema["$ref"].as_str() {
             let title = reference.rsplit('/').next().unwrap();
             self.facts.add(subject, format!("{name}:{title}"));

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{SUM, contest, send_source, start};
-use crate::support::{Consumer, Region, column, item};
+use crate::support::{FeedConsumer, LocalRegion, column, item};
 
 /// The later value of an item chooses its fault.
 const FAULTY: &str = r#"function resolve(writes) {
@@ -25,12 +25,12 @@ const FAULTS: [(&str, &str); 5] = [
     ("throw", "the function threw in line 7: Error: no rule"),
 ];
 
-fn failures(region: &Region) -> Value {
+fn failures(region: &LocalRegion) -> Value {
     region.describe()["resolver_failures"].clone()
 }
 
 /// Reads every item twice, and checks what this process has made of them.
-fn assert_faults(region: &Region) {
+fn assert_faults(region: &LocalRegion) {
     assert_eq!(failures(region), json!([]));
     for key in FAULTS.map(|(key, _)| key).into_iter().chain(["people"]) {
         assert_eq!(column(&region.get(&item("t", key))["siblings"], "value"), json!([1, key]));
@@ -86,7 +86,7 @@ fn a_table_of_failing_items_is_read_to_its_end_and_a_hundred_are_listed() {
 }
 
 /// Returns the keys of each page.
-fn scan(region: &Region, query: &str) -> Vec<Vec<String>> {
+fn scan(region: &LocalRegion, query: &str) -> Vec<Vec<String>> {
     let mut pages = Vec::new();
     let mut cursor = Some(String::new());
     while let Some(from) = cursor {
@@ -101,7 +101,7 @@ fn scan(region: &Region, query: &str) -> Vec<Vec<String>> {
 fn large_results_end_a_page() {
     let cluster = start(FAULTY);
     let a = cluster.at("a");
-    let mut consumer = Consumer::from_now(a);
+    let mut consumer = FeedConsumer::from_now(a);
     let keys = ["1", "2", "3", "4", "5"];
     contest(&cluster, &keys.map(|key| (key, json!(1), json!("wide"))));
     for (query, order) in [("", keys), ("&reverse=true", ["5", "4", "3", "2", "1"])] {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{contest, send_source};
-use crate::support::{Cluster, column};
+use crate::support::{LocalCluster, column};
 
 const SOURCE: &str = r#"function resolve(writes) {
   if (writes[0].value === "bad") throw "no rule";
@@ -12,7 +12,7 @@ const SOURCE: &str = r#"function resolve(writes) {
 
 #[test]
 fn a_rehearsal_changes_nothing_and_shows_what_the_move_does() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     a.define("t", "register");
     let writes = [

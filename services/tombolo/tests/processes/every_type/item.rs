@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::cell::{Cell, Change, Rule, Seen, State, Write};
-use super::settlement::Settlement;
+use super::cell::{
+    ChangeIndex, ReferenceCell, ReferenceWrite, ResolutionRule, SeenChanges, SettledAs,
+};
+use super::settlement::PlannedSettlement;
 
 /// The elements that are put into sets, in the order of JSON, each with its path.
 pub(super) const ELEMENTS: [(&str, &str); 5] = [
@@ -30,7 +32,7 @@ pub(super) enum Type {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Operation {
+pub(super) enum ReferenceOperation {
     /// A register's or a flag's whole value.
     Put(String),
     /// A set's elements, by their place in [`ELEMENTS`].
@@ -41,48 +43,48 @@ pub(super) enum Operation {
     },
     Increment(i64),
     Delete,
-    Settle(Settlement),
+    Settle(PlannedSettlement),
 }
 
 /// The expected status, with a code for a refusal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum ExpectedStatus {
     Done(u16),
     Refused(u16, &'static str),
 }
 
 /// A conflict's path, losing write, settlement state and winning write.
 #[derive(Debug)]
-pub(super) struct Conflict<'a> {
+pub(super) struct ReferenceConflict<'a> {
     pub(super) path: &'a str,
-    pub(super) lost: &'a Write,
-    pub(super) state: State,
-    pub(super) kept: &'a Write,
+    pub(super) lost: &'a ReferenceWrite,
+    pub(super) state: SettledAs,
+    pub(super) kept: &'a ReferenceWrite,
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Item {
+pub(super) struct ReferenceItem {
     pub(super) data_type: Type,
     /// By path: one for a register or a flag, one for each element of a set.
-    pub(super) cells: BTreeMap<&'static str, Cell>,
+    pub(super) cells: BTreeMap<&'static str, ReferenceCell>,
     /// The writes that make a counter or a set exist.
-    pub(super) exists: Cell,
-    increments: Vec<(Change, i64)>,
+    pub(super) exists: ReferenceCell,
+    increments: Vec<(ChangeIndex, i64)>,
     /// The deletions of a counter, and what each had seen.
-    resets: Vec<(Change, Seen)>,
+    resets: Vec<(ChangeIndex, SeenChanges)>,
 }
 
 /// A write's change number, region and applied changes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Author<'a> {
-    pub(super) change: Change,
+    pub(super) change: ChangeIndex,
     pub(super) region: &'static str,
-    pub(super) seen: &'a Seen,
+    pub(super) seen: &'a SeenChanges,
 }
 
 impl Author<'_> {
-    pub(super) fn write(&self, cell: &Cell, value: Option<String>) -> Write {
-        Write {
+    pub(super) fn write(&self, cell: &ReferenceCell, value: Option<String>) -> ReferenceWrite {
+        ReferenceWrite {
             change: self.change,
             region: self.region,
             generation: cell.winner(self.seen).and_then(|write| match write.value {
@@ -96,8 +98,8 @@ impl Author<'_> {
         }
     }
 
-    pub(super) fn replace_only(&self, replaces: Seen) -> Write {
-        Write {
+    pub(super) fn replace_only(&self, replaces: SeenChanges) -> ReferenceWrite {
+        ReferenceWrite {
             change: self.change,
             region: self.region,
             value: None,
@@ -109,20 +111,20 @@ impl Author<'_> {
     }
 }
 
-impl Item {
-    pub(super) fn new(data_type: Type, rule: Rule) -> Self {
+impl ReferenceItem {
+    pub(super) fn new(data_type: Type, rule: ResolutionRule) -> Self {
         let paths: &[_] = match data_type {
             Type::Register | Type::Flag => &[""],
             Type::Counter | Type::BoundedCounter => &[],
             Type::Set => &ELEMENTS.map(|(_, path)| path),
         };
-        let cells = paths.iter().map(|path| (*path, Cell::new(rule))).collect();
-        let exists = Cell::new(Rule::All);
+        let cells = paths.iter().map(|path| (*path, ReferenceCell::new(rule))).collect();
+        let exists = ReferenceCell::new(ResolutionRule::All);
         Self { data_type, cells, exists, increments: Vec::new(), resets: Vec::new() }
     }
 
     /// Returns the visible value as JSON, if any, or all siblings, earliest first.
-    pub(super) fn visible(&self, seen: &Seen) -> Vec<String> {
+    pub(super) fn visible(&self, seen: &SeenChanges) -> Vec<String> {
         let exists = !self.exists.live(seen).is_empty();
         match self.data_type {
             Type::Counter if exists => vec![self.sum(seen).to_string()],
@@ -140,7 +142,7 @@ impl Item {
             Type::Register | Type::Flag => {
                 let cell = &self.cells[""];
                 let winners = match cell.rule {
-                    Rule::All => cell.live(seen),
+                    ResolutionRule::All => cell.live(seen),
                     _ => cell.winner(seen).into_iter().collect(),
                 };
                 winners.into_iter().filter_map(|write| write.value.clone()).collect()
@@ -148,13 +150,13 @@ impl Item {
         }
     }
 
-    fn has(&self, path: &str, seen: &Seen) -> bool {
+    fn has(&self, path: &str, seen: &SeenChanges) -> bool {
         self.cells[path].winner(seen).is_some_and(|write| write.value.is_some())
             && !self.exists.live(seen).is_empty()
     }
 
     /// Returns the spellings of a number that have a live addition.
-    fn spellings(&self, nth: usize, seen: &Seen) -> Vec<usize> {
+    fn spellings(&self, nth: usize, seen: &SeenChanges) -> Vec<usize> {
         let exists = !self.exists.live(seen).is_empty();
         let ways = NUMBER.into_iter().filter(|other| exists && is_same(nth, *other));
         let is_added = |nth: &usize| {
@@ -164,20 +166,22 @@ impl Item {
     }
 
     /// The increments that no deletion has seen.
-    fn sum(&self, seen: &Seen) -> i64 {
+    fn sum(&self, seen: &SeenChanges) -> i64 {
         let resets = || self.resets.iter().filter(|(change, _)| seen.contains(change));
-        let counts = |(change, _): &&(Change, i64)| {
+        let counts = |(change, _): &&(ChangeIndex, i64)| {
             seen.contains(change) && !resets().any(|(_, had_seen)| had_seen.contains(change))
         };
         self.increments.iter().filter(counts).map(|(_, by)| by).sum()
     }
 
     /// Returns all conflicts, settled or not, earliest first.
-    pub(super) fn conflicts<'a>(&'a self, seen: &Seen) -> Vec<Conflict<'a>> {
+    pub(super) fn conflicts<'a>(&'a self, seen: &SeenChanges) -> Vec<ReferenceConflict<'a>> {
         let cells = self.cells.iter().flat_map(|(path, cell)| {
             let kept = cell.winner(seen);
             let lost = cell.records(seen).into_iter();
-            lost.filter_map(move |(lost, state)| Some(Conflict { path, lost, state, kept: kept? }))
+            lost.filter_map(move |(lost, state)| {
+                Some(ReferenceConflict { path, lost, state, kept: kept? })
+            })
         });
         let mut conflicts: Vec<_> = cells.collect();
         conflicts.sort_by_key(|conflict| conflict.lost.change);
@@ -185,29 +189,37 @@ impl Item {
     }
 
     /// Applies or refuses an operation.
-    pub(super) fn apply(&mut self, author: Author<'_>, operation: &Operation) -> Answer {
+    pub(super) fn apply(
+        &mut self,
+        author: Author<'_>,
+        operation: &ReferenceOperation,
+    ) -> ExpectedStatus {
         let is_visible = !self.visible(author.seen).is_empty();
         let rule = self.cells.get("").map(|cell| cell.rule);
         match operation {
-            Operation::Put(_) if rule == Some(Rule::First) && is_visible => {
-                return Answer::Refused(409, "already_written");
+            ReferenceOperation::Put(_) if rule == Some(ResolutionRule::First) && is_visible => {
+                return ExpectedStatus::Refused(409, "already_written");
             }
-            Operation::Delete if rule == Some(Rule::First) => {
-                return Answer::Refused(422, "immutable");
+            ReferenceOperation::Delete if rule == Some(ResolutionRule::First) => {
+                return ExpectedStatus::Refused(422, "immutable");
             }
-            Operation::Delete if !is_visible => return Answer::Refused(404, "no_such_item"),
-            Operation::Increment(_) if self.data_type == Type::BoundedCounter && !is_visible => {
-                return Answer::Refused(404, "no_such_item");
+            ReferenceOperation::Delete if !is_visible => {
+                return ExpectedStatus::Refused(404, "no_such_item");
             }
-            Operation::Put(value) => self.write(author, "", Some(value.clone())),
-            Operation::PutSet(listed) => {
+            ReferenceOperation::Increment(_)
+                if self.data_type == Type::BoundedCounter && !is_visible =>
+            {
+                return ExpectedStatus::Refused(404, "no_such_item");
+            }
+            ReferenceOperation::Put(value) => self.write(author, "", Some(value.clone())),
+            ReferenceOperation::PutSet(listed) => {
                 let listed = deduplicate(listed.clone());
                 let unlisted = (0..ELEMENTS.len()).filter(|nth| !listed.contains(nth));
                 let removed = unlisted.filter(|nth| self.has(ELEMENTS[*nth].1, author.seen));
                 let removed = removed.collect();
                 self.change(author, listed, removed);
             }
-            Operation::Change { added, removed } => {
+            ReferenceOperation::Change { added, removed } => {
                 let spellings = |nth: &usize| self.spellings(*nth, author.seen);
                 let added = deduplicate(added.clone()).into_iter().flat_map(|nth| {
                     let spellings = spellings(&nth);
@@ -219,20 +231,20 @@ impl Item {
                 removed.sort_unstable();
                 removed.dedup();
                 self.change(author, added, removed);
-                return Answer::Done(200);
+                return ExpectedStatus::Done(200);
             }
-            Operation::Increment(by) => {
+            ReferenceOperation::Increment(by) => {
                 self.increments.push((author.change, *by));
                 self.exists.writes.push(author.write(&self.exists, None));
-                return Answer::Done(200);
+                return ExpectedStatus::Done(200);
             }
-            Operation::Delete => {
+            ReferenceOperation::Delete => {
                 self.delete(author);
-                return Answer::Done(204);
+                return ExpectedStatus::Done(204);
             }
-            Operation::Settle(settlement) => return self.settle(author, settlement),
+            ReferenceOperation::Settle(settlement) => return self.settle(author, settlement),
         }
-        Answer::Done(if is_visible { 200 } else { 201 })
+        ExpectedStatus::Done(if is_visible { 200 } else { 201 })
     }
 
     fn write(&mut self, author: Author<'_>, path: &str, value: Option<String>) {

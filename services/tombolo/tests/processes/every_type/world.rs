@@ -6,41 +6,43 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde_json::{Value, json};
 use tombolo_simulation::Random;
 
-use super::cell::{Change, Seen};
-use super::item::{Answer, Author, ELEMENTS, Item, Operation, STOCK, Type};
-use super::settlement::{Action, Settlement};
-use super::tables::{TABLES, Table};
-use crate::support::{Cluster, NAMES, Region, eventually, item};
+use super::cell::{ChangeIndex, SeenChanges};
+use super::item::{
+    Author, ELEMENTS, ExpectedStatus, ReferenceItem, ReferenceOperation, STOCK, Type,
+};
+use super::settlement::{PlannedAction, PlannedSettlement};
+use super::tables::{TABLES, TableCase};
+use crate::support::{LocalCluster, LocalRegion, NAMES, eventually, item};
 
 /// The items of each table.
 const KEYS: [&str; 3] = ["k0", "k1", "k2"];
 
 #[derive(Debug)]
-pub(super) struct World {
-    pub(super) cluster: Cluster,
+pub(super) struct CheckedCluster {
+    pub(super) cluster: LocalCluster,
     pub(super) random: Random,
-    items: BTreeMap<(&'static str, &'static str), Item>,
+    items: BTreeMap<(&'static str, &'static str), ReferenceItem>,
     /// The changes that each region has applied.
-    seen: [Seen; 3],
-    changes: Change,
+    seen: [SeenChanges; 3],
+    changes: ChangeIndex,
     /// The id of each conflict, by its losing write. It must never change.
-    conflict_ids: BTreeMap<(String, String, String, Change), String>,
+    conflict_ids: BTreeMap<(String, String, String, ChangeIndex), String>,
     /// The number of conflicts per table, and of settlements per outcome.
     pub(super) tally: BTreeMap<String, usize>,
 }
 
 /// A conflict of the model, and its expected record.
-struct Expected {
+struct ExpectedConflict {
     item: (&'static str, &'static str),
     path: String,
-    lost: Change,
+    lost: ChangeIndex,
     record: Value,
 }
 
-impl World {
+impl CheckedCluster {
     pub(super) fn new(seed: u64) -> Self {
-        let cluster = Cluster::start();
-        for Table { name, definition, .. } in TABLES {
+        let cluster = LocalCluster::start();
+        for TableCase { name, definition, .. } in TABLES {
             let definition: Value = serde_json::from_str(definition).unwrap();
             let path = format!("/v1/tables/{name}");
             cluster.at("a").call("PUT", &path, Some(&definition)).expect(201);
@@ -55,7 +57,7 @@ impl World {
             });
         }
         let items = TABLES.iter().flat_map(|table| {
-            KEYS.map(|key| ((table.name, key), Item::new(table.data_type, table.rule)))
+            KEYS.map(|key| ((table.name, key), ReferenceItem::new(table.data_type, table.rule)))
         });
         let world = Self {
             random: Random::new(seed),
@@ -113,22 +115,22 @@ impl World {
             // One action in ten is invalid for the conflict's state.
             let is_valid = !self.random.one_in(10);
             let action = match (conflict.record["state"] == "open", is_valid) {
-                (true, true) | (false, false) if self.random.one_in(2) => Action::Restore,
-                (true, true) | (false, false) => Action::Dismiss,
-                (true, false) | (false, true) => Action::Undo,
+                (true, true) | (false, false) if self.random.one_in(2) => PlannedAction::Restore,
+                (true, true) | (false, false) => PlannedAction::Dismiss,
+                (true, false) | (false, true) => PlannedAction::Undo,
             };
             let path = conflict.path.clone();
             let lost = conflict.lost;
-            let settlement = Operation::Settle(Settlement { path, lost, action });
+            let settlement = ReferenceOperation::Settle(PlannedSettlement { path, lost, action });
             let reply = self.run_on_both(nth, conflict.item, &settlement, &|region| {
                 let path = format!("/v1/conflicts/{id}/{}", action.name());
                 region.client().send("POST", &path, &[], b"").unwrap()
             });
             self.count(match reply.0 {
-                Answer::Done(_) => action.state(),
-                Answer::Refused(_, code) => code,
+                ExpectedStatus::Done(_) => action.state(),
+                ExpectedStatus::Refused(_, code) => code,
             });
-            if reply.0 == Answer::Done(200) {
+            if reply.0 == ExpectedStatus::Done(200) {
                 let state = json!(action.state());
                 assert_eq!((&reply.1["id"], &reply.1["state"]), (&json!(id), &state));
             }
@@ -154,24 +156,29 @@ impl World {
     /// Waits for convergence, and updates the model.
     fn converge(&mut self) {
         self.cluster.converge();
-        let all: Seen = self.seen.iter().flatten().copied().collect();
+        let all: SeenChanges = self.seen.iter().flatten().copied().collect();
         self.seen = std::array::from_fn(|_| all.clone());
     }
 
-    fn request(&mut self, nth: usize, of: (&'static str, &'static str), operation: &Operation) {
+    fn request(
+        &mut self,
+        nth: usize,
+        of: (&'static str, &'static str),
+        operation: &ReferenceOperation,
+    ) {
         let text = |elements: &[usize]| {
             let texts: Vec<_> = elements.iter().map(|nth| ELEMENTS[*nth].0).collect();
             format!("[{}]", texts.join(","))
         };
         let (method, body) = match operation {
-            Operation::Put(value) => ("PUT", value.clone()),
-            Operation::PutSet(listed) => ("PUT", text(listed)),
-            Operation::Change { added, removed } => {
+            ReferenceOperation::Put(value) => ("PUT", value.clone()),
+            ReferenceOperation::PutSet(listed) => ("PUT", text(listed)),
+            ReferenceOperation::Change { added, removed } => {
                 ("PATCH", format!("{{\"add\":{},\"remove\":{}}}", text(added), text(removed)))
             }
-            Operation::Increment(by) => ("PATCH", format!("{{\"increment\":{by}}}")),
-            Operation::Delete => ("DELETE", String::new()),
-            Operation::Settle(_) => unreachable!("settled by its name"),
+            ReferenceOperation::Increment(by) => ("PATCH", format!("{{\"increment\":{by}}}")),
+            ReferenceOperation::Delete => ("DELETE", String::new()),
+            ReferenceOperation::Settle(_) => unreachable!("settled by its name"),
         };
         self.run_on_both(nth, of, operation, &|region| {
             region.client().send(method, &item(of.0, of.1), &[], body.as_bytes()).unwrap()
@@ -183,9 +190,9 @@ impl World {
         &mut self,
         nth: usize,
         of: (&'static str, &'static str),
-        operation: &Operation,
-        send: &dyn Fn(&Region) -> crate::support::Reply,
-    ) -> (Answer, Value) {
+        operation: &ReferenceOperation,
+        send: &dyn Fn(&LocalRegion) -> crate::support::HttpReply,
+    ) -> (ExpectedStatus, Value) {
         let author = Author { change: self.changes, region: NAMES[nth], seen: &self.seen[nth] };
         let expected = self.items.get_mut(&of).unwrap().apply(author, operation);
         let reply = send(self.cluster.all()[nth]);
@@ -195,12 +202,12 @@ impl World {
             std::hint::spin_loop();
         }
         let record = match expected {
-            Answer::Done(status) => (status, None),
-            Answer::Refused(status, code) => (status, Some(code)),
+            ExpectedStatus::Done(status) => (status, None),
+            ExpectedStatus::Refused(status, code) => (status, Some(code)),
         };
         let code = reply.body["code"].as_str();
         assert_eq!((reply.status, code), record, "{} {of:?} {operation:?} {reply:?}", NAMES[nth]);
-        if let Answer::Done(_) = expected {
+        if let ExpectedStatus::Done(_) = expected {
             self.seen[nth].insert(self.changes);
             self.changes += 1;
         }
@@ -232,7 +239,7 @@ impl World {
     }
 
     /// Compares a region's conflicts with the model's. Returns them with their ids.
-    fn compare_conflicts(&mut self, nth: usize) -> Vec<(Expected, String)> {
+    fn compare_conflicts(&mut self, nth: usize) -> Vec<(ExpectedConflict, String)> {
         let region = self.cluster.all()[nth];
         let listed = region.get("/v1/conflicts?limit=1000");
         let mut listed = listed["conflicts"].as_array().unwrap().clone();
@@ -256,7 +263,7 @@ impl World {
         assert_eq!(record, model, "the conflicts of {}", region.name);
         let ids = listed.iter().map(|record| record["id"].as_str().unwrap().to_owned());
         let all: Vec<_> = expected.into_iter().zip(ids).collect();
-        for (Expected { item, path, lost, .. }, id) in &all {
+        for (ExpectedConflict { item, path, lost, .. }, id) in &all {
             let named = (item.0.to_owned(), item.1.to_owned(), path.clone(), *lost);
             let name = self.conflict_ids.entry(named).or_insert_with(|| id.clone());
             assert_eq!(name, id, "one conflict has one name everywhere and always");
@@ -264,8 +271,8 @@ impl World {
         all
     }
 
-    fn expected(&self, seen: &Seen) -> Vec<Expected> {
-        let side = |write: &super::cell::Write| match &write.value {
+    fn expected(&self, seen: &SeenChanges) -> Vec<ExpectedConflict> {
+        let side = |write: &super::cell::ReferenceWrite| match &write.value {
             Some(value) => {
                 let value: Value = serde_json::from_str(value).unwrap();
                 json!({"value": value, "region": write.region})
@@ -273,7 +280,7 @@ impl World {
             None => json!({"deleted": true, "region": write.region}),
         };
         let all = self.items.iter().flat_map(|(of, item)| {
-            item.conflicts(seen).into_iter().map(|conflict| Expected {
+            item.conflicts(seen).into_iter().map(|conflict| ExpectedConflict {
                 item: *of,
                 path: conflict.path.to_owned(),
                 lost: conflict.lost.change,

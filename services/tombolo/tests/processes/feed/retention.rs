@@ -7,7 +7,7 @@ use tombolo_settings::Settings;
 
 use super::{alone, ask, assert_refused, members};
 use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_many};
-use crate::support::{Cluster, Consumer, Distance, Region, SmallDisk, eventually};
+use crate::support::{Distance, FeedConsumer, LocalCluster, LocalRegion, SmallDisk, eventually};
 
 const SEGMENT_BYTES: u32 = 256 << 10;
 
@@ -21,7 +21,7 @@ fn small_segments(settings: &mut Settings) {
 }
 
 /// Fills about five segments, and returns the `table/key` of each write.
-fn write(region: &Region, round: usize) -> Vec<String> {
+fn write(region: &LocalRegion, round: usize) -> Vec<String> {
     let put = |nth| {
         let key = format!("{round}-{nth}");
         region.put("notes", &key, "v".repeat(12_000));
@@ -30,7 +30,7 @@ fn write(region: &Region, round: usize) -> Vec<String> {
     (0..100).map(put).collect()
 }
 
-fn keeps_at_most(region: &Region, segments: u32) -> bool {
+fn keeps_at_most(region: &LocalRegion, segments: u32) -> bool {
     region.metric("tombolo_journal_kept_bytes") <= f64::from(segments * SEGMENT_BYTES)
 }
 
@@ -41,8 +41,8 @@ fn the_feed_keeps_changes_over_a_restart_up_to_its_size() {
         settings.changes.bytes_max = Some((8 * SEGMENT_BYTES).into());
     });
     let a = cluster.at_mut("a");
-    let mut early = Consumer::from_now(a);
-    let mut late = Consumer::from_now(a);
+    let mut early = FeedConsumer::from_now(a);
+    let mut late = FeedConsumer::from_now(a);
     let first = write(a, 0);
     assert_eq!(late.catch_up(a, "limit=7"), first);
     let second = write(a, 1);
@@ -65,9 +65,9 @@ fn a_region_tells_the_reach_of_its_feed_and_whether_its_bytes_end_it() {
         settings.changes.bytes_max = Some((4 * SEGMENT_BYTES).into());
     });
     let a = cluster.at_mut("a");
-    let feed = |region: &Region| -> Value { region.describe()["feed"].clone() };
-    let reach_s = |region: &Region| feed(region)["reach_s"].as_u64().unwrap();
-    let restart = |region: &mut Region| {
+    let feed = |region: &LocalRegion| -> Value { region.describe()["feed"].clone() };
+    let reach_s = |region: &LocalRegion| feed(region)["reach_s"].as_u64().unwrap();
+    let restart = |region: &mut LocalRegion| {
         region.restart();
     };
     a.put("notes", "first", 1);
@@ -98,7 +98,7 @@ fn a_region_tells_the_reach_of_its_feed_and_whether_its_bytes_end_it() {
 
 #[test]
 fn by_default_the_feed_takes_at_most_a_tenth_of_the_disk() {
-    let mut cluster = Cluster::unstarted_alone(&small_segments);
+    let mut cluster = LocalCluster::unstarted_alone(&small_segments);
     let Some(_disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
     let a = cluster.at_mut("a");
     a.start();
@@ -115,7 +115,7 @@ fn the_feed_keeps_no_changes_past_their_time() {
         settings.changes.retention = Duration::from_secs(1);
     });
     let a = cluster.at("a");
-    let consumer = Consumer::from_now(a);
+    let consumer = FeedConsumer::from_now(a);
     write(a, 0);
     eventually("the old segments are released", || keeps_at_most(a, 2));
     assert_eq!(a.describe()["feed"]["is_cut_short"], false);
@@ -126,14 +126,14 @@ fn the_feed_keeps_no_changes_past_their_time() {
 fn a_state_transfer_ends_the_positions_before_it() {
     let cluster = cluster_without_c(Distance::None);
     let [a, _, c] = cluster.all();
-    let before = Consumer::from_now(c);
+    let before = FeedConsumer::from_now(c);
     write_many(a, 1);
     reconnect(&cluster);
     eventually("c has copied the state", || has_caught_up(c));
     cluster.converge();
     assert_refused(c, &format!("since={}", before.position), 410, "position_expired");
 
-    let mut after = Consumer::from_now(a);
+    let mut after = FeedConsumer::from_now(a);
     c.put("notes", "later", 1);
     assert_eq!(after.catch_up(c, ""), ["notes/later"]);
     assert_eq!(members(&ask(c, "prefix=later").expect(200), "key"), json!(["later"]));

@@ -2,20 +2,20 @@
 
 use tombolo_simulation::Random;
 
-type Named = (String, Vec<u8>);
+type NamedGarbage = (String, Vec<u8>);
 
 /// A TLS client that took the wrong port: the head of its first record.
 const TLS: [u8; 11] = [0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3];
 
 /// Returns random inputs of several lengths.
-fn random() -> impl Iterator<Item = Named> {
+fn random() -> impl Iterator<Item = NamedGarbage> {
     let mut random = Random::new(6);
     [1, 7, 8, 9, 100, 5_000, 100_000, 2_000_000]
         .into_iter()
         .map(move |len| (format!("{len} random bytes"), random.bytes(len)))
 }
 
-pub(super) fn for_http() -> Vec<Named> {
+pub(super) fn for_http() -> Vec<NamedGarbage> {
     let item = "PUT /v1/tables/notes/items/k HTTP/1.1\r\nHost: a\r\nConnection: close\r\n";
     let texts = [
         ("an old version", "GET /livez HTTP/0.9\r\n\r\n".to_owned()),
@@ -44,7 +44,7 @@ pub(super) fn for_http() -> Vec<Named> {
 }
 
 /// Returns inputs for the replication listener. None is a valid hello.
-pub(super) fn for_replication() -> Vec<Named> {
+pub(super) fn for_replication() -> Vec<NamedGarbage> {
     let header = |len: u32| [&len.to_le_bytes()[..], &[1, 2, 3, 4]].concat();
     let hello = super::impostor::hello("tombolo", "b");
     let mut damaged = hello.clone();

@@ -18,7 +18,7 @@ use tombolo_replication::{Key, RunningHash, TableId};
 use tombolo_simulation::Random;
 
 use super::{assert_healthy, cluster, read_to_the_end, send_raw};
-use crate::support::{Region, connect, dot, eventually, read_frame};
+use crate::support::{LocalRegion, connect, dot, eventually, read_frame};
 
 pub(super) fn replica(region: &str) -> ReplicaId {
     ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(0xdead))
@@ -72,7 +72,7 @@ fn an_invalid_hello_is_refused_with_a_reason() {
 }
 
 /// Connects to `region` as its peer `b`. The region cannot distinguish the two.
-pub(super) fn connect_as_b(region: &Region, purpose: Purpose) -> TcpStream {
+pub(super) fn connect_as_b(region: &LocalRegion, purpose: Purpose) -> TcpStream {
     let mut stream = connect(region.replication);
     let hello = Hello { purpose, ..hello_of("tombolo", "b") };
     stream.write_all(&encode_frame(&Frame::Hello(hello)).unwrap()).unwrap();
@@ -210,7 +210,7 @@ fn invalid_states_disconnect_a_peer_and_change_nothing() {
 }
 
 /// The dot by which the table of the cluster was defined.
-fn table(region: &Region) -> Dot {
+fn table(region: &LocalRegion) -> Dot {
     let table = region.get("/v1/tables/notes");
     dot(table["id"].as_str().unwrap())
 }

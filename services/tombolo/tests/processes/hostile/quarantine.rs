@@ -16,9 +16,9 @@ use tombolo_replication::{Body, Change, ItemDelta, Key, RunningHash, TableId};
 use super::impostor::{connect_as_b, replica};
 use super::{cluster, links_lost};
 use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_many};
-use crate::support::{Cluster, Distance, Region, dot, eventually, item};
+use crate::support::{Distance, LocalCluster, LocalRegion, dot, eventually, item};
 
-fn table(region: &Region, name: &str) -> TableId {
+fn table(region: &LocalRegion, name: &str) -> TableId {
     let shown = region.get(&format!("/v1/tables/{name}"));
     TableId(dot(shown["id"].as_str().unwrap()))
 }
@@ -61,11 +61,11 @@ fn ship(stream: &mut TcpStream, before: &[Change], changes: &[Change]) {
 }
 
 /// Returns a region's digest and quarantined changes, from one snapshot.
-fn digest(region: &Region) -> Value {
+fn digest(region: &LocalRegion) -> Value {
     region.call_admin("GET", "/v1/digests").expect(200)
 }
 
-fn eventually_the_same(cluster: &Cluster) -> Value {
+fn eventually_the_same(cluster: &LocalCluster) -> Value {
     eventually("all regions hold and set aside the same", || {
         let [a, b, c] = cluster.all().map(digest);
         a == b && b == c

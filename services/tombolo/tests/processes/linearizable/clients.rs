@@ -10,7 +10,9 @@ use tombolo_simulation::Random;
 use tombolo_simulation::timeline::{KeyAction, KeyTimeline, TimedCall, Value};
 
 use super::TABLE;
-use crate::support::{CallError, Client, Cluster, Region, eventually, item, throttle};
+use crate::support::{
+    HttpCallError, HttpClient, LocalCluster, LocalRegion, eventually, item, throttle,
+};
 
 /// Clients leave a key after this many values, so a write that is lost there stays lost.
 const VALUES_PER_KEY: u64 = 24;
@@ -19,11 +21,11 @@ const THINK_TIME: Duration = Duration::from_millis(10);
 
 /// The running clients. Dropping this value stops them.
 pub(super) struct Clients {
-    record: Arc<Record>,
+    record: Arc<RegisterHistory>,
     threads: Vec<JoinHandle<()>>,
 }
 
-struct Record {
+struct RegisterHistory {
     began: Instant,
     values: AtomicU64,
     is_over: AtomicBool,
@@ -32,8 +34,8 @@ struct Record {
 }
 
 impl Clients {
-    pub(super) fn start(cluster: &Cluster, seed: u64) -> Self {
-        let record = Arc::new(Record {
+    pub(super) fn start(cluster: &LocalCluster, seed: u64) -> Self {
+        let record = Arc::new(RegisterHistory {
             began: Instant::now(),
             values: AtomicU64::new(0),
             is_over: AtomicBool::new(false),
@@ -41,7 +43,7 @@ impl Clients {
             failures: Mutex::default(),
         });
         let mut seeds = Random::new(seed);
-        let spawn = |region: &Region| {
+        let spawn = |region: &LocalRegion| {
             let record = Arc::clone(&record);
             let client = region.client();
             let seed = seeds.next_u64();
@@ -65,7 +67,7 @@ impl Clients {
     }
 
     /// Ends the clients, reads every key in `region` and checks all timelines. Returns the failed requests.
-    pub(super) fn assert_linearizable(mut self, region: &Region) -> Vec<String> {
+    pub(super) fn assert_linearizable(mut self, region: &LocalRegion) -> Vec<String> {
         self.record.is_over.store(true, Ordering::Relaxed);
         self.threads.drain(..).for_each(|thread| thread.join().unwrap());
         let record = &self.record;
@@ -86,8 +88,8 @@ impl Drop for Clients {
     }
 }
 
-impl Record {
-    fn work(&self, mut client: Client, mut random: Random) {
+impl RegisterHistory {
+    fn work(&self, mut client: HttpClient, mut random: Random) {
         while !self.is_over.load(Ordering::Relaxed) {
             throttle(THINK_TIME);
             if client.call("GET", "/v1/tables", None).is_err() {
@@ -110,7 +112,7 @@ impl Record {
         }
     }
 
-    fn read(&self, client: &mut Client, key: u64) -> Option<(Value, String)> {
+    fn read(&self, client: &mut HttpClient, key: u64) -> Option<(Value, String)> {
         let path = item(TABLE, &format!("{key}?consistency=strong"));
         let began_us = self.now_us();
         match client.call("GET", &path, None) {
@@ -129,7 +131,7 @@ impl Record {
         }
     }
 
-    fn write(&self, client: &mut Client, key: u64, action: KeyAction, version: &str) {
+    fn write(&self, client: &mut HttpClient, key: u64, action: KeyAction, version: &str) {
         let (method, body) = match action {
             KeyAction::Write(Some(value)) | KeyAction::Swap(_, Some(value)) => {
                 ("PUT", value.to_string())
@@ -153,8 +155,10 @@ impl Record {
             (Ok(412), KeyAction::Swap(from, _)) => {
                 return self.note(key, KeyAction::Mismatch(from), began_us, ended_us);
             }
-            (Ok(504) | Err(CallError::Unanswered(_)), _) => self.note(key, action, began_us, None),
-            (Ok(503) | Err(CallError::NotSent(_)), _) => {}
+            (Ok(504) | Err(HttpCallError::Unanswered(_)), _) => {
+                self.note(key, action, began_us, None);
+            }
+            (Ok(503) | Err(HttpCallError::NotSent(_)), _) => {}
             _ => panic!("{action:?}: {reply:?}"),
         }
         self.failures

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// A page is one Markdown file, with its continued shell lines joined.
-pub(super) struct Page {
+pub(super) struct ManualPage {
     pub(super) name: String,
     text: String,
 }
@@ -13,7 +13,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-impl Page {
+impl ManualPage {
     fn read(name: &str) -> Self {
         let text = fs::read_to_string(root().join(name)).unwrap().replace("\\\n", " ");
         Self { name: name.to_owned(), text }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::page::{Page, curl_request, shell_words};
-use crate::support::{CliRun, Demo, base_port, tombolo};
+use super::page::{ManualPage, curl_request, shell_words};
+use crate::support::{CliRun, RunningDemo, base_port, tombolo};
 
 /// Fails with every snippet of the manual that `is_valid` rejects.
 fn assert_all_snippets(mut is_valid: impl FnMut(&str) -> bool) {
     let mut wrong = Vec::new();
-    for page in Page::all() {
+    for page in ManualPage::all() {
         let rejected = page.snippets().filter(|snippet| !is_valid(snippet));
         wrong.extend(rejected.map(|snippet| format!("{}: {snippet}", page.name)));
     }
@@ -99,7 +99,7 @@ fn has_route(description: &Value, method: Option<&str>, target: &str) -> bool {
 #[test]
 fn all_pages_name_only_routes_and_parameters_that_exist() {
     let folder = tempfile::tempdir().unwrap();
-    let demo = Demo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
+    let demo = RunningDemo::start(tombolo(), folder.path(), base_port(1), &["us-east"], &[]);
     let region = &demo.regions[0];
     let api = region.get("/openapi.json");
     let admin = region.call_admin("GET", "/openapi.json").expect(200);

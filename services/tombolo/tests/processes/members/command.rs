@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::joining_region;
-use crate::support::{CliRun, Cluster, eventually};
+use crate::support::{CliRun, LocalCluster, eventually};
 
 #[test]
 fn the_command_shows_the_recorded_protocol() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let recorded = || CliRun::at(a, &["members", "-o", "json"]).expect(0).json()["protocol"] == 5;
     eventually("protocol 5 is recorded", recorded);
@@ -15,7 +15,7 @@ fn the_command_shows_the_recorded_protocol() {
 
 #[test]
 fn the_command_lists_adds_and_removes_members() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     let d = joining_region(&cluster, "d");
     let address = d.replication.to_string();

@@ -3,25 +3,27 @@
 use serde_json::{Value, json};
 
 use super::{add, joining_region, members, remove};
-use crate::support::{Cluster, Region, Reply, eventually, free_address, item, led_by};
+use crate::support::{
+    HttpReply, LocalCluster, LocalRegion, eventually, free_address, item, led_by,
+};
 
-fn define(region: &Region, table: &str, strategy: &Value) -> Reply {
+fn define(region: &LocalRegion, table: &str, strategy: &Value) -> HttpReply {
     let definition = json!({"type": "register", "strategy": strategy});
     region.call("PUT", &format!("/v1/tables/{table}"), Some(&definition))
 }
 
-fn sizes(region: &Region, table: &str) -> Value {
+fn sizes(region: &LocalRegion, table: &str) -> Value {
     let table = region.get(&format!("/v1/tables/{table}"));
     ["n", "w", "r"].iter().map(|name| table["strategy"][name].clone()).collect()
 }
 
-fn write(region: &Region, table: &str) -> Reply {
+fn write(region: &LocalRegion, table: &str) -> HttpReply {
     region.call("PUT", &item(table, "k"), Some(&json!(1)))
 }
 
 #[test]
 fn a_region_counts_after_its_address_is_corrected_and_it_has_caught_up() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     let sync = led_by("a", "sync");
     let fixed = json!({"mode": "quorum", "n": 3, "w": 1, "r": 3});
@@ -59,7 +61,7 @@ fn a_region_counts_after_its_address_is_corrected_and_it_has_caught_up() {
 
 #[test]
 fn the_first_definition_is_accepted_while_the_first_home_is_down_and_after_its_removal() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let first = led_by("c", "semi_sync");
     define(cluster.at("a"), "t", &first).expect(201);
     cluster.at_mut("c").kill();

@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::{add, joining_region, joining_region_via, joining_region_via_address, short_timeout};
-use crate::support::{Cluster, Distance, Load, converge, eventually};
+use crate::support::{Distance, LocalCluster, WriteLoad, converge, eventually};
 
 #[test]
 fn a_joining_region_without_peers_waits_and_refuses_requests() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define("notes", "register");
     cluster.at("a").put("notes", "old", 1);
     cluster.converge();
@@ -27,8 +27,8 @@ fn a_joining_region_without_peers_waits_and_refuses_requests() {
 
 #[test]
 fn a_joining_region_uses_another_donor_if_the_first_is_down() {
-    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
-    Load::prepare(&cluster);
+    let mut cluster = LocalCluster::start_with(Distance::None, &short_timeout);
+    WriteLoad::prepare(&cluster);
     cluster.at("a").increment("hits", "everyone", 7);
     cluster.converge();
     let mut d = joining_region_via(&cluster, "b", "d");
@@ -51,7 +51,7 @@ fn a_joining_region_uses_another_donor_if_the_first_is_down() {
 
 #[test]
 fn joining_through_a_later_member_does_not_evict_it() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let mut d = joining_region(&cluster, "d");
     d.start();
     add(cluster.at("a"), &d).expect(201);

@@ -3,10 +3,10 @@
 use serde_json::json;
 
 use super::{members, names, remove, short_timeout};
-use crate::support::{CliRun, Cluster, Distance, Region, Reply, eventually};
+use crate::support::{CliRun, Distance, HttpReply, LocalCluster, LocalRegion, eventually};
 
-fn cluster_with_table() -> Cluster {
-    let cluster = Cluster::start_with(Distance::None, &short_timeout);
+fn cluster_with_table() -> LocalCluster {
+    let cluster = LocalCluster::start_with(Distance::None, &short_timeout);
     cluster.at("a").define("notes", "register");
     cluster.converge();
     cluster
@@ -14,7 +14,7 @@ fn cluster_with_table() -> Cluster {
 
 /// Asserts that a removal stays pending while `asked` reaches neither peer.
 #[track_caller]
-fn assert_removal_pending(receiver: &Region, gone: &str) {
+fn assert_removal_pending(receiver: &LocalRegion, gone: &str) {
     let refused = remove(receiver, gone);
     assert_eq!((refused.status, &refused.body["code"]), (503, &json!("membership_pending")));
     assert_eq!(refused.body["outcome"], "not_applied");
@@ -43,7 +43,7 @@ fn the_last_survivor_removes_all_lost_members() {
     let a = cluster.at("a");
     assert_removal_pending(a, "c");
     assert_eq!(members(a)["epoch"], 0);
-    let summary = |reply: &Reply| (reply.status, reply.body["regions"].clone());
+    let summary = |reply: &HttpReply| (reply.status, reply.body["regions"].clone());
     assert_eq!(summary(&remove(a, "b?lost=true")), (503, json!(["c"])));
     // The removal is decided, but b can no longer confirm it.
     assert_eq!(summary(&remove(a, "c?lost=true")), (503, json!(["b"])));

@@ -11,17 +11,17 @@ use super::{remove, short_timeout};
 use crate::postgres::use_database;
 use crate::state_transfer::{cluster_of_short_logs, write_many};
 use crate::strategies::isolate;
-use crate::support::{CliRun, Cluster, Distance, Region, eventually, home_at, item};
+use crate::support::{CliRun, Distance, LocalCluster, LocalRegion, eventually, home_at, item};
 
 /// The output of a successful export.
-struct Export {
+struct ExportOutput {
     lines: Vec<Value>,
     summary: Value,
 }
 
-impl Export {
+impl ExportOutput {
     #[track_caller]
-    fn of(stopped: &Region, living: &Region) -> Self {
+    fn of(stopped: &LocalRegion, living: &LocalRegion) -> Self {
         let settings = stopped.settings_file.to_str().unwrap();
         let run = CliRun::at(living, &["export-unshipped", "--config", settings, "-o", "json"]);
         assert_eq!(run.code, 0, "{run:?}");
@@ -38,25 +38,25 @@ impl Export {
 }
 
 #[track_caller]
-fn write(region: &Region, method: &str, table: &str, key: &str, body: &Value) {
+fn write(region: &LocalRegion, method: &str, table: &str, key: &str, body: &Value) {
     let reply = region.call(method, &item(table, key), Some(body).filter(|body| !body.is_null()));
     assert!(matches!(reply.status, 200 | 201 | 204), "{reply:?}");
 }
 
-fn kill_and_remove_c(cluster: &mut Cluster) {
+fn kill_and_remove_c(cluster: &mut LocalCluster) {
     cluster.at_mut("c").kill();
     eventually("c is removed", || remove(cluster.at("a"), "c").status == 204);
 }
 
 /// Repeats a definition while it is pending, because the regions may have a short timeout.
-fn define(region: &Region, table: &str, definition: &Value) {
+fn define(region: &LocalRegion, table: &str, definition: &Value) {
     let path = format!("/v1/tables/{table}");
     eventually("the table is defined", || {
         matches!(region.call("PUT", &path, Some(definition)).status, 200 | 201)
     });
 }
 
-fn define_with_home_c(region: &Region, table: &str) {
+fn define_with_home_c(region: &LocalRegion, table: &str) {
     let strategy = home_at("c", "semi_sync");
     define(region, table, &json!({"type": "counter", "strategy": strategy}));
     eventually("the home serves", || {
@@ -64,14 +64,14 @@ fn define_with_home_c(region: &Region, table: &str) {
     });
 }
 
-fn increment_unconfirmed(home: &Region, table: &str, by: i64) {
+fn increment_unconfirmed(home: &LocalRegion, table: &str, by: i64) {
     let path = item(table, "k") + "?timeout_ms=50";
     home.call("PATCH", &path, Some(&json!({"increment": by}))).expect(504);
 }
 
 #[test]
 fn writes_of_other_regions_are_listed_and_only_unconfirmed_ones_are_void() {
-    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
+    let mut cluster = LocalCluster::start_with(Distance::None, &short_timeout);
     let [_, b, c] = cluster.all();
     define(c, "notes", &json!({"type": "register"}));
     define_with_home_c(c, "orders");
@@ -88,7 +88,7 @@ fn writes_of_other_regions_are_listed_and_only_unconfirmed_ones_are_void() {
     increment_unconfirmed(cluster.at("c"), "orders", 3);
     cluster.at_mut("c").kill();
     let [a, _, c] = cluster.all();
-    let early = Export::of(c, a);
+    let early = ExportOutput::of(c, a);
     let warnings = early.summary["warnings"].to_string();
     assert!(warnings.contains("c is still a member"), "{warnings}");
     assert!(warnings.contains("b did not answer"), "{warnings}");
@@ -96,7 +96,7 @@ fn writes_of_other_regions_are_listed_and_only_unconfirmed_ones_are_void() {
     eventually("both are removed", || {
         ["b?lost=true", "c?lost=true"].map(|lost| remove(a, lost).status) == [204, 204]
     });
-    let export = Export::of(c, a);
+    let export = ExportOutput::of(c, a);
     assert_eq!(export.rows("notes", &["key", "written_in"]), json!([["of_b", "b"]]));
     assert_eq!(
         export.rows("orders", &["value", "void"]),
@@ -127,7 +127,7 @@ fn the_cluster_gives_the_amount_of_an_increment_whose_predecessor_is_released() 
     }
     kill_and_remove_c(&mut cluster);
 
-    let export = Export::of(cluster.at("c"), cluster.at("a"));
+    let export = ExportOutput::of(cluster.at("c"), cluster.at("a"));
     assert_eq!(
         export.rows("hits", &["key", "value"]),
         json!([
@@ -163,7 +163,7 @@ fn items_of_released_changes_come_from_the_state() {
     write(c, "PATCH", "tags", "k", &json!({"add": ["late"]}));
     kill_and_remove_c(&mut cluster);
 
-    let export = Export::of(cluster.at("c"), cluster.at("a"));
+    let export = ExportOutput::of(cluster.at("c"), cluster.at("a"));
     let notes = export.rows("notes", &["key", "operation", "source"]);
     let notes = notes.as_array().unwrap();
     assert_eq!(notes[0], json!(["gone", "delete", "state"]));
@@ -204,7 +204,7 @@ fn a_deleted_or_bounded_counter_from_the_state_is_incomplete() {
     write_many(c, 1);
     kill_and_remove_c(&mut cluster);
 
-    let export = Export::of(cluster.at("c"), cluster.at("a"));
+    let export = ExportOutput::of(cluster.at("c"), cluster.at("a"));
     let members = ["value", "missing_amount", "incomplete"];
     let unknown = "the missing amount is unknown";
     assert_eq!(export.rows("hits", &members), json!([[105, null, unknown]]));
@@ -223,7 +223,7 @@ fn a_region_in_a_database_is_read_up_to_its_last_write_and_stays_unchanged() {
             use_database(settings, &server.url());
         }
     };
-    let mut cluster = Cluster::start_with(Distance::None, &put_c_in_database);
+    let mut cluster = LocalCluster::start_with(Distance::None, &put_c_in_database);
     let [a, _, c] = cluster.all();
     c.define("notes", "register");
     c.put("notes", "shipped", 0);
@@ -239,7 +239,7 @@ fn a_region_in_a_database_is_read_up_to_its_last_write_and_stays_unchanged() {
     let revisions =
         || server.query("SELECT * FROM tombolo_tombolo_c.spaces ORDER BY space").unwrap();
     let before = revisions();
-    let export = Export::of(cluster.at("c"), cluster.at("a"));
+    let export = ExportOutput::of(cluster.at("c"), cluster.at("a"));
     assert_eq!(export.rows("notes", &["key", "value"]), json!([["first", 1], ["last", 2]]));
     assert_eq!(revisions(), before);
 }

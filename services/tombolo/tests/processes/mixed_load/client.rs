@@ -4,26 +4,26 @@ use tombolo_simulation::Random;
 use tombolo_simulation::history::{RecordedOutcome, RecordedRequest};
 
 use super::zipf::Zipf;
-use crate::support::{CallOptions, Caller};
+use crate::support::{CallOptions, RecordingClient};
 
 /// The elements that each client adds and removes.
 const ELEMENTS: u64 = 8;
 
 #[derive(Debug)]
-pub(super) struct Worker {
+pub(super) struct MixedClient {
     nth: usize,
     region: &'static str,
-    caller: Caller,
+    caller: RecordingClient,
     random: Random,
     zipf: Zipf,
     steps: u64,
 }
 
-impl Worker {
+impl MixedClient {
     pub(super) fn new(
         nth: usize,
         region: &'static str,
-        caller: Caller,
+        caller: RecordingClient,
         random: Random,
         zipf: Zipf,
     ) -> Self {

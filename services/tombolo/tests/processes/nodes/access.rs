@@ -5,12 +5,12 @@ use std::net::TcpStream;
 
 use serde_json::json;
 
-use super::{Pair, await_following, await_role, is_local};
-use crate::support::{CliRun, Editor, Events, Region, connect, eventually, item};
+use super::{NodePair, await_following, await_role, is_local};
+use crate::support::{CliRun, FeedEvents, LocalRegion, RawEditor, connect, eventually, item};
 
 /// Starts both nodes with tokens, and with the register table `t`.
-fn start_with_tokens() -> Pair {
-    let mut pair = Pair::unstarted(&[], &|settings| settings.security.tokens = true);
+fn start_with_tokens() -> NodePair {
+    let mut pair = NodePair::unstarted(&[], &|settings| settings.security.tokens = true);
     let [holder, node, _] = pair.cluster.processes();
     holder.start();
     node.start();
@@ -26,7 +26,7 @@ fn start_with_tokens() -> Pair {
 }
 
 /// Sends a request with the node's token. Its body is announced with `length` bytes.
-fn begin(node: &Region, line: &str, length: usize, body: &str) -> TcpStream {
+fn begin(node: &LocalRegion, line: &str, length: usize, body: &str) -> TcpStream {
     let mut stream = connect(node.api);
     let token = node.credentials.token.as_deref().unwrap();
     let request = format!(
@@ -54,8 +54,8 @@ fn a_revocation_ends_local_and_relayed_requests() {
     await_following(node);
     let mut upload = begin(node, "PUT /v1/tables/t/items/k", 2, "1");
     let streams = ["since=now", "since=now&max_staleness_ms=9000"];
-    let streams = streams.map(|query| Events::open(node, query, ""));
-    let editor = Editor::join(node, "docs/k");
+    let streams = streams.map(|query| FeedEvents::open(node, query, ""));
+    let editor = RawEditor::join(node, "docs/k");
 
     let token = format!("/v1/tokens/{}", created["id"].as_str().unwrap());
     holder.call_admin("DELETE", &token).expect(204);
@@ -95,7 +95,7 @@ fn a_download_breaks_off_when_its_node_changes_its_role() {
 
 #[test]
 fn without_tokens_a_node_refuses_a_foreign_page() {
-    let mut pair = Pair::start();
+    let mut pair = NodePair::start();
     let [_, node, _] = pair.cluster.processes();
     await_following(node);
     for (method, path) in [("GET", "/v1/changes"), ("DELETE", "/v1/tables/t"), ("PUT", "/couch/a")]

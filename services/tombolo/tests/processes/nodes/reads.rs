@@ -2,12 +2,12 @@
 
 use serde_json::json;
 
-use super::{Pair, await_following, is_local};
-use crate::support::{Consumer, Events, eventually, item};
+use super::{NodePair, await_following, is_local};
+use crate::support::{FeedConsumer, FeedEvents, eventually, item};
 
 #[test]
 fn a_node_answers_reads_and_the_feed_itself_and_relays_the_others() {
-    let mut pair = Pair::start();
+    let mut pair = NodePair::start();
     let [holder, node, _] = &*pair.cluster.processes();
     let indexed = json!({"type": "document", "indexes": {"by_n": {"fields": ["/n"]}}});
     node.define_as("d", &indexed);
@@ -43,10 +43,10 @@ fn a_node_answers_reads_and_the_feed_itself_and_relays_the_others() {
         assert!(!is_local(node, || drop(node.call(method, path, body).expect(status))), "{path}");
     }
 
-    let mut consumer = Consumer::from_now(holder);
+    let mut consumer = FeedConsumer::from_now(holder);
     let mut events = None;
     eventually("the node streams", || {
-        is_local(node, || events = Some(Events::open(node, "table=t", "")))
+        is_local(node, || events = Some(FeedEvents::open(node, "table=t", "")))
     });
     holder.put("t", "new", 2);
     assert_eq!(events.unwrap().entry().unwrap()["key"], "new");
@@ -55,7 +55,7 @@ fn a_node_answers_reads_and_the_feed_itself_and_relays_the_others() {
 
 #[test]
 fn a_session_holds_across_nodes() {
-    let mut pair = Pair::start();
+    let mut pair = NodePair::start();
     let [holder, node, _] = &*pair.cluster.processes();
     await_following(node);
     let mut clients = [holder.client(), node.client()];

@@ -7,17 +7,17 @@ use serde_json::json;
 use tombolo_settings::TlsMode;
 use tombolo_tls::{Authority, Validity};
 
-use super::{Pair, await_following};
+use super::{NodePair, await_following};
 use crate::support::{
-    CliRun, Client, Credentials, Editor, Events, RespClient, converge, eventually, item,
-    listen_for_redis,
+    CliRun, FeedEvents, HttpClient, HttpCredentials, RawEditor, RespClient, converge, eventually,
+    item, listen_for_redis,
 };
 
 #[test]
 fn bodies_streams_and_sockets_pass_through_a_node() {
-    let mut pair = Pair::start();
+    let mut pair = NodePair::start();
     let [holder, node, _] = &*pair.cluster.processes();
-    let mut events = Events::open(node, "max_staleness_ms=9000", "");
+    let mut events = FeedEvents::open(node, "max_staleness_ms=9000", "");
     let large = "x".repeat(900_000);
     node.put("t", "large", &*large);
     assert_eq!(events.entry().unwrap()["value"], large);
@@ -35,13 +35,13 @@ fn bodies_streams_and_sockets_pass_through_a_node() {
     assert!(replies.contains("HTTP/1.1 200") && replies.ends_with("\r\n\r\n"), "{replies}");
 
     node.define("docs", "text");
-    let [mut near, mut far] = [holder, node].map(|it| Editor::join(it, "docs/k"));
-    far.send(Editor::UPDATE, &Editor::insertion(1, "a"));
-    assert_eq!(near.receive(Editor::UPDATE), Editor::insertion(1, "a"));
+    let [mut near, mut far] = [holder, node].map(|it| RawEditor::join(it, "docs/k"));
+    far.send(RawEditor::UPDATE, &RawEditor::insertion(1, "a"));
+    assert_eq!(near.receive(RawEditor::UPDATE), RawEditor::insertion(1, "a"));
     assert_eq!(far.document(), near.document());
     assert_eq!(
-        Editor::connect(node, "missing/k", None).err(),
-        Editor::connect(holder, "missing/k", None).err()
+        RawEditor::connect(node, "missing/k", None).err(),
+        RawEditor::connect(holder, "missing/k", None).err()
     );
     node.call("PUT", "/couch/notes", None).expect(201);
 
@@ -58,7 +58,7 @@ fn tls_tokens_and_peers_work_through_a_node() {
     let ca = Authority::files(folder.path()).certificate;
     let authority =
         Authority::create(folder.path(), &"n".parse().unwrap(), Validity::days(99)).unwrap();
-    let mut pair = Pair::unstarted(&["c"], &|settings| {
+    let mut pair = NodePair::unstarted(&["c"], &|settings| {
         let files = authority.issue(settings.region.name, &[], Validity::days(99)).unwrap();
         (settings.cluster.id, settings.security.tokens) = ("n".parse().unwrap(), true);
         let tls = &mut settings.tls;
@@ -72,8 +72,10 @@ fn tls_tokens_and_peers_work_through_a_node() {
     }
     let file = processes[0].settings_file.to_str().unwrap();
     let root = CliRun::standalone(&["tokens", "recover", "--config", file, "-o", "json"]).json();
-    let with =
-        |token: Option<&str>| Credentials { ca: Some(ca.clone()), token: token.map(str::to_owned) };
+    let with = |token: Option<&str>| HttpCredentials {
+        ca: Some(ca.clone()),
+        token: token.map(str::to_owned),
+    };
     for process in &mut *processes {
         process.credentials = with(root["token"].as_str());
         eventually("it knows the token", || process.call("GET", "/v1/tables", None).status == 200);
@@ -87,7 +89,7 @@ fn tls_tokens_and_peers_work_through_a_node() {
     let new = json!({"name": "reader", "scopes": ["read"]});
     let created = node.send_admin("POST", "/v1/tokens", Some(&new)).expect(201);
     let status = |token, method| {
-        Client::with(node.api, with(token)).call(method, &item("t", "k"), None).unwrap().status
+        HttpClient::with(node.api, with(token)).call(method, &item("t", "k"), None).unwrap().status
     };
     let reader = created["token"].as_str();
     assert_eq!(
@@ -112,7 +114,7 @@ fn tls_tokens_and_peers_work_through_a_node() {
 
 #[test]
 fn redis_clients_pass_through_a_node_until_it_takes_over() {
-    let mut pair = Pair::unstarted(&[], &listen_for_redis);
+    let mut pair = NodePair::unstarted(&[], &listen_for_redis);
     let [holder, node, _] = pair.cluster.processes();
     holder.start();
     node.start();

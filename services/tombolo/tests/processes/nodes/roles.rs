@@ -4,14 +4,14 @@ use rustix::process::Signal;
 use serde_json::json;
 use tombolo_postgres_fixture::Server;
 
-use super::{Pair, await_following, await_role};
+use super::{NodePair, await_following, await_role};
 use crate::support::{
-    CliRun, Client, Process, base_port, demo_command, eventually, item, loopback, tombolo,
+    CliRun, HttpClient, Process, base_port, demo_command, eventually, item, loopback, tombolo,
 };
 
 #[test]
 fn a_write_to_a_frozen_holder_ends_as_unknown_and_that_node_then_follows() {
-    let mut pair = Pair::start();
+    let mut pair = NodePair::start();
     let [first, second, _] = pair.cluster.processes();
     first.process().signal(Signal::STOP);
     let problem = second.call("PUT", &item("t", "k"), Some(&json!(1))).expect(504);
@@ -30,7 +30,7 @@ fn a_write_to_a_frozen_holder_ends_as_unknown_and_that_node_then_follows() {
 
 #[test]
 fn a_node_without_its_database_stops_serving_reads_and_recovers() {
-    let mut pair = Pair::start();
+    let mut pair = NodePair::start();
     let [_, node, _] = pair.cluster.processes();
     node.put("t", "k", 1);
     await_following(node);
@@ -47,7 +47,7 @@ fn a_node_without_its_database_stops_serving_reads_and_recovers() {
 
 #[test]
 fn the_report_the_console_and_the_doctor_show_the_nodes() {
-    let mut pair = Pair::start();
+    let mut pair = NodePair::start();
     let [holder, node, _] = pair.cluster.processes();
     eventually("both nodes serve", || holder.describe()["nodes"][1]["serves_reads"] == true);
     for (process, name, holds_lease) in [(&*holder, "a", true), (&*node, "b", false)] {
@@ -95,7 +95,7 @@ fn a_demo_runs_two_nodes_of_each_region() {
         (101, "/v1/tables/t", json!({"type": "register"})),
         (111, "/v1/tables/t/items/k?w=2", json!(1)),
     ] {
-        let mut client = Client::new(loopback(base + port));
+        let mut client = HttpClient::new(loopback(base + port));
         eventually(path, || client.call("PUT", path, Some(&body)).unwrap().status < 300);
     }
     demo.stop();

@@ -8,33 +8,34 @@ use tombolo_settings::Settings;
 
 use super::{lone_regions, use_database};
 use crate::support::{
-    Cluster, Distance, Load, Region, Tally, WAIT_TIMEOUT, eventually, free_address, item, until,
+    Distance, LocalCluster, LocalRegion, WAIT_TIMEOUT, WriteLoad, WriteTally, eventually,
+    free_address, item, until,
 };
 
 /// Region `a` has two nodes on the database, and `b` and `c` use their disks. Clients write to both nodes and to `b`.
-struct Loaded {
-    second: Region,
-    cluster: Cluster,
-    load: Load,
+struct LoadedNodes {
+    second: LocalRegion,
+    cluster: LocalCluster,
+    load: WriteLoad,
 }
 
-impl Loaded {
+impl LoadedNodes {
     fn start(servers: &[&Server]) -> Self {
-        let cluster = Cluster::start_with(Distance::None, &|settings| {
+        let cluster = LocalCluster::start_with(Distance::None, &|settings| {
             if settings.region.name.as_str() == "a" {
                 use_database(settings, &Server::url_of(servers));
                 settings.storage.single_copy = servers.len() == 1;
             }
         });
-        Load::prepare(&cluster);
+        WriteLoad::prepare(&cluster);
         let mut settings = Settings::load(&cluster.at("a").settings_file, []).unwrap();
         settings.region.data_dir.set_file_name("second");
         settings.listen = listeners(free_address);
-        let mut second = Region::new(&settings);
+        let mut second = LocalRegion::new(&settings);
         second.start();
         // Without its peers, the region must find its writes in the database.
         cluster.control_links_to("a", "pause");
-        let load = Load::begin_on_nodes(&[cluster.at("a"), &second, cluster.at("b")]);
+        let load = WriteLoad::begin_on_nodes(&[cluster.at("a"), &second, cluster.at("b")]);
         advance(&second);
         Self { second, cluster, load }
     }
@@ -42,7 +43,7 @@ impl Loaded {
     fn check(self) {
         let nodes = [self.cluster.at("a"), &self.second];
         nodes.into_iter().for_each(advance);
-        let mut tally = Tally::default();
+        let mut tally = WriteTally::default();
         self.load.end(&mut tally);
         self.cluster.control_links_to("a", "resume");
         self.cluster.converge();
@@ -53,7 +54,7 @@ impl Loaded {
 }
 
 /// Waits until `node` has acknowledged some more writes.
-fn advance(node: &Region) {
+fn advance(node: &LocalRegion) {
     for nth in 0..30 {
         until(WAIT_TIMEOUT, "the node takes writes", || {
             let reply = node.call("PUT", &item("marks", "probe"), Some(&json!(nth)));
@@ -62,7 +63,7 @@ fn advance(node: &Region) {
     }
 }
 
-fn await_refusal(node: &Region, cause: &str) {
+fn await_refusal(node: &LocalRegion, cause: &str) {
     until(WAIT_TIMEOUT, "the node names the cause", || {
         let reply = node.call("PUT", &item("marks", "probe"), Some(&json!(0)));
         let text = reply.body.to_string();
@@ -76,7 +77,7 @@ fn await_refusal(node: &Region, cause: &str) {
 #[test]
 fn writes_outlive_a_killed_holder_and_a_frozen_one_that_wakes() {
     let server = Server::new().unwrap();
-    let mut loaded = Loaded::start(&[&server]);
+    let mut loaded = LoadedNodes::start(&[&server]);
     loaded.cluster.at_mut("a").kill();
     advance(&loaded.second);
     loaded.cluster.at_mut("a").start();
@@ -90,7 +91,7 @@ fn writes_outlive_a_killed_holder_and_a_frozen_one_that_wakes() {
 #[test]
 fn writes_outlive_a_short_and_a_long_restart_of_the_database() {
     let mut server = Server::new().unwrap();
-    let loaded = Loaded::start(&[&server]);
+    let loaded = LoadedNodes::start(&[&server]);
     server.crash().unwrap();
     server.start().unwrap();
     advance(&loaded.second);
@@ -110,7 +111,7 @@ fn writes_outlive_a_short_and_a_long_restart_of_the_database() {
 fn writes_outlive_the_promotion_of_the_most_advanced_standby() {
     let mut primary = Server::new().unwrap();
     let [mut behind, ahead] = [(); 2].map(|()| primary.standby().unwrap());
-    let loaded = Loaded::start(&[&primary, &behind, &ahead]);
+    let loaded = LoadedNodes::start(&[&primary, &behind, &ahead]);
     behind.crash().unwrap();
     advance(&loaded.second);
     primary.crash().unwrap();
@@ -129,14 +130,14 @@ fn writes_outlive_the_promotion_of_the_most_advanced_standby() {
 #[test]
 fn a_restored_database_begins_a_new_incarnation_and_peers_return_its_writes() {
     let mut server = Server::new().unwrap();
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         if settings.region.name.as_str() != "c" {
             use_database(settings, &server.url());
         }
     });
-    Load::prepare(&cluster);
-    let load = Load::begin_on_nodes(&cluster.all());
-    let mut tally = Tally::default();
+    WriteLoad::prepare(&cluster);
+    let load = WriteLoad::begin_on_nodes(&cluster.all());
+    let mut tally = WriteTally::default();
     let earlier = server.copy().unwrap();
     let restored = ["a", "b"].map(|name| cluster.at(name));
     restored.into_iter().for_each(advance);

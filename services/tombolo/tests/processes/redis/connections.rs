@@ -5,9 +5,9 @@ use std::net::TcpStream;
 use std::thread;
 
 use super::{await_blocked, await_reply, start_alone};
-use crate::support::{Region, RespClient, eventually};
+use crate::support::{LocalRegion, RespClient, eventually};
 
-fn await_closed(region: &Region, cause: &str) {
+fn await_closed(region: &LocalRegion, cause: &str) {
     eventually(cause, || {
         region.metric(&format!("tombolo_redis_closed_total{{cause=\"{cause}\"}}")) > 0.0
     });

@@ -9,9 +9,9 @@ use tombolo_resp::Reply;
 use tombolo_simulation::Random;
 
 use self::replies::normalize;
-use self::requests::{Request, pick, request};
+use self::requests::{RequestWords, pick, request};
 use super::{start_alone, start_redis};
-use crate::support::{RespClient, Seed};
+use crate::support::{RespClient, TestSeed};
 
 /// The pipelines for each protocol.
 const ROUNDS: usize = 250;
@@ -25,7 +25,7 @@ const SCRIPTS: [[&str; 3]; 3] = [
 
 #[test]
 fn a_region_answers_random_commands_as_redis_does() {
-    let seed = Seed::of("a_region_answers_random_commands_as_redis_does", 43);
+    let seed = TestSeed::of("a_region_answers_random_commands_as_redis_does", 43);
     let cluster = start_alone(&|_| {});
     let (_redis, _, real) = start_redis(cluster.folder(), &[]);
     let mut clients = [RespClient::to(cluster.at("a")), real];
@@ -53,7 +53,7 @@ fn a_region_answers_random_commands_as_redis_does() {
 }
 
 /// Returns the names of some commands, and the requests that run them: plainly, in `MULTI` or in scripts.
-fn pipeline(random: &mut Random) -> (Vec<Vec<u8>>, Vec<Request>) {
+fn pipeline(random: &mut Random) -> (Vec<Vec<u8>>, Vec<RequestWords>) {
     let plain = |name: &str| (name.into(), vec![name.into()]);
     let mut all = Vec::new();
     for _ in 0..pick(random, &[1, 3, 20]) {
@@ -76,7 +76,7 @@ fn pipeline(random: &mut Random) -> (Vec<Vec<u8>>, Vec<Request>) {
     all.into_iter().unzip()
 }
 
-fn exchange(client: &mut RespClient, names: &[Vec<u8>], requests: &[Request]) -> Vec<Reply> {
+fn exchange(client: &mut RespClient, names: &[Vec<u8>], requests: &[RequestWords]) -> Vec<Reply> {
     client.send(requests).unwrap();
     let receive = |nth: usize| {
         let mut reply = client.receive().unwrap();
@@ -91,7 +91,7 @@ fn exchange(client: &mut RespClient, names: &[Vec<u8>], requests: &[Request]) ->
     (0..names.len()).map(receive).collect()
 }
 
-fn shown(requests: &[Request]) -> String {
+fn shown(requests: &[RequestWords]) -> String {
     let quoted = |argument: &Vec<u8>| format!("\"{}\"", argument.escape_ascii());
     let lines = requests.iter().map(|it| it.iter().map(quoted).collect::<Vec<_>>().join(" "));
     lines.collect::<Vec<_>>().join("\n")

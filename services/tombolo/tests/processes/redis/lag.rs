@@ -8,14 +8,14 @@ use tombolo_settings::Settings;
 use tombolo_wan::LinkShape;
 
 use super::{await_reply, define_with_home, fail_over};
-use crate::support::{Cluster, Distance, RespClient, eventually, listen_for_redis};
+use crate::support::{Distance, LocalCluster, RespClient, eventually, listen_for_redis};
 
 /// No held link counts as down within this time.
 const LONG_SILENCE: Duration = Duration::from_mins(1);
 
 /// Starts regions that dial earlier ones directly. So a fault of the relay from `a` to `c` holds the changes of `a`,
 /// but not its answers to `c`. Database 0 has the home `a`, and `k` is 100 everywhere.
-fn start(silence_max: Duration) -> Cluster {
+fn start(silence_max: Duration) -> LocalCluster {
     let earlier = RefCell::new(BTreeMap::new());
     let dial_directly = |settings: &mut Settings| {
         listen_for_redis(settings);
@@ -28,14 +28,14 @@ fn start(silence_max: Duration) -> Cluster {
             }
         }
     };
-    let cluster = Cluster::start_with(Distance::Relay(LinkShape::default()), &dial_directly);
+    let cluster = LocalCluster::start_with(Distance::Relay(LinkShape::default()), &dial_directly);
     define_with_home(&cluster, 0, "async");
     let mut client = RespClient::to(cluster.at("a"));
     assert_eq!(client.ask("SET k 100; SELECT 1; SET plain 1; WAIT 2 0"), "OK; OK; OK; 2");
     cluster
 }
 
-fn hold(cluster: &Cluster, links: [(&str, &str); 2]) {
+fn hold(cluster: &LocalCluster, links: [(&str, &str); 2]) {
     for (from, to) in links {
         cluster.wan().cut_one_way(from, to).unwrap();
     }

@@ -6,9 +6,9 @@ use serde_json::json;
 
 use super::{await_blocked, await_reply, fail_over, start};
 use crate::strategies::{isolate, reconnect};
-use crate::support::{Cluster, RespClient, home_at};
+use crate::support::{LocalCluster, RespClient, home_at};
 
-fn start_with_home() -> Cluster {
+fn start_with_home() -> LocalCluster {
     let cluster = start();
     let strategy = home_at("a", "semi_sync");
     let table = json!({"type": "redis", "consistency": "strong", "strategy": strategy});

@@ -6,7 +6,7 @@ use tombolo_resp::Reply;
 use super::start_alone;
 use crate::backups::{back_up, restore};
 use crate::support::{
-    CliRun, Cluster, Distance, Region, RespClient, item, led_by, listen_for_redis,
+    CliRun, Distance, LocalCluster, LocalRegion, RespClient, item, led_by, listen_for_redis,
 };
 
 const TABLE: &str = "redis-0";
@@ -47,7 +47,7 @@ fn content(value: &Value) -> Value {
     members.filter(|(name, _)| !origin.contains(&name.as_str())).collect()
 }
 
-pub(super) fn export(region: &Region, table: &str) -> Value {
+pub(super) fn export(region: &LocalRegion, table: &str) -> Value {
     let run = CliRun::at(region, &["export", table]);
     assert_eq!(run.code, 0, "{run:?}");
     run.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()).collect()
@@ -55,7 +55,7 @@ pub(super) fn export(region: &Region, table: &str) -> Value {
 
 #[test]
 fn every_read_shows_types_and_encodings_at_the_home_and_when_forwarded() {
-    let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+    let cluster = LocalCluster::start_with(Distance::None, &listen_for_redis);
     let [a, b, _] = cluster.all();
     let strategy = led_by("a", "semi_sync");
     let definition = json!({"type": "redis", "consistency": "strong", "strategy": strategy});
@@ -126,7 +126,7 @@ fn rest_sets_and_deletes_a_redis_key_and_refuses_all_else() {
 
 #[test]
 fn a_lost_string_field_or_type_is_listed_restored_and_undone() {
-    let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+    let cluster = LocalCluster::start_with(Distance::None, &listen_for_redis);
     let [a, b, c] = cluster.all();
     b.define(TABLE, "redis");
     cluster.control_links_of("c", "pause");

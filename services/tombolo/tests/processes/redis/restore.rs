@@ -7,15 +7,15 @@ use serde_json::{Value, json};
 use super::await_reply;
 use crate::strategies::{isolate, reconnect};
 use crate::support::{
-    CliRun, Cluster, Distance, Region, RespClient, home_at, item, listen_for_redis,
+    CliRun, Distance, LocalCluster, LocalRegion, RespClient, home_at, item, listen_for_redis,
 };
 
 const TABLE: &str = "redis-0";
 const HOME: &str = "/v1/tables/redis-0/home";
 
 /// Runs `before`, lets a failover void each of `void`, and returns once `b` is the home.
-fn fail_over(before: &str, void: &[&str]) -> Cluster {
-    let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+fn fail_over(before: &str, void: &[&str]) -> LocalCluster {
+    let cluster = LocalCluster::start_with(Distance::None, &listen_for_redis);
     let [a, _, c] = cluster.all();
     a.define_with(TABLE, "redis", &home_at("a", "semi_sync"));
     await_reply(&mut RespClient::to(a), "SET ready 1", "OK");
@@ -35,13 +35,13 @@ fn fail_over(before: &str, void: &[&str]) -> Cluster {
     cluster
 }
 
-fn listed(region: &Region, key: &str) -> Value {
+fn listed(region: &LocalRegion, key: &str) -> Value {
     let report = region.call_admin("GET", HOME).expect(200);
     let writes = report["stranded"].as_array().unwrap();
     writes.iter().find(|write| write["key"] == key).unwrap().clone()
 }
 
-fn restore(region: &Region, key: &str) -> CliRun {
+fn restore(region: &LocalRegion, key: &str) -> CliRun {
     let write = listed(region, key);
     CliRun::at(region, &["failover", TABLE, "--restore", write["change"].as_str().unwrap()])
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tombolo_simulation::Random;
 use tombolo_simulation::history::{RecordedOutcome, RecordedRequest};
 
-use crate::support::{CallOptions, Caller, Cluster, NAMES, Recorder, Tokens};
+use crate::support::{CallOptions, LocalCluster, NAMES, Recorder, RecordingClient, SessionTokens};
 
 /// The items that everybody reads and writes.
 const KEYS: [&str; 8] = ["k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"];
@@ -15,18 +15,23 @@ pub(crate) struct RoamingClient {
     nth: usize,
     region: &'static str,
     written: u64,
-    caller: Caller,
+    caller: RecordingClient,
 }
 
 impl RoamingClient {
     pub(crate) fn new(
-        cluster: &Cluster,
+        cluster: &LocalCluster,
         nth: usize,
-        tokens: Tokens,
+        tokens: SessionTokens,
         recorder: &Arc<Recorder>,
     ) -> Self {
         let region = NAMES[nth % NAMES.len()];
-        Self { nth, region, written: 0, caller: Caller::new(cluster, nth, tokens, recorder) }
+        Self {
+            nth,
+            region,
+            written: 0,
+            caller: RecordingClient::new(cluster, nth, tokens, recorder),
+        }
     }
 
     /// Runs a random read or write, possibly in another region. Changes region after a failure.

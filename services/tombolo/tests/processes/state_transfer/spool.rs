@@ -7,9 +7,9 @@ use super::*;
 const DELAY: Duration = Duration::from_millis(2);
 
 /// Returns a cluster in which `c` has begun a copy that takes more than a minute.
-fn copying_slowly() -> Cluster {
+fn copying_slowly() -> LocalCluster {
     let distance = Distance::Relay(LinkShape::with_delay(DELAY));
-    let cluster = cut_off_c(Cluster::start_with(distance, &|settings| {
+    let cluster = cut_off_c(LocalCluster::start_with(distance, &|settings| {
         short_log(settings);
         // Heartbeats queue behind the copy for seconds.
         settings.replication.silence_max = Duration::from_secs(20);
@@ -21,7 +21,7 @@ fn copying_slowly() -> Cluster {
     cluster
 }
 
-fn shape_links(cluster: &Cluster, bandwidth_bytes_per_s: Option<NonZeroU64>) {
+fn shape_links(cluster: &LocalCluster, bandwidth_bytes_per_s: Option<NonZeroU64>) {
     let shape = LinkShape { bandwidth_bytes_per_s, ..LinkShape::with_delay(DELAY) };
     for peer in ["a", "b"] {
         cluster.wan().slow(peer, "c", shape).unwrap();
@@ -29,7 +29,7 @@ fn shape_links(cluster: &Cluster, bandwidth_bytes_per_s: Option<NonZeroU64>) {
 }
 
 /// Returns the names of the spool's files.
-fn spool_files(region: &Region) -> Vec<String> {
+fn spool_files(region: &LocalRegion) -> Vec<String> {
     let entries = fs::read_dir(&region.data_dir).unwrap();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
     names.filter(|name| name.starts_with("spool-")).collect()
@@ -74,7 +74,7 @@ fn a_copy_that_outlasts_the_journals_is_not_repeated() {
 
 #[test]
 fn a_start_deletes_the_spool_of_the_last_process() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let left = cluster.at("c").data_dir.join("spool-7");
     cluster.at_mut("c").kill();
     fs::write(&left, "batches").unwrap();

@@ -11,7 +11,9 @@ use tombolo_replication::Consistency;
 use tombolo_simulation::Random;
 use tombolo_simulation::history::{RecordedCondition, RecordedOutcome, RecordedRequest};
 
-use crate::support::{CallOptions, Caller, Cluster, NAMES, Recorder, Tokens, throttle};
+use crate::support::{
+    CallOptions, LocalCluster, NAMES, Recorder, RecordingClient, SessionTokens, throttle,
+};
 
 /// One table per resolver, named after it.
 pub(super) const TABLES: [(&str, DataType); 10] = [
@@ -44,7 +46,7 @@ const STALE_MAX: usize = 3;
 pub(super) struct StormClient {
     nth: usize,
     region: &'static str,
-    caller: Caller,
+    caller: RecordingClient,
     random: Random,
     steps: u64,
     stale: usize,
@@ -55,13 +57,14 @@ pub(super) struct StormClient {
 impl StormClient {
     /// Creates a client. Every third one sends no token.
     pub(super) fn new(
-        cluster: &Cluster,
+        cluster: &LocalCluster,
         nth: usize,
         random: Random,
         recorder: &Arc<Recorder>,
     ) -> Self {
-        let tokens = if nth % 3 == 2 { Tokens::None } else { Tokens::Kept };
-        let caller = Caller::new(cluster, nth, tokens, recorder).with_timeout(ANSWER_TIMEOUT);
+        let tokens = if nth % 3 == 2 { SessionTokens::None } else { SessionTokens::Kept };
+        let caller =
+            RecordingClient::new(cluster, nth, tokens, recorder).with_timeout(ANSWER_TIMEOUT);
         let region = NAMES[nth % NAMES.len()];
         Self { nth, region, caller, random, steps: 0, stale: 0, seen: BTreeMap::new() }
     }

@@ -3,13 +3,13 @@
 use std::thread;
 
 use super::{assert_refused, isolate, put};
-use crate::support::{Client, Cluster, eventually, item};
+use crate::support::{HttpClient, LocalCluster, eventually, item};
 
 const ABSENT: [(&str, &str); 1] = [("If-None-Match", "*")];
 
 #[test]
 fn one_of_three_claims_is_granted_and_wins() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     cluster.at("a").define("names", "register");
     for key in ["ada", "bob", "cy", "dee"] {
         let claims = cluster.all().map(|region| {
@@ -17,7 +17,7 @@ fn one_of_three_claims_is_granted_and_wins() {
             let body = format!("{:?}", region.name);
             let path = item("names", key) + "?scope=global";
             thread::spawn(move || {
-                Client::new(api).send("PUT", &path, &ABSENT, body.as_bytes()).unwrap()
+                HttpClient::new(api).send("PUT", &path, &ABSENT, body.as_bytes()).unwrap()
             })
         });
         let mut replies = claims.map(|claim| claim.join().unwrap());
@@ -38,7 +38,7 @@ fn one_of_three_claims_is_granted_and_wins() {
 
 #[test]
 fn the_majority_decides_claims_and_the_minority_refuses() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     a.define("names", "register");
     let keyed = [ABSENT[0], ("Idempotency-Key", "first")];

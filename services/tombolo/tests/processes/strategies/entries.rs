@@ -7,9 +7,9 @@ mod transactions;
 use serde_json::{Value, json};
 
 use super::wait_serving;
-use crate::support::{Cluster, Region, Reply, home_at};
+use crate::support::{HttpReply, LocalCluster, LocalRegion, home_at};
 
-fn post(region: &Region, target: &str, key: Option<&str>, body: &Value) -> Reply {
+fn post(region: &LocalRegion, target: &str, key: Option<&str>, body: &Value) -> HttpReply {
     let headers: Vec<_> = key.map(|key| ("Idempotency-Key", key)).into_iter().collect();
     let path = format!("/v1/{target}");
     region.client().send("POST", &path, &headers, body.to_string().as_bytes()).unwrap()
@@ -42,12 +42,12 @@ fn if_match(mut entry: Value, version: &Value) -> Value {
 }
 
 /// Returns the status, the code and the index of a refusal.
-fn refusal(reply: &Reply) -> Value {
+fn refusal(reply: &HttpReply) -> Value {
     json!([reply.status, reply.body["code"], reply.body["index"]])
 }
 
 /// Defines the counters `accounts` and the registers `transfers`, as one `semi_sync` group at `a`.
-fn define_bank(cluster: &Cluster) {
+fn define_bank(cluster: &LocalCluster) {
     let mut strategy = home_at("a", "semi_sync");
     strategy["group"] = json!("bank");
     for (table, data_type) in [("accounts", "counter"), ("transfers", "register")] {

@@ -4,9 +4,9 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::{assert_refused, get, home, isolate, put, reconnect, wait_serving};
-use crate::support::{Cluster, Region, Reply, eventually, home_at, item, led_by};
+use crate::support::{HttpReply, LocalCluster, LocalRegion, eventually, home_at, item, led_by};
 
-pub(super) fn move_home(region: &Region, table: &str, body: &Value) -> Reply {
+pub(super) fn move_home(region: &LocalRegion, table: &str, body: &Value) -> HttpReply {
     region.send_admin("POST", &format!("/v1/tables/{table}/home"), Some(body))
 }
 
@@ -17,7 +17,7 @@ fn stranded(report: &Value) -> Value {
 
 #[test]
 fn stranded_writes_are_listed_and_lose_to_the_later_epoch() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define_with("t", "register", &home_at("a", "async"));
     a.define_with("hits", "counter", &home_at("a", "async"));
@@ -73,7 +73,7 @@ fn stranded_writes_are_listed_and_lose_to_the_later_epoch() {
 
 #[test]
 fn a_sync_table_goes_on_without_its_stopped_home_and_takes_it_back_as_a_follower() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     for acks in ["sync", "async"] {
         a.define_with(acks, "register", &led_by("a", acks));
@@ -94,7 +94,7 @@ fn a_sync_table_goes_on_without_its_stopped_home_and_takes_it_back_as_a_follower
 
 #[test]
 fn a_home_that_lost_its_disk_serves_only_with_all_that_it_acknowledged() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define_with("t", "register", &home_at("b", "semi_sync"));
     put(cluster.at("b"), "t", "k", &[], 1).expect(201);
     let b = cluster.at_mut("b");
@@ -110,7 +110,7 @@ fn a_home_that_lost_its_disk_serves_only_with_all_that_it_acknowledged() {
 
 #[test]
 fn the_tables_of_a_removed_home_move_and_bad_moves_are_refused() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("plain", "register");
     a.define_with("t", "register", &home_at("c", "async"));

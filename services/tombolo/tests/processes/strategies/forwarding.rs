@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::{assert_refused, put, wait_serving};
-use crate::support::{Cluster, Distance, Reply, home_at, item};
+use crate::support::{Distance, HttpReply, LocalCluster, home_at, item};
 
 #[test]
 fn a_follower_answers_each_request_on_items_as_the_home_does() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     for (table, data_type) in [("t", "register"), ("s", "set")] {
         a.define_with(table, data_type, &home_at("a", "sync"));
@@ -34,7 +34,7 @@ fn a_follower_answers_each_request_on_items_as_the_home_does() {
         ("GET", "t/items?consistency=strong&limit=1", &[], "", 200),
         ("GET", &foreign, &[], "", 400),
     ];
-    let seen = |reply: &Reply| {
+    let seen = |reply: &HttpReply| {
         let headers = "etag content-type tombolo-served-by tombolo-acks tombolo-condition-scope \
                        preference-applied tombolo-value";
         let headers: Vec<_> = headers.split(' ').map(|name| reply.header(name)).collect();
@@ -57,7 +57,7 @@ fn a_follower_answers_each_request_on_items_as_the_home_does() {
 #[test]
 fn a_request_that_fits_only_as_text_still_reaches_the_home() {
     const BODY_BYTES: usize = 8 << 20;
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.http.value_bytes_max = BODY_BYTES;
         settings.leader.group_bytes_max = 2 * BODY_BYTES;
         settings.journal.segment_bytes = 4 * BODY_BYTES as u64;

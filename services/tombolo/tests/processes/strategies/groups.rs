@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 use super::failover::move_home;
 use super::{assert_refused, home, isolate, put, reconnect, wait_serving};
 use crate::agreement::wait_for_voters;
-use crate::support::{CliRun, Cluster, Region, Reply, eventually, home_at, item, led_by};
+use crate::support::{
+    CliRun, HttpReply, LocalCluster, LocalRegion, eventually, home_at, item, led_by,
+};
 
 const TABLES: [(&str, &str); 2] = [("orders", "register"), ("stock", "counter")];
 
@@ -14,19 +16,19 @@ fn in_shop(mut strategy: Value) -> Value {
     strategy
 }
 
-fn define_shop(region: &Region, strategy: &Value) {
+fn define_shop(region: &LocalRegion, strategy: &Value) {
     for (table, data_type) in TABLES {
         assert_eq!(region.define_with(table, data_type, strategy)["strategy"]["group"], "shop");
     }
 }
 
-fn alter(region: &Region, table: &str, strategy: &Value) -> Reply {
+fn alter(region: &LocalRegion, table: &str, strategy: &Value) -> HttpReply {
     region.call("PATCH", &format!("/v1/tables/{table}"), Some(&json!({"strategy": strategy})))
 }
 
 /// Returns the home and the epoch of the group, after checking that one view shows them for all its tables.
 #[track_caller]
-fn reign(region: &Region) -> (String, u64) {
+fn reign(region: &LocalRegion) -> (String, u64) {
     let listed = region.get("/v1/tables");
     let tables = listed["tables"].as_array().unwrap().iter();
     let tables = tables.filter(|table| table["strategy"]["group"] == "shop");
@@ -38,7 +40,7 @@ fn reign(region: &Region) -> (String, u64) {
 }
 
 /// Writes the order `key` and takes two from the stock. The key is also the idempotency key.
-fn check_out(region: &Region, key: &str, query: &str) -> Reply {
+fn check_out(region: &LocalRegion, key: &str, query: &str) -> HttpReply {
     let body = json!({"writes": [
         {"table": "orders", "key": key, "put": "paid", "if_none_match": "*", "ttl_ms": 3_600_000},
         {"table": "stock", "key": "tea", "patch": {"increment": -2}},
@@ -50,7 +52,7 @@ fn check_out(region: &Region, key: &str, query: &str) -> Reply {
 
 #[test]
 fn a_move_of_one_table_moves_its_group_and_new_tables_join_the_reign() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     let first = in_shop(home_at("a", "semi_sync"));
     define_shop(c, &first);
@@ -102,11 +104,11 @@ fn a_move_of_one_table_moves_its_group_and_new_tables_join_the_reign() {
 
 #[test]
 fn a_group_outlives_its_killed_home_and_a_restart_of_the_next_one() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     wait_for_voters(cluster.at("a"), &["a", "b", "c"]);
     let strategy = led_by("a", "semi_sync");
     define_shop(cluster.at("a"), &in_shop(strategy));
-    let commit = |region: &Region, key: &str| {
+    let commit = |region: &LocalRegion, key: &str| {
         eventually("the checkout commits", || {
             reign(region);
             check_out(region, key, "?timeout_ms=500").status == 200
@@ -131,7 +133,7 @@ fn a_group_outlives_its_killed_home_and_a_restart_of_the_next_one() {
 }
 
 /// Returns the stranded writes of the group, after checking that they are one change.
-fn stranded(region: &Region) -> (Value, String) {
+fn stranded(region: &LocalRegion) -> (Value, String) {
     let writes = TABLES.map(|(table, _)| home(region, table)["stranded"][0].clone());
     assert_eq!(writes[0]["change"], writes[1]["change"]);
     let listed = writes.iter().map(|it| json!([it["key"], it["void"], it["method"], it["value"]]));
@@ -140,7 +142,7 @@ fn stranded(region: &Region) -> (Value, String) {
 
 #[test]
 fn an_unconfirmed_transaction_is_void_in_all_its_tables_and_can_be_replayed() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     define_shop(a, &in_shop(home_at("a", "semi_sync")));
     wait_serving(a, "orders");
@@ -169,7 +171,7 @@ fn an_unconfirmed_transaction_is_void_in_all_its_tables_and_can_be_replayed() {
 
 #[test]
 fn a_transaction_that_is_listed_in_part_is_not_restored() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     define_shop(a, &in_shop(home_at("a", "semi_sync")));
     wait_serving(a, "orders");
@@ -198,7 +200,7 @@ fn a_transaction_that_is_listed_in_part_is_not_restored() {
 
 #[test]
 fn a_forced_failover_merges_a_transaction_in_all_its_tables() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     define_shop(a, &in_shop(home_at("a", "semi_sync")));
     wait_serving(a, "orders");

@@ -8,10 +8,11 @@ use serde_json::json;
 use super::{assert_refused, get, home, put, wait_serving};
 use crate::agreement::{promote, two_regions, wait_for_voters};
 use crate::support::{
-    CliRun, Client, Cluster, Distance, Region, SmallDisk, eventually, home_at, item, led_by,
+    CliRun, Distance, HttpClient, LocalCluster, LocalRegion, SmallDisk, eventually, home_at, item,
+    led_by,
 };
 
-fn writes(region: &Region, table: &str) -> bool {
+fn writes(region: &LocalRegion, table: &str) -> bool {
     matches!(put(region, table, "k?timeout_ms=500", &[], 1).status, 200 | 201)
 }
 
@@ -19,7 +20,7 @@ fn writes(region: &Region, table: &str) -> bool {
 fn a_stopping_home_hands_its_tables_over_and_no_request_fails() {
     // Only the handover moves these tables in time.
     let patient = |acks| json!({"mode": "leader_follower", "home": "a", "acks": acks, "failover_after_ms": 600_000});
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let (a, others) = cluster.split_mut("a");
     let c = others[1];
     wait_for_voters(a, &["a", "b", "c"]);
@@ -32,7 +33,7 @@ fn a_stopping_home_hands_its_tables_over_and_no_request_fails() {
     let rounds = AtomicU64::new(0);
     let api = c.api;
     let create = |table, target: &str, headers: &[_]| {
-        Client::new(api).send("PUT", &item(table, target), headers, b"1").unwrap().expect(201);
+        HttpClient::new(api).send("PUT", &item(table, target), headers, b"1").unwrap().expect(201);
     };
     std::thread::scope(|scope| {
         let client = scope.spawn(|| {
@@ -69,7 +70,7 @@ fn a_stopping_home_hands_its_tables_over_and_no_request_fails() {
 
 #[test]
 fn the_tables_of_a_home_move_in_one_change_by_hand_and_by_themselves() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     let tables = ["t1", "t2", "t3"];
     for table in tables {
@@ -80,7 +81,7 @@ fn the_tables_of_a_home_move_in_one_change_by_hand_and_by_themselves() {
         let printed = CliRun::at(c, &line.split(' ').collect::<Vec<_>>()).expect(0).out;
         printed.split_whitespace().collect::<Vec<_>>().join(" ")
     };
-    let versions = |region: &Region| {
+    let versions = |region: &LocalRegion| {
         let table = |name| region.call("GET", &format!("/v1/tables/{name}"), None);
         BTreeSet::from(tables.map(|name| table(name).header("etag").unwrap().to_owned())).len()
     };
@@ -104,7 +105,7 @@ fn the_tables_of_a_home_move_in_one_change_by_hand_and_by_themselves() {
 
 #[test]
 fn a_home_with_a_full_disk_is_not_ready_and_loses_its_table() {
-    let mut cluster = Cluster::unstarted(Distance::None, &|_| {});
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|_| {});
     let Some(disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
     cluster.start_together(&["a", "b", "c"]);
     let [a, b, _] = cluster.all();
@@ -173,7 +174,7 @@ fn the_only_voter_names_the_remedy_after_a_restart_and_serves_once_promoted() {
 
 #[test]
 fn an_alteration_that_cannot_complete_is_refused_and_the_table_goes_on() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define_with("led", "register", &home_at("a", "async"));
     cluster.at("a").define("plain", "register");
     cluster.at_mut("c").stop();

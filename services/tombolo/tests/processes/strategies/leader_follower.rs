@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::{assert_refused, get, isolate, put, reconnect, wait_serving};
-use crate::support::{Cluster, eventually, home_at};
+use crate::support::{LocalCluster, eventually, home_at};
 
 #[test]
 fn followers_forward_writes_and_strong_reads_and_answer_other_reads() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     assert_eq!(c.define_with("t", "register", &home_at("b", "sync"))["epoch"], 1);
     let absent = [("If-None-Match", "*")];
@@ -27,7 +27,7 @@ fn followers_forward_writes_and_strong_reads_and_answer_other_reads() {
 
 #[test]
 fn a_write_that_followers_miss_is_not_confirmed_and_never_undone() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     for acks in ["async", "semi_sync", "sync"] {
         a.define_with(acks, "register", &home_at("a", acks));
@@ -51,7 +51,7 @@ fn a_write_that_followers_miss_is_not_confirmed_and_never_undone() {
 
 #[test]
 fn the_strategy_changes_online_and_outlives_a_restart() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("t", "register");
     let strategies = [

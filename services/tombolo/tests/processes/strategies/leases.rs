@@ -7,14 +7,14 @@ use serde_json::{Value, json};
 
 use super::wait_serving;
 use crate::support::{
-    Cluster, Distance, Region, RespClient, home_at, item, listen_for_redis, throttle,
+    Distance, LocalCluster, LocalRegion, RespClient, home_at, item, listen_for_redis, throttle,
 };
 
 /// The time in which the reads reach the home. If they come later, they prove less.
 const ARRIVAL: Duration = Duration::from_millis(200);
 
 /// Reads the lease in each way that waits for all writes of the view. Returns true for a read that found it gone.
-fn is_missed(home: &Region, way: usize) -> bool {
+fn is_missed(home: &LocalRegion, way: usize) -> bool {
     match way {
         0 => RespClient::to(home).ask("GET lease") == "nil",
         1 => {
@@ -29,7 +29,7 @@ fn is_missed(home: &Region, way: usize) -> bool {
 }
 
 /// Returns the reads that missed the lease, or `None` if its renewal came too late.
-fn missed_reads(cluster: &Cluster, ttl: Duration) -> Option<[bool; 3]> {
+fn missed_reads(cluster: &LocalCluster, ttl: Duration) -> Option<[bool; 3]> {
     let [home, _, follower] = cluster.all();
     let control_follower = |action| ["a", "b"].map(|peer| follower.control_link(peer, action));
     let taken = RespClient::to(home).ask(&format!("SET lease ann PX {}", ttl.as_millis()));
@@ -51,7 +51,7 @@ fn missed_reads(cluster: &Cluster, ttl: Duration) -> Option<[bool; 3]> {
 
 #[test]
 fn no_strong_read_misses_a_lease_that_was_renewed_in_time() {
-    let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+    let cluster = LocalCluster::start_with(Distance::None, &listen_for_redis);
     let a = cluster.at("a");
     let table = json!({"type": "redis", "consistency": "strong", "strategy": home_at("a", "sync")});
     a.define_as("redis-0", &table);

@@ -4,11 +4,11 @@ use serde_json::json;
 
 use super::failover::move_home;
 use super::{assert_refused, isolate, put, wait_serving};
-use crate::support::{Cluster, Consumer, home_at, item};
+use crate::support::{FeedConsumer, LocalCluster, home_at, item};
 
 #[test]
 fn nothing_that_a_client_holds_waits_for_a_deposed_home() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define_with("orders", "register", &home_at("a", "semi_sync"));
     a.define_with("stock", "register", &home_at("b", "semi_sync"));
@@ -20,7 +20,7 @@ fn nothing_that_a_client_holds_waits_for_a_deposed_home() {
     isolate(&cluster, "a");
     let token = put(a, "views", "alone", &[], 2).header("tombolo-session").unwrap().to_owned();
     let session = [("Tombolo-Session", token.as_str())];
-    let feed = format!("/v1/changes?since={}", Consumer::from_now(a).position);
+    let feed = format!("/v1/changes?since={}", FeedConsumer::from_now(a).position);
     cluster.at_mut("a").kill();
 
     let b = cluster.at("b");

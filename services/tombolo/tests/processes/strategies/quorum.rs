@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::{assert_refused, get, isolate, put, reconnect};
-use crate::support::{Cluster, eventually, item};
+use crate::support::{LocalCluster, eventually, item};
 
 #[test]
 fn a_region_that_missed_a_write_reads_it_and_writes_on_top_of_it() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     let table = a.define_with("t", "register", &json!({"mode": "quorum", "preset": "balanced"}));
     assert_eq!((&table["consistency"], &table["warning"]), (&json!("quorum"), &json!(null)));
@@ -24,7 +24,7 @@ fn a_region_that_missed_a_write_reads_it_and_writes_on_top_of_it() {
 
 #[test]
 fn quorums_that_do_not_overlap_miss_a_write_and_say_so() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     let table = a.define_with("t", "register", &json!({"mode": "quorum", "n": 3, "w": 2, "r": 1}));
     isolate(&cluster, "c");
@@ -39,7 +39,7 @@ fn quorums_that_do_not_overlap_miss_a_write_and_say_so() {
 
 #[test]
 fn a_failed_quorum_names_its_causes_and_an_idempotent_increment_counts_once() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     a.define_with("t", "register", &json!({"mode": "quorum"}));
     a.define_with("hits", "counter", &json!({"mode": "quorum"}));
@@ -70,7 +70,7 @@ fn a_failed_quorum_names_its_causes_and_an_idempotent_increment_counts_once() {
 
 #[test]
 fn new_quorums_are_confirmed_once_earlier_writes_have_their_copies() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define_with("t", "counter", &json!({"mode": "quorum", "preset": "write_heavy"}));
     b.increment("t", "k", 1);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::failover::move_home;
 use super::{get, isolate, reconnect, wait_serving};
-use crate::support::{Cluster, Distance, Region, Reply, eventually, home_at, item};
+use crate::support::{Distance, HttpReply, LocalCluster, LocalRegion, eventually, home_at, item};
 
 /// Each table, with a committed value and one that becomes void.
 fn tables() -> [(&'static str, Value, [Value; 2]); 5] {
@@ -20,11 +20,17 @@ fn tables() -> [(&'static str, Value, [Value; 2]); 5] {
     ]
 }
 
-fn version(region: &Region, table: &str) -> String {
+fn version(region: &LocalRegion, table: &str) -> String {
     get(region, table, "k").header("etag").unwrap().to_owned()
 }
 
-fn put_on(region: &Region, table: &str, target: &str, version: &str, value: &Value) -> Reply {
+fn put_on(
+    region: &LocalRegion,
+    table: &str,
+    target: &str,
+    version: &str,
+    value: &Value,
+) -> HttpReply {
     let headers = [("Content-Type", "application/json"), ("If-Match", version)];
     let body = value.to_string();
     region.client().send("PUT", &item(table, target), &headers, body.as_bytes()).unwrap()
@@ -32,7 +38,7 @@ fn put_on(region: &Region, table: &str, target: &str, version: &str, value: &Val
 
 #[test]
 fn a_void_version_never_matches_and_the_one_before_it_does() {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.items.removals_forgotten_every = Duration::from_millis(100);
     });
     let [a, b, c] = cluster.all();

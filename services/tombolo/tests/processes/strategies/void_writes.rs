@@ -4,7 +4,9 @@ use serde_json::{Value, json};
 
 use super::failover::move_home;
 use super::{assert_refused, home, isolate, reconnect, wait_serving};
-use crate::support::{CliRun, Cluster, Consumer, Region, Reply, eventually, home_at, item};
+use crate::support::{
+    CliRun, FeedConsumer, HttpReply, LocalCluster, LocalRegion, eventually, home_at, item,
+};
 
 const TABLES: [(&str, &str, &str); 3] = [
     ("names", "register", "first_write_wins"),
@@ -14,18 +16,18 @@ const TABLES: [(&str, &str, &str); 3] = [
 
 /// Sends a write whose idempotency key is `key`.
 fn send(
-    region: &Region,
+    region: &LocalRegion,
     (method, table, key): (&str, &str, &str),
     query: &str,
     body: &Value,
-) -> Reply {
+) -> HttpReply {
     let headers = [("Idempotency-Key", key), ("If-None-Match", "*")];
     let headers = &headers[..if method == "PUT" { 2 } else { 1 }];
     let path = item(table, "k") + query;
     region.client().send(method, &path, headers, body.to_string().as_bytes()).unwrap()
 }
 
-fn listed(region: &Region, table: &str) -> Value {
+fn listed(region: &LocalRegion, table: &str) -> Value {
     let report = home(region, table);
     let writes = report["stranded"].as_array().unwrap().iter();
     writes.map(|it| json!([it["key"], it["void"], it["method"], it["value"]])).collect()
@@ -33,7 +35,7 @@ fn listed(region: &Region, table: &str) -> Value {
 
 #[test]
 fn unconfirmed_writes_are_void_listed_and_decided_afresh() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     for (table, data_type, resolver) in TABLES {
         let body =
@@ -86,7 +88,7 @@ fn unconfirmed_writes_are_void_listed_and_decided_afresh() {
 
 #[test]
 fn a_follower_that_forgot_the_failover_confirms_nothing_for_the_former_home() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     cluster.at("a").define_with("hits", "counter", &home_at("a", "semi_sync"));
     cluster.at("a").define_with("views", "counter", &home_at("a", "async"));
     wait_serving(cluster.at("a"), "hits");
@@ -121,11 +123,11 @@ fn a_follower_that_forgot_the_failover_confirms_nothing_for_the_former_home() {
 
 #[test]
 fn the_feed_takes_a_void_write_back_in_every_region() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     let [a, _, c] = cluster.all();
     a.define_with("hits", "counter", &home_at("a", "semi_sync"));
     wait_serving(a, "hits");
-    let mut consumer = Consumer::from_now(a);
+    let mut consumer = FeedConsumer::from_now(a);
     a.increment("hits", "k", 1);
     isolate(&cluster, "a");
     send(a, ("PATCH", "hits", "order"), "?timeout_ms=100", &json!({"increment": 5})).expect(504);
@@ -147,7 +149,7 @@ fn the_feed_takes_a_void_write_back_in_every_region() {
 
 #[test]
 fn a_restored_write_clears_the_deadline_again() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define_with("users", "document", &home_at("a", "semi_sync"));
     wait_serving(a, "users");

@@ -16,11 +16,11 @@ use tombolo_simulation::history::{
     Answer, Operation, RecordedCondition, RecordedOutcome, RecordedRequest,
 };
 
-use super::{CallError, Client, Cluster, Recorder, Reply, escaped};
+use super::{HttpCallError, HttpClient, HttpReply, LocalCluster, Recorder, escaped};
 
 /// The handling of a response's session token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Tokens {
+pub(crate) enum SessionTokens {
     /// The next request carries the token.
     Kept,
     /// The token is dropped, but the history still records a session.
@@ -38,21 +38,21 @@ pub(crate) struct CallOptions {
 }
 
 #[derive(Debug)]
-pub(crate) struct Caller {
+pub(crate) struct RecordingClient {
     client: usize,
     session: usize,
-    tokens: Tokens,
+    tokens: SessionTokens,
     token: Option<String>,
     key: SessionKey,
-    regions: BTreeMap<RegionId, Client>,
+    regions: BTreeMap<RegionId, HttpClient>,
     recorder: Arc<Recorder>,
 }
 
-impl Caller {
+impl RecordingClient {
     pub(crate) fn new(
-        cluster: &Cluster,
+        cluster: &LocalCluster,
         client: usize,
-        tokens: Tokens,
+        tokens: SessionTokens,
         recorder: &Arc<Recorder>,
     ) -> Self {
         let regions = cluster.all().map(|region| (id(&region.name), region.client()));
@@ -103,18 +103,18 @@ impl Caller {
                 let served_by = reply.header("tombolo-served-by").map_or(region, id);
                 (self.outcome(&asked, token.as_deref(), options.level, reply), served_by)
             }
-            Err(CallError::NotSent(_)) => {
+            Err(HttpCallError::NotSent(_)) => {
                 (RecordedOutcome::Refused("unreachable".to_owned()), region)
             }
-            Err(CallError::Unanswered(_)) => (RecordedOutcome::Unknown, region),
+            Err(HttpCallError::Unanswered(_)) => (RecordedOutcome::Unknown, region),
         };
-        if self.tokens == Tokens::Kept {
+        if self.tokens == SessionTokens::Kept {
             let new = answered.as_ref().ok().and_then(|reply| reply.header("tombolo-session"));
             self.token = new.map(str::to_owned).or(token);
         }
         self.recorder.end(Operation {
             client: self.client,
-            session: (self.tokens != Tokens::None).then_some(self.session),
+            session: (self.tokens != SessionTokens::None).then_some(self.session),
             level: options.level.unwrap_or(Consistency::Session),
             region,
             served_by,
@@ -135,7 +135,7 @@ impl Caller {
         asked: &RecordedRequest,
         sent: Option<&str>,
         level: Option<Consistency>,
-        reply: &Reply,
+        reply: &HttpReply,
     ) -> RecordedOutcome {
         let code = reply.body["code"].as_str().unwrap_or_default();
         let is_absent = *asked == RecordedRequest::Read && code == "no_such_item";

@@ -4,8 +4,8 @@ use tempfile::TempDir;
 use tombolo_harness::settings::{cluster_settings, start_relay};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
-use super::region::Change;
-use super::{Region, WAIT_TIMEOUT, free_address, until};
+use super::region::SettingsChange;
+use super::{LocalRegion, WAIT_TIMEOUT, free_address, until};
 
 /// The regions, in their order.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -22,41 +22,41 @@ pub(crate) enum Distance {
 }
 
 #[derive(Debug)]
-pub(crate) struct Cluster {
-    regions: Vec<Region>,
+pub(crate) struct LocalCluster {
+    regions: Vec<LocalRegion>,
     wan: Option<Wan>,
     folder: TempDir,
 }
 
-impl Cluster {
+impl LocalCluster {
     /// Starts all regions on empty directories, on loopback.
     pub(crate) fn start() -> Self {
         Self::start_with(Distance::None, &|_| {})
     }
 
     /// Starts all regions with settings changed by `change`, and waits for all links and a leader.
-    pub(crate) fn start_with(distance: Distance, change: Change<'_>) -> Self {
+    pub(crate) fn start_with(distance: Distance, change: SettingsChange<'_>) -> Self {
         let cluster = Self::start_unsettled(distance, change);
         cluster.wait_settled();
         cluster
     }
 
     /// Starts all regions, and waits only until they accept requests.
-    pub(crate) fn start_unsettled(distance: Distance, change: Change<'_>) -> Self {
+    pub(crate) fn start_unsettled(distance: Distance, change: SettingsChange<'_>) -> Self {
         let mut cluster = Self::unstarted(distance, change);
         cluster.start_together(&NAMES);
         cluster
     }
 
     /// Starts only `a`, as a cluster of its own.
-    pub(crate) fn start_alone(change: Change<'_>) -> Self {
+    pub(crate) fn start_alone(change: SettingsChange<'_>) -> Self {
         let mut cluster = Self::unstarted_alone(change);
         cluster.at_mut("a").start();
         cluster
     }
 
     /// Writes settings in which no region knows another.
-    pub(crate) fn unstarted_alone(change: Change<'_>) -> Self {
+    pub(crate) fn unstarted_alone(change: SettingsChange<'_>) -> Self {
         Self::unstarted(Distance::None, &|settings| {
             settings.cluster.regions.retain(|member| member.name == settings.region.name);
             change(settings);
@@ -74,7 +74,7 @@ impl Cluster {
     }
 
     /// Writes the settings and starts only the relay.
-    pub(crate) fn unstarted(distance: Distance, change: Change<'_>) -> Self {
+    pub(crate) fn unstarted(distance: Distance, change: SettingsChange<'_>) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut all = cluster_settings(&NAMES, folder.path(), free_address);
         let wan = match distance {
@@ -88,7 +88,7 @@ impl Cluster {
             settings.http.workers = 1;
             change(settings);
         }
-        Self { regions: all.iter().map(Region::new).collect(), wan, folder }
+        Self { regions: all.iter().map(LocalRegion::new).collect(), wan, folder }
     }
 
     /// Waits until every region has completed its handshake with each peer.
@@ -153,27 +153,27 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn at(&self, name: &str) -> &Region {
+    pub(crate) fn at(&self, name: &str) -> &LocalRegion {
         self.regions.iter().find(|region| region.name == name).unwrap()
     }
 
-    pub(crate) fn at_mut(&mut self, name: &str) -> &mut Region {
+    pub(crate) fn at_mut(&mut self, name: &str) -> &mut LocalRegion {
         self.regions.iter_mut().find(|region| region.name == name).unwrap()
     }
 
     /// Returns the region `name` mutably, and the other regions.
-    pub(crate) fn split_mut(&mut self, name: &str) -> (&mut Region, Vec<&Region>) {
+    pub(crate) fn split_mut(&mut self, name: &str) -> (&mut LocalRegion, Vec<&LocalRegion>) {
         let (one, others): (Vec<_>, Vec<_>) =
             self.regions.iter_mut().partition(|region| region.name == name);
         (one.into_iter().next().unwrap(), others.into_iter().map(|other| &*other).collect())
     }
 
-    pub(crate) fn all(&self) -> [&Region; 3] {
+    pub(crate) fn all(&self) -> [&LocalRegion; 3] {
         NAMES.map(|name| self.at(name))
     }
 
     /// Returns the three processes, whichever regions their settings name.
-    pub(crate) fn processes(&mut self) -> &mut [Region; 3] {
+    pub(crate) fn processes(&mut self) -> &mut [LocalRegion; 3] {
         self.regions.first_chunk_mut().unwrap()
     }
 

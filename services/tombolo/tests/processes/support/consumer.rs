@@ -6,27 +6,27 @@ use std::net::TcpStream;
 
 use serde_json::Value;
 
-use super::{Region, connect, read_head};
+use super::{LocalRegion, connect, read_head};
 
 /// A consumer that keeps a copy of the items.
 #[derive(Debug)]
-pub(crate) struct Consumer {
+pub(crate) struct FeedConsumer {
     pub(crate) position: String,
     /// The values by `table/key`.
     pub(crate) items: BTreeMap<String, Value>,
 }
 
-impl Consumer {
+impl FeedConsumer {
     /// Begins at the present of `region`.
     #[track_caller]
-    pub(crate) fn from_now(region: &Region) -> Self {
+    pub(crate) fn from_now(region: &LocalRegion) -> Self {
         let page = region.get("/v1/changes?since=now");
         Self { position: page["next"].as_str().unwrap().to_owned(), items: BTreeMap::new() }
     }
 
     /// Reads one page with the further parameters in `query`.
     #[track_caller]
-    pub(crate) fn page(&mut self, region: &Region, query: &str) -> Value {
+    pub(crate) fn page(&mut self, region: &LocalRegion, query: &str) -> Value {
         let path = format!("/v1/changes?since={}&{query}", self.position);
         let page = region.get(&path);
         for entry in page["changes"].as_array().unwrap() {
@@ -41,7 +41,7 @@ impl Consumer {
 
     /// Reads to the present of `region`, and returns the `table/key` of each entry.
     #[track_caller]
-    pub(crate) fn catch_up(&mut self, region: &Region, query: &str) -> Vec<String> {
+    pub(crate) fn catch_up(&mut self, region: &LocalRegion, query: &str) -> Vec<String> {
         let mut names = Vec::new();
         loop {
             let page = self.page(region, query);
@@ -59,7 +59,7 @@ fn name(entry: &Value) -> String {
 
 /// An open stream of events.
 #[derive(Debug)]
-pub(crate) struct Events {
+pub(crate) struct FeedEvents {
     pub(crate) head: String,
     /// The latest `id`, and the latest comment.
     pub(crate) id: String,
@@ -68,10 +68,10 @@ pub(crate) struct Events {
     received: String,
 }
 
-impl Events {
+impl FeedEvents {
     /// Opens a stream with the region's token. `headers` are whole lines.
     #[track_caller]
-    pub(crate) fn open(region: &Region, query: &str, headers: &str) -> Self {
+    pub(crate) fn open(region: &LocalRegion, query: &str, headers: &str) -> Self {
         let mut stream = connect(region.api);
         let token = region.credentials.token.as_ref();
         let token = token.map(|it| format!("Authorization: Bearer {it}\r\n")).unwrap_or_default();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use tombolo_causality::{Dot, ReplicaId};
 
-use super::{Cluster, Region, WAIT_TIMEOUT, until};
+use super::{LocalCluster, LocalRegion, WAIT_TIMEOUT, until};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DataSummary {
@@ -19,12 +19,12 @@ pub(crate) struct DataSummary {
 impl DataSummary {
     /// Reads the vector and digest of `region` from one snapshot.
     #[track_caller]
-    pub(crate) fn of(region: &Region) -> Self {
+    pub(crate) fn of(region: &LocalRegion) -> Self {
         Self::unless_catching_up(region).unwrap()
     }
 
     #[track_caller]
-    fn unless_catching_up(region: &Region) -> Result<Self, String> {
+    fn unless_catching_up(region: &LocalRegion) -> Result<Self, String> {
         let reply = region.call_admin("GET", "/v1/digests");
         if reply.body["code"] == "catching_up" {
             return Err(format!("{} is catching up", region.name));
@@ -50,7 +50,7 @@ impl DataSummary {
     }
 }
 
-impl Cluster {
+impl LocalCluster {
     /// Waits until all regions have applied the same changes. Every poll asserts that equal vectors have
     /// equal digests.
     #[track_caller]
@@ -61,7 +61,7 @@ impl Cluster {
 
 /// Waits until `regions` converge, and asserts that equal vectors have equal digests.
 #[track_caller]
-pub(crate) fn converge(regions: &[&Region]) -> DataSummary {
+pub(crate) fn converge(regions: &[&LocalRegion]) -> DataSummary {
     until(WAIT_TIMEOUT, "all regions have the same vector", || {
         let summaries = regions.iter().map(|region| DataSummary::unless_catching_up(region));
         let mut summaries = summaries.collect::<Result<Vec<_>, _>>()?;

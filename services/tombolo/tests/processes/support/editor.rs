@@ -5,11 +5,11 @@ use std::net::TcpStream;
 
 use tombolo_text::lib0::{Reader, write_bytes, write_integers};
 
-use super::{Region, WAIT_TIMEOUT, connect, read_head, until};
+use super::{LocalRegion, WAIT_TIMEOUT, connect, read_head, until};
 
-pub(crate) struct Editor(BufReader<TcpStream>);
+pub(crate) struct RawEditor(BufReader<TcpStream>);
 
-impl Editor {
+impl RawEditor {
     pub(crate) const VECTOR: &[u8] = &[0, 0];
     pub(crate) const DIFFERENCE: &[u8] = &[0, 1];
     pub(crate) const UPDATE: &[u8] = &[0, 2];
@@ -17,7 +17,11 @@ impl Editor {
     pub(crate) const DENIAL: &[u8] = &[2, 0];
 
     /// Opens a socket, or returns the status of the refusal.
-    pub(crate) fn connect(region: &Region, room: &str, token: Option<&str>) -> Result<Self, u16> {
+    pub(crate) fn connect(
+        region: &LocalRegion,
+        room: &str,
+        token: Option<&str>,
+    ) -> Result<Self, u16> {
         let mut stream = connect(region.api);
         let token = token.map(|token| format!("Sec-WebSocket-Protocol: bearer, {token}\r\n"));
         let head = format!(
@@ -35,7 +39,7 @@ impl Editor {
     }
 
     /// Connects, and answers the room's state vector with nothing.
-    pub(crate) fn join(region: &Region, room: &str) -> Self {
+    pub(crate) fn join(region: &LocalRegion, room: &str) -> Self {
         let mut editor = Self::connect(region, room, region.credentials.token.as_deref()).unwrap();
         editor.receive(Self::VECTOR);
         editor.send(Self::DIFFERENCE, &[0, 0]);

@@ -6,9 +6,11 @@ use std::thread;
 
 use tombolo_simulation::history::{ClientHistory, RecordedOutcome, RecordedRequest};
 
-use super::{CallOptions, Caller, Cluster, DataSummary, NAMES, Recorder, Tokens};
+use super::{
+    CallOptions, DataSummary, LocalCluster, NAMES, Recorder, RecordingClient, SessionTokens,
+};
 
-impl Cluster {
+impl LocalCluster {
     /// Waits for convergence, then reads every item of the history and its open conflicts in each region.
     #[track_caller]
     pub(crate) fn final_reads(&self, recorder: &Arc<Recorder>) -> (DataSummary, ClientHistory) {
@@ -19,7 +21,8 @@ impl Cluster {
             history.operations().map(|o| (o.table.as_str(), o.key.as_str())).collect();
         thread::scope(|scope| {
             for region in NAMES {
-                let mut caller = Caller::new(self, usize::MAX, Tokens::None, recorder);
+                let mut caller =
+                    RecordingClient::new(self, usize::MAX, SessionTokens::None, recorder);
                 let items = &items;
                 scope.spawn(move || {
                     for item in items {

@@ -13,13 +13,13 @@ use super::WAIT_TIMEOUT;
 /// A history that client threads share.
 #[derive(Debug)]
 pub(crate) struct Recorder {
-    record: Mutex<Record>,
+    record: Mutex<RecorderState>,
     grows: Condvar,
     started: Instant,
 }
 
 #[derive(Debug, Default)]
-struct Record {
+struct RecorderState {
     moments: u64,
     operations: usize,
     history: ClientHistory,
@@ -33,11 +33,11 @@ impl Recorder {
             resolver: resolver.parse().unwrap(),
         };
         let history = ClientHistory { events: tables.iter().map(table).collect() };
-        let record = Mutex::new(Record { history, ..Record::default() });
+        let record = Mutex::new(RecorderState { history, ..RecorderState::default() });
         Self { record, grows: Condvar::new(), started: Instant::now() }
     }
 
-    fn moment(&self, record: &mut MutexGuard<'_, Record>) -> Moment {
+    fn moment(&self, record: &mut MutexGuard<'_, RecorderState>) -> Moment {
         record.moments += 1;
         let at_us = u64::try_from(self.started.elapsed().as_micros()).unwrap();
         Moment { order: record.moments, at_us }
@@ -75,7 +75,7 @@ impl Recorder {
     /// Waits until `count` operations have ended.
     pub(crate) fn wait_for(&self, count: usize) {
         let record = self.record.lock().unwrap();
-        let is_short = |record: &mut Record| record.operations < count;
+        let is_short = |record: &mut RecorderState| record.operations < count;
         let (record, waited) =
             self.grows.wait_timeout_while(record, WAIT_TIMEOUT, is_short).unwrap();
         let ended = record.history.events.clone();

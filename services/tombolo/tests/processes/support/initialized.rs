@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use tempfile::TempDir;
 use tombolo_settings::Settings;
 
-use super::{CliRun, Credentials, NAMES, Region, base_port};
+use super::{CliRun, HttpCredentials, LocalRegion, NAMES, base_port};
 
 #[derive(Debug)]
 pub(crate) struct Initialized {
     /// They send the first token.
-    pub(crate) regions: [Region; 3],
+    pub(crate) regions: [LocalRegion; 3],
     /// The operator's folder. Its path needs quotes in a shell.
     pub(crate) admin: PathBuf,
     _folder: TempDir,
@@ -36,9 +36,9 @@ impl Initialized {
         let token = fs::read_to_string(admin.join("token")).unwrap().trim().to_owned();
         let regions = NAMES.map(|name| {
             let file = dir.join(name).join("tombolo.toml");
-            let mut region = Region::with_file(&Settings::load(&file, []).unwrap(), file);
+            let mut region = LocalRegion::with_file(&Settings::load(&file, []).unwrap(), file);
             region.credentials =
-                Credentials { ca: Some(admin.join("ca.pem")), token: Some(token.clone()) };
+                HttpCredentials { ca: Some(admin.join("ca.pem")), token: Some(token.clone()) };
             region
         });
         Self { regions, admin, _folder: folder }
@@ -46,7 +46,7 @@ impl Initialized {
 
     /// Starts all regions at once, and waits until they accept requests.
     pub(crate) fn start(&mut self) {
-        self.regions.iter_mut().for_each(Region::spawn);
-        self.regions.iter_mut().for_each(Region::wait_ready);
+        self.regions.iter_mut().for_each(LocalRegion::spawn);
+        self.regions.iter_mut().for_each(LocalRegion::wait_ready);
     }
 }

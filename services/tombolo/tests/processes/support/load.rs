@@ -9,7 +9,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tombolo_simulation::Random;
 
-use super::{CallError, Client, Cluster, Counter, Region, Reply, item, throttle};
+use super::{
+    Counter, HttpCallError, HttpClient, HttpReply, LocalCluster, LocalRegion, item, throttle,
+};
 
 /// Clients of each region.
 const CLIENTS: u64 = 2;
@@ -18,54 +20,54 @@ const BACKOFF: Duration = Duration::from_millis(20);
 
 /// The outcomes of all writes.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct WriteTally {
     counters: BTreeMap<String, Counter>,
     /// Acknowledged registers, each written once with its key as its value.
     registers: Vec<String>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Load {
+pub(crate) struct WriteLoad {
     is_over: Arc<AtomicBool>,
-    clients: Vec<JoinHandle<Tally>>,
+    clients: Vec<JoinHandle<WriteTally>>,
 }
 
-enum Outcome {
+enum LoadWriteOutcome {
     Acknowledged,
     NotApplied,
     Unknown,
 }
 
 /// Returns the outcome of a refused write, or panics if the refusal is not allowed.
-type Judge = fn(&Reply) -> Outcome;
+type Judge = fn(&HttpReply) -> LoadWriteOutcome;
 
-impl Load {
-    /// Defines the tables that [`Load::begin`] writes to.
-    pub(crate) fn prepare(cluster: &Cluster) {
+impl WriteLoad {
+    /// Defines the tables that [`WriteLoad::begin`] writes to.
+    pub(crate) fn prepare(cluster: &LocalCluster) {
         cluster.at("a").define("hits", "counter");
         cluster.at("a").define("marks", "register");
     }
 
     /// Starts clients in every region. `seed` decides their writes, and must be unique among the cluster's
     /// loads.
-    pub(crate) fn begin(cluster: &Cluster, seed: u64) -> Self {
+    pub(crate) fn begin(cluster: &LocalCluster, seed: u64) -> Self {
         Self::begin_in(&cluster.all(), seed)
     }
 
     /// Starts clients in these regions only.
-    pub(crate) fn begin_in(regions: &[&Region], seed: u64) -> Self {
+    pub(crate) fn begin_in(regions: &[&LocalRegion], seed: u64) -> Self {
         Self::start(regions, seed, not_applied)
     }
 
     /// Starts clients whose writes may be answered with an unknown outcome, as when a database or a node fails.
-    pub(crate) fn begin_on_nodes(nodes: &[&Region]) -> Self {
+    pub(crate) fn begin_on_nodes(nodes: &[&LocalRegion]) -> Self {
         Self::start(nodes, 0, |reply| match (reply.status, reply.body["outcome"].as_str()) {
-            (500 | 503 | 504, Some("unknown")) => Outcome::Unknown,
+            (500 | 503 | 504, Some("unknown")) => LoadWriteOutcome::Unknown,
             _ => not_applied(reply),
         })
     }
 
-    fn start(regions: &[&Region], seed: u64, judge: Judge) -> Self {
+    fn start(regions: &[&LocalRegion], seed: u64, judge: Judge) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
         let mut seeds = Random::new(seed);
         let places = regions.iter().flat_map(|region| (0..CLIENTS).map(move |_| region));
@@ -81,7 +83,7 @@ impl Load {
     }
 
     /// Stops the clients after their last responses, and adds their outcomes to `tally`.
-    pub(crate) fn end(self, tally: &mut Tally) {
+    pub(crate) fn end(self, tally: &mut WriteTally) {
         self.is_over.store(true, Ordering::Relaxed);
         for client in self.clients {
             tally.add(client.join().unwrap());
@@ -90,20 +92,20 @@ impl Load {
 }
 
 fn work(
-    mut client: Client,
+    mut client: HttpClient,
     client_id: &str,
     mut random: Random,
     is_over: &AtomicBool,
     judge: Judge,
-) -> Tally {
-    let mut tally = Tally::default();
+) -> WriteTally {
+    let mut tally = WriteTally::default();
     for nth in 0_u64.. {
         if is_over.load(Ordering::Relaxed) {
             break;
         }
         let mark = format!("{client_id}-{nth}");
         let put = attempt(&mut client, "PUT", &item("marks", &mark), &json!(mark), judge);
-        if let Outcome::Acknowledged = put {
+        if let LoadWriteOutcome::Acknowledged = put {
             tally.registers.push(mark);
         }
         for counter in ["everyone", client_id] {
@@ -112,31 +114,37 @@ fn work(
             let outcome = attempt(&mut client, "PATCH", &item("hits", counter), &body, judge);
             let counter = tally.counters.entry(counter.to_owned()).or_default();
             match outcome {
-                Outcome::Acknowledged => counter.acknowledged += by,
-                Outcome::Unknown => counter.unknown.push(by),
-                Outcome::NotApplied => throttle(BACKOFF),
+                LoadWriteOutcome::Acknowledged => counter.acknowledged += by,
+                LoadWriteOutcome::Unknown => counter.unknown.push(by),
+                LoadWriteOutcome::NotApplied => throttle(BACKOFF),
             }
         }
     }
     tally
 }
 
-fn attempt(client: &mut Client, method: &str, path: &str, body: &Value, judge: Judge) -> Outcome {
+fn attempt(
+    client: &mut HttpClient,
+    method: &str,
+    path: &str,
+    body: &Value,
+    judge: Judge,
+) -> LoadWriteOutcome {
     match client.call(method, path, Some(body)) {
-        Ok(reply) if reply.status < 300 => Outcome::Acknowledged,
+        Ok(reply) if reply.status < 300 => LoadWriteOutcome::Acknowledged,
         Ok(reply) => judge(&reply),
-        Err(CallError::NotSent(_)) => Outcome::NotApplied,
-        Err(CallError::Unanswered(_)) => Outcome::Unknown,
+        Err(HttpCallError::NotSent(_)) => LoadWriteOutcome::NotApplied,
+        Err(HttpCallError::Unanswered(_)) => LoadWriteOutcome::Unknown,
     }
 }
 
-fn not_applied(reply: &Reply) -> Outcome {
+fn not_applied(reply: &HttpReply) -> LoadWriteOutcome {
     assert_eq!(reply.status, 503, "{reply:?}");
     assert_eq!(reply.body["outcome"], "not_applied", "{reply:?}");
-    Outcome::NotApplied
+    LoadWriteOutcome::NotApplied
 }
 
-impl Tally {
+impl WriteTally {
     fn add(&mut self, other: Self) {
         for (key, counter) in other.counters {
             let sum = self.counters.entry(key).or_default();
@@ -154,13 +162,13 @@ impl Tally {
     /// Asserts that the converged cluster holds every acknowledged write exactly once. Any other increment
     /// must be one with an unknown outcome.
     #[track_caller]
-    pub(crate) fn check(&self, cluster: &Cluster) {
+    pub(crate) fn check(&self, cluster: &LocalCluster) {
         self.check_in(&cluster.all());
     }
 
     /// Runs the same check in these regions only.
     #[track_caller]
-    pub(crate) fn check_in(&self, regions: &[&Region]) {
+    pub(crate) fn check_in(&self, regions: &[&LocalRegion]) {
         for region in regions {
             let mut client = region.client();
             let mut value = |table: &str, key: &str| {

@@ -16,7 +16,7 @@ use super::{Process, RegionClient, serve_command, tombolo};
 
 /// A region's files and its process, if it runs. It dereferences to its client.
 #[derive(Debug)]
-pub(crate) struct Region {
+pub(crate) struct LocalRegion {
     client: RegionClient,
     pub(crate) replication: SocketAddr,
     pub(crate) data_dir: PathBuf,
@@ -29,9 +29,9 @@ pub(crate) struct Region {
 const START_MARKER: &str = "-- started --";
 
 /// Changes settings before they are written.
-pub(crate) type Change<'a> = &'a dyn Fn(&mut Settings);
+pub(crate) type SettingsChange<'a> = &'a dyn Fn(&mut Settings);
 
-impl Region {
+impl LocalRegion {
     /// Writes the settings beside the region's directory; nothing runs yet.
     pub(crate) fn new(settings: &Settings) -> Self {
         settings.check().unwrap();
@@ -94,7 +94,7 @@ impl Region {
     }
 
     /// Changes the settings file. A running process does not notice.
-    pub(crate) fn change_settings(&self, change: Change<'_>) {
+    pub(crate) fn change_settings(&self, change: SettingsChange<'_>) {
         let mut settings = Settings::load(&self.settings_file, []).unwrap();
         change(&mut settings);
         fs::write(&self.settings_file, settings.to_toml()).unwrap();
@@ -151,7 +151,7 @@ impl Region {
     }
 }
 
-impl Deref for Region {
+impl Deref for LocalRegion {
     type Target = RegionClient;
 
     fn deref(&self) -> &RegionClient {
@@ -159,13 +159,13 @@ impl Deref for Region {
     }
 }
 
-impl DerefMut for Region {
+impl DerefMut for LocalRegion {
     fn deref_mut(&mut self) -> &mut RegionClient {
         &mut self.client
     }
 }
 
-impl Drop for Region {
+impl Drop for LocalRegion {
     fn drop(&mut self) {
         self.process = None;
         let log = if self.log.exists() { self.log() } else { String::new() };

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use tombolo_resp::{DecodeError, Reply, encode_request};
 use tombolo_settings::Settings;
 
-use super::{Region, WAIT_TIMEOUT, free_address};
+use super::{LocalRegion, WAIT_TIMEOUT, free_address};
 
 /// Opens a region's Redis listener.
 pub(crate) fn listen_for_redis(settings: &mut Settings) {
@@ -36,7 +36,7 @@ impl RespClient {
         self.receive().unwrap()
     }
 
-    pub(crate) fn to(region: &Region) -> Self {
+    pub(crate) fn to(region: &LocalRegion) -> Self {
         Self::connect(region.redis()).unwrap()
     }
 

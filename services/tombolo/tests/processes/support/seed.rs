@@ -4,12 +4,12 @@
 ///
 /// A test that fails prints the command that repeats it.
 #[derive(Debug)]
-pub(crate) struct Seed {
+pub(crate) struct TestSeed {
     test: &'static str,
     seed: u64,
 }
 
-impl Seed {
+impl TestSeed {
     /// Returns the seed for `test`, which defaults to `own`.
     pub(crate) fn of(test: &'static str, default_seed: u64) -> Self {
         let seed = std::env::var("TOMBOLO_SEED").map_or(default_seed, |seed| seed.parse().unwrap());
@@ -27,7 +27,7 @@ impl Seed {
     }
 }
 
-impl Drop for Seed {
+impl Drop for TestSeed {
     fn drop(&mut self) {
         if std::thread::panicking() {
             let message = format!("\nseed {}: repeat it with {}\n", self.seed, self.command());

@@ -13,7 +13,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use super::{CLUSTER, Issuer};
-use crate::support::{Cluster, WAIT_TIMEOUT, eventually, provider, read_message};
+use crate::support::{LocalCluster, WAIT_TIMEOUT, eventually, provider, read_message};
 
 /// Reads one message, and returns its number of spans.
 fn receive(config: &Arc<ServerConfig>, stream: TcpStream) -> io::Result<usize> {
@@ -26,7 +26,7 @@ fn receive(config: &Arc<ServerConfig>, stream: TcpStream) -> io::Result<usize> {
 }
 
 /// Returns what a collector of `issuer` first gets from a region that trusts `trusted`, and its cluster.
-fn first_export(issuer: &Issuer, trusted: &Issuer) -> (io::Result<usize>, Cluster) {
+fn first_export(issuer: &Issuer, trusted: &Issuer) -> (io::Result<usize>, LocalCluster) {
     let own = issuer.issue("collector");
     let chain = vec![CertificateDer::from_pem_file(own.certificate).unwrap()];
     let config = ServerConfig::builder_with_provider(provider());
@@ -38,7 +38,7 @@ fn first_export(issuer: &Issuer, trusted: &Issuer) -> (io::Result<usize>, Cluste
     let (sender, received) = channel();
     thread::spawn(move || sender.send(receive(&config, listener.accept().unwrap().0)));
 
-    let mut cluster = Cluster::unstarted_alone(&|settings| {
+    let mut cluster = LocalCluster::unstarted_alone(&|settings| {
         settings.telemetry.otlp_endpoint = url.parse().unwrap();
         settings.telemetry.otlp_ca_file = Some(trusted.ca());
     });

@@ -10,10 +10,10 @@ use tombolo_tls::IssuedFiles;
 use super::stranger::{dial, greet_as_b};
 use super::{CLUSTER, Issuer, PLAIN_CONNECTIONS, ca_file, refusals, trust, unstarted};
 use crate::agreement::wait_for_voters;
-use crate::support::{Client, Cluster, NAMES, Region, connect, eventually};
+use crate::support::{HttpClient, LocalCluster, LocalRegion, NAMES, connect, eventually};
 
 /// Starts the members `a` and `b` and their witness `c`. They also trust `others`.
-fn with_witness(issuer: &Issuer, others: &[&Issuer]) -> Cluster {
+fn with_witness(issuer: &Issuer, others: &[&Issuer]) -> LocalCluster {
     let mut cluster = unstarted(issuer, &|settings| {
         settings.cluster.witnesses = settings.cluster.regions.split_off(2);
         settings.replication.definition_timeout = Duration::from_secs(1);
@@ -24,7 +24,7 @@ fn with_witness(issuer: &Issuer, others: &[&Issuer]) -> Cluster {
     wait_for_voters(cluster.at("b"), &NAMES);
     let witness = cluster.at("c");
     eventually("the witness is ready", || {
-        let mut client = Client::with(witness.admin, witness.credentials.clone());
+        let mut client = HttpClient::with(witness.admin, witness.credentials.clone());
         client.call("GET", "/readyz", None).is_ok_and(|reply| reply.status == 200)
     });
     cluster
@@ -32,7 +32,7 @@ fn with_witness(issuer: &Issuer, others: &[&Issuer]) -> Cluster {
 
 /// Waits until `region` has counted `total` refusals of one kind, and has logged that kind.
 #[track_caller]
-fn assert_recorded(region: &Region, listener: &str, reason: &str, total: u8) {
+fn assert_recorded(region: &LocalRegion, listener: &str, reason: &str, total: u8) {
     let what = format!("{} has refused {total} at {listener} as {reason}", region.name);
     let parts =
         ["refused a connection", &format!("listener={listener:?}"), &format!("reason={reason:?}")];
@@ -42,7 +42,7 @@ fn assert_recorded(region: &Region, listener: &str, reason: &str, total: u8) {
     });
 }
 
-fn assert_serves(cluster: &Cluster, table: &str) {
+fn assert_serves(cluster: &LocalCluster, table: &str) {
     let [a, b, _] = cluster.all();
     a.define(table, "register");
     a.put(table, "k?w=2", 1);
@@ -104,7 +104,8 @@ fn plain_text_and_stalled_handshakes_are_refused_while_others_are_served() {
 
     assert_serves(&cluster, "notes");
     for (region, listener, address) in https {
-        let reply = Client::new(address).call("PUT", "/v1/tables/notes/items/k", Some(&json!(2)));
+        let reply =
+            HttpClient::new(address).call("PUT", "/v1/tables/notes/items/k", Some(&json!(2)));
         assert_eq!(reply.unwrap().body["code"], "tls_required");
         assert_recorded(region, listener, "plain_text", 1);
     }

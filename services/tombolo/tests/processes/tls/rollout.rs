@@ -9,27 +9,27 @@ use tombolo_settings::TlsMode;
 use tombolo_tls::Validity;
 
 use super::stranger::{dial, greet_as_b};
-use super::traffic::Traffic;
+use super::traffic::RolloutTraffic;
 use super::{
     CLUSTER, Issuer, PLAIN_CONNECTIONS, RELOADED, be_patient, ca_file, days_left, logs, refusals,
     set_modes, settle, show, start, trust,
 };
-use crate::support::{Client, Cluster, Distance, NAMES, Region, connect, eventually};
+use crate::support::{Distance, HttpClient, LocalCluster, LocalRegion, NAMES, connect, eventually};
 
 /// A little more than the time after which a region ends the connections that it no longer trusts.
 const GRACE: Duration = Duration::from_secs(11);
 
-fn reload(region: &Region, change: &dyn Fn(&mut Settings)) {
+fn reload(region: &LocalRegion, change: &dyn Fn(&mut Settings)) {
     region.change_settings(change);
     logs(region, RELOADED, || region.process().signal(Signal::HUP));
 }
 
 /// Takes the regions from `off` through `optional` to `required`. `apply` changes one region's settings.
-fn turn_on(apply: impl Fn(&mut Cluster, &str, &Traffic, &dyn Fn(&mut Settings))) {
+fn turn_on(apply: impl Fn(&mut LocalCluster, &str, &RolloutTraffic, &dyn Fn(&mut Settings))) {
     let issuer = Issuer::new(CLUSTER);
-    let mut cluster = Cluster::start_with(Distance::None, &be_patient);
+    let mut cluster = LocalCluster::start_with(Distance::None, &be_patient);
     settle(&cluster);
-    let traffic = Traffic::begin(&cluster);
+    let traffic = RolloutTraffic::begin(&cluster);
     assert!(cluster.at("a").metric(PLAIN_CONNECTIONS) > 0.0);
     for name in NAMES {
         apply(&mut cluster, name, &traffic, &|settings| {
@@ -52,7 +52,7 @@ fn turn_on(apply: impl Fn(&mut Cluster, &str, &Traffic, &dyn Fn(&mut Settings)))
     for region in cluster.all() {
         assert!(region.metric(PLAIN_CONNECTIONS) == 0.0);
         assert!(greet_as_b(connect(region.replication)).contains("needs TLS"));
-        let plain = Client::new(region.api).call("GET", "/v1/region", None).unwrap();
+        let plain = HttpClient::new(region.api).call("GET", "/v1/region", None).unwrap();
         assert_eq!(plain.body["code"], "tls_required");
     }
 }
@@ -86,8 +86,8 @@ fn certificates_and_their_authority_change_and_no_request_fails() {
     for name in NAMES {
         cluster.at_mut(name).credentials.ca = Some(both.clone());
     }
-    let traffic = Traffic::begin(&cluster);
-    let in_turn = |step: &str, change: &dyn Fn(&Region)| {
+    let traffic = RolloutTraffic::begin(&cluster);
+    let in_turn = |step: &str, change: &dyn Fn(&LocalRegion)| {
         for region in cluster.all() {
             logs(region, "replaced the link's connection", || change(region));
             traffic.go_on(&format!("{} {step}", region.name));

@@ -13,11 +13,11 @@ use tombolo_protocol::{Frame, Hello, Protocols, Purpose, encode_frame};
 use tombolo_tls::IssuedFiles;
 
 use super::CLUSTER;
-use crate::support::{Region, connect, provider, read_frame, roots};
+use crate::support::{LocalRegion, connect, provider, read_frame, roots};
 
 /// Dials `region`, which an authority in `ca` must have certified, and shows `own`.
 pub(super) fn dial(
-    region: &Region,
+    region: &LocalRegion,
     ca: &Path,
     own: Option<&IssuedFiles>,
     version: &'static SupportedProtocolVersion,

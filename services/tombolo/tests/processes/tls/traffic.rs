@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{Client, Cluster, NAMES, Region, eventually, item, led_by, throttle};
+use crate::support::{
+    HttpClient, LocalCluster, LocalRegion, NAMES, eventually, item, led_by, throttle,
+};
 
 /// Each client's table, and the target of its increments.
 const CLIENTS: [(&str, &str); 6] = [
@@ -25,24 +27,24 @@ const ROUND: u64 = 2;
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Each client's connection to one region. It is empty while the region gets no requests.
-type Route = Vec<Mutex<Client>>;
+type RegionConnections = Vec<Mutex<HttpClient>>;
 
 #[derive(Default)]
-struct Shared {
-    routes: [RwLock<Route>; NAMES.len()],
+struct TrafficState {
+    routes: [RwLock<RegionConnections>; NAMES.len()],
     acknowledged: [AtomicU64; CLIENTS.len()],
     failures: Mutex<Vec<String>>,
     is_over: AtomicBool,
 }
 
-pub(super) struct Traffic {
-    shared: Arc<Shared>,
+pub(super) struct RolloutTraffic {
+    shared: Arc<TrafficState>,
     clients: Vec<JoinHandle<()>>,
 }
 
-impl Traffic {
+impl RolloutTraffic {
     /// Defines the tables and starts the clients.
-    pub(super) fn begin(cluster: &Cluster) -> Self {
+    pub(super) fn begin(cluster: &LocalCluster) -> Self {
         let home = |home| led_by(home, "semi_sync");
         for (table, strategy) in [
             ("anywhere", json!({"mode": "multi_leader"})),
@@ -68,16 +70,16 @@ impl Traffic {
     }
 
     /// Sends requests to `region` over new connections, with its present credentials.
-    pub(super) fn admit(&self, region: &Region) {
+    pub(super) fn admit(&self, region: &LocalRegion) {
         self.route(region, CLIENTS.map(|_| Mutex::new(region.client())).into());
     }
 
     /// Sends no more requests to `region`, and waits for those that it has.
-    pub(super) fn drain(&self, region: &Region) {
+    pub(super) fn drain(&self, region: &LocalRegion) {
         self.route(region, Vec::new());
     }
 
-    fn route(&self, region: &Region, route: Route) {
+    fn route(&self, region: &LocalRegion, route: RegionConnections) {
         let nth = NAMES.iter().position(|name| *name == region.name).unwrap();
         *self.shared.routes[nth].write().unwrap() = route;
     }
@@ -99,7 +101,7 @@ impl Traffic {
     }
 
     /// Stops the clients. Asserts that every region holds each acknowledged increment once.
-    pub(super) fn end(mut self, cluster: &Cluster) {
+    pub(super) fn end(mut self, cluster: &LocalCluster) {
         self.stop();
         self.assert_no_failure("the end");
         cluster.converge();
@@ -119,13 +121,13 @@ impl Traffic {
     }
 }
 
-impl Drop for Traffic {
+impl Drop for RolloutTraffic {
     fn drop(&mut self) {
         self.stop();
     }
 }
 
-impl Shared {
+impl TrafficState {
     fn work(&self, nth: usize) {
         let routes = self.routes.iter().zip(NAMES).cycle().skip(nth);
         for (route, name) in routes.take_while(|_| !self.is_over.load(Relaxed)) {
@@ -139,7 +141,7 @@ impl Shared {
         }
     }
 
-    fn step(&self, nth: usize, client: &mut Client) -> Result<(), String> {
+    fn step(&self, nth: usize, client: &mut HttpClient) -> Result<(), String> {
         let (table, target) = CLIENTS[nth];
         let mut call = |method, body| match client.call(method, &item(table, target), body) {
             Ok(reply) if reply.status == 200 => Ok(reply.body),

@@ -11,7 +11,7 @@ use super::{
     CLUSTER, Issuer, RELOADED, days_left, logs, refusals, set_modes, settle, show, start, unstarted,
 };
 use crate::identity::{refused, serve};
-use crate::support::{Cluster, NAMES, eventually};
+use crate::support::{LocalCluster, NAMES, eventually};
 
 const RELOAD_FAILED: &str = "tombolo_tls_reload_failed";
 const UNPROTECTED: &str = "a listener beyond loopback is unprotected";
@@ -81,7 +81,7 @@ fn a_region_with_an_expired_certificate_serves_its_clients_and_rejoins_after_ren
 #[test]
 fn an_unprotected_listener_warns_and_required_security_refuses_it() {
     let issuer = Issuer::new(CLUSTER);
-    let mut cluster = Cluster::unstarted_alone(&|settings| issuer.equip(settings));
+    let mut cluster = LocalCluster::unstarted_alone(&|settings| issuer.equip(settings));
     let a = cluster.at_mut("a");
     // The port admits only members, and this cluster has no others.
     a.replication.set_ip(Ipv4Addr::UNSPECIFIED.into());

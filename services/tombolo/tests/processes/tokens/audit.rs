@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::{SERVED, assert_refused, await_verdict, client, create, id, issue, revoke, start};
-use crate::support::{CliRun, Client, Distance, Region};
+use crate::support::{CliRun, Distance, HttpClient, LocalRegion};
 
 /// Reads the whole log in pages of two, and asks `regions` in turn.
-fn entries(regions: &[&Region]) -> Vec<Value> {
+fn entries(regions: &[&LocalRegion]) -> Vec<Value> {
     let mut entries = Vec::new();
     let mut cursor = String::new();
     for region in regions.iter().cycle() {
@@ -32,11 +32,11 @@ fn the_log_merges_all_regions_in_pages_and_outlasts_a_kill() {
     await_verdict(c, &operator, SERVED);
     // Reads and writes of items are no actions.
     a.put("notes", "k", 1);
-    let pause = |mut client: Client, peer: &str| {
+    let pause = |mut client: HttpClient, peer: &str| {
         client.call("POST", &format!("/v1/links/{peer}/pause"), None).unwrap()
     };
     assert_refused(&pause(client(b.admin, &app), "a"), 403, "forbidden");
-    assert_refused(&pause(Client::new(a.admin), "b"), 401, "unauthenticated");
+    assert_refused(&pause(HttpClient::new(a.admin), "b"), 401, "unauthenticated");
     assert_refused(&pause(client(c.admin, &operator), "mars"), 404, "no_such_peer");
     revoke(b, &app);
 

@@ -7,8 +7,8 @@ use std::net::{Ipv4Addr, TcpListener};
 use super::{assert_not_in_files, id, secret};
 use crate::demo::secure_demo;
 use crate::support::{
-    CliRun, Client, Credentials, Process, WAIT_TIMEOUT, base_port, eventually, loopback, read_head,
-    tombolo, until,
+    CliRun, HttpClient, HttpCredentials, Process, WAIT_TIMEOUT, base_port, eventually, loopback,
+    read_head, tombolo, until,
 };
 
 #[test]
@@ -17,8 +17,9 @@ fn a_secure_demo_serves_https_and_its_token_manages_others() {
     let port = base_port(2);
     let (mut demo, ca, token) = secure_demo(folder.path(), port, &["us-east", "eu-west"]);
     let status = |token: Option<&str>| {
-        let credentials = Credentials { ca: Some((&ca).into()), token: token.map(str::to_owned) };
-        let mut client = Client::with(loopback(port + 11), credentials);
+        let credentials =
+            HttpCredentials { ca: Some((&ca).into()), token: token.map(str::to_owned) };
+        let mut client = HttpClient::with(loopback(port + 11), credentials);
         client.call("GET", "/v1/tables", None).unwrap().status
     };
     assert_eq!((status(Some(&token)), status(None)), (200, 401));

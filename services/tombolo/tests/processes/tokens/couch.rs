@@ -6,17 +6,17 @@ use std::net::TcpStream;
 use serde_json::{Value, json};
 
 use super::{create, revoke, start_alone};
-use crate::support::{Region, connect};
+use crate::support::{LocalRegion, connect};
 
 /// The end of a chunked answer that is whole.
 const LAST_CHUNK: &str = "\r\n0\r\n\r\n";
 
-struct Call(BufReader<TcpStream>);
+struct OpenRequest(BufReader<TcpStream>);
 
-impl Call {
+impl OpenRequest {
     /// Sends a request without the last `withheld_bytes` of its body.
     fn begin(
-        region: &Region,
+        region: &LocalRegion,
         token: &str,
         line: &str,
         body: &Value,
@@ -54,11 +54,11 @@ fn a_revocation_ends_every_call_of_a_device_without_later_documents() {
     a.call("PUT", "/couch/notes/photo", Some(&json!({"pixels": "x".repeat(500_000)}))).expect(201);
     let token = create(a, "phone");
     let begin = |line: &str, body: Value| {
-        let mut call = Call::begin(a, &token, line, &body, 0);
+        let mut call = OpenRequest::begin(a, &token, line, &body, 0);
         assert_eq!(call.line_with("HTTP/1.1"), "HTTP/1.1 200 OK");
         call
     };
-    let mut upload = Call::begin(a, &token, "PUT /couch/notes/draft", &json!({}), 1);
+    let mut upload = OpenRequest::begin(a, &token, "PUT /couch/notes/draft", &json!({}), 1);
     // No socket's buffers hold these answers.
     let ids = [vec!["photo"; 200], vec!["secret"]].concat();
     let docs: Vec<_> = ids.iter().map(|id| json!({"id": id})).collect();
@@ -99,7 +99,7 @@ fn only_with_tokens_may_a_page_call_a_mount_by_its_own_name() {
                      Authorization: Bearer {token}\r\nConnection: close\r\n\r\n"
                 );
                 stream.write_all(head.as_bytes()).unwrap();
-                let answer = Call(BufReader::new(stream)).rest();
+                let answer = OpenRequest(BufReader::new(stream)).rest();
                 assert_eq!(&answer[9..12], status, "{answer}");
                 assert_eq!(answer.contains("http.cors_allow_origins"), status == "403", "{answer}");
             }

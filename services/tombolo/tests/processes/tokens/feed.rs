@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::provider::Provider;
 use super::{issue, revoke, start_alone};
-use crate::support::{Consumer, Events};
+use crate::support::{FeedConsumer, FeedEvents};
 
 #[test]
 fn the_feed_shows_a_token_its_own_items_until_it_is_revoked_or_expires() {
@@ -14,7 +14,7 @@ fn the_feed_shows_a_token_its_own_items_until_it_is_revoked_or_expires() {
     let a = cluster.at_mut("a");
     a.define("notes", "register");
     a.define("secrets", "register");
-    let mut consumer = Consumer::from_now(a);
+    let mut consumer = FeedConsumer::from_now(a);
     let reader =
         json!({"name": "al", "scopes": ["read"], "tables": ["notes"], "key_prefix": "al-"});
     let reader = issue(a, &reader);
@@ -27,7 +27,7 @@ fn the_feed_shows_a_token_its_own_items_until_it_is_revoked_or_expires() {
     a.credentials.token = Some(reader.clone());
     a.call("GET", "/v1/changes?table=secrets", None).expect(403);
     assert_eq!(consumer.catch_up(a, ""), ["notes/al-1"]);
-    let (mut busy, mut idle) = (Events::open(a, "", ""), Events::open(a, "prefix=bo", ""));
+    let (mut busy, mut idle) = (FeedEvents::open(a, "", ""), FeedEvents::open(a, "prefix=bo", ""));
     assert_eq!(busy.keys(1), ["al-1"]);
 
     a.credentials.token = operator;
@@ -39,7 +39,7 @@ fn the_feed_shows_a_token_its_own_items_until_it_is_revoked_or_expires() {
     a.put("notes", "al-4", 1);
     let brief = issue(a, &json!({"name": "brief", "scopes": ["read"], "expires_in_s": 2}));
     a.credentials.token = Some(brief);
-    for stream in [&mut busy, &mut idle, &mut Events::open(a, "since=now", "")] {
+    for stream in [&mut busy, &mut idle, &mut FeedEvents::open(a, "since=now", "")] {
         assert_eq!((stream.entry(), stream.comment.as_str()), (None, "unauthenticated"));
     }
 }
@@ -55,9 +55,9 @@ fn a_stream_shows_a_jwt_its_own_keys_until_it_expires() {
     let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     let expiry_s = now().as_secs() + 4;
     a.credentials.token = Some(provider.sign("exp", expiry_s));
-    let mut stream = Events::open(a, "", "");
+    let mut stream = FeedEvents::open(a, "", "");
     assert_eq!(stream.keys(1), ["al-1"]);
     assert_eq!((stream.entry(), stream.comment.as_str()), (None, "unauthenticated"));
     assert!(now() >= Duration::from_secs(expiry_s));
-    assert_eq!(Events::open(a, "", "").status(), 401);
+    assert_eq!(FeedEvents::open(a, "", "").status(), 401);
 }

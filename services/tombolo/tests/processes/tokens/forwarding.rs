@@ -11,7 +11,7 @@ use tombolo_replication::StreamPosition;
 use super::{
     SERVED, assert_refused, await_verdict, client, create, issue, recover, start, unstarted,
 };
-use crate::support::{Distance, Region, WAIT_TIMEOUT, eventually, item, read_frame, until};
+use crate::support::{Distance, LocalRegion, WAIT_TIMEOUT, eventually, item, read_frame, until};
 
 #[test]
 fn a_forwarded_request_keeps_its_grant_and_its_own_idempotency_keys() {
@@ -29,7 +29,7 @@ fn a_forwarded_request_keeps_its_grant_and_its_own_idempotency_keys() {
         await_verdict(c, token, SERVED);
     }
 
-    let increment = |(region, token): (&Region, &String)| {
+    let increment = |(region, token): (&LocalRegion, &String)| {
         let path = item("hits", "all");
         let key = [("Idempotency-Key", "1")];
         let reply = client(region.api, token).send("PATCH", &path, &key, br#"{"increment":1}"#);

@@ -8,11 +8,11 @@ use super::{
     assert_not_in_files, assert_refused, client, create, id, issue, revoke, secret, start_alone,
     verdict,
 };
-use crate::support::{Client, Credentials, Region, eventually, item};
+use crate::support::{HttpClient, HttpCredentials, LocalRegion, eventually, item};
 
 /// Checks the refusal of `token` on both listeners. `reason` is the metric's label, and `cause` is in the log.
-fn assert_guarded(region: &Region, token: Option<&str>, reason: &str, cause: &str) {
-    let credentials = Credentials { ca: None, token: token.map(str::to_owned) };
+fn assert_guarded(region: &LocalRegion, token: Option<&str>, reason: &str, cause: &str) {
+    let credentials = HttpCredentials { ca: None, token: token.map(str::to_owned) };
     let counted =
         || region.metric(&format!("tombolo_access_refusals_total{{reason=\"{reason}\"}}"));
     let logged = || {
@@ -21,7 +21,7 @@ fn assert_guarded(region: &Region, token: Option<&str>, reason: &str, cause: &st
     };
     let is_hidden = |text: &str| token.is_none_or(|token| !text.contains(secret(token)));
     let ask = |address, method, path: &str| {
-        let mut client = Client::with(address, credentials.clone());
+        let mut client = HttpClient::with(address, credentials.clone());
         let reply = client.call(method, path, Some(&json!("refused"))).unwrap();
         assert_refused(&reply, 401, "unauthenticated");
         let challenge = reply.header("www-authenticate").unwrap();
@@ -67,7 +67,7 @@ fn a_missing_expired_revoked_or_wrong_token_is_refused_counted_and_logged() {
 
     client(a.api, &good).call("GET", &item("notes", "al-1"), None).unwrap().expect(200);
     for (address, path) in [(a.api, "/livez"), (a.api, "/readyz"), (a.admin, "/readyz")] {
-        Client::new(address).call("GET", path, None).unwrap().expect(200);
+        HttpClient::new(address).call("GET", path, None).unwrap().expect(200);
     }
     // An operator may paste a token in place of its id.
     assert_refused(&a.call_admin("DELETE", &format!("/v1/tokens/{good}")), 404, "no_such_token");

@@ -3,11 +3,11 @@
 use std::fs;
 
 use super::{REVOKED, SERVED, assert_not_in_files, create, recover, revoke, run_recover, verdict};
-use crate::support::Cluster;
+use crate::support::LocalCluster;
 
 #[test]
 fn an_operator_gets_into_a_new_a_running_and_a_stopped_region() {
-    let mut cluster = Cluster::unstarted_alone(&|settings| settings.security.tokens = true);
+    let mut cluster = LocalCluster::unstarted_alone(&|settings| settings.security.tokens = true);
     let a = cluster.at_mut("a");
     let missing = run_recover(a).expect(1);
     assert!(missing.errors.contains("start the region first") && missing.out.is_empty());

@@ -9,13 +9,13 @@ use super::{
     CATCHING_UP, REVOKED, SERVED, await_verdict, client, create, recover, revoke, start, verdict,
 };
 use crate::members::{add, joining_region};
-use crate::support::{CliRun, Cluster, Distance, NAMES, Region, eventually, item};
+use crate::support::{CliRun, Distance, LocalCluster, LocalRegion, NAMES, eventually, item};
 
-fn verdicts<const N: usize>(region: &Region, tokens: [&str; N]) -> [String; N] {
+fn verdicts<const N: usize>(region: &LocalRegion, tokens: [&str; N]) -> [String; N] {
     tokens.map(|token| verdict(region, token))
 }
 
-fn await_everywhere(cluster: &Cluster, token: &str, expected: &str) {
+fn await_everywhere(cluster: &LocalCluster, token: &str, expected: &str) {
     for region in cluster.all() {
         await_verdict(region, token, expected);
     }

@@ -1,7 +1,7 @@
 //! Tests depth, length, member names and white space at and just beyond their limits.
 
 use super::{in_path, refused, send, text_of, value_text, with_tables};
-use crate::support::{Cluster, Distance};
+use crate::support::{Distance, LocalCluster};
 
 const VALUE_BYTES_MAX: usize = 1 << 20;
 /// The size overhead of a set element.
@@ -42,7 +42,7 @@ fn a_depth_of_64_comes_back_and_65_is_refused() {
 
 #[test]
 fn a_value_of_exactly_1_mib_comes_back_and_one_byte_more_is_refused() {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
+    let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.items.item_bytes_max = VALUE_BYTES_MAX;
     });
     let [a, _, c] = cluster.all();

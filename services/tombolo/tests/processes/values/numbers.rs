@@ -4,7 +4,7 @@ use serde_json::json;
 use tombolo_simulation::Random;
 
 use super::{in_path, in_query, refused, send, value_text, with_tables};
-use crate::support::Seed;
+use crate::support::TestSeed;
 
 const NUMBERS: [&str; 22] = [
     "0",
@@ -56,7 +56,7 @@ fn numbers(seed: u64) -> Vec<String> {
 
 #[test]
 fn a_number_keeps_the_digits_it_was_sent_with() {
-    let seed = Seed::of("a_number_keeps_the_digits_it_was_sent_with", 1);
+    let seed = TestSeed::of("a_number_keeps_the_digits_it_was_sent_with", 1);
     let numbers = numbers(seed.get());
     let cluster = with_tables(&[("notes", "register"), ("tags", "set")]);
     let [a, b, c] = cluster.all();

@@ -7,7 +7,7 @@ use tombolo_simulation::Random;
 use super::damage::{damage, erased};
 use super::{alter_b, summary, verify};
 use crate::state_transfer::has_caught_up;
-use crate::support::{Cluster, Distance, NAMES, eventually, item, noise};
+use crate::support::{Distance, LocalCluster, NAMES, eventually, item, noise};
 
 /// The smallest frame limit.
 const FRAME_BYTES: usize = 2 << 20;
@@ -30,7 +30,7 @@ fn small_limits(settings: &mut Settings) {
     settings.replication.forward_timeout *= 10;
 }
 
-fn control_links(cluster: &Cluster, action: &str) {
+fn control_links(cluster: &LocalCluster, action: &str) {
     for name in NAMES {
         cluster.control_links_of(name, action);
     }
@@ -38,7 +38,7 @@ fn control_links(cluster: &Cluster, action: &str) {
 
 #[test]
 fn an_item_larger_than_a_frame_is_transferred_repaired_and_forwarded() {
-    let mut cluster = Cluster::start_with(Distance::None, &small_limits);
+    let mut cluster = LocalCluster::start_with(Distance::None, &small_limits);
     cluster.at("a").define("large", "set");
     control_links(&cluster, "pause");
     let mut random = Random::new(1);

@@ -2,16 +2,18 @@
 
 use serde_json::{Value, json};
 
-use super::{Export, write};
+use super::{ExportOutput, write};
 use crate::strategies::isolate;
-use crate::support::{CliRun, Cluster, Distance, Region, RespClient, files, listen_for_redis};
+use crate::support::{
+    CliRun, Distance, LocalCluster, LocalRegion, RespClient, files, listen_for_redis,
+};
 
 const TYPES: [&str; 8] =
     ["register", "counter", "set", "flag", "document", "bounded_counter", "revisions", "text"];
 const WRITE: [&str; 3] = ["key", "operation", "value"];
 
 /// Returns the revision that it has shipped.
-fn write_shipped(c: &Region) -> Value {
+fn write_shipped(c: &LocalRegion) -> Value {
     for data_type in TYPES {
         c.define(data_type, data_type);
     }
@@ -28,7 +30,7 @@ fn write_shipped(c: &Region) -> Value {
     c.call("PUT", "/couch/revisions/k", Some(&document)).expect(201)["rev"].clone()
 }
 
-fn write_unshipped(c: &Region, rev: &Value) {
+fn write_unshipped(c: &LocalRegion, rev: &Value) {
     c.put("register", "k", json!({"line": "one\ntwo"}));
     write(c, "DELETE", "register", "gone", &Value::Null);
     c.increment("counter", "k", 5);
@@ -67,7 +69,7 @@ fn write_unshipped(c: &Region, rev: &Value) {
     assert_eq!(redis.next_text(), "OK");
 }
 
-fn assert_rest_writes(export: &Export) {
+fn assert_rest_writes(export: &ExportOutput) {
     assert_eq!(
         export.rows("register", &WRITE),
         json!([["k", "put", {"line": "one\ntwo"}], ["gone", "delete", null], ["order", "put", "tea"]])
@@ -94,7 +96,7 @@ fn assert_rest_writes(export: &Export) {
     assert!(export.rows("text", &["update"])[0][0].is_string());
 }
 
-fn assert_redis_writes(export: &Export) {
+fn assert_redis_writes(export: &ExportOutput) {
     assert_eq!(
         export.rows("redis-0", &["key", "operation", "redis_type", "value"]),
         json!([
@@ -131,7 +133,7 @@ fn assert_redis_writes(export: &Export) {
 }
 
 /// Puts the writes back as the manual says.
-fn put_back(export: &Export, a: &Region) {
+fn put_back(export: &ExportOutput, a: &LocalRegion) {
     for line in &export.lines {
         let operation = line["operation"].as_str().unwrap();
         match line["type"].as_str().unwrap() {
@@ -154,13 +156,13 @@ fn put_back(export: &Export, a: &Region) {
 
 #[test]
 fn every_data_type_is_exported_without_a_change_and_can_be_put_back() {
-    let mut cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+    let mut cluster = LocalCluster::start_with(Distance::None, &listen_for_redis);
     let [a, _, c] = cluster.all();
     let rev = write_shipped(c);
     cluster.converge();
     isolate(&cluster, "c");
     write_unshipped(c, &rev);
-    let values = |region: &Region| TYPES.map(|table| region.value(table, "k"));
+    let values = |region: &LocalRegion| TYPES.map(|table| region.value(table, "k"));
     let values_of_a = values(a);
     let mut values_of_c = values(c);
     cluster.at_mut("c").kill();
@@ -169,7 +171,7 @@ fn every_data_type_is_exported_without_a_change_and_can_be_put_back() {
     assert!(removed.out.contains("tombolo export-unshipped --data-dir"), "{removed:?}");
 
     let before = files(&c.data_dir);
-    let export = Export::of(c, a);
+    let export = ExportOutput::of(c, a);
     assert!(files(&c.data_dir) == before, "the export has changed the directory");
     assert_eq!(values(a), values_of_a);
     assert_rest_writes(&export);

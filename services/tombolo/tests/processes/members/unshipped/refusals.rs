@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use crate::support::{CliRun, Cluster, Region};
+use crate::support::{CliRun, LocalCluster, LocalRegion};
 
-fn export(directory: &Path, living: &Region) -> CliRun {
+fn export(directory: &Path, living: &LocalRegion) -> CliRun {
     CliRun::at(living, &["export-unshipped", "--data-dir", directory.to_str().unwrap()])
 }
 
@@ -15,8 +15,8 @@ fn assert_refused(run: CliRun, code: i32, reason: &str) {
 }
 
 /// Starts `a` as a cluster of its own.
-fn start_alone(id: &str) -> Cluster {
-    let cluster = Cluster::start_alone(&|settings| settings.cluster.id = id.parse().unwrap());
+fn start_alone(id: &str) -> LocalCluster {
+    let cluster = LocalCluster::start_alone(&|settings| settings.cluster.id = id.parse().unwrap());
     cluster.at("a").define("notes", "register");
     cluster
 }

@@ -5,7 +5,7 @@
 
 use tombolo_simulation::Random;
 
-pub(super) type Request = Vec<Vec<u8>>;
+pub(super) type RequestWords = Vec<Vec<u8>>;
 
 /// These keep the keys filled.
 const WRITES: &[&str] = &[
@@ -113,10 +113,10 @@ fn rule(name: &str) -> Option<&'static str> {
     })
 }
 
-pub(super) fn request(random: &mut Random) -> Request {
+pub(super) fn request(random: &mut Random) -> RequestWords {
     let templates =
         pick(random, &[WRITES, WRITES, EXACT, SPOILABLE, SPOILABLE, SPOILABLE, SPOILABLE]);
-    let mut request = Request::new();
+    let mut request = RequestWords::new();
     for word in pick(random, templates).split(' ') {
         let (choices, count) = match (word.strip_suffix('~'), word.strip_suffix("...")) {
             (Some(choices), _) => (choices, random.below(2)),
@@ -137,7 +137,7 @@ pub(super) fn request(random: &mut Random) -> Request {
     request
 }
 
-fn expand(random: &mut Random, choices: &str, request: &mut Request) {
+fn expand(random: &mut Random, choices: &str, request: &mut RequestWords) {
     for word in pick(random, &choices.split('|').collect::<Vec<_>>()).split(',') {
         match rule(word) {
             Some(choices) => expand(random, choices, request),

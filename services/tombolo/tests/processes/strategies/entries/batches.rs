@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 use super::{add, check, define_bank, if_absent, post, put, writes};
 use crate::strategies::failover::move_home;
 use crate::strategies::{assert_refused, isolate, reconnect, wait_serving};
-use crate::support::{Cluster, Region, column, home_at};
+use crate::support::{LocalCluster, LocalRegion, column, home_at};
 
 const TABLES: [&str; 4] = ["plain", "quorum", "at_a", "at_b"];
 
 /// Starts a cluster with a table of counters for each route.
-fn start() -> Cluster {
-    let cluster = Cluster::start();
+fn start() -> LocalCluster {
+    let cluster = LocalCluster::start();
     let strategies = [
         json!({"mode": "multi_leader"}),
         json!({"mode": "quorum"}),
@@ -28,7 +28,7 @@ fn start() -> Cluster {
     cluster
 }
 
-fn values(region: &Region) -> [Value; 4] {
+fn values(region: &LocalRegion) -> [Value; 4] {
     TABLES.map(|table| region.value(table, "k"))
 }
 
@@ -66,7 +66,7 @@ fn entries_of_every_strategy_apply_in_order_and_are_repeated_after_a_restart() {
 
 #[test]
 fn a_batch_costs_one_round_trip_and_one_change_for_each_table() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     define_bank(&cluster);
     let [a, b, _] = cluster.all();
     cluster.converge();

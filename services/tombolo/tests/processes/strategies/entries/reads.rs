@@ -4,20 +4,20 @@ use serde_json::{Value, json};
 
 use super::{add, check, define_bank, if_absent, post, refusal, writes};
 use crate::strategies::{assert_refused, isolate};
-use crate::support::{Cluster, Region, Reply, column, eventually, home_at};
+use crate::support::{HttpReply, LocalCluster, LocalRegion, column, eventually, home_at};
 
 fn reads(items: &[(&str, &str)]) -> Value {
     let reads = items.iter().map(|(table, key)| json!({"table": table, "key": key}));
     json!({"reads": reads.collect::<Vec<_>>()})
 }
 
-fn read(region: &Region, query: &str, items: &[(&str, &str)]) -> Reply {
+fn read(region: &LocalRegion, query: &str, items: &[(&str, &str)]) -> HttpReply {
     post(region, &format!("reads{query}"), None, &reads(items))
 }
 
 #[test]
 fn no_level_shows_part_of_a_transfer() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     define_bank(&cluster);
     let [a, b, _] = cluster.all();
     let transfer = writes([add("accounts", "ann", -5), add("accounts", "bob", 5)]);
@@ -44,7 +44,7 @@ fn no_level_shows_part_of_a_transfer() {
 
 #[test]
 fn a_read_meets_the_level_of_each_table_and_enters_the_session() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, c] = cluster.all();
     a.define("plain", "register");
     a.define_with("quorum", "register", &json!({"mode": "quorum"}));
@@ -70,7 +70,7 @@ fn a_read_meets_the_level_of_each_table_and_enters_the_session() {
 
 #[test]
 fn a_read_returns_at_most_sixteen_mebibytes() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("t", "register");
     a.put("t", "k", "x".repeat((1 << 20) - 2));
@@ -80,7 +80,7 @@ fn a_read_returns_at_most_sixteen_mebibytes() {
 
 #[test]
 fn an_expired_document_is_absent_for_all_three_calls() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     let fields = json!({"/n": {"type": "counter"}});
     let table = json!({"type": "document", "fields": fields, "strategy": home_at("a", "sync")});

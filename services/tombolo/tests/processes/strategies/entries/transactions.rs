@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use super::{add, check, define_bank, if_absent, if_match, post, put, refusal, writes};
 use crate::strategies::failover::move_home;
 use crate::strategies::{assert_refused, home, isolate, reconnect, wait_serving};
-use crate::support::{Cluster, Region, Reply, column, eventually, home_at};
+use crate::support::{HttpReply, LocalCluster, LocalRegion, column, eventually, home_at};
 
-fn transact(region: &Region, entries: impl IntoIterator<Item = Value>) -> Reply {
+fn transact(region: &LocalRegion, entries: impl IntoIterator<Item = Value>) -> HttpReply {
     post(region, "transactions", None, &writes(entries))
 }
 
@@ -16,13 +16,13 @@ fn transfer(name: &str, amount: i64) -> Value {
     writes([add("accounts", "ann", -amount), add("accounts", "bob", amount), record])
 }
 
-fn balances(region: &Region) -> Value {
+fn balances(region: &LocalRegion) -> Value {
     json!([region.value("accounts", "ann"), region.value("accounts", "bob")])
 }
 
 #[test]
 fn a_refusal_names_its_entry_and_writes_nothing_under_every_strategy() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let [a, b, _] = cluster.all();
     let strategies = [
         ("plain", json!({"mode": "multi_leader"})),
@@ -61,7 +61,7 @@ fn a_refusal_names_its_entry_and_writes_nothing_under_every_strategy() {
 
 #[test]
 fn tables_without_a_home_share_a_transaction_if_their_epochs_are_equal() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     let a = cluster.at("a");
     a.define("plain", "register");
     for table in ["p", "q"] {
@@ -83,7 +83,7 @@ fn tables_without_a_home_share_a_transaction_if_their_epochs_are_equal() {
 
 #[test]
 fn a_failover_voids_a_transfer_in_all_its_tables_and_its_repetition_counts_once() {
-    let mut cluster = Cluster::start();
+    let mut cluster = LocalCluster::start();
     define_bank(&cluster);
     let [a, b, c] = cluster.all();
     let kept = post(c, "transactions", Some("1"), &transfer("t1", 5)).expect(200);
@@ -115,7 +115,7 @@ fn a_failover_voids_a_transfer_in_all_its_tables_and_its_repetition_counts_once(
 
 #[test]
 fn a_void_transaction_is_not_confirmed_because_its_first_table_was_dropped() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     define_bank(&cluster);
     let [a, _, c] = cluster.all();
     isolate(&cluster, "a");
@@ -138,7 +138,7 @@ fn a_void_transaction_is_not_confirmed_because_its_first_table_was_dropped() {
 
 #[test]
 fn checks_rule_out_write_skew_at_a_home() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     define_bank(&cluster);
     let [_, b, c] = cluster.all();
     let table = "transfers";
@@ -159,7 +159,7 @@ fn checks_rule_out_write_skew_at_a_home() {
 
 #[test]
 fn a_thousand_forwarded_entries_of_nearly_four_mebibytes_are_written_and_repeated() {
-    let cluster = Cluster::start();
+    let cluster = LocalCluster::start();
     define_bank(&cluster);
     let [_, b, c] = cluster.all();
     let value = "x".repeat(4_000);
