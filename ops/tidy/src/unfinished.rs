@@ -3,13 +3,17 @@
 use crate::code::code;
 use crate::{Finding, Tree};
 
+const SLEEP: &str = "thread::sleep";
+/// The one file that may sleep. It polls other processes, which send a test no events.
+const POLLING_FILE: &str = "ops/harness/src/wait.rs";
+
 /// Patterns banned in code. Comments and literals may contain them.
 const IN_CODE: [(&str, &str); 5] = [
     ("todo!", "is a stub"),
     ("unimplemented!", "is a stub"),
     ("#[ignore", "a test that does not run holds nothing"),
     (", ignore", "a test that does not run holds nothing"),
-    ("thread::sleep", "wait for an event, not for a time"),
+    (SLEEP, "wait for an event, not for a time"),
 ];
 
 /// Markers banned in all text. They are split so that this file passes.
@@ -21,6 +25,9 @@ pub fn nothing_is_unfinished(tree: &Tree) -> Vec<Finding> {
     for (path, text) in tree.texts_ending(".rs") {
         for (line, number) in code(text).lines().zip(1..) {
             for (pattern, why) in IN_CODE.iter().filter(|(pattern, _)| line.contains(pattern)) {
+                if *pattern == SLEEP && path == POLLING_FILE {
+                    continue;
+                }
                 let pattern = pattern.trim_start_matches([',', ' ', '#', '[']);
                 findings.push(Finding::at(path, number, format!("`{pattern}`: {why}")));
             }
