@@ -12,6 +12,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tombolo_harness::{ProcessSession, Tether, free_address};
 
+/// The server logs this once it accepts connections, as a primary or as a standby.
+const READY_MESSAGE: &str = "database system is ready to accept";
+
 /// A server that trusts the user `postgres`. Dropping it stops it and removes its files.
 #[derive(Debug)]
 pub struct Server {
@@ -92,12 +95,14 @@ impl Server {
 
     /// Runs `sql`, and returns a line for each row.
     pub fn query(&self, sql: &str) -> io::Result<String> {
-        output(self.command("psql").args(["-XAtqw", "-c", sql]).arg(self.url()))
+        let options = ["--no-psqlrc", "--no-align", "--tuples-only", "--quiet", "--no-password"];
+        output(self.command("psql").args(options).args(["--command", sql]).arg(self.url()))
     }
 
     /// Adds `lines` to the settings. A running server reloads them soon.
     pub fn configure(&self, lines: &str) -> io::Result<()> {
-        writeln!(File::options().append(true).open(self.file("postgresql.conf"))?, "{lines}")?;
+        let mut settings = File::options().append(true).open(self.file("postgresql.conf"))?;
+        writeln!(settings, "{lines}")?;
         self.signal(Signal::HUP)
     }
 
@@ -121,12 +126,13 @@ impl Server {
         );
         let mut log = BufReader::new(log);
         let mut text = String::new();
-        while !text.contains("database system is ready to accept") {
+        while !text.contains(READY_MESSAGE) {
             if log.read_line(&mut text)? == 0 {
                 self.crash()?;
                 return Err(io::Error::other(text));
             }
         }
+        // A full pipe would block the server, so a thread keeps reading its log.
         let mut file = File::create(self.folder.path().join("log"))?;
         std::thread::spawn(move || io::copy(&mut log, &mut file));
         Ok(())
@@ -135,7 +141,10 @@ impl Server {
     /// Ends all of the server's processes at once, without a checkpoint. SIGKILL would leak shared memory.
     pub fn crash(&mut self) -> io::Result<()> {
         self.signal(Signal::QUIT)?;
-        self.process.take().map_or(Ok(()), |mut process| process.wait().map(drop))
+        if let Some(mut process) = self.process.take() {
+            process.wait()?;
+        }
+        Ok(())
     }
 
     fn empty(parent: &Path) -> io::Result<Self> {
@@ -149,10 +158,10 @@ impl Server {
     }
 
     fn signal(&self, signal: Signal) -> io::Result<()> {
-        Ok(self
-            .process
-            .iter()
-            .try_for_each(|process| kill_process(Pid::from_child(process), signal))?)
+        if let Some(process) = &self.process {
+            kill_process(Pid::from_child(process), signal)?;
+        }
+        Ok(())
     }
 
     fn command(&self, program: &str) -> Command {
@@ -185,13 +194,12 @@ fn find(program: &str) -> PathBuf {
     initdb.unwrap_or_default().with_file_name(program)
 }
 
+/// Runs `command` to its end, and returns what it has printed.
 fn output(command: &mut Command) -> io::Result<String> {
     let output = command.output()?;
     if !output.status.success() {
-        return Err(io::Error::other(format!(
-            "PostgreSQL: {}",
-            String::from_utf8_lossy(&output.stderr)
-        )));
+        let cause = String::from_utf8_lossy(&output.stderr);
+        return Err(io::Error::other(format!("PostgreSQL: {cause}")));
     }
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -1,4 +1,4 @@
-//! Runs a command beside a temporary server, whose URL is in `TOMBOLO_TEST_POSTGRES`.
+//! This program runs a command beside a temporary server, whose URL is in `TOMBOLO_TEST_POSTGRES`.
 
 use std::io;
 use std::process::{Command, ExitCode};
@@ -7,9 +7,9 @@ use tombolo_postgres_fixture::Server;
 
 fn main() -> io::Result<ExitCode> {
     let mut arguments = std::env::args_os().skip(1);
-    let program = arguments
-        .next()
-        .ok_or_else(|| io::Error::other("usage: with-postgres COMMAND [ARGUMENT...]"))?;
+    let Some(program) = arguments.next() else {
+        return Err(io::Error::other("usage: with-postgres COMMAND [ARGUMENT...]"));
+    };
     let server = Server::new()?;
     let status = Command::new(program)
         .args(arguments)
