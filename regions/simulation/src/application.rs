@@ -62,6 +62,9 @@ impl Application<'_> {
         if plan.prunes_conflicts {
             return self.leave_conflicts().await;
         }
+        if plan.has_only_redis {
+            return self.run_redis_clients().await;
+        }
         if let Some(w) = plan.devices_w {
             let devices = Devices::new(self, w);
             let editors = Editors::new(self, w);

@@ -82,6 +82,8 @@ pub struct WorldPlan {
     pub(crate) loses_home: bool,
     /// True if clients whose conflicts are pruned take the application's place.
     pub(crate) prunes_conflicts: bool,
+    /// True if Redis clients take the application's place.
+    pub(crate) has_only_redis: bool,
     /// True if some regions keep their storage in databases.
     pub(crate) has_databases: bool,
     /// True if a witness votes beside the regions. Such a world changes no members.
@@ -184,6 +186,7 @@ impl WorldPlan {
             outage: None,
             loses_home: false,
             prunes_conflicts: false,
+            has_only_redis: false,
             has_databases: false,
             has_witness: false,
             scenario: None,

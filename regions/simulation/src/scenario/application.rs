@@ -1,8 +1,8 @@
 //! These scenarios run the application, whose bank has a home, or Redis clients.
 
 use super::Scenario;
-use super::Step::{CutOffHome, Expect, Mend, Ready, Wait};
-use crate::coverage::PathKind as P;
+use super::Step::{CutOffHome, Expect, Inject, Mend, Ready, Wait};
+use crate::coverage::{FaultKind as F, PathKind as P};
 use crate::plan::WorldPlan;
 
 /// Runs the workload for that time.
@@ -31,11 +31,12 @@ pub(super) const ALL: &[Scenario] = &[
         name: "Redis clients whose home is cut off",
         regions: 3,
         tune: |plan| {
-            workload(plan, 12_000);
-            plan.devices_w = Some(1);
+            workload(plan, 16_000);
+            plan.has_only_redis = true;
         },
+        // Slow links let a region lag behind the home, and still reach it.
         steps: &[
-            Ready, Wait(2_000), CutOffHome, Wait(3_000), Mend,
+            Ready, Inject(F::LinkSlow, 0), Inject(F::LinkSlow, 1), Wait(5_000), CutOffHome, Wait(3_000), Mend,
             Expect(&[], &[
                 P::RedisCombined, P::RedisRanLong, P::RedisOvertaken, P::WatchCommitted, P::LaggingWatchAborted,
                 P::RedisRepliesCompared,

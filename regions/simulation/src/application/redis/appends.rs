@@ -129,34 +129,47 @@ impl<'a> Appends<'a> {
     async fn watch(&self, seed: u64) -> Result<(), Violation> {
         let workload = self.application.0;
         let mut random = Random::new(seed);
-        let mut own_position = 0;
-        let mut has_just_pushed = false;
         while !workload.is_healed() {
-            if !core::mem::take(&mut has_just_pushed) || random.one_in(3) {
-                self.application.think(4, &mut random).await;
-            }
+            self.application.think(6, &mut random).await;
             let region = random.index(workload.plan.regions);
-            let number = self.begin_push(AppendedList::Watched);
             let pause = Duration::from_millis(random.pick([0, 0, 20, 500]));
-            let answer = self
-                .application
-                .in_process(region, async move |api| push_watched(&api.redis, number, pause).await);
-            let Some(Some(WatchedPush { length, exec })) = answer.await else { continue };
-            if let PushOutcome::At(position) = self.record(AppendedList::Watched, number, &exec)? {
-                if position != length + 1 {
-                    let detail = format!(
-                        "{number} is at {position} of a list that was watched with {length} elements"
-                    );
-                    return Err(Invariant::Linearizable.violated(detail));
-                }
-                workload.record_path(PathKind::WatchCommitted);
-                own_position = position;
-                has_just_pushed = true;
-            } else if length < own_position && !matches!(exec, Reply::Error(_)) {
-                workload.record_path(PathKind::LaggingWatchAborted);
+            if let PushOutcome::At(position) = self.transact(region, pause, 0).await? {
+                // Only a majority has confirmed the push, so some other region may still lack it.
+                let others = (0..workload.plan.regions).filter(|other| *other != region);
+                try_join_all(others.map(|other| self.transact(other, Duration::ZERO, position)))
+                    .await?;
             }
         }
         Ok(())
+    }
+
+    /// Pushes to the watched list. A region that shows less than `known_length` lags.
+    async fn transact(
+        &self,
+        region: RegionIndex,
+        pause: Duration,
+        known_length: i64,
+    ) -> Result<PushOutcome, Violation> {
+        let workload = self.application.0;
+        let number = self.begin_push(AppendedList::Watched);
+        let answer = self
+            .application
+            .in_process(region, async move |api| push_watched(&api.redis, number, pause).await);
+        let Some(WatchedPush { length, exec }) = answer.await.flatten() else {
+            return Ok(PushOutcome::Unknown);
+        };
+        let outcome = self.record(AppendedList::Watched, number, &exec)?;
+        if let PushOutcome::At(position) = outcome {
+            if position != length + 1 {
+                let detail =
+                    format!("{number} is at {position}, after a watched length of {length}");
+                return Err(Invariant::Linearizable.violated(detail));
+            }
+            workload.record_path(PathKind::WatchCommitted);
+        } else if length < known_length && !matches!(exec, Reply::Error(_)) {
+            workload.record_path(PathKind::LaggingWatchAborted);
+        }
+        Ok(outcome)
     }
 
     /// Returns a new number for `list`.
