@@ -15,7 +15,7 @@ use tombolo_resp::Reply;
 
 use crate::allowance::{Allowance, ScriptLimits};
 use crate::channel::ChannelMessage;
-use crate::executor::Job;
+use crate::executor::PipelineJob;
 use crate::store::{AttemptStore, RowSource};
 use crate::unit::Unit;
 
@@ -26,7 +26,7 @@ const REPLIES_BYTES: usize = 1 << 20;
 #[derive(Debug)]
 pub(crate) enum Attempt {
     /// The first units, at least one, have their replies. A reply may be an error.
-    Done(Effects),
+    Done(UnitEffects),
     /// The first unit exceeds the allowance. Nothing is written.
     TooLong,
     /// The keys have changed since a blocking thread read them. Nothing is written.
@@ -35,7 +35,7 @@ pub(crate) enum Attempt {
 
 /// The effects of the first units of a pipeline.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Effects {
+pub(crate) struct UnitEffects {
     pub(crate) replies: Vec<Reply>,
     /// The changes to the keys that were read. The connection's later reads must not fall behind them.
     pub(crate) seen: VersionVector,
@@ -43,23 +43,23 @@ pub(crate) struct Effects {
     pub(crate) messages: Vec<ChannelMessage>,
 }
 
-impl Effects {
+impl UnitEffects {
     pub(crate) fn reply(reply: Reply) -> Self {
         Self { replies: vec![reply], ..Self::default() }
     }
 }
 
-impl From<Result<Effects, Abort>> for Attempt {
-    fn from(result: Result<Effects, Abort>) -> Self {
+impl From<Result<UnitEffects, Abort>> for Attempt {
+    fn from(result: Result<UnitEffects, Abort>) -> Self {
         match result {
             Ok(effects) => Self::Done(effects),
-            Err(Abort::Failed(error)) => Self::Done(Effects::reply(error)),
+            Err(Abort::Failed(error)) => Self::Done(UnitEffects::reply(error)),
             Err(Abort::Exhausted) => Self::TooLong,
         }
     }
 }
 
-impl Job {
+impl PipelineJob {
     /// Executes at least one of `units`, all in one transaction. Deadlines up to `now_ms` have passed.
     pub(crate) fn attempt<'a>(
         &'a self,
@@ -67,7 +67,7 @@ impl Job {
         now_ms: u64,
         units: &[&Unit],
         allowance: Allowance,
-    ) -> Result<Effects, Abort> {
+    ) -> Result<UnitEffects, Abort> {
         let Allowance { steps, bytes, store_work, scripts } = allowance;
         // All scripts of the attempt share their time.
         let scripts_began = OnceCell::new();
@@ -95,14 +95,14 @@ impl Job {
             }
         }
         let writes = transaction.finish();
-        Ok(Effects { replies, writes, seen: store.seen, messages: store.messages })
+        Ok(UnitEffects { replies, writes, seen: store.seen, messages: store.messages })
     }
 }
 
 /// Attempts all units at once, which makes one change. If that fails, each gets its own attempt, until one is too long.
 pub(crate) fn together_or_singly(
     units: &[&Unit],
-    mut attempt: impl FnMut(&[&Unit]) -> Result<Effects, Abort>,
+    mut attempt: impl FnMut(&[&Unit]) -> Result<UnitEffects, Abort>,
 ) -> Attempt {
     if units.len() == 1 {
         return attempt(units).into();
@@ -113,7 +113,7 @@ pub(crate) fn together_or_singly(
     }
     // The remaining units will be attempted together again. The single attempts get at least as much time as that wastes.
     let time = 2 * began.elapsed() + Allowance::SHORT.scripts.time;
-    let mut all = Effects::default();
+    let mut all = UnitEffects::default();
     let mut reply_bytes = 0;
     for unit in units {
         let Attempt::Done(effects) = attempt(&[unit]).into() else { break };

@@ -13,8 +13,8 @@ use tombolo_keyspace::Abort;
 use tombolo_resp::Reply;
 
 use crate::allowance::Allowance;
-use crate::attempt::{Attempt, Effects};
-use crate::executor::Job;
+use crate::attempt::{Attempt, UnitEffects};
+use crate::executor::PipelineJob;
 use crate::pipeline::{DATABASES, table_of};
 use crate::procedure::RedisProcedure;
 use crate::read_set::ReadSet;
@@ -45,7 +45,7 @@ pub(crate) struct BackgroundTurns {
 #[derive(Clone, Debug)]
 pub(crate) struct Drafted {
     pub(crate) reads: ReadSet,
-    pub(crate) effects: Effects,
+    pub(crate) effects: UnitEffects,
 }
 
 impl BackgroundTurns {
@@ -59,13 +59,13 @@ impl BackgroundTurns {
     }
 }
 
-impl Job {
+impl PipelineJob {
     /// Executes the first unit, which only reads.
     pub(crate) async fn read_long(
         &self,
         view: CheckedView,
         now_ms: u64,
-    ) -> Result<Effects, RequestError> {
+    ) -> Result<UnitEffects, RequestError> {
         let permit = self.take_turn().await?;
         Ok(self.draft(permit, view, now_ms).await?.effects)
     }
@@ -74,7 +74,7 @@ impl Job {
     pub(crate) async fn write_long(
         &self,
         context: &mut ClientContext,
-    ) -> Result<Effects, RequestError> {
+    ) -> Result<UnitEffects, RequestError> {
         let has_script = self.pipeline.first_unit().has_script();
         let script_lock = &self.executor.turns.script_locks[self.pipeline.table];
         for round in 0..BACKGROUND_ATTEMPTS {
@@ -112,7 +112,7 @@ impl Job {
             }
             self.executor.observer.overtaken();
         }
-        Ok(Effects::reply(Reply::error(KEEPS_CHANGING)))
+        Ok(UnitEffects::reply(Reply::error(KEEPS_CHANGING)))
     }
 
     async fn take_turn(&self) -> Result<OwnedSemaphorePermit, RequestError> {
@@ -139,8 +139,8 @@ impl Job {
             let unit = job.pipeline.first_unit();
             let effects = match job.attempt(source, now_ms, &[unit], Allowance::LONG) {
                 Ok(effects) => effects,
-                Err(Abort::Failed(error)) => Effects::reply(error),
-                Err(Abort::Exhausted) => Effects::reply(Reply::error(EXCEEDED)),
+                Err(Abort::Failed(error)) => UnitEffects::reply(error),
+                Err(Abort::Exhausted) => UnitEffects::reply(Reply::error(EXCEEDED)),
             };
             Drafted { reads, effects }
         });

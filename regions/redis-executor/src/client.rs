@@ -16,7 +16,7 @@ use tombolo_replication::request::ErrorCode;
 use tombolo_resp::{Protocol, Reply};
 
 pub use self::history::ConnectionHistory;
-pub use self::watch::Watched;
+pub use self::watch::WatchedKeys;
 use crate::channel::ChannelMessage;
 use crate::combining::Combiner;
 use crate::error::error_reply;
@@ -55,7 +55,7 @@ pub struct RedisClient<F> {
     /// Its earlier reads and writes.
     pub history: ConnectionHistory,
     /// Its watched keys.
-    pub watched: Watched,
+    pub watched: WatchedKeys,
 }
 
 impl<F: Frontend> RedisClient<F> {
@@ -69,7 +69,7 @@ impl<F: Frontend> RedisClient<F> {
             database: 0,
             context: ClientContext::new(Hop::First, Session::new()),
             history: ConnectionHistory::default(),
-            watched: Watched::default(),
+            watched: WatchedKeys::default(),
         }
     }
 

@@ -15,8 +15,8 @@ use tombolo_replication::Strategy;
 use tombolo_replication::access::Principal;
 use tombolo_replication::request::Failure;
 
-use crate::attempt::{Attempt, Effects};
-use crate::executor::Job;
+use crate::attempt::{Attempt, UnitEffects};
+use crate::executor::PipelineJob;
 use crate::lock;
 use crate::pipeline::Pipeline;
 use crate::procedure::RedisProcedure;
@@ -40,7 +40,7 @@ pub(crate) struct Combination {
 /// The outcome of combining for one pipeline.
 pub(crate) enum Combined {
     /// Its first units, at least one, are executed and durable.
-    Done(Effects),
+    Done(UnitEffects),
     /// Nothing of it is executed.
     MustRunAlone,
 }
@@ -76,7 +76,7 @@ struct Joiner {
 enum JoinerOutcome {
     /// The effects rest on this replica's change `seq`, which is 0 if nothing was written.
     Done {
-        effects: Effects,
+        effects: UnitEffects,
         seq: u64,
     },
     NotReached,
@@ -98,7 +98,7 @@ impl Combiner {
     /// Writes the job's pipeline together with others.
     pub(crate) async fn write(
         &self,
-        job: &Job,
+        job: &PipelineJob,
         context: &mut ClientContext,
     ) -> Result<Combined, RequestError> {
         let Some(prefetched) = prefetch_if_combinable(job, context) else {
@@ -122,7 +122,7 @@ impl Combiner {
     }
 
     /// Joins the latest combination, or begins another.
-    fn enter(&self, job: &Job, prefetched: Prefetched) -> Entered {
+    fn enter(&self, job: &PipelineJob, prefetched: Prefetched) -> Entered {
         let Combinations { by_id, latest_id } = &mut *lock(&self.0);
         let units = job.pipeline.units().len();
         if let Some(latest) = by_id.get_mut(latest_id)
@@ -154,7 +154,7 @@ impl Combiner {
 
 /// Returns `None` if the pipeline could delay others: it may have to wait for a home, a database or its session.
 /// Scripts, versions and messages also need an attempt of their own.
-fn prefetch_if_combinable(job: &Job, context: &ClientContext) -> Option<Prefetched> {
+fn prefetch_if_combinable(job: &PipelineJob, context: &ClientContext) -> Option<Prefetched> {
     let is_plain = |unit: &Unit| !unit.has_script() && !unit.names_versions() && !unit.publishes();
     if !job.pipeline.units().iter().all(is_plain) {
         return None;
@@ -190,7 +190,7 @@ impl CombinationOwner {
     /// Sends the combination to the leader, and answers the clients that have joined it.
     async fn submit(
         mut self,
-        job: &Job,
+        job: &PipelineJob,
         context: &mut ClientContext,
     ) -> Result<Combined, RequestError> {
         let procedure = || RedisProcedure::combine(job, self.combination.clone());
@@ -234,7 +234,7 @@ impl Drop for CombinationOwner {
 }
 
 /// Sends each joiner its replies, and leaves those of the `first` job in `effects`.
-fn hand_out(first: &Job, effects: &mut Effects, seq: u64, joiners: Vec<Joiner>) {
+fn hand_out(first: &PipelineJob, effects: &mut UnitEffects, seq: u64, joiners: Vec<Joiner>) {
     let own = effects.replies.len().min(first.pipeline.units().len());
     let mut others = effects.replies.split_off(own);
     if !others.is_empty() {
@@ -246,7 +246,8 @@ fn hand_out(first: &Job, effects: &mut Effects, seq: u64, joiners: Vec<Joiner>) 
         if replies.is_empty() {
             joiner.answer(JoinerOutcome::NotReached);
         } else {
-            let effects = Effects { replies, seen: effects.seen.clone(), ..Effects::default() };
+            let effects =
+                UnitEffects { replies, seen: effects.seen.clone(), ..UnitEffects::default() };
             joiner.answer(JoinerOutcome::Done { effects, seq });
         }
     }

@@ -14,7 +14,7 @@ use tombolo_replication::access::Principal;
 use tombolo_resp::Reply;
 
 use crate::allowance::{Allowance, ScriptLimits};
-use crate::attempt::{Attempt, Effects, together_or_singly};
+use crate::attempt::{Attempt, UnitEffects, together_or_singly};
 use crate::background::BackgroundTurns;
 use crate::channel::Subscribers;
 use crate::combining::{Combined, Combiner};
@@ -40,7 +40,7 @@ pub struct Executor {
 
 /// A pipeline, with all that another thread needs to execute it.
 #[derive(Clone, Debug)]
-pub(crate) struct Job {
+pub(crate) struct PipelineJob {
     pub(crate) executor: Arc<Executor>,
     pub(crate) principal: Option<Arc<Principal>>,
     pub(crate) pipeline: Pipeline,
@@ -71,9 +71,12 @@ impl Executor {
         context: &mut ClientContext,
         combiner: Option<&Combiner>,
         pipeline: Pipeline,
-    ) -> Result<Effects, RequestError> {
-        let job =
-            Job { executor: Arc::clone(self), principal: context.principal.clone(), pipeline };
+    ) -> Result<UnitEffects, RequestError> {
+        let job = PipelineJob {
+            executor: Arc::clone(self),
+            principal: context.principal.clone(),
+            pipeline,
+        };
         let mut effects = if !job.pipeline.uses_keys() {
             job.read_view(self.region.view(), self.region.expiry_ms()).await?
         } else if job.pipeline.writes() {
@@ -88,12 +91,12 @@ impl Executor {
     }
 }
 
-impl Job {
+impl PipelineJob {
     async fn write(
         &self,
         context: &mut ClientContext,
         combiner: Option<&Combiner>,
-    ) -> Result<Effects, RequestError> {
+    ) -> Result<UnitEffects, RequestError> {
         if let Some(combiner) = combiner
             && let Combined::Done(effects) = combiner.write(self, context).await?
         {
@@ -102,7 +105,7 @@ impl Job {
         Box::pin(self.write_alone(context)).await
     }
 
-    async fn write_alone(&self, context: &mut ClientContext) -> Result<Effects, RequestError> {
+    async fn write_alone(&self, context: &mut ClientContext) -> Result<UnitEffects, RequestError> {
         let procedure = || RedisProcedure::execute(self, Allowance::SHORT);
         if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
             return Ok(effects);
@@ -125,7 +128,7 @@ impl Job {
         }
     }
 
-    async fn read(&self, context: &mut ClientContext) -> Result<Effects, RequestError> {
+    async fn read(&self, context: &mut ClientContext) -> Result<UnitEffects, RequestError> {
         let commands = Commands { table: self.pipeline.table, encode: &|| self.encode() };
         let mut client = self.executor.region.client(context);
         let executed = if self.pipeline.needs_home {
@@ -148,7 +151,7 @@ impl Job {
         self.read_view(view, now_ms).await
     }
 
-    async fn read_view(&self, view: CheckedView, now_ms: u64) -> Result<Effects, RequestError> {
+    async fn read_view(&self, view: CheckedView, now_ms: u64) -> Result<UnitEffects, RequestError> {
         let attempt = self.pipeline.with_units(|units| {
             together_or_singly(units, |units| {
                 self.attempt(RowSource::Worker(&view), now_ms, units, Allowance::SHORT)

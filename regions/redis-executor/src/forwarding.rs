@@ -11,9 +11,9 @@ use tombolo_protocol::{ItemRequest, ItemResponse, RedisMessage};
 use tombolo_replication::Gate;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply, RequestLimits, encode_request};
 
-use crate::attempt::Effects;
+use crate::attempt::UnitEffects;
 use crate::channel::ChannelMessage;
-use crate::executor::{Executor, Job};
+use crate::executor::{Executor, PipelineJob};
 use crate::pipeline::{DATABASES, Pipeline, table_of};
 use crate::unit::{Invocation, Unit};
 
@@ -31,20 +31,20 @@ enum Publisher {
     Receiver,
 }
 
-impl Job {
+impl PipelineJob {
     /// Returns the pipeline in the newest form that all regions read.
     pub(crate) fn encode(&self) -> Vec<u8> {
         encode_pipeline(&self.pipeline, self.executor.region.view().catalog().gate())
     }
 
     /// Reads the answer of another region.
-    pub(crate) fn read_answer(&self, answer: &[u8]) -> Effects {
+    pub(crate) fn read_answer(&self, answer: &[u8]) -> UnitEffects {
         let units = self.pipeline.units().len();
         match decode_answer(answer) {
             Some(effects) if (1..=units).contains(&effects.replies.len()) => effects,
             _ => {
                 let error = Reply::error("UNCONFIRMED the home region sent an invalid reply");
-                Effects { replies: vec![error; units], ..Effects::default() }
+                UnitEffects { replies: vec![error; units], ..UnitEffects::default() }
             }
         }
     }
@@ -141,7 +141,7 @@ fn decode_request(body: &mut &[u8]) -> Option<Vec<Bytes>> {
     Parser::default().parse(body, limits).ok()?
 }
 
-fn encode_answer(effects: Effects, protocol: Protocol) -> Vec<u8> {
+fn encode_answer(effects: UnitEffects, protocol: Protocol) -> Vec<u8> {
     let mut answer = Vec::new();
     Reply::Array(effects.replies).encode(protocol, &mut answer);
     if !effects.messages.is_empty() {
@@ -152,7 +152,7 @@ fn encode_answer(effects: Effects, protocol: Protocol) -> Vec<u8> {
     answer
 }
 
-fn decode_answer(mut answer: &[u8]) -> Option<Effects> {
+fn decode_answer(mut answer: &[u8]) -> Option<UnitEffects> {
     let Ok(Reply::Array(replies)) = Reply::decode(&mut answer) else { return None };
     let mut messages = Vec::new();
     if !answer.is_empty() {
@@ -162,7 +162,7 @@ fn decode_answer(mut answer: &[u8]) -> Option<Effects> {
             messages.push(ChannelMessage { channel: channel.clone(), content: content.clone() });
         }
     }
-    Some(Effects { replies, messages, ..Effects::default() })
+    Some(UnitEffects { replies, messages, ..UnitEffects::default() })
 }
 
 #[cfg(test)]

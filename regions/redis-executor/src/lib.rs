@@ -33,7 +33,7 @@ mod unit;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use self::allowance::ScriptLimits;
-pub use self::client::{ConnectionHistory, Frontend, RedisClient, Watched};
+pub use self::client::{ConnectionHistory, Frontend, RedisClient, WatchedKeys};
 pub use self::combining::Combiner;
 pub use self::error::error_reply;
 pub use self::executor::{Executor, ScriptEngine};

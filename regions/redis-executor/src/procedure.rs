@@ -8,11 +8,11 @@ use tombolo_keyspace::Abort;
 use tombolo_replication::Key;
 
 use crate::allowance::Allowance;
-use crate::attempt::{Attempt, Effects, together_or_singly};
+use crate::attempt::{Attempt, UnitEffects, together_or_singly};
 use crate::background::Drafted;
 use crate::combining::Combination;
 use crate::error::{abort, error_reply};
-use crate::executor::Job;
+use crate::executor::PipelineJob;
 use crate::pipeline::Pipeline;
 use crate::store::RowSource;
 use crate::unit::Unit;
@@ -26,20 +26,20 @@ pub(crate) struct RedisProcedure {
 #[derive(Debug)]
 enum LeaderWork {
     /// Executes a pipeline.
-    Execute { job: Job, allowance: Allowance },
+    Execute { job: PipelineJob, allowance: Allowance },
     /// Executes a pipeline, and then those that have joined it.
-    Combine { job: Job, combination: Combination, joined: Vec<Pipeline> },
+    Combine { job: PipelineJob, combination: Combination, joined: Vec<Pipeline> },
     /// Writes what a blocking thread has drafted.
     Commit(Box<Drafted>),
 }
 
 impl RedisProcedure {
-    pub(crate) fn execute(job: &Job, allowance: Allowance) -> Self {
+    pub(crate) fn execute(job: &PipelineJob, allowance: Allowance) -> Self {
         let work = LeaderWork::Execute { job: job.clone(), allowance };
         Self { keys: job.pipeline.keys(), work }
     }
 
-    pub(crate) fn combine(job: &Job, combination: Combination) -> Self {
+    pub(crate) fn combine(job: &PipelineJob, combination: Combination) -> Self {
         let work = LeaderWork::Combine { job: job.clone(), combination, joined: Vec::new() };
         // Each pipeline of a combination prefetches its own keys.
         Self { keys: Vec::new(), work }
@@ -76,7 +76,7 @@ impl Procedure for RedisProcedure {
             LeaderWork::Commit(drafted) => match drafted.reads.is_outdated(table) {
                 Ok(true) => Attempt::Overtaken,
                 Ok(false) => write(table, drafted.effects).into(),
-                Err(error) => Attempt::Done(Effects::reply(error_reply(error))),
+                Err(error) => Attempt::Done(UnitEffects::reply(error_reply(error))),
             },
         }
     }
@@ -84,7 +84,7 @@ impl Procedure for RedisProcedure {
 
 fn execute(
     table: &mut LeaderTable<'_>,
-    job: &Job,
+    job: &PipelineJob,
     units: &[&Unit],
     allowance: Allowance,
 ) -> Attempt {
@@ -96,7 +96,7 @@ fn execute(
 }
 
 /// Makes one change of the writes, and returns the other effects.
-fn write(table: &mut LeaderTable<'_>, mut effects: Effects) -> Result<Effects, Abort> {
+fn write(table: &mut LeaderTable<'_>, mut effects: UnitEffects) -> Result<UnitEffects, Abort> {
     table.write(core::mem::take(&mut effects.writes)).map_err(abort)?;
     Ok(effects)
 }

@@ -14,7 +14,7 @@ use tombolo_resp::{Bytes, Reply};
 
 use crate::channel::{self, ChannelMessage};
 use crate::error::abort;
-use crate::executor::Job;
+use crate::executor::PipelineJob;
 use crate::read_set::ReadSet;
 
 /// The work that opening any key costs. It bounds the keys that the leader checks again.
@@ -37,7 +37,7 @@ pub(crate) enum RowSource<'a, 'leader> {
 
 /// The store of one attempt.
 pub(crate) struct AttemptStore<'a, 'leader> {
-    job: &'a Job,
+    job: &'a PipelineJob,
     source: RowSource<'a, 'leader>,
     /// It is `None` once it is overdrawn. Only the next call fails, so one key of any size always fits.
     work_left: Option<usize>,
@@ -46,7 +46,7 @@ pub(crate) struct AttemptStore<'a, 'leader> {
 }
 
 impl<'a, 'leader> AttemptStore<'a, 'leader> {
-    pub(crate) fn new(job: &'a Job, source: RowSource<'a, 'leader>, work: usize) -> Self {
+    pub(crate) fn new(job: &'a PipelineJob, source: RowSource<'a, 'leader>, work: usize) -> Self {
         Self {
             job,
             source,

@@ -13,7 +13,7 @@ use tombolo_actors::{CheckedView, GrantedKey, RequestError, SubmitError, host};
 use tombolo_api::mount::Resource;
 use tombolo_datatypes::redis::{Draft, Kind};
 
-use crate::{Server, lock};
+use crate::{ServerState, lock};
 
 /// The most keys that blocked clients wait for. A key counts once for each client.
 const BLOCKED_KEYS_MAX: usize = 100_000;
@@ -99,7 +99,7 @@ impl<K: Ord> Drop for QueuePlaces<'_, K> {
     }
 }
 
-impl Server {
+impl ServerState {
     /// Runs until the region stops.
     pub(crate) async fn wake_blocked(self: Arc<Self>) {
         loop {

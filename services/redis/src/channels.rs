@@ -21,7 +21,7 @@ use tombolo_resp::{Bytes, Reply};
 pub(crate) use self::outbox::Outbox;
 use self::outbox::OutboxMessage;
 use self::waiting::{PublishedMessage, WaitingMessages};
-use crate::{Server, lock};
+use crate::{ServerState, lock};
 
 /// The size of all distinct patterns. Every message is compared with them.
 const CHANNEL_PATTERNS_BYTES_MAX: usize = 16 << 10;
@@ -145,7 +145,7 @@ fn receivers<'a>(
     by_name.into_iter().chain(by_pattern)
 }
 
-impl Server {
+impl ServerState {
     /// Publishes each channel's message for a `connection` that has written the changes `after`.
     pub(crate) async fn publish(
         &self,

@@ -28,7 +28,7 @@ use tombolo_resp::{Bytes, Reply, RequestError, RequestLimits};
 use self::multi::Multi;
 use self::pipeline::PendingCommands;
 use self::subscriptions::Subscriptions;
-use crate::Server;
+use crate::ServerState;
 use crate::budget::GaugeShare;
 use crate::frontend::ConnectionFrontend;
 use crate::stream::BufferedSocket;
@@ -49,7 +49,7 @@ const LINGER: Duration = Duration::from_secs(1);
 const TURN_REQUESTS: usize = 1_024;
 
 struct Connection<'a> {
-    server: Arc<Server>,
+    server: Arc<ServerState>,
     admission: &'a Admission,
     /// It is ready once the token has ended or the server stops.
     ended: Pin<&'a mut dyn Future<Output = Refusal>>,
@@ -78,7 +78,7 @@ enum Wakeup {
     Traffic,
 }
 
-pub(crate) async fn serve(server: Arc<Server>, socket: Socket, admission: Admission) {
+pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: Admission) {
     static IDS: AtomicUsize = AtomicUsize::new(1);
     let _open = GaugeShare::new(&server.metrics.connections, 1);
     let ended = pin!(admission.ended());

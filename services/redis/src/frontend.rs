@@ -13,14 +13,14 @@ use tombolo_redis_executor::{ExecutionObserver, Frontend, ScriptLimits};
 use tombolo_replication::request::ErrorCode;
 use tombolo_resp::Reply;
 
-use crate::Server;
+use crate::ServerState;
 use crate::error::refused;
 
 /// Stands for the clients of other regions. Connections count from 1.
 const FOREIGN_CONNECTION: usize = 0;
 
 pub(crate) struct ConnectionFrontend<'a> {
-    pub(crate) server: Arc<Server>,
+    pub(crate) server: Arc<ServerState>,
     pub(crate) admission: &'a Admission,
     pub(crate) id: usize,
 }
@@ -49,7 +49,7 @@ impl ExecutionObserver for BackgroundCounter {
     }
 }
 
-impl ForwardHandler for Server {
+impl ForwardHandler for ServerState {
     fn answer(self: Arc<Self>, _: RegionId, request: ForwardRequest) -> ForwardAnswer {
         Box::pin(async move {
             let publish = async |after: &VersionVector, messages| {

@@ -40,13 +40,13 @@ use self::script_cache::ScriptCache;
 /// The Redis server of one region.
 #[derive(Debug)]
 pub struct Redis {
-    server: Arc<Server>,
+    server: Arc<ServerState>,
     tasks: [JoinHandle<()>; 3],
 }
 
 /// The state that all connections share.
 #[derive(Debug)]
-struct Server {
+struct ServerState {
     region: RestrictedRegion,
     budget: ClientsBudget,
     metrics: RedisMetrics,
@@ -66,7 +66,7 @@ impl Redis {
         let channels = Arc::new(Channels::default());
         let observer = Box::new(BackgroundCounter(metrics.background_runs.clone()));
         let executor = Executor::new(region.clone(), run_lua, channels.clone(), observer);
-        let server = Arc::new(Server {
+        let server = Arc::new(ServerState {
             region: region.clone(),
             budget: ClientsBudget::new(metrics.memory_bytes.clone(), shares.redis_bytes),
             metrics,
@@ -86,7 +86,7 @@ impl Redis {
     }
 }
 
-impl Server {
+impl ServerState {
     fn combiner_of_this_worker(&self) -> Combiner {
         lock(&self.combiners).entry(thread::current().id()).or_default().clone()
     }
@@ -106,7 +106,7 @@ impl SocketService for Redis {
     }
 
     fn resources(&self) -> Vec<Resource> {
-        let Server { budget, blocked, channels, .. } = &*self.server;
+        let ServerState { budget, blocked, channels, .. } = &*self.server;
         [budget.resource(), blocked.resource()].into_iter().chain(channels.resources()).collect()
     }
 }

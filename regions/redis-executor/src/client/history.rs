@@ -1,4 +1,5 @@
-//! A connection remembers what it has read and written, for its later reads, its messages and `WAIT`.
+//! A `GET` after a `SET` must see it, even if another region made that write.
+//! So a connection remembers what it has read and written, for its later reads, its messages and `WAIT`.
 //!
 //! Each database has its own session, so a home that lags or is lost delays no other database. The last write to a
 //! database follows the earlier ones, so it stands for all of them.

@@ -16,7 +16,7 @@ use crate::unit::{Invocation, Unit};
 
 /// The keys that a connection watches.
 #[derive(Debug, Default)]
-pub struct Watched {
+pub struct WatchedKeys {
     /// The version of each key, by database.
     versions: [BTreeMap<Bytes, Bytes>; DATABASES],
     /// True if a key could not be watched. A client that pipelines has not seen that.
@@ -26,7 +26,7 @@ pub struct Watched {
     bytes: usize,
 }
 
-impl Watched {
+impl WatchedKeys {
     /// Returns the memory of the keys and their versions.
     pub fn bytes(&self) -> usize {
         self.bytes
@@ -42,7 +42,7 @@ impl Watched {
         self.versions[database].iter().flat_map(pair).collect()
     }
 
-    /// Does the same for the keys that `unit` may see.
+    /// Returns the watched keys that `unit` may see, each followed by its version.
     fn seen_by(&self, database: usize, unit: &Unit) -> Vec<Bytes> {
         if sees_any_key(unit) {
             return self.of(database);
@@ -59,7 +59,7 @@ impl Watched {
         for unit in units {
             let watched = self.seen_by(database, unit);
             let goes_alone = unit.writes() || sees_any_key(unit);
-            if watched.is_empty() || goes_alone && !guarded.is_empty() {
+            if watched.is_empty() || (goes_alone && !guarded.is_empty()) {
                 break;
             }
             guarded.push(Unit::Multi { watched, invocations: unit.invocations().to_vec() });

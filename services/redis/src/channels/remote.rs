@@ -12,7 +12,7 @@ use tombolo_replication::Gate;
 use tombolo_resp::Bytes;
 
 use super::waiting::PublishedMessage;
-use crate::{Server, lock};
+use crate::{ServerState, lock};
 
 /// The start of a publication's channel, if its fragments form a [`RedisMessage`]. The Redis channel follows.
 const PREFIX: &[u8] = b"redis5/";
@@ -93,7 +93,7 @@ impl Assembly {
     }
 }
 
-impl Server {
+impl ServerState {
     pub(super) fn send_to_regions(&self, published: &PublishedMessage) {
         match encode(published, self.region.view().catalog().gate()) {
             Ok(fragments) => {

@@ -1,7 +1,7 @@
 //! A transaction queues commands until `EXEC`. Those on data then run as one unit, and the others after it.
 
 use tombolo_keyspace::Access;
-use tombolo_redis_executor::{Invocation, Unit, Watched};
+use tombolo_redis_executor::{Invocation, Unit, WatchedKeys};
 use tombolo_resp::{Bytes, Parser, Reply};
 
 use super::Connection;
@@ -143,7 +143,7 @@ impl Connection<'_> {
     }
 
     pub(super) fn unwatch(&mut self) -> CommandResult {
-        self.client.watched = Watched::default();
+        self.client.watched = WatchedKeys::default();
         Ok(Reply::OK)
     }
 

@@ -10,7 +10,7 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::commands::{CommandResult, subcommand, unknown_subcommand};
 use super::{Closed, Connection};
-use crate::Server;
+use crate::ServerState;
 use crate::channels::{NamesAndPatterns, Outbox, SubscribeBy};
 
 /// The memory of a subscription beside its name.
@@ -21,14 +21,14 @@ const LISTING_COMPARISONS: usize = 32 << 20;
 
 /// The channels and the patterns of one connection, until it is dropped.
 pub(super) struct Subscriptions {
-    server: Arc<Server>,
+    server: Arc<ServerState>,
     subscribed: NamesAndPatterns<BTreeSet<Bytes>>,
     pub(super) outbox: Arc<Outbox>,
     pub(super) bytes: usize,
 }
 
 impl Subscriptions {
-    pub(super) fn new(server: &Arc<Server>) -> Self {
+    pub(super) fn new(server: &Arc<ServerState>) -> Self {
         Self {
             server: Arc::clone(server),
             subscribed: NamesAndPatterns::default(),

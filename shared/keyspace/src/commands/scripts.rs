@@ -8,7 +8,7 @@ use core::cell::{Cell, OnceCell, RefCell};
 
 use tombolo_resp::Reply;
 
-use crate::arguments::{Request, integer, is, magnitude};
+use crate::arguments::{Request, arguments_and_rest, integer, is, magnitude};
 use crate::budget::STEP_BYTES;
 use crate::command::Section;
 use crate::fault::{Fault, Outcome, ensure};
@@ -56,10 +56,10 @@ fn eval_ro(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn run_script(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
-    let source = &request[1];
-    let count = integer(&request[2])?;
+    let ([source, count], rest) = arguments_and_rest(request)?;
+    let count = integer(count)?;
     ensure(count >= 0, "ERR Number of keys can't be negative")?;
-    let (keys, arguments) = request[3..]
+    let (keys, arguments) = rest
         .split_at_checked(magnitude(count))
         .ok_or("ERR Number of keys can't be greater than number of args")?;
     let script = ScriptState::default();
