@@ -108,14 +108,7 @@ impl ServerState {
             let count = keys.len();
             let began = Instant::now();
             let position = Arc::clone(view.vector());
-            let woken = if view.is_remote() {
-                let server = Arc::clone(&self);
-                let woken = host::blocking(move || server.wake(&view, &keys)).await;
-                woken.unwrap_or_else(|_cancelled| Err(SubmitError::Stopping.into()))
-            } else {
-                self.wake(&view, &keys)
-            };
-            if let Err(error) = woken {
+            if let Err(error) = self.wake_on(view, keys).await {
                 tracing::warn!(%error, "cannot read the keys of blocked Redis clients");
             }
             if count > UNPACED_KEYS {
@@ -128,6 +121,20 @@ impl ServerState {
                 }
             }
         }
+    }
+
+    /// Consumes `view`: during a wait it would keep the state file from reusing its pages.
+    async fn wake_on(
+        self: &Arc<Self>,
+        view: CheckedView,
+        keys: Vec<Arc<GrantedKey>>,
+    ) -> Result<(), RequestError> {
+        if !view.is_remote() {
+            return self.wake(&view, &keys);
+        }
+        let server = Arc::clone(self);
+        let woken = host::blocking(move || server.wake(&view, &keys)).await;
+        woken.unwrap_or_else(|_cancelled| Err(SubmitError::Stopping.into()))
     }
 
     fn wake(&self, view: &CheckedView, keys: &[Arc<GrantedKey>]) -> Result<(), RequestError> {

@@ -5,6 +5,8 @@ mod metrics_tests;
 #[cfg(test)]
 mod monitoring_tests;
 mod node;
+#[cfg(test)]
+mod tests;
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;

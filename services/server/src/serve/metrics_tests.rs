@@ -5,26 +5,10 @@ use std::collections::BTreeSet;
 use tombolo_actors::metrics::{Family, MetricType, Page};
 use tombolo_generated::{assert_current, help};
 
-use super::*;
+use super::tests::with_region;
 
-/// Starts a region with all its protocols, and returns its metrics. The Redis listener is off.
 pub(super) fn scrape() -> Page {
-    let directory = tempfile::tempdir().unwrap();
-    let mut settings = Settings::for_region("a".parse().unwrap(), directory.path());
-    settings.listen.replication = "127.0.0.1:0".parse().unwrap();
-    let tls = Tls::load(&settings).unwrap();
-    let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
-    let listeners = Listeners { api: bind(), admin: bind(), redis: None };
-    actix::System::new().block_on(async {
-        let gate = tombolo_api::open(&settings, &tls, listeners).unwrap();
-        let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
-        let (mounts, redis) = mounts(&region, None);
-        let servers = gate.serve(region.clone(), mounts, redis).unwrap();
-        let page = servers.metrics();
-        servers.stop().await.unwrap();
-        region.stop().await;
-        page
-    })
+    with_region(async |_region, servers, _client| servers.metrics())
 }
 
 #[test]

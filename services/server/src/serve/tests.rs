@@ -1,0 +1,45 @@
+//! These tests run a region with all its protocols in this process.
+
+use tombolo_api::RunningServers;
+use tombolo_harness::{RegionClient, eventually};
+
+use super::*;
+
+/// Runs `test` while a region is served. The Redis listener is off, but its tasks run.
+pub(super) fn with_region<T>(
+    test: impl AsyncFnOnce(&Region, &RunningServers, RegionClient) -> T,
+) -> T {
+    let directory = tempfile::tempdir().unwrap();
+    let mut settings = Settings::for_region("a".parse().unwrap(), directory.path());
+    settings.listen.replication = "127.0.0.1:0".parse().unwrap();
+    let tls = Tls::load(&settings).unwrap();
+    let api = TcpListener::bind("127.0.0.1:0").unwrap();
+    let admin = TcpListener::bind("127.0.0.1:0").unwrap();
+    let client = RegionClient::new("a", api.local_addr().unwrap(), admin.local_addr().unwrap());
+    let listeners = Listeners { api, admin, redis: None };
+    actix::System::new().block_on(async {
+        let gate = tombolo_api::open(&settings, &tls, listeners).unwrap();
+        let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
+        let (mounts, redis) = mounts(&region, None);
+        let servers = gate.serve(region.clone(), mounts, redis).unwrap();
+        let result = test(&region, &servers, client).await;
+        servers.stop().await.unwrap();
+        region.stop().await;
+        result
+    })
+}
+
+/// While a view lives, the state file cannot reuse the pages that later writes free.
+#[test]
+fn no_idle_task_keeps_an_old_view() {
+    with_region(async |region, _servers, client| {
+        // The protocols' tasks run up to their first wait.
+        tokio::task::yield_now().await;
+        let view = Arc::downgrade(&region.view());
+        let replaced = tokio::task::spawn_blocking(move || {
+            client.define("notes", "register");
+            eventually("the old view is freed", || view.strong_count() == 0);
+        });
+        replaced.await.unwrap();
+    });
+}
