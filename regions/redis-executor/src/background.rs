@@ -4,6 +4,7 @@
 //! it has read have changed. In that case the unit is *overtaken*, and runs again.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, RwLock};
 use tokio::time::Instant;
@@ -44,7 +45,8 @@ pub(crate) struct BackgroundTurns {
 /// The effects of a long unit, and the reads on which they rest.
 #[derive(Clone, Debug)]
 pub(crate) struct Drafted {
-    pub(crate) reads: ReadSet,
+    /// The worker keeps them, so that the leader spends no time on freeing them.
+    pub(crate) reads: Arc<ReadSet>,
     pub(crate) effects: UnitEffects,
 }
 
@@ -101,7 +103,7 @@ impl PipelineJob {
             // A unit without writes takes effect at the view's time, so nothing can overtake it. It still goes to
             // the leader, because a home must confirm what was read.
             if drafted.effects.writes.is_empty() {
-                drafted.reads = ReadSet::new(now_ms);
+                drafted.reads = Arc::new(ReadSet::new(now_ms));
                 drop(exclusive_guard);
                 drop(shared_guard);
             }
@@ -142,7 +144,7 @@ impl PipelineJob {
                 Err(Abort::Failed(error)) => UnitEffects::reply(error),
                 Err(Abort::Exhausted) => UnitEffects::reply(Reply::error(EXCEEDED)),
             };
-            Drafted { reads, effects }
+            Drafted { reads: Arc::new(reads), effects }
         });
         Ok(drafted.await?)
     }
