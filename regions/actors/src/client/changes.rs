@@ -48,7 +48,7 @@ impl Client<'_> {
         let deadline = Instant::now() + query.wait;
         let known = Arc::clone(region.view().vector());
         let (filter, first) = self.begin_feed(query, guarantees).await?;
-        let batch = await_entries(region, first, &filter, query.limit, deadline).await?;
+        let (batch, _permit) = await_entries(region, first, &filter, query.limit, deadline).await?;
         let LoadedPage { entries, next } = self.load_page(batch).await?;
         region.metrics().feed_entries.inc_by(entries.len() as u64);
         Ok(FeedPage { entries, has_more: !next.descends(&known), next })
@@ -117,13 +117,15 @@ impl Client<'_> {
 }
 
 /// Reads on from an empty `batch` until one has entries. After `deadline`, it waits for no new change.
+///
+/// A call that has waited gets a permit, and counts as a consumer until its page is loaded.
 async fn await_entries(
     region: &Region,
     mut batch: FeedBatch,
     filter: &Arc<FeedFilter>,
     limit: usize,
     deadline: Instant,
-) -> Result<FeedBatch, RequestError> {
+) -> Result<(FeedBatch, Option<ConsumerPermit>), RequestError> {
     let mut reads = 1;
     let mut permit = None;
     let mut pacer = FramePacer::default();
@@ -148,7 +150,7 @@ async fn await_entries(
         batch = read_batch(region, Since::After(batch.next), filter, limit).await?;
         reads += 1;
     }
-    Ok(batch)
+    Ok((batch, permit))
 }
 
 /// Reads the next changes. Refuses a missing table once no entry is left: its consumer first learns of the drop.
