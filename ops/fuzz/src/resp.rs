@@ -1,12 +1,12 @@
 //! Fuzzes the requests of Redis clients, and the replies of a home or a Redis server.
 
 use tombolo_resp::{
-    Bytes, DecodeError, Parser, Protocol, Reply, RequestError, RequestLimits, encode_request,
+    Bytes, Parser, Protocol, Reply, ReplyDecodeError, RespLimits, RespRequestError, encode_request,
 };
 
 use crate::property::check_error;
 
-const LIMITS: RequestLimits = RequestLimits { argument_bytes_max: 16, request_bytes_max: 200 };
+const LIMITS: RespLimits = RespLimits { argument_bytes_max: 16, request_bytes_max: 200 };
 
 /// Reads `bytes` as a stream of requests, and as one of replies.
 ///
@@ -23,7 +23,7 @@ pub fn resp(bytes: &[u8]) {
         assert!(request.iter().all(|it| it.len() <= LIMITS.argument_bytes_max), "a long argument");
         let mut encoded = Vec::new();
         encode_request(&request, &mut encoded);
-        let limits = RequestLimits { request_bytes_max: Parser::bytes_of(&request), ..LIMITS };
+        let limits = RespLimits { request_bytes_max: Parser::bytes_of(&request), ..LIMITS };
         assert_eq!(requests(&encoded, usize::MAX, limits), [Ok(request)]);
     }
     let mut input = bytes;
@@ -37,8 +37,8 @@ pub fn resp(bytes: &[u8]) {
 fn requests(
     bytes: &[u8],
     step: usize,
-    limits: RequestLimits,
-) -> Vec<Result<Vec<Bytes>, RequestError>> {
+    limits: RespLimits,
+) -> Vec<Result<Vec<Bytes>, RespRequestError>> {
     let mut parser = Parser::default();
     let mut results = Vec::new();
     let mut start = 0;
@@ -48,7 +48,7 @@ fn requests(
         let mut input = &bytes[start..end];
         while let Some(result) = parser.parse(&mut input, limits).transpose() {
             results.push(result);
-            if matches!(results.last(), Some(Err(RequestError::Framing(_)))) {
+            if matches!(results.last(), Some(Err(RespRequestError::Framing(_)))) {
                 return results;
             }
         }
@@ -68,6 +68,9 @@ fn check_reply(reply: &Reply, protocol: Protocol) {
     };
     let encoded = encode(reply);
     assert!(encoded.len() <= reply.bytes(), "a reply exceeds its estimate");
-    assert_eq!(Reply::decode(&mut &encoded[..encoded.len() / 2]), Err(DecodeError::Incomplete));
+    assert_eq!(
+        Reply::decode(&mut &encoded[..encoded.len() / 2]),
+        Err(ReplyDecodeError::Incomplete)
+    );
     assert_eq!(Reply::decode(&mut &encoded[..]).map(|it| encode(&it)), Ok(encoded));
 }

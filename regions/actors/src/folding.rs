@@ -23,8 +23,8 @@ use self::cache::FoldCache;
 use self::failures::Failures;
 pub use self::failures::ResolverFailure;
 pub use self::fold::{Fold, Folded};
-pub(crate) use self::pool::Lane;
-use self::pool::Pool;
+use self::pool::FunctionPool;
+pub(crate) use self::pool::FunctionQueue;
 use crate::error::SubmitError;
 use crate::host::clock;
 use crate::status::metrics::{Histogram, IntCounter, metrics};
@@ -34,7 +34,7 @@ const FOLD_WAIT_MAX: Duration = Duration::from_secs(25);
 
 #[derive(Debug)]
 pub(crate) struct Folding {
-    pub(crate) pool: Pool,
+    pub(crate) pool: FunctionPool,
     cache: Arc<FoldCache>,
     pub(crate) failures: Arc<Failures>,
     pub(crate) metrics: FoldMetrics,
@@ -58,7 +58,7 @@ impl Folding {
     pub(crate) fn new(engine: Arc<dyn Engine>, cache_bytes: usize) -> Self {
         let metrics = FoldMetrics::default();
         let cache = Arc::new(FoldCache::new(cache_bytes));
-        Self { pool: Pool::new(engine), cache, failures: Arc::default(), metrics }
+        Self { pool: FunctionPool::new(engine), cache, failures: Arc::default(), metrics }
     }
 
     /// Returns the function's result, and notes a failure. Concurrent readers share one run.
@@ -70,7 +70,7 @@ impl Folding {
             return Ok(folded.clone().inspect_err(|error| self.failures.note(fold, id, error)));
         }
         let source = Digest::of_row(fold.function.source.as_bytes());
-        let lane = Lane { table: Some(fold.item.table), source };
+        let lane = FunctionQueue { table: Some(fold.item.table), source };
         let cache = Arc::clone(&self.cache);
         let failures = Arc::clone(&self.failures);
         let fold = fold.clone();

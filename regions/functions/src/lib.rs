@@ -12,7 +12,7 @@ use tombolo_datatypes::JsonText;
 use tombolo_resolvers::{Engine, FoldError, Input, SourceError, Watchdog};
 
 use self::arguments::Arguments;
-use self::sandbox::{Fault, Sandbox};
+use self::sandbox::{CallFault, Sandbox};
 
 /// The JavaScript engine.
 #[derive(Clone, Copy, Debug)]
@@ -41,22 +41,22 @@ impl Engine for QuickJs {
         let Some(text) = text else { return Ok(None) };
         match JsonText::parse(text.as_bytes()) {
             Ok(value) => Ok(Some(value)),
-            Err(error) => Err(Fault::NotJson(error.fault.to_string()).into()),
+            Err(error) => Err(CallFault::NotJson(error.fault.to_string()).into()),
         }
     }
 }
 
-impl From<Fault> for SourceError {
-    fn from(fault: Fault) -> Self {
+impl From<CallFault> for SourceError {
+    fn from(fault: CallFault) -> Self {
         match fault {
-            Fault::Threw { message, line } => Self { line, message },
+            CallFault::Threw { message, line } => Self { line, message },
             fault => Self { line: None, message: fault.to_string() },
         }
     }
 }
 
-impl From<Fault> for FoldError {
-    fn from(fault: Fault) -> Self {
+impl From<CallFault> for FoldError {
+    fn from(fault: CallFault) -> Self {
         Self(fault.to_string())
     }
 }

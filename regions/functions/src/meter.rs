@@ -16,7 +16,7 @@ pub(crate) const STACK_BYTES_MAX: usize = 1 << 20;
 
 /// A limit of a call.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Limit {
+pub(crate) enum CallLimit {
     Steps,
     Memory,
     Stack,
@@ -24,18 +24,18 @@ pub(crate) enum Limit {
 }
 
 #[derive(Default)]
-pub(crate) struct Meter {
+pub(crate) struct CallMeter {
     steps: Cell<u32>,
-    reached: Cell<Option<Limit>>,
+    reached: Cell<Option<CallLimit>>,
     generator: Cell<u32>,
 }
 
-impl Meter {
+impl CallMeter {
     /// Counts `steps`. Returns true if the call must end.
     pub(crate) fn charge(&self, steps: u32) -> bool {
         self.steps.set(self.steps.get().saturating_add(steps));
         if self.steps.get() > STEPS_MAX {
-            self.reach(Limit::Steps);
+            self.reach(CallLimit::Steps);
         }
         self.reached().is_some()
     }
@@ -49,18 +49,18 @@ impl Meter {
         state >> 31 == 1
     }
 
-    pub(crate) fn reach(&self, limit: Limit) {
+    pub(crate) fn reach(&self, limit: CallLimit) {
         if self.reached().is_none() {
             self.reached.set(Some(limit));
         }
     }
 
-    pub(crate) fn reached(&self) -> Option<Limit> {
+    pub(crate) fn reached(&self) -> Option<CallLimit> {
         self.reached.get()
     }
 }
 
-impl fmt::Display for Limit {
+impl fmt::Display for CallLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Watchdog => f.write_str("the processor time that a call may take"),

@@ -12,7 +12,7 @@ use rquickjs::{Context, Ctx, Error, Function, Object, Runtime, Value};
 use tombolo_resolvers::Watchdog;
 
 use crate::arguments::Arguments;
-use crate::meter::{HEAP_BYTES_MAX, Limit, Meter, STACK_BYTES_MAX};
+use crate::meter::{CallLimit, CallMeter, HEAP_BYTES_MAX, STACK_BYTES_MAX};
 
 /// The steps between two calls of the interrupt handler, in the interpreter and in a regular expression.
 const STEPS_PER_POLL: u32 = 10_000;
@@ -35,8 +35,8 @@ type Intrinsics = (
 
 /// The reason why a call has no result.
 #[derive(Debug)]
-pub(crate) enum Fault {
-    Limit(Limit),
+pub(crate) enum CallFault {
+    Limit(CallLimit),
     NoFunction,
     Threw { message: String, line: Option<u32> },
     NotJson(String),
@@ -54,16 +54,16 @@ impl<'js> Sandbox<'js> {
     /// Runs `work` in a fresh runtime. A limit that it has reached overrules its result.
     pub(crate) fn run<T>(
         watchdog: Watchdog,
-        work: impl FnOnce(&Sandbox<'_>) -> Result<T, Fault>,
-    ) -> Result<T, Fault> {
+        work: impl FnOnce(&Sandbox<'_>) -> Result<T, CallFault>,
+    ) -> Result<T, CallFault> {
         // This allocator reports the sizes that were asked for. Those of `malloc` depend on its heap.
         let runtime = Runtime::new_with_alloc(RustAllocator)?;
         let context = Context::custom::<Intrinsics>(&runtime)?;
-        let meter = Rc::new(Meter::default());
+        let meter = Rc::new(CallMeter::default());
         let polled = Rc::clone(&meter);
         runtime.set_interrupt_handler(Some(Box::new(move || {
             if watchdog() {
-                polled.reach(Limit::Watchdog);
+                polled.reach(CallLimit::Watchdog);
             }
             polled.charge(STEPS_PER_POLL)
         })));
@@ -71,12 +71,12 @@ impl<'js> Sandbox<'js> {
         runtime.set_max_stack_size(STACK_BYTES_MAX);
         let result = context.with(|ctx| work(&Sandbox::new(ctx, &meter)?));
         match meter.reached() {
-            Some(limit) => Err(Fault::Limit(limit)),
+            Some(limit) => Err(CallFault::Limit(limit)),
             None => result,
         }
     }
 
-    fn new(ctx: Ctx<'js>, meter: &Rc<Meter>) -> Result<Self, Error> {
+    fn new(ctx: Ctx<'js>, meter: &Rc<CallMeter>) -> Result<Self, Error> {
         let charged = Rc::clone(meter);
         let watched = Rc::clone(meter);
         let count = Function::new(ctx.clone(), move |steps: u32| charged.charge(steps))?;
@@ -89,29 +89,31 @@ impl<'js> Sandbox<'js> {
     }
 
     /// Runs `source`, and returns its function `resolve`.
-    pub(crate) fn load(&self, source: &str) -> Result<Function<'js>, Fault> {
+    pub(crate) fn load(&self, source: &str) -> Result<Function<'js>, CallFault> {
         let mut options = EvalOptions::default();
         options.strict = false;
         options.filename = Some(FILE.to_owned());
         self.ctx.eval_with_options::<(), _>(source, options).map_err(|error| self.fault(error))?;
         match self.ctx.eval("typeof resolve === 'function' ? resolve : undefined") {
             Ok(Some(resolve)) => Ok(resolve),
-            Ok(None) => Err(Fault::NoFunction),
+            Ok(None) => Err(CallFault::NoFunction),
             Err(error) => Err(self.fault(error)),
         }
     }
 
-    pub(crate) fn parse(&self, arguments: Arguments) -> Result<Value<'js>, Fault> {
+    pub(crate) fn parse(&self, arguments: Arguments) -> Result<Value<'js>, CallFault> {
         let parse: Function<'js> = self.prelude.get("parse")?;
         // Only the memory can run out here.
-        parse.call((arguments.json, arguments.numbers)).map_err(|_| Fault::Limit(Limit::Memory))
+        parse
+            .call((arguments.json, arguments.numbers))
+            .map_err(|_| CallFault::Limit(CallLimit::Memory))
     }
 
     pub(crate) fn call(
         &self,
         resolve: &Function<'js>,
         writes: Value<'js>,
-    ) -> Result<Value<'js>, Fault> {
+    ) -> Result<Value<'js>, CallFault> {
         resolve.call((writes,)).map_err(|error| self.fault(error))
     }
 
@@ -120,38 +122,42 @@ impl<'js> Sandbox<'js> {
         &self,
         result: Value<'js>,
         bytes_max: usize,
-    ) -> Result<Option<String>, Fault> {
+    ) -> Result<Option<String>, CallFault> {
         let print: Function<'js> = self.prelude.get("print")?;
         let printed = print.call::<_, Option<String>>((result, bytes_max));
         match printed.map_err(|error| self.fault(error)) {
             // The prelude returns an empty text if it has stopped at the limit.
             Ok(Some(text)) if text.is_empty() || text.len() > bytes_max => {
-                Err(Fault::TooLarge { bytes_max })
+                Err(CallFault::TooLarge { bytes_max })
             }
-            Err(Fault::Threw { message, .. }) => Err(Fault::NotJson(message)),
+            Err(CallFault::Threw { message, .. }) => Err(CallFault::NotJson(message)),
             printed => printed,
         }
     }
 
     /// Takes the pending exception, and describes it.
-    fn fault(&self, error: Error) -> Fault {
+    fn fault(&self, error: Error) -> CallFault {
         if !error.is_exception() {
             return error.into();
         }
         let thrown = self.ctx.catch();
         if let Some(limit) = limit_behind(&thrown) {
-            return Fault::Limit(limit);
+            return CallFault::Limit(limit);
         }
         // `watch` has replaced the stack trace with the line.
         let line = thrown.as_object().and_then(|error| error.get("stack").ok());
         let describe = self.prelude.get::<_, Function<'js>>("describe");
         let message = describe.and_then(|describe| describe.call((thrown,)));
-        Fault::Threw { message: message.unwrap_or_else(|_| "an object".to_owned()), line }
+        CallFault::Threw { message: message.unwrap_or_else(|_| "an object".to_owned()), line }
     }
 }
 
 /// Looks at an error before a `catch` does, and returns its line.
-fn watch<'js>(meter: &Meter, error: &Value<'js>, calls: &Value<'js>) -> Result<Option<u32>, Error> {
+fn watch<'js>(
+    meter: &CallMeter,
+    error: &Value<'js>,
+    calls: &Value<'js>,
+) -> Result<Option<u32>, Error> {
     if let Some(limit) = limit_behind(error) {
         meter.reach(limit);
     }
@@ -169,18 +175,18 @@ fn watch<'js>(meter: &Meter, error: &Value<'js>, calls: &Value<'js>) -> Result<O
 }
 
 /// Returns the limit that `error` reports. It calls no function, because the stack may be full.
-fn limit_behind(error: &Value<'_>) -> Option<Limit> {
+fn limit_behind(error: &Value<'_>) -> Option<CallLimit> {
     // The engine throws `null` if it has no memory for an error.
     if error.is_null() {
-        return Some(Limit::Memory);
+        return Some(CallLimit::Memory);
     }
     let text = |name| error.as_exception()?.get::<_, String>(name).ok();
     if text("name")? == "InternalError" {
-        return Some(Limit::Memory);
+        return Some(CallLimit::Memory);
     }
     match text("message")?.as_str() {
-        "Maximum call stack size exceeded" | "stack overflow" => Some(Limit::Stack),
-        "out of memory" => Some(Limit::Memory),
+        "Maximum call stack size exceeded" | "stack overflow" => Some(CallLimit::Stack),
+        "out of memory" => Some(CallLimit::Memory),
         _ => None,
     }
 }
@@ -199,13 +205,13 @@ fn line(calls: &Value<'_>) -> Result<Option<u32>, Error> {
     Ok(None)
 }
 
-impl From<Error> for Fault {
+impl From<Error> for CallFault {
     fn from(error: Error) -> Self {
         Self::Engine(error)
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for CallFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Limit(limit) => write!(f, "the function needs more than {limit}"),

@@ -6,7 +6,7 @@
 
 use tombolo_resolvers::SourceError;
 
-use crate::sandbox::{Fault, Sandbox};
+use crate::sandbox::{CallFault, Sandbox};
 
 /// Refuses a source that has such syntax, or that cannot be shown to have none.
 pub(crate) fn check(source: &str) -> Result<(), SourceError> {
@@ -52,7 +52,7 @@ fn parse(source: &str) -> Result<(), SourceError> {
     // A hashbang is a comment only at the very start.
     let guard = if source.starts_with("#!") { "throw 0;//" } else { "throw 0;" };
     match Sandbox::run(|| false, |sandbox| sandbox.load(&format!("{guard}{source}")).map(drop)) {
-        Err(Fault::Threw { message, .. }) if message == "0" => Ok(()),
+        Err(CallFault::Threw { message, .. }) if message == "0" => Ok(()),
         other => Ok(other?),
     }
 }

@@ -1,7 +1,7 @@
 //! A connection runs statements for a thread that blocks, and keeps them prepared.
 //!
 //! `tokio_postgres` expects a background task to move its messages. Here the caller moves them while it waits. For
-//! example, [`Connection::query`] queues a statement, and then polls the driver until the rows have arrived.
+//! example, [`SqlConnection::query`] queues a statement, and then polls the driver until the rows have arrived.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,16 +23,16 @@ use tombolo_storage::database::DatabaseError;
 use tombolo_storage::with_causes;
 
 use crate::failure::{self, STANDBY_HINT};
-use crate::schema::Schema;
-use crate::socket::Socket;
+use crate::schema::SqlSchema;
+use crate::socket::PolledSocket;
 
 /// The time that the server has for one statement.
 pub(crate) const STATEMENT_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// A socket, with or without TLS.
-pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+pub(crate) trait MaybeTlsStream: AsyncRead + AsyncWrite + Unpin + Send {}
 
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> MaybeTlsStream for T {}
 
 /// Locks a mutex whose value is valid at every step.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -41,8 +41,8 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Moves the messages of a session, as long as a caller polls it.
 struct Driver {
-    socket: Socket,
-    messages: tokio_postgres::Connection<Box<dyn Stream>, NoTlsStream>,
+    socket: PolledSocket,
+    messages: tokio_postgres::Connection<Box<dyn MaybeTlsStream>, NoTlsStream>,
 }
 
 impl fmt::Debug for Driver {
@@ -53,8 +53,8 @@ impl fmt::Debug for Driver {
 
 /// A session with the server. Dropping it closes the socket, which rolls an open transaction back.
 #[derive(Debug)]
-pub(crate) struct Connection {
-    pub(crate) schema: Schema,
+pub(crate) struct SqlConnection {
+    pub(crate) schema: SqlSchema,
     client: Client,
     /// `None` once the session has ended. Threads that share a pin take turns.
     driver: Mutex<Option<Driver>>,
@@ -65,13 +65,13 @@ pub(crate) struct Connection {
     has_timed_out: AtomicBool,
 }
 
-impl Connection {
+impl SqlConnection {
     /// Logs in over `stream`, which wraps `socket`.
     pub(crate) async fn open(
         config: &Config,
-        socket: Socket,
-        stream: Box<dyn Stream>,
-        schema: Schema,
+        socket: PolledSocket,
+        stream: Box<dyn MaybeTlsStream>,
+        schema: SqlSchema,
     ) -> Result<Self, DatabaseError> {
         let opened = config.connect_raw(stream, NoTls).await;
         let (client, messages) = opened.map_err(|error| failure::of_login(&error))?;

@@ -5,7 +5,7 @@
 use tombolo_settings::Storage;
 use tombolo_storage::database::DatabaseError::{self, Refused, Unavailable};
 
-use crate::connection::{Connection, column};
+use crate::connection::{SqlConnection, column};
 
 /// A repeated write waits for the locks of an abandoned one. Without the timeout, such sessions would pile up.
 const SESSION: &str = "SET default_transaction_isolation = 'read committed'; SET lock_timeout = '4s'; \
@@ -27,7 +27,7 @@ pub(crate) enum Dialect {
 impl Dialect {
     /// Recognizes the dialect and configures the session. It fails unless the server is a durable primary.
     pub(crate) fn set_up(
-        connection: &Connection,
+        connection: &SqlConnection,
         settings: &Storage,
     ) -> Result<Self, DatabaseError> {
         let row =
@@ -58,7 +58,7 @@ impl Dialect {
     /// Refuses a PostgreSQL that could lose a commit. The other databases replicate below SQL.
     pub(crate) fn check_durability(
         self,
-        connection: &Connection,
+        connection: &SqlConnection,
         settings: &Storage,
     ) -> Result<(), DatabaseError> {
         if self != Self::Postgres {

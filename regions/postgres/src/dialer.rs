@@ -20,11 +20,11 @@ use tombolo_settings::{DatabaseUrl, PeerAddress, Settings, SslMode, Storage};
 use tombolo_storage::database::DatabaseError::{self, Refused, Unavailable};
 use tombolo_storage::with_causes;
 
-use crate::connection::{Connection, Stream};
+use crate::connection::{MaybeTlsStream, SqlConnection};
 use crate::dialect::Dialect;
 use crate::failure;
-use crate::schema::Schema;
-use crate::socket::Socket;
+use crate::schema::SqlSchema;
+use crate::socket::PolledSocket;
 
 /// The time that one host has for the handshakes and the login.
 const LOGIN_TIME_MAX: Duration = Duration::from_secs(3);
@@ -38,8 +38,8 @@ const TLS_DECLINED: u8 = b'N';
 
 /// A connection to a primary that is durable and has the schema.
 #[derive(Debug)]
-pub(crate) struct Session {
-    pub(crate) connection: Connection,
+pub(crate) struct PrimarySession {
+    pub(crate) connection: SqlConnection,
     dialect: Dialect,
     /// The position of its host in the URL.
     host: usize,
@@ -51,7 +51,7 @@ pub(crate) struct Session {
 pub(crate) struct Dialer {
     url: DatabaseUrl,
     settings: Storage,
-    schema: Schema,
+    schema: SqlSchema,
     /// The position in the URL of the host to try first.
     host: AtomicUsize,
 }
@@ -60,7 +60,7 @@ impl Dialer {
     pub(crate) fn new(settings: &Settings) -> Result<Self, DatabaseError> {
         let url =
             settings.storage.url.clone().ok_or_else(|| Refused("storage.url is not set".into()))?;
-        let schema = Schema::of(settings);
+        let schema = SqlSchema::of(settings);
         let settings = settings.storage.clone();
         let dialer = Self { url, settings, schema, host: 0.into() };
         // A wrong URL or file must fail now, and not at the first call.
@@ -70,7 +70,7 @@ impl Dialer {
     }
 
     /// Tries each host once. A failure names the cause for each of them.
-    pub(crate) fn dial(&self) -> Result<Session, DatabaseError> {
+    pub(crate) fn dial(&self) -> Result<PrimarySession, DatabaseError> {
         let hosts = self.url.hosts();
         let first = self.host.load(Ordering::Relaxed);
         let mut causes = Vec::new();
@@ -95,19 +95,19 @@ impl Dialer {
     }
 
     /// Returns true if `session` may serve another call.
-    pub(crate) fn is_current(&self, session: &Session) -> bool {
+    pub(crate) fn is_current(&self, session: &PrimarySession) -> bool {
         session.connection.is_reusable() && session.host == self.host.load(Ordering::Relaxed)
     }
 
     /// Tries the host of `session` last from now on. A deposed primary accepts logins, but commits nothing.
-    pub(crate) fn avoid(&self, session: &Session) {
+    pub(crate) fn avoid(&self, session: &PrimarySession) {
         if session.host == self.host.load(Ordering::Relaxed) {
             self.host.store((session.host + 1) % self.url.hosts().len(), Ordering::Relaxed);
         }
     }
 
     /// Repeats the check of durability if it is due.
-    pub(crate) fn recheck(&self, session: &mut Session) -> Result<(), DatabaseError> {
+    pub(crate) fn recheck(&self, session: &mut PrimarySession) -> Result<(), DatabaseError> {
         if session.checked.elapsed() >= CHECK_INTERVAL {
             session.dialect.check_durability(&session.connection, &self.settings)?;
             session.checked = Instant::now();
@@ -115,7 +115,7 @@ impl Dialer {
         Ok(())
     }
 
-    fn open(&self, host: usize) -> Result<Session, DatabaseError> {
+    fn open(&self, host: usize) -> Result<PrimarySession, DatabaseError> {
         let config = self.config()?;
         let tls = self.tls()?;
         let address = &self.url.hosts()[host];
@@ -126,23 +126,23 @@ impl Dialer {
             }
             _ => failure::of_socket(&error),
         };
-        let socket = Socket::connect(address, deadline).map_err(failed)?;
+        let socket = PolledSocket::connect(address, deadline).map_err(failed)?;
         let login = pin!(async {
             let stream = self.negotiate_tls(socket.clone(), address, tls).await.map_err(failed)?;
-            Connection::open(&config, socket.clone(), stream, self.schema.clone()).await
+            SqlConnection::open(&config, socket.clone(), stream, self.schema.clone()).await
         });
         let connection = socket.block_on(login, deadline).map_err(failed)??;
         let dialect = Dialect::set_up(&connection, &self.settings)?;
         self.schema.migrate(&connection, dialect)?;
-        Ok(Session { connection, dialect, host, checked: Instant::now() })
+        Ok(PrimarySession { connection, dialect, host, checked: Instant::now() })
     }
 
     async fn negotiate_tls(
         &self,
-        mut socket: Socket,
+        mut socket: PolledSocket,
         host: &PeerAddress,
         tls: Option<TlsConnector>,
-    ) -> io::Result<Box<dyn Stream>> {
+    ) -> io::Result<Box<dyn MaybeTlsStream>> {
         let Some(tls) = tls else { return Ok(Box::new(socket)) };
         socket.write_all(&TLS_REQUEST).await?;
         match socket.read_u8().await? {

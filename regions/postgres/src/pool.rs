@@ -7,8 +7,8 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
 use tombolo_storage::database::DatabaseError;
 
-use crate::connection::{Connection, STATEMENT_TIME_MAX, lock};
-use crate::dialer::{Dialer, Session};
+use crate::connection::{STATEMENT_TIME_MAX, SqlConnection, lock};
+use crate::dialer::{Dialer, PrimarySession};
 
 const LANE_SESSIONS_MAX: usize = 3;
 const PINS_MAX: usize = 12;
@@ -28,7 +28,7 @@ pub(crate) enum Lane {
 const LANES: usize = Lane::Pin as usize + 1;
 
 #[derive(Debug, Default)]
-struct Sessions {
+struct PooledSessions {
     busy: [usize; LANES],
     idle: IdleSessions,
 }
@@ -36,13 +36,13 @@ struct Sessions {
 /// The lease and the appends keep their sessions, and the other lanes share theirs.
 #[derive(Debug, Default)]
 struct IdleSessions {
-    lease: Vec<Session>,
-    append: Vec<Session>,
-    shared: Vec<Session>,
+    lease: Vec<PrimarySession>,
+    append: Vec<PrimarySession>,
+    shared: Vec<PrimarySession>,
 }
 
 impl IdleSessions {
-    fn of(&mut self, lane: Lane) -> &mut Vec<Session> {
+    fn of(&mut self, lane: Lane) -> &mut Vec<PrimarySession> {
         match lane {
             Lane::Lease => &mut self.lease,
             Lane::Append => &mut self.append,
@@ -53,7 +53,7 @@ impl IdleSessions {
 
 #[derive(Debug)]
 pub(crate) struct Pool {
-    sessions: Mutex<Sessions>,
+    sessions: Mutex<PooledSessions>,
     freed: [Condvar; LANES],
     dialer: Dialer,
 }
@@ -84,7 +84,7 @@ impl Pool {
     /// Waits for room in `lane`. The result has a session only if one was idle.
     fn reserve(self: &Arc<Self>, lane: Lane) -> Result<Pooled, DatabaseError> {
         let limit = if lane == Lane::Pin { PINS_MAX } else { LANE_SESSIONS_MAX };
-        let is_full = |sessions: &mut Sessions| sessions.busy[lane as usize] == limit;
+        let is_full = |sessions: &mut PooledSessions| sessions.busy[lane as usize] == limit;
         let waited = self.freed[lane as usize].wait_timeout_while(
             lock(&self.sessions),
             STATEMENT_TIME_MAX,
@@ -106,15 +106,15 @@ impl Pool {
 /// A connection that returns to the pool, unless a statement has failed.
 #[derive(Debug)]
 pub(crate) struct Pooled {
-    session: Option<Session>,
+    session: Option<PrimarySession>,
     lane: Lane,
     pool: Arc<Pool>,
 }
 
 impl Deref for Pooled {
-    type Target = Connection;
+    type Target = SqlConnection;
 
-    fn deref(&self) -> &Connection {
+    fn deref(&self) -> &SqlConnection {
         let Some(session) = &self.session else {
             unreachable!("the pool hands out only open sessions")
         };

@@ -7,12 +7,12 @@ use tombolo_storage::database::{
     DatabaseError, DatabaseReader, LeaseRecord, Page, Selection, Space,
 };
 
-use crate::connection::{Connection, column};
+use crate::connection::{SqlConnection, column};
 use crate::failure;
 use crate::pool::Pooled;
 use crate::schema::table;
 
-impl Connection {
+impl SqlConnection {
     pub(crate) fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
         let sql =
             format!("SELECT holder, revision FROM {}.spaces WHERE space = 'nodes'", self.schema);

@@ -12,7 +12,7 @@ use std::fmt;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{DatabaseError, Space};
 
-use crate::connection::{Connection, column};
+use crate::connection::{SqlConnection, column};
 use crate::dialect::Dialect;
 
 const VERSION: i64 = 1;
@@ -31,9 +31,9 @@ pub(crate) fn table(space: Space) -> &'static str {
 
 /// The name of a region's schema. It displays as a quoted identifier.
 #[derive(Clone, Debug)]
-pub(crate) struct Schema(String);
+pub(crate) struct SqlSchema(String);
 
-impl Schema {
+impl SqlSchema {
     /// A cluster's id has no underscore, dot or quote, so no two regions get the same name.
     pub(crate) fn of(settings: &Settings) -> Self {
         let mut cluster = settings.cluster.id.to_string();
@@ -47,7 +47,7 @@ impl Schema {
     /// Brings the schema to this release's version, and refuses a newer one.
     pub(crate) fn migrate(
         &self,
-        connection: &Connection,
+        connection: &SqlConnection,
         dialect: Dialect,
     ) -> Result<(), DatabaseError> {
         let mut version = self.version(connection)?;
@@ -71,7 +71,7 @@ impl Schema {
     }
 
     /// Returns 0 until the schema is complete.
-    fn version(&self, connection: &Connection) -> Result<i64, DatabaseError> {
+    fn version(&self, connection: &SqlConnection) -> Result<i64, DatabaseError> {
         let find =
             "SELECT 1 FROM pg_catalog.pg_tables WHERE schemaname = $1 AND tablename = 'version'";
         if connection.query(find, &[&self.0])?.is_empty() {
@@ -114,7 +114,7 @@ impl Schema {
     }
 }
 
-impl fmt::Display for Schema {
+impl fmt::Display for SqlSchema {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "\"{}\"", self.0)
     }

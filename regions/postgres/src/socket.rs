@@ -23,9 +23,9 @@ const KEEPALIVE: Duration = Duration::from_secs(5);
 /// Each read first zeroes this much of the buffer, even if nothing has arrived.
 const READ_BYTES: usize = 32 << 10;
 
-/// A socket without a runtime. It wakes no task, so its futures need [`Socket::block_on`].
+/// A socket without a runtime. It wakes no task, so its futures need [`PolledSocket::block_on`].
 #[derive(Clone, Debug)]
-pub(crate) struct Socket(Arc<SocketState>);
+pub(crate) struct PolledSocket(Arc<SocketState>);
 
 #[derive(Debug)]
 struct SocketState {
@@ -72,7 +72,7 @@ fn connect_to_first(addresses: Vec<SocketAddr>, deadline: Instant) -> io::Result
     Err(last_error)
 }
 
-impl Socket {
+impl PolledSocket {
     /// Connects to the first address of `host` that accepts.
     pub(crate) fn connect(host: &PeerAddress, deadline: Instant) -> io::Result<Self> {
         let stream = connect_to_first(resolve(host, deadline)?, deadline)?;
@@ -123,7 +123,7 @@ fn unless_blocked(result: io::Result<usize>) -> Poll<io::Result<usize>> {
     }
 }
 
-impl AsyncRead for Socket {
+impl AsyncRead for PolledSocket {
     fn poll_read(
         self: Pin<&mut Self>,
         _: &mut Context<'_>,
@@ -134,7 +134,7 @@ impl AsyncRead for Socket {
     }
 }
 
-impl AsyncWrite for Socket {
+impl AsyncWrite for PolledSocket {
     fn poll_write(
         self: Pin<&mut Self>,
         _: &mut Context<'_>,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tombolo_storage::database::{DatabaseError, Fence, KeyValue, LeaseRecord, Space, WriteSet};
 
-use crate::connection::{Connection, column};
+use crate::connection::{SqlConnection, column};
 use crate::schema::table;
 
 /// The size of one statement, unless a single entry is larger. `CockroachDB` takes messages of up to 16 MiB.
@@ -42,7 +42,7 @@ fn first_chunk(entries: &[KeyValue]) -> Chunk<'_> {
     Chunk { keys, values }
 }
 
-impl Connection {
+impl SqlConnection {
     pub(crate) fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
         let schema = &self.schema;
         let old = expected.holder.cast_signed();
@@ -115,7 +115,7 @@ enum RevisionChange {
 
 /// One fenced write.
 pub(crate) struct FencedWrite<'a> {
-    pub(crate) connection: &'a Connection,
+    pub(crate) connection: &'a SqlConnection,
     pub(crate) fence: Fence<'a>,
     pub(crate) space: Space,
     /// The silence after which the server rolls back, and so frees the rows for the next holder.

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tombolo_actors::host;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::Operation;
-use tombolo_keyspace::{Abort, Limits, Script, Transaction};
+use tombolo_keyspace::{Abort, BudgetLimits, Script, Transaction};
 use tombolo_replication::Key;
 use tombolo_resp::Reply;
 
@@ -77,7 +77,7 @@ impl PipelineJob {
             (self.executor.run_script)(script, ScriptLimits { time, ..scripts })
         };
         let value_bytes_max = self.executor.region.settings().http.value_bytes_max;
-        let limits = Limits { value_bytes_max, steps, bytes };
+        let limits = BudgetLimits { value_bytes_max, steps, bytes };
         let mut store = AttemptStore::new(self, source, store_work);
         let mut transaction =
             Transaction::new(&mut store, &eval, limits, now_ms, host::fast_random());

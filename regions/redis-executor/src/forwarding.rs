@@ -9,7 +9,7 @@ use tombolo_actors::{Client, ClientContext, ForwardReply, ForwardRequest, Reques
 use tombolo_causality::VersionVector;
 use tombolo_protocol::{ItemRequest, ItemResponse, RedisMessage};
 use tombolo_replication::Gate;
-use tombolo_resp::{Bytes, Parser, Protocol, Reply, RequestLimits, encode_request};
+use tombolo_resp::{Bytes, Parser, Protocol, Reply, RespLimits, encode_request};
 
 use crate::attempt::UnitEffects;
 use crate::channel::ChannelMessage;
@@ -137,7 +137,7 @@ fn decode_unit(body: &mut &[u8]) -> Option<Unit> {
 
 fn decode_request(body: &mut &[u8]) -> Option<Vec<Bytes>> {
     // The frame has bounded the body.
-    let limits = RequestLimits { argument_bytes_max: usize::MAX, request_bytes_max: usize::MAX };
+    let limits = RespLimits { argument_bytes_max: usize::MAX, request_bytes_max: usize::MAX };
     Parser::default().parse(body, limits).ok()?
 }
 

@@ -1,4 +1,4 @@
-//! Commands know only a [`Store`]. This one gives them the rows of the leader or of a view, which both check the grant.
+//! Commands know only a [`KeyStore`]. This one gives them the rows of the leader or of a view, which both check the grant.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tombolo_actors::{CheckedView, KeyRange, LeaderTable, RequestError};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
-use tombolo_keyspace::{Abort, Store};
+use tombolo_keyspace::{Abort, KeyStore};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
@@ -57,7 +57,7 @@ impl<'a, 'leader> AttemptStore<'a, 'leader> {
     }
 }
 
-impl Store for AttemptStore<'_, '_> {
+impl KeyStore for AttemptStore<'_, '_> {
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
         let name = self.job.pipeline.table;
         let work_left = self.work_left.ok_or(Abort::Exhausted)?;

@@ -1,7 +1,7 @@
 //! A pipeline may be executed in several parts, but a transaction must not be. A *unit* is what is never split:
 //! one command, or all commands between `MULTI` and `EXEC`. It has one reply.
 
-use tombolo_keyspace::{Abort, Access, Command, Transaction, check_arity};
+use tombolo_keyspace::{Abort, Command, KeyAccess, Transaction, check_arity};
 use tombolo_resp::{Bytes, Reply};
 
 /// A command on data, with the right number of arguments.
@@ -58,7 +58,7 @@ impl Unit {
 
     /// True if it has an effect, and so must never be sent to a home twice.
     pub(crate) fn writes(&self) -> bool {
-        self.commands().any(|command| command.access == Access::Write) || self.publishes()
+        self.commands().any(|command| command.access == KeyAccess::Write) || self.publishes()
     }
 
     pub(crate) fn publishes(&self) -> bool {
@@ -70,7 +70,7 @@ impl Unit {
     }
 
     pub(crate) fn uses_keys(&self) -> bool {
-        self.names_versions() || self.commands().any(|command| command.access != Access::None)
+        self.names_versions() || self.commands().any(|command| command.access != KeyAccess::None)
     }
 
     pub(crate) fn names_versions(&self) -> bool {

@@ -35,7 +35,7 @@ pub struct MemoryShares {
 }
 
 /// A setting that follows the bound.
-struct Consumer<'a> {
+struct MemoryConsumer<'a> {
     key: &'static str,
     value: &'a mut usize,
     share: usize,
@@ -79,7 +79,7 @@ impl Settings {
         }
         let mut total_bytes = 0;
         let mut excessive = Vec::new();
-        for Consumer { key, value, share, weight } in self.consumers() {
+        for MemoryConsumer { key, value, share, weight } in self.consumers() {
             if *value > share && origins.0.contains_key(key) {
                 excessive.push(key);
             } else if *value > share {
@@ -107,7 +107,7 @@ impl Settings {
         }
     }
 
-    fn consumers(&mut self) -> [Consumer<'_>; 8] {
+    fn consumers(&mut self) -> [MemoryConsumer<'_>; 8] {
         let bound = self.bound();
         let Self { changes, http, overlay, replication, requests, state, .. } = self;
         let connections = bound.saturating_sub(BASE_BYTES) / BYTES_PER_CONNECTION;
@@ -130,6 +130,6 @@ impl Settings {
             // A stream counts as its connection, and must leave some to other requests.
             ("changes.streams_max", &mut changes.streams_max, connections / 2, 0),
         ]
-        .map(|(key, value, share, weight)| Consumer { key, value, share, weight })
+        .map(|(key, value, share, weight)| MemoryConsumer { key, value, share, weight })
     }
 }

@@ -15,7 +15,7 @@ pub(super) enum Comments {
 }
 
 pub(super) fn toml(settings: &Settings, comments: Comments) -> String {
-    let mut out = Output { text: String::new(), comments };
+    let mut out = RenderedFile { text: String::new(), comments };
     if comments == Comments::Reference {
         out.comment(
             "Every setting of a region with its default, but for security.required. Only [region] is required. An environment \
@@ -43,12 +43,12 @@ pub(super) fn toml(settings: &Settings, comments: Comments) -> String {
     out.text
 }
 
-struct Output {
+struct RenderedFile {
     text: String,
     comments: Comments,
 }
 
-impl Output {
+impl RenderedFile {
     fn line(&mut self, line: &str) {
         self.text.push_str(line);
         self.text.push('\n');
@@ -110,11 +110,11 @@ mod tests {
     #[test]
     fn long_comments_are_wrapped_between_words_and_left_out_of_bare_files() {
         let words = "word ".repeat(30);
-        let mut out = Output { text: String::new(), comments: Comments::Reference };
+        let mut out = RenderedFile { text: String::new(), comments: Comments::Reference };
         out.comment(&words);
         let lengths: Vec<_> = out.text.lines().map(str::len).collect();
         assert_eq!(lengths, [96, 56]);
-        out = Output { text: String::new(), comments: Comments::None };
+        out = RenderedFile { text: String::new(), comments: Comments::None };
         out.comment(&words);
         assert_eq!(out.text, "");
     }

@@ -23,7 +23,7 @@ use crate::coverage::PathKind;
 use crate::events::{Events, ObservedEvent};
 use crate::mutant::Mutant;
 use crate::network::RegionIndex;
-use crate::oracle::Submission;
+use crate::oracle::WriteRequestRecord;
 use crate::redis_server::SimulatedRedis;
 use crate::request::{ClientOperation, ClusterCommand, Request, SimulatedReply};
 
@@ -259,7 +259,7 @@ impl SimulatedApi {
         mut options: WriteOptions,
     ) -> Result<SimulatedReply, RequestError> {
         let request = options.identity.map(|identity| identity.request.key);
-        self.events.push(ObservedEvent::Submitted(Submission {
+        self.events.push(ObservedEvent::Submitted(WriteRequestRecord {
             writes: writes.clone(),
             request,
             by,

@@ -27,7 +27,7 @@ use self::state::{DiskState, FileChange};
 pub use self::{
     calls::{CallCounts, DiskCall},
     faults::{DiskFault, Lie},
-    gate::Gate,
+    gate::DiskGate,
 };
 
 /// A simulated disk; clones are the same disk.
@@ -61,15 +61,15 @@ impl SimulatedDisk {
     }
 
     /// Blocks the next `sync_data` at the returned gate.
-    pub fn stall_next_sync(&self) -> Gate {
-        let gate = Gate::new();
+    pub fn stall_next_sync(&self) -> DiskGate {
+        let gate = DiskGate::new();
         self.lock().faults.next_gate = Some(gate.clone());
         gate
     }
 
     /// Blocks every later `sync_data` until the returned gate opens.
-    pub fn stall_syncs(&self) -> Gate {
-        let gate = Gate::new();
+    pub fn stall_syncs(&self) -> DiskGate {
+        let gate = DiskGate::new();
         self.lock().faults.gate = Some(gate.clone());
         gate
     }

@@ -12,7 +12,7 @@ use crate::invariant::Violation;
 use crate::network::RegionIndex;
 use crate::oracle::Oracle;
 use crate::plan::WorldPlan;
-use crate::queue::EventQueue;
+use crate::queue::TimedQueue;
 use crate::scheduled_event::ScheduledEvent;
 use crate::trace::Trace;
 
@@ -27,7 +27,7 @@ pub(crate) struct WorldEnv {
     pub(crate) settings: BTreeMap<RegionId, Arc<Membership>>,
     /// The regions that joined or rejoined later.
     pub(crate) joined_regions: BTreeSet<RegionId>,
-    pub(crate) queue: EventQueue<ScheduledEvent>,
+    pub(crate) queue: TimedQueue<ScheduledEvent>,
     pub(crate) random: Random,
     pub(crate) coverage: Coverage,
     pub(crate) trace: Trace,

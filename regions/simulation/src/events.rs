@@ -15,9 +15,9 @@ use crate::disk::SimulatedDisk;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
 use crate::opened_region::OpenedRegion;
-use crate::oracle::Submission;
+use crate::oracle::WriteRequestRecord;
 use crate::request::{Request, SimulatedReply};
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProcessId {
@@ -37,7 +37,7 @@ pub(crate) enum ObservedEvent {
     /// A journal group is durable and visible.
     Committed(RegionIndex, Vec<u8>),
     /// A command is on its way to the leader.
-    Submitted(Submission),
+    Submitted(WriteRequestRecord),
     /// A region has answered a read of an item from a view with this vector.
     Read { item: ItemKey, shown: Vec<String>, vector: VersionVector },
     /// A session no longer requires changes beyond these stream ends.
@@ -45,7 +45,7 @@ pub(crate) enum ObservedEvent {
     /// The strategies workload sends a request to a region.
     WorkloadRequest(RegionIndex, Box<Request>, oneshot::Sender<SimulatedReply>),
     /// The workload asks for a survey.
-    SurveyDue(oneshot::Sender<Survey>),
+    SurveyDue(oneshot::Sender<WorldSurvey>),
     /// The workload adds a line to the event log.
     Noted(String),
     /// The strategies workload is ready for the outage of its plan.

@@ -43,7 +43,7 @@ pub(crate) struct Delivery {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Connection {
+struct SimulatedConnection {
     /// The dialling region and the accepting one.
     ends: [RegionIndex; 2],
     /// The latest arrival time at each end, which keeps frames in order.
@@ -84,7 +84,7 @@ pub(crate) struct Network {
     /// One-way delays by sender and receiver, in µs.
     delays_us: Vec<Vec<u64>>,
     pub(crate) conditions: NetworkConditions,
-    connections: BTreeMap<ConnectionId, Connection>,
+    connections: BTreeMap<ConnectionId, SimulatedConnection>,
     next: ConnectionId,
     /// The cut directions, as sender and receiver.
     cut: BTreeSet<(RegionIndex, RegionIndex)>,
@@ -195,7 +195,8 @@ impl Network {
     pub(crate) fn dial(&mut self, from: RegionIndex, to: RegionIndex) -> ConnectionId {
         let id = self.next;
         self.next += 1;
-        self.connections.insert(id, Connection { ends: [from, to], last_us: [0; 2], protocol: 1 });
+        self.connections
+            .insert(id, SimulatedConnection { ends: [from, to], last_us: [0; 2], protocol: 1 });
         id
     }
 

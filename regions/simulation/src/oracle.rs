@@ -22,8 +22,8 @@ use tombolo_replication::{Body, Change, ItemKey, Membership, TableId};
 use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
 
-pub(crate) use self::authors::{Submission, seen_by};
 use self::authors::{SubmittedWrite, requested_by, rewritten_claim};
+pub(crate) use self::authors::{WriteRequestRecord, seen_by};
 use self::cuts::Cuts;
 pub(crate) use self::forks::ForkPoints;
 use self::forks::Renamed;
@@ -60,9 +60,9 @@ pub(crate) struct Oracle {
     /// The dots of all changes, in the order in which they first became durable.
     assigned: Vec<Dot>,
     /// All requests, by client and number.
-    submissions: BTreeMap<(usize, u64), Submission>,
+    submissions: BTreeMap<(usize, u64), WriteRequestRecord>,
     /// The request behind each change.
-    submission_by_dot: BTreeMap<Dot, Submission<SubmittedWrite>>,
+    submission_by_dot: BTreeMap<Dot, WriteRequestRecord<SubmittedWrite>>,
     /// The collection horizons, by the change that agreed on each.
     horizons: BTreeMap<Dot, VersionVector>,
     tables: BTreeMap<TableId, (DataType, ResolverKind)>,
@@ -124,7 +124,7 @@ impl Oracle {
     }
 
     /// Records a request sent to a leader.
-    pub(crate) fn submitted(&mut self, submission: Submission) {
+    pub(crate) fn submitted(&mut self, submission: WriteRequestRecord) {
         self.submissions.insert(submission.by, submission);
     }
 

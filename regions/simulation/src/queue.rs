@@ -31,12 +31,12 @@ impl<E> Ord for Scheduled<E> {
 
 /// A queue of timed events. Times are µs since the world began.
 #[derive(Debug)]
-pub(crate) struct EventQueue<E> {
+pub(crate) struct TimedQueue<E> {
     scheduled: BinaryHeap<Reverse<Scheduled<E>>>,
     count: u64,
 }
 
-impl<E> EventQueue<E> {
+impl<E> TimedQueue<E> {
     pub(crate) fn new() -> Self {
         Self { scheduled: BinaryHeap::new(), count: 0 }
     }
@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn events_come_in_the_order_of_time_and_then_of_planning() {
-        let mut queue = EventQueue::new();
+        let mut queue = TimedQueue::new();
         queue.schedule(2, "c");
         queue.schedule(1, "a");
         queue.schedule(2, "d");

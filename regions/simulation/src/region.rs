@@ -28,7 +28,7 @@ use crate::opened_region::OpenedRegion;
 use crate::plan::WorldPlan;
 use crate::wire::Wire;
 
-use self::nodes::Nodes;
+use self::nodes::SimulatedNodes;
 pub(crate) use self::settings::{CLUSTER, settings, store_options};
 
 /// The reason why a process ended.
@@ -84,7 +84,7 @@ pub(crate) struct SimulatedRegion {
     pub(crate) name: RegionId,
     pub(crate) disk: SimulatedDisk,
     /// The nodes, if the storage is a database.
-    pub(crate) nodes: Option<Nodes>,
+    pub(crate) nodes: Option<SimulatedNodes>,
     pub(crate) hardware: Rc<Hardware>,
     /// The number of the current process. Events scheduled for earlier ones are ignored.
     pub(crate) generation: u64,
@@ -168,7 +168,9 @@ impl SimulatedRegion {
                 Machine::new(process, on, &handles.tasks, &env.plan, !seed)
             });
             Box::pin(
-                self.nodes.get_or_insert_with(|| Nodes::new(seed, mutant)).start(settings, spare),
+                self.nodes
+                    .get_or_insert_with(|| SimulatedNodes::new(seed, mutant))
+                    .start(settings, spare),
             )
         } else {
             Box::pin(tombolo_actors::Region::start_with(disk, settings, engine))

@@ -33,7 +33,7 @@ use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 use crate::plan::WorldPlan;
 use crate::request::{ClientOperation, Request, SimulatedReply};
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 use crate::timeline::{KeyTimeline, TimedCall};
 use crate::wire::Wire;
 
@@ -139,14 +139,14 @@ impl StrategiesWorkload {
         self.events.push(ObservedEvent::Noted(line));
     }
 
-    pub(crate) async fn survey(&self) -> Survey {
+    pub(crate) async fn survey(&self) -> WorldSurvey {
         let (sender, survey) = oneshot::channel();
         self.events.push(ObservedEvent::SurveyDue(sender));
         survey.await.unwrap_or_default()
     }
 
     /// Waits until the healed members are equal and make no more changes.
-    pub(crate) async fn wait_until_quiet(&self) -> Result<Survey, Violation> {
+    pub(crate) async fn wait_until_quiet(&self) -> Result<WorldSurvey, Violation> {
         let mut before = None;
         loop {
             let survey = self.survey().await;

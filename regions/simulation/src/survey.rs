@@ -8,7 +8,7 @@ use tombolo_replication::Key;
 use crate::network::RegionIndex;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Survey {
+pub(crate) struct WorldSurvey {
     /// The number of regions, with added and removed ones.
     pub(crate) regions: usize,
     pub(crate) members: Vec<RegionIndex>,

@@ -27,7 +27,7 @@ use crate::Random;
 use crate::coverage::{Coverage, PathKind};
 use crate::mutant::Mutant;
 use crate::network::{ConnectionId, Delivery, Network, NetworkEvent, RegionIndex, site_of};
-use crate::queue::EventQueue;
+use crate::queue::TimedQueue;
 use crate::trace::Trace;
 use crate::versions;
 
@@ -58,7 +58,7 @@ pub(crate) struct WireState {
     pub(crate) coverage: Coverage,
     pub(crate) trace: Trace,
     random: Random,
-    in_flight: EventQueue<Delivery>,
+    in_flight: TimedQueue<Delivery>,
     endpoints: BTreeMap<(ConnectionId, RegionIndex), Rc<ReceiveBuffer>>,
     listening: BTreeMap<RegionIndex, mpsc::UnboundedSender<(Connection, SocketAddr)>>,
     /// Regions whose machine has no power.
@@ -81,7 +81,7 @@ impl Wire {
             coverage: Coverage::default(),
             trace: Trace::default(),
             random: Random::new(seed),
-            in_flight: EventQueue::new(),
+            in_flight: TimedQueue::new(),
             endpoints: BTreeMap::new(),
             listening: BTreeMap::new(),
             powered_off: BTreeSet::new(),

@@ -47,7 +47,7 @@ use crate::machine::Hardware;
 use crate::network::{Network, RegionIndex};
 use crate::oracle::{ForkPoints, Oracle};
 use crate::plan::WorldPlan;
-use crate::queue::EventQueue;
+use crate::queue::TimedQueue;
 use crate::region::{SimulatedRegion, WorldHandles};
 use crate::scheduled_event::ScheduledEvent;
 use crate::trace::Trace;
@@ -224,7 +224,7 @@ impl World {
             joined_regions: BTreeSet::new(),
             plan,
             names,
-            queue: EventQueue::new(),
+            queue: TimedQueue::new(),
             random,
             coverage: Coverage::default(),
             trace: Trace::default(),

@@ -33,7 +33,7 @@ pub use self::restoring::{RestoreError, RestoreOptions, restore, restore_disk};
 pub use self::target::{BackupTarget, BackupTargetError};
 use crate::disk::Disk;
 use crate::layer::weight;
-use crate::state::{BulkRow, Checkpoint, FILE, OpenMode, StateDatabase};
+use crate::state::{BulkRow, FILE, OpenMode, StateCheckpoint, StateDatabase};
 use crate::view::ListingLimits;
 use crate::{StorageError, View};
 
@@ -112,7 +112,7 @@ fn write(
     copy_items(view, &state, &mut digester, &check_cancelled)?;
     copy_requests(view, &state, &check_cancelled)?;
     copy_void_writes(view, &state, &check_cancelled)?;
-    state.finish_load(&Checkpoint {
+    state.finish_load(&StateCheckpoint {
         position: (**view.position()).clone(),
         catalog: (**view.catalog()).clone(),
         exceptions: view.exceptions().clone(),

@@ -33,7 +33,7 @@ pub use database::lease::{Candidate, Lease, LeaseOptions};
 pub use database::registry::{NodeRecord, Registry};
 pub use disk::RecordDisk;
 pub use disk::exhausted::Exhausted;
-pub use disk::space::{DiskSpace, SPACE_RETRY_INTERVAL, Shortage};
+pub use disk::space::{DiskShortage, DiskSpace, SPACE_RETRY_INTERVAL};
 pub use error::{StorageError, with_causes};
 pub use keys::key_range::KeyRange;
 pub use log::{

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use crate::StorageError;
 use crate::journal::JournalPosition;
 use crate::layer::Layer;
-use crate::state::{Checkpoint, StateSource, StateStore};
+use crate::state::{StateCheckpoint, StateSource, StateStore};
 
 /// A layer that is durable in the journal and accepts no more entries.
 #[derive(Debug)]
 pub struct SealedLayer {
     pub(crate) layer: Arc<Layer>,
-    pub(crate) after: Checkpoint,
+    pub(crate) after: StateCheckpoint,
 }
 
 /// The result of materializing a layer, for the overlay to install.
@@ -35,11 +35,11 @@ pub struct MaterializedLayer {
 #[derive(Debug)]
 pub struct Materializer {
     state: Box<dyn StateStore>,
-    checkpoint: Checkpoint,
+    checkpoint: StateCheckpoint,
 }
 
 impl Materializer {
-    pub(crate) fn new(state: Box<dyn StateStore>, checkpoint: Checkpoint) -> Self {
+    pub(crate) fn new(state: Box<dyn StateStore>, checkpoint: StateCheckpoint) -> Self {
         Self { state, checkpoint }
     }
 

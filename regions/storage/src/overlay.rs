@@ -41,7 +41,7 @@ use crate::keys::item_bytes::{item_bytes, stored_key, table_bytes};
 use crate::layer::Layer;
 use crate::layer::versions::Versions;
 use crate::materializer::SealedLayer;
-use crate::state::{Checkpoint, StateSource, Sweeps};
+use crate::state::{StateCheckpoint, StateSource, Sweeps};
 use crate::view::read_cache::ReadCache;
 use crate::{Fetch, KeyRange, OverlayOptions, Prefetched, StorageError, View};
 
@@ -143,7 +143,7 @@ impl Overlay {
         options: OverlayOptions,
         requests: LedgerLimits,
         snapshot: Arc<dyn StateSource>,
-        recovered: Checkpoint,
+        recovered: StateCheckpoint,
         durable_end: JournalPosition,
     ) -> Self {
         let active = Arc::new(Layer::with_capacity(options.seal_bytes));
@@ -390,7 +390,7 @@ impl Overlay {
         self.prune_hints();
         self.durable_end = end;
         if let Some(sealed) = self.pending.iter_mut().find(|s| s.commit == group.commit) {
-            sealed.after = Some(Checkpoint {
+            sealed.after = Some(StateCheckpoint {
                 position: (*group.position).clone(),
                 catalog: (*group.catalog).clone(),
                 exceptions: Arc::clone(&group.exceptions),

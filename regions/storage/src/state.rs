@@ -33,7 +33,7 @@ use redb::{Database, ReadOnlyTable, ReadTransaction, ReadableDatabase, WriteTran
 use tombolo_replication::Catalog;
 
 pub(crate) use self::bulk_load::BulkRow;
-pub(crate) use self::checkpoint::Checkpoint;
+pub(crate) use self::checkpoint::StateCheckpoint;
 pub(crate) use self::compaction::Compactor;
 pub(crate) use self::file::StateFile;
 pub(crate) use self::layer_writer::Sweeps;
@@ -43,7 +43,7 @@ pub use self::remote::{DatabaseReads, allow_database_reads};
 pub(crate) use self::remote::{RemoteSnapshot, RemoteState};
 pub(crate) use self::requests::key as record_key;
 pub(crate) use self::snapshot::{ScanEntry, SmallRow, StateSnapshot};
-pub(crate) use self::source::{Engine, Scan, StateSource, StateStore};
+pub(crate) use self::source::{EngineSnapshot, Scan, StateSource, StateStore};
 use crate::disk::{Disk, DiskFile};
 use crate::records::outage::RunMarker;
 use crate::{RedbBackend, StorageError, WriteBufferOptions};
@@ -70,7 +70,7 @@ pub(crate) struct StateDatabase {
     pages: PagesHandle,
     cache_bytes: usize,
     /// The runs of the last commit, once they are read.
-    runs: Mutex<Option<Vec<Arc<runs::Run>>>>,
+    runs: Mutex<Option<Vec<Arc<runs::SortedRun>>>>,
 }
 
 /// Runs `work` and reports a panic as damage, because redb may panic on a corrupt file. The caller must not
@@ -174,13 +174,13 @@ impl StateDatabase {
         Ok(file)
     }
 
-    pub(crate) fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
+    pub(crate) fn checkpoint(&self) -> Result<StateCheckpoint, StorageError> {
         let transaction = self.database.begin_read()?;
         let meta = match transaction.open_table(META) {
-            Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Checkpoint::default()),
+            Err(redb::TableError::TableDoesNotExist(_)) => return Ok(StateCheckpoint::default()),
             meta => meta?,
         };
-        Checkpoint::read(|name| Ok(meta.get(name)?.map(|bytes| bytes.value().to_vec())))
+        StateCheckpoint::read(|name| Ok(meta.get(name)?.map(|bytes| bytes.value().to_vec())))
     }
 
     pub(crate) fn snapshot(&self) -> Result<StateSnapshot, StorageError> {
@@ -203,7 +203,7 @@ fn open_if_present<K: redb::Key + 'static, V: redb::Value + 'static>(
 fn write_meta(
     transaction: &WriteTransaction,
     before: &Catalog,
-    after: &Checkpoint,
+    after: &StateCheckpoint,
 ) -> Result<(), StorageError> {
     let mut meta = transaction.open_table(META)?;
     for (name, value) in after.values(before)? {

@@ -34,7 +34,7 @@ use crate::keys::byte_range::ByteRange;
 use crate::keys::item_bytes::{item_bytes, key_of, table_bytes};
 use crate::keys::merge::{Source, merge};
 use crate::layer::Layer;
-use crate::state::{Engine, ScanEntry, StateSource};
+use crate::state::{EngineSnapshot, ScanEntry, StateSource};
 use crate::{KeyRange, StorageError};
 
 /// A consistent snapshot of a region's durable data.
@@ -102,8 +102,8 @@ impl View {
     /// Returns the number of sorted runs in the state file.
     pub fn state_runs(&self) -> usize {
         match self.snapshot.engine() {
-            Engine::File(file) => file.run_count(),
-            Engine::Database(_) => 0,
+            EngineSnapshot::File(file) => file.run_count(),
+            EngineSnapshot::Database(_) => 0,
         }
     }
 

@@ -15,7 +15,7 @@ use yrs::{
     TransactionMut, Update,
 };
 
-use crate::editor::Editor;
+use crate::editor::YrsEditor;
 use crate::{Outline, validate};
 
 /// The name of the `Y.Text` that is the item's value.
@@ -31,7 +31,7 @@ pub(crate) struct YrsDocument {
     /// The updates of which a part waits for insertions that the document lacks.
     pending: Vec<Vec<u8>>,
     /// The editor caches positions. An update that changes the document drops it, and the next edit builds a new one.
-    editor: Option<Editor>,
+    editor: Option<YrsEditor>,
 }
 
 impl YrsDocument {
@@ -110,7 +110,7 @@ impl TextDocument for YrsDocument {
 
     fn edit(&mut self, edits: &[&TextEdit]) -> Result<Edited, TextError> {
         transact(&self.doc, |transaction| {
-            let editor = self.editor.get_or_insert_with(|| Editor::new(&self.text, transaction));
+            let editor = self.editor.get_or_insert_with(|| YrsEditor::new(&self.text, transaction));
             let length_before = editor.length();
             let results = edits.iter().map(|edit| editor.edit(transaction, edit)).collect();
             editor.flush(transaction);

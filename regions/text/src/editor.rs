@@ -17,7 +17,7 @@ const LOW_SURROGATES: Range<u16> = 0xDC00..0xE000;
 
 /// The editor of one text. All positions count UTF-16 code units of the visible string.
 #[derive(Debug)]
-pub(crate) struct Editor {
+pub(crate) struct YrsEditor {
     text: TextRef,
     /// The length, with the pending splice.
     length: u32,
@@ -36,7 +36,7 @@ struct Splice {
     inserted: Vec<u16>,
 }
 
-impl Editor {
+impl YrsEditor {
     pub(crate) fn new(text: &TextRef, transaction: &TransactionMut<'_>) -> Self {
         let mut length = 0;
         let mut pairs = Vec::new();

@@ -26,7 +26,7 @@ const ENTRY_BYTES: usize = 64;
 #[derive(Debug, Default)]
 pub struct Outline {
     /// Each span is keyed by its last insertion.
-    spans: BTreeMap<Id, Span>,
+    spans: BTreeMap<Id, InsertionSpan>,
     deleted: DeleteSet,
     /// The memory of the spans' lists.
     list_bytes: usize,
@@ -34,15 +34,15 @@ pub struct Outline {
 
 /// Consecutive insertions of one kind into one list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Span {
+struct InsertionSpan {
     /// `None` if the list has been collected.
-    list: Option<Arc<List>>,
+    list: Option<Arc<BlockList>>,
     kind: u8,
 }
 
 /// The children of a shared type, or the values of one of its keys.
 #[derive(Debug, PartialEq, Eq)]
-struct List {
+struct BlockList {
     root: Option<Box<str>>,
     parent: Option<Id>,
     key: Option<Box<str>>,
@@ -62,7 +62,7 @@ impl Outline {
         for _ in 0..reader.integer()? {
             let Id { client, clock } = Id::read(&mut reader)?;
             if let Some(clock) = clock.checked_sub(1) {
-                outline.spans.insert(Id { client, clock }, Span::default());
+                outline.spans.insert(Id { client, clock }, InsertionSpan::default());
             }
         }
         reader.finish()?;
@@ -105,13 +105,13 @@ impl Outline {
     }
 
     /// Returns the span that contains `id`.
-    fn span(&self, id: Id) -> Option<&Span> {
+    fn span(&self, id: Id) -> Option<&InsertionSpan> {
         let (last, span) = self.spans.range(id..).next()?;
         (last.client == id.client).then_some(span)
     }
 
     /// Returns the client's last insertion, with its span.
-    fn last(&self, client: u64) -> Option<(Id, &Span)> {
+    fn last(&self, client: u64) -> Option<(Id, &InsertionSpan)> {
         let (last, span) = self.spans.range(..Id { client, clock: u64::MAX }).next_back()?;
         (last.client == client).then_some((*last, span))
     }
@@ -122,7 +122,7 @@ impl Outline {
     }
 
     /// Appends a span that ends with `last`, and joins it with an equal one before it.
-    fn push(&mut self, last: Id, span: Span) {
+    fn push(&mut self, last: Id, span: InsertionSpan) {
         if let Some((previous_last, previous)) = self.last(last.client)
             && *previous == span
         {

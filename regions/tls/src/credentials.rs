@@ -17,7 +17,7 @@ use tombolo_settings::{Settings, TlsMode, TlsSettings};
 
 use crate::certificate::{self, Certificate, PemFile};
 use crate::verifier::{ListenerVerifier, Trust, fingerprint};
-use crate::{CertificateExpiry, HandshakeError, Side, TlsError};
+use crate::{CertificateExpiry, HandshakeError, HandshakeSide, TlsError};
 
 /// The application protocols that a dialler offers. The second one only makes its first record longer than 255
 /// bytes: a listener without TLS then reads an impossible frame length, and closes the connection at once.
@@ -118,7 +118,7 @@ impl Credentials {
     /// Checks that a peer with the same authorities would accept this region now, on either side.
     pub(crate) fn check_own(&self) -> Result<(), TlsError> {
         let Some(peers) = &self.peers else { return Ok(()) };
-        for side in [Side::Listener, Side::Dialler] {
+        for side in [HandshakeSide::Listener, HandshakeSide::Dialler] {
             if let Err(cause) = peers.verify(side, &peers.own.cert) {
                 return Err(TlsError::Untrusted { path: peers.own_path.clone(), cause });
             }
@@ -175,13 +175,17 @@ impl PeerCredentials {
     }
 
     /// Verifies the `chain` that a region shows on `side` of a connection.
-    pub(crate) fn verify(&self, side: Side, chain: &[Certificate]) -> Result<(), HandshakeError> {
+    pub(crate) fn verify(
+        &self,
+        side: HandshakeSide,
+        chain: &[Certificate],
+    ) -> Result<(), HandshakeError> {
         let (own, intermediates) =
             chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
         let now = UnixTime::now();
         match side {
-            Side::Listener => self.listener_verifier.verify(own, intermediates, now)?,
-            Side::Dialler => {
+            HandshakeSide::Listener => self.listener_verifier.verify(own, intermediates, now)?,
+            HandshakeSide::Dialler => {
                 self.dialler_verifier.verify_client_cert(own, intermediates, now)?;
             }
         }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use rustls::{AlertDescription, CertificateError};
 use tombolo_settings::SettingsError;
 
-use crate::Refusal;
+use crate::TlsRefusal;
 
 /// The reason why certificates could not be loaded or made.
 #[derive(Debug, thiserror::Error)]
@@ -84,19 +84,21 @@ impl From<io::Error> for HandshakeError {
 
 impl HandshakeError {
     /// Returns the kind under which it is counted. A closed connection is no refusal.
-    pub(crate) fn refusal(&self) -> Option<Refusal> {
+    pub(crate) fn refusal(&self) -> Option<TlsRefusal> {
         use CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext};
         use rustls::Error::{InvalidCertificate, NoCertificatesPresented};
         Some(match self {
             Self::Closed => return None,
-            Self::PlainText => Refusal::PlainText,
-            Self::Timeout => Refusal::Timeout,
-            Self::WrongName { .. } => Refusal::WrongName,
+            Self::PlainText => TlsRefusal::PlainText,
+            Self::Timeout => TlsRefusal::Timeout,
+            Self::WrongName { .. } => TlsRefusal::WrongName,
             Self::Protocol(InvalidCertificate(
                 Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. },
-            )) => Refusal::Expired,
-            Self::Protocol(InvalidCertificate(_) | NoCertificatesPresented) => Refusal::Untrusted,
-            Self::Protocol(_) => Refusal::Protocol,
+            )) => TlsRefusal::Expired,
+            Self::Protocol(InvalidCertificate(_) | NoCertificatesPresented) => {
+                TlsRefusal::Untrusted
+            }
+            Self::Protocol(_) => TlsRefusal::Protocol,
         })
     }
 }

@@ -49,7 +49,7 @@ pub enum Accepted<T> {
 
 /// An end of a connection between regions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
+pub enum HandshakeSide {
     /// The region that opened it.
     Dialler,
     /// The region that accepted it.
@@ -193,7 +193,7 @@ impl Tls {
     /// side of a connection with TLS.
     pub fn distrusted(
         &self,
-        peer: Option<(Side, &TlsStream)>,
+        peer: Option<(HandshakeSide, &TlsStream)>,
         mut reloads: watch::Receiver<()>,
     ) -> impl Future<Output = HandshakeError> + use<> {
         let tls = self.clone();

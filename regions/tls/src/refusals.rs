@@ -11,7 +11,7 @@ const LOG_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// The kind of a refused handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum TlsRefusal {
     /// Plain text reached a port that requires TLS.
     PlainText,
     /// The handshake stalled.
@@ -26,7 +26,7 @@ pub enum Refusal {
     Protocol,
 }
 
-impl Refusal {
+impl TlsRefusal {
     /// All kinds, in the order of their discriminants.
     pub const ALL: [Self; 6] = [
         Self::PlainText,

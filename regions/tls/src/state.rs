@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tombolo_settings::{Listener, Settings, TlsMode};
 
 use crate::credentials::{Credentials, Files};
-use crate::{CertificateExpiry, HandshakeError, Refusal, Throttle, TlsError};
+use crate::{CertificateExpiry, HandshakeError, Throttle, TlsError, TlsRefusal};
 
 /// A region's TLS. Cloning shares it.
 #[derive(Clone)]
@@ -24,7 +24,7 @@ pub(crate) struct TlsState {
     pub(crate) reloaded: watch::Sender<()>,
     pub(crate) plain_peers: AtomicUsize,
     reload: Mutex<Reload>,
-    refusals: [[Throttle; Refusal::ALL.len()]; Listener::ALL.len()],
+    refusals: [[Throttle; TlsRefusal::ALL.len()]; Listener::ALL.len()],
 }
 
 struct Reload {
@@ -126,7 +126,7 @@ impl Tls {
     }
 
     /// Returns the number of refused handshakes of one kind.
-    pub fn refusals(&self, listener: Listener, refusal: Refusal) -> u64 {
+    pub fn refusals(&self, listener: Listener, refusal: TlsRefusal) -> u64 {
         self.0.refusals[listener as usize][refusal as usize].total()
     }
 

@@ -15,7 +15,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
 use tombolo_settings::{Listener, Settings, TlsMode};
-use tombolo_tls::{Accepted, Authority, HandshakeError, Refusal, Tls, Validity};
+use tombolo_tls::{Accepted, Authority, HandshakeError, Tls, TlsRefusal, Validity};
 
 fn id(name: &str) -> RegionId {
     RegionId::new(name).unwrap()
@@ -120,7 +120,7 @@ async fn a_certificate_for_servers_only_cannot_dial() {
     let a = load(&directory, "a");
     let b = load(&directory, "b");
     assert!(handshake(&a, "b", &b).await.is_err());
-    assert_eq!(b.refusals(Listener::Replication, Refusal::Untrusted), 1);
+    assert_eq!(b.refusals(Listener::Replication, TlsRefusal::Untrusted), 1);
 }
 
 #[tokio::test]
@@ -136,8 +136,8 @@ async fn a_dialler_refuses_another_region_and_another_authority() {
         handshake(&a, "b", &load(&other, "b")).await.unwrap_err(),
         "the certificate comes from an authority that is not trusted"
     );
-    assert_eq!(a.refusals(Listener::Replication, Refusal::WrongName), 1);
-    assert_eq!(a.refusals(Listener::Replication, Refusal::Untrusted), 1);
+    assert_eq!(a.refusals(Listener::Replication, TlsRefusal::WrongName), 1);
+    assert_eq!(a.refusals(Listener::Replication, TlsRefusal::Untrusted), 1);
 }
 
 #[tokio::test]

@@ -22,12 +22,12 @@ use tokio::io::unix::AsyncFd;
 /// The deadlines of all timers.
 #[derive(Debug)]
 pub(crate) struct TimerQueue {
-    entries: Mutex<Entries>,
+    entries: Mutex<PendingTimers>,
     alarm: AsyncFd<OwnedFd>,
 }
 
 #[derive(Debug, Default)]
-struct Entries {
+struct PendingTimers {
     /// The wakers by deadline. The timer's number breaks ties.
     wakers: BTreeMap<(Instant, u64), Waker>,
     last_number: u64,
@@ -63,7 +63,7 @@ impl TimerQueue {
     }
 
     /// Ignores lock poisoning: no panic leaves the entries half updated.
-    fn lock(&self) -> MutexGuard<'_, Entries> {
+    fn lock(&self) -> MutexGuard<'_, PendingTimers> {
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

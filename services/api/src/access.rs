@@ -31,7 +31,7 @@ use tombolo_settings::Settings;
 
 use self::credential::{Credential, bearer};
 use self::jwt::JwtVerifier;
-use self::limits::Limits;
+use self::limits::ClientLimiter;
 pub(crate) use self::limits::Usage;
 use self::logins::Logins;
 use self::penalties::Penalties;
@@ -48,7 +48,7 @@ pub(crate) struct Access {
     pub(crate) is_on: bool,
     pub(crate) logins: Logins,
     jwt: Option<JwtVerifier>,
-    pub(crate) limits: Limits,
+    pub(crate) limits: ClientLimiter,
     guesses: Penalties,
     /// The number of times that this node has begun to serve its region, as its holder or as a follower.
     roles: AtomicUsize,
@@ -61,7 +61,7 @@ impl Access {
             is_on: settings.security.tokens,
             logins: Logins::new(settings.region.name),
             jwt: JwtVerifier::start(&settings.jwt)?,
-            limits: Limits::new(&settings.security),
+            limits: ClientLimiter::new(&settings.security),
             guesses: Penalties::default(),
             roles: AtomicUsize::new(0),
         })

@@ -23,7 +23,7 @@ use tombolo_replication::request::{ErrorCode, Failure};
 use tombolo_replication::{KeyError, TableNameError};
 use tombolo_storage::StorageError;
 
-pub(crate) use self::access::{AccessRefusal, BadCredential, Limit};
+pub(crate) use self::access::{AccessRefusal, BadCredential, ReachedLimit};
 pub(crate) use self::detail::{Expected, Subject};
 pub use self::shortage::Shortage;
 use crate::http::percent::PercentError;
@@ -187,7 +187,7 @@ pub(crate) enum Problem {
     #[error(transparent)]
     Unauthenticated(#[from] BadCredential),
     #[error("{limit}")]
-    Limited { limit: Limit, retry_after: Duration },
+    Limited { limit: ReachedLimit, retry_after: Duration },
     #[error(
         "the region was restored, and honours tokens again once it has heard a peer's revocations"
     )]

@@ -18,7 +18,7 @@ use crate::body;
 use crate::changes::{DatabaseSummary, Feeds};
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::render::{self, RenderOptions};
 use crate::reply::{CHUNK_BYTES, Remaining, push};
 use crate::selection::{DocumentSelection, SelectionSlice, SlicedAnswer};
@@ -50,7 +50,7 @@ struct AllDocsRows {
 
 pub(crate) async fn answer(
     db: CouchDatabase,
-    mut query: Query,
+    mut query: CouchQuery,
     request: &mut MountRequest<'_>,
     feeds: &Feeds,
 ) -> Result<HttpResponse, CouchError> {
@@ -74,7 +74,7 @@ pub(crate) async fn answer(
 }
 
 impl WantedIds {
-    fn of(query: &Query) -> Result<Self, CouchError> {
+    fn of(query: &CouchQuery) -> Result<Self, CouchError> {
         let start = bound(query, ["startkey", "start_key", "key"])?;
         let end = bound(query, ["endkey", "end_key", "key"])?;
         let is_descending = query.flag("descending")?;
@@ -115,7 +115,7 @@ fn between(lower: Option<String>, upper: Option<String>) -> KeyRange {
 }
 
 /// Reads the first parameter of `names` that is given. Other values than strings sort before or after all ids.
-fn bound(query: &Query, names: [&str; 3]) -> Result<Option<String>, CouchError> {
+fn bound(query: &CouchQuery, names: [&str; 3]) -> Result<Option<String>, CouchError> {
     let Some(name) = names.into_iter().find(|name| query.text(name).is_some()) else {
         return Ok(None);
     };

@@ -20,17 +20,17 @@ use tombolo_replication::access::Scope;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::plan::WritePlan;
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::render::{self, StoredRevision};
 use crate::reply::BINARY;
-use crate::submission::{self, Submission, WriteMode};
+use crate::submission::{self, RevisionMode, Submission};
 use crate::{body, documents};
 
 pub(crate) async fn get(
     db: &CouchDatabase,
     id: &str,
     name: &str,
-    query: &Query,
+    query: &CouchQuery,
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.fetch_one(id).await?;
@@ -88,7 +88,7 @@ pub(crate) async fn write(
     db: CouchDatabase,
     id: String,
     name: String,
-    query: &Query,
+    query: &CouchQuery,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     submission::check_name(&name)?;
@@ -100,7 +100,7 @@ pub(crate) async fn write(
         if draft.attachments.remove(&name).is_none() {
             return Err(if rev.is_some() { missing() } else { CouchError::conflict() });
         }
-        let plan = WritePlan::single(db, Submission::new(id, rev, draft), WriteMode::Edit)?;
+        let plan = WritePlan::single(db, Submission::new(id, rev, draft), RevisionMode::Edit)?;
         return documents::write(plan, StatusCode::OK).await;
     }
     let content_type = body::content_type(request).map(str::to_owned);
@@ -109,7 +109,7 @@ pub(crate) async fn write(
     let plan = body::read(request, bytes_max, move |bytes| {
         let attachment = submission::inline(&name, content_type, bytes, digest.as_deref())?;
         draft.attachments.insert(name, DraftAttachment::Inline(attachment));
-        WritePlan::single(db, Submission::new(id, rev, draft), WriteMode::Edit)
+        WritePlan::single(db, Submission::new(id, rev, draft), RevisionMode::Edit)
     });
     let plan = plan.await.map_err(|error| match error.status {
         StatusCode::PAYLOAD_TOO_LARGE => CouchError::attachments_too_large(bytes_max),

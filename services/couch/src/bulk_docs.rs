@@ -14,7 +14,7 @@ use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::plan::{SubmissionResult, WritePlan};
 use crate::reply;
-use crate::submission::{Submission, SubmissionParser, WriteMode};
+use crate::submission::{RevisionMode, Submission, SubmissionParser};
 
 #[derive(Serialize)]
 struct ResultRow<'a> {
@@ -38,7 +38,7 @@ pub(crate) async fn answer(
         body::read(request, DOCUMENTS_BYTES_MAX, |bytes| parser.bulk(bytes)).await?;
     request.admit_entries(submissions.len())?;
     let mut outcomes = write(&db, submissions, mode).await?;
-    if mode == WriteMode::Replicate {
+    if mode == RevisionMode::Replicate {
         outcomes.retain(|outcome| outcome.error.is_some());
     }
     if let Some(fault) = fault_of_request(&outcomes) {
@@ -72,7 +72,7 @@ fn fault_of_request(outcomes: &[SubmissionResult]) -> Option<&CouchError> {
 async fn write(
     db: &CouchDatabase,
     submissions: Vec<Submission>,
-    mode: WriteMode,
+    mode: RevisionMode,
 ) -> Result<Vec<SubmissionResult>, CouchError> {
     let ids: Vec<_> =
         submissions.iter().map(|submission| submission.id.clone().unwrap_or_default()).collect();
@@ -86,7 +86,9 @@ async fn write(
         rest = unplanned;
         match plan {
             Ok(plan) => outcomes.extend(plan.execute().await),
-            Err(error) if outcomes.is_empty() || mode == WriteMode::Replicate => return Err(error),
+            Err(error) if outcomes.is_empty() || mode == RevisionMode::Replicate => {
+                return Err(error);
+            }
             // The client must still learn the revisions that earlier plans have made.
             Err(error) => {
                 let skipped = ids[outcomes.len()..].iter();

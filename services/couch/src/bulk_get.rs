@@ -14,7 +14,7 @@ use tombolo_replication::access::Scope;
 use crate::body;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::query::{Query, revisions};
+use crate::query::{CouchQuery, revisions};
 use crate::render::{self, RenderOptions, StoredRevision};
 use crate::reply::{self, JSON, JsonList, Remaining};
 
@@ -53,7 +53,7 @@ struct FoundRevisions {
 
 pub(crate) async fn answer(
     db: CouchDatabase,
-    query: &Query,
+    query: &CouchQuery,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.meet_read_level().await?;

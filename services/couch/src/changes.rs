@@ -28,7 +28,7 @@ use self::rows::{FeedMode, FeedRows};
 use self::watcher::Watcher;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::selection::DocumentSelection;
 use crate::sequence::Sequence;
 
@@ -66,7 +66,7 @@ impl Feeds {
 
 pub(crate) async fn answer(
     db: CouchDatabase,
-    query: Query,
+    query: CouchQuery,
     request: &mut MountRequest<'_>,
     feeds: &Feeds,
 ) -> Result<HttpResponse, CouchError> {

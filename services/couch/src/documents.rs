@@ -18,15 +18,15 @@ use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::multipart::{self, MultipartWriter};
 use crate::plan::{SubmissionResult, WritePlan};
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::render::{self, RenderOptions, StoredRevision, TypedBody};
 use crate::reply::{self, JSON, JsonList, Remaining};
-use crate::submission::{Submission, SubmissionParser, WriteMode};
+use crate::submission::{RevisionMode, Submission, SubmissionParser};
 
 pub(crate) async fn get(
     db: CouchDatabase,
     id: String,
-    query: &Query,
+    query: &CouchQuery,
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.fetch_one(&id).await?;
@@ -65,7 +65,7 @@ pub(crate) async fn get(
 /// Returns the distinct revisions that `open_revs` asks for.
 fn open_revisions(
     tree: &RevisionsState,
-    query: &Query,
+    query: &CouchQuery,
 ) -> Result<Option<Vec<RevisionId>>, CouchError> {
     if query.text("open_revs") == Some("all") {
         if tree.winner().is_none() {
@@ -139,14 +139,14 @@ fn as_parts(
 pub(crate) async fn put(
     db: CouchDatabase,
     id: Option<String>,
-    query: &Query,
+    query: &CouchQuery,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.caller.check_scope(Scope::Write)?;
     if id.is_none() {
         body::require_json(request)?;
     }
-    let mode = WriteMode::from_new_edits(query.flag_or("new_edits", true)?);
+    let mode = RevisionMode::from_new_edits(query.flag_or("new_edits", true)?);
     let rev = named_revision(query, request)?;
     let boundary = match body::content_type(request) {
         Some(header) if body::has_type(request, "multipart/related") => {
@@ -170,7 +170,7 @@ pub(crate) async fn put(
 pub(crate) async fn delete(
     db: CouchDatabase,
     id: String,
-    query: &Query,
+    query: &CouchQuery,
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     let rev = named_revision(query, request)?;
@@ -181,7 +181,7 @@ pub(crate) async fn delete(
         StoredRevision::find(&id, &tree, None)?;
     }
     let deletion = Submission::new(id, rev, RevisionDraft::deletion());
-    write(WritePlan::single(db, deletion, WriteMode::Edit)?, StatusCode::OK).await
+    write(WritePlan::single(db, deletion, RevisionMode::Edit)?, StatusCode::OK).await
 }
 
 /// Executes a plan for one document, and answers with its revision.
@@ -198,7 +198,7 @@ pub(crate) async fn write(plan: WritePlan, status: StatusCode) -> Result<HttpRes
 
 /// Returns the revision that `rev` or `If-Match` names.
 pub(crate) fn named_revision(
-    query: &Query,
+    query: &CouchQuery,
     request: &MountRequest<'_>,
 ) -> Result<Option<String>, CouchError> {
     let in_query = query.text("rev").map(str::to_owned);

@@ -3,7 +3,7 @@
 use actix_web::web::Bytes;
 use tombolo_datatypes::{JsonText, RevisionsState};
 
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::render::RenderOptions;
 use crate::route::CouchRoute;
 use crate::submission::{RevisionLimits, Submission, SubmissionParser};
@@ -20,7 +20,7 @@ pub fn parse_all(bytes: &[u8]) -> Vec<String> {
     sequence::fuzz(bytes);
     let text = String::from_utf8_lossy(bytes);
     let results = [
-        RenderOptions::of(&Query::parse(&text)).map(drop),
+        RenderOptions::of(&CouchQuery::parse(&text)).map(drop),
         parser().single(bytes).map(check),
         parser().related(&Bytes::copy_from_slice(bytes), "b").map(check),
         parser().bulk(bytes).map(|(submissions, _)| submissions.into_iter().for_each(check)),

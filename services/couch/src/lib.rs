@@ -54,7 +54,7 @@ use self::checkpoints::Expiry;
 use self::database::CouchDatabase;
 use self::error::CouchError;
 pub use self::metrics::CouchMetrics;
-use self::query::Query;
+use self::query::CouchQuery;
 pub use self::render::replicated_revision;
 use self::route::{CouchRoute, DatabaseResource, ServerCall};
 
@@ -94,7 +94,7 @@ impl Couch {
         let caller = request.admit().await?;
         // Only an admitted client learns that its path is invalid.
         let route = route?;
-        let query = Query::parse(request.query());
+        let query = CouchQuery::parse(request.query());
         if !route.methods().split(',').any(|allowed| allowed == method) {
             return Ok(method_not_allowed(route.methods()));
         }
@@ -114,7 +114,7 @@ impl Couch {
         &self,
         db: CouchDatabase,
         resource: DatabaseResource,
-        query: Query,
+        query: CouchQuery,
         request: &mut MountRequest<'_>,
     ) -> Result<HttpResponse, CouchError> {
         match (resource, request.method().as_str()) {
@@ -201,7 +201,7 @@ fn with_common_headers(mut response: HttpResponse) -> HttpResponse {
 
 async fn create(
     name: &str,
-    query: &Query,
+    query: &CouchQuery,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     if query.flag("partitioned")? {
@@ -220,7 +220,7 @@ async fn create(
 
 async fn delete(
     db: &CouchDatabase,
-    query: &Query,
+    query: &CouchQuery,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     if documents::named_revision(query, request)?.is_some() {

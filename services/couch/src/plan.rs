@@ -17,7 +17,7 @@ use crate::checkpoints;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::server::random_id;
-use crate::submission::{Submission, WriteMode};
+use crate::submission::{RevisionMode, Submission};
 
 /// Replicated revisions of one document share a write up to this size.
 const MERGE_BYTES: usize = 4 << 20;
@@ -46,7 +46,7 @@ impl SubmissionResult {
 #[derive(Debug)]
 pub(crate) struct WritePlan {
     db: CouchDatabase,
-    mode: WriteMode,
+    mode: RevisionMode,
     outcomes: Vec<SubmissionResult>,
     writes: Vec<(Key, Revise)>,
     /// The size of the revisions in `writes`.
@@ -79,7 +79,7 @@ impl WritePlan {
     pub(crate) fn single(
         db: CouchDatabase,
         submission: Submission,
-        mode: WriteMode,
+        mode: RevisionMode,
     ) -> Result<Self, CouchError> {
         Self::new(db, &mut once(submission), mode)
     }
@@ -88,7 +88,7 @@ impl WritePlan {
     pub(crate) fn new(
         db: CouchDatabase,
         submissions: &mut dyn Iterator<Item = Submission>,
-        mode: WriteMode,
+        mode: RevisionMode,
     ) -> Result<Self, CouchError> {
         let view = db.latest_view(Scope::Write)?;
         let mut plan = Self {
@@ -122,7 +122,7 @@ impl WritePlan {
                 && let Err(error) = &results[write]
             {
                 outcome.error = Some(error.clone());
-                if self.mode == WriteMode::Edit {
+                if self.mode == RevisionMode::Edit {
                     outcome.rev = None;
                 }
             }
@@ -150,8 +150,8 @@ impl WritePlan {
             None => self.new_id()?,
         };
         let own_rev = match self.mode {
-            WriteMode::Edit => None,
-            WriteMode::Replicate => submission.rev.clone(),
+            RevisionMode::Edit => None,
+            RevisionMode::Replicate => submission.rev.clone(),
         };
         match self.add(view, last, &id, submission) {
             Ok(PlannedRevision { rev, write }) => {
@@ -166,8 +166,8 @@ impl WritePlan {
 
     fn new_id(&self) -> Result<String, CouchError> {
         match self.mode {
-            WriteMode::Edit => Ok(format!("{}{}", self.db.key_prefix(), random_id()?)),
-            WriteMode::Replicate => Err(CouchError::bad_request("new_edits=false needs _id")),
+            RevisionMode::Edit => Ok(format!("{}{}", self.db.key_prefix(), random_id()?)),
+            RevisionMode::Replicate => Err(CouchError::bad_request("new_edits=false needs _id")),
         }
     }
 
@@ -195,7 +195,7 @@ impl WritePlan {
             RevisionError::Conflict => CouchError::conflict(),
             error => CouchError::from(error).in_document(Some(id)),
         };
-        if self.mode == WriteMode::Edit {
+        if self.mode == RevisionMode::Edit {
             let parent = path.first();
             let (rev, revise) = tree.edit(parent, draft).map_err(named)?;
             let write = Some(self.push(key, revise));
@@ -254,15 +254,15 @@ fn revise_local(
     db: &CouchDatabase,
     tree: &RevisionsState,
     Submission { rev, draft, .. }: Submission,
-    mode: WriteMode,
+    mode: RevisionMode,
 ) -> Result<(u64, Revise), CouchError> {
     if !draft.attachments.is_empty() {
         return Err(CouchError::bad_request("A local document cannot have attachments"));
     }
     let replaces = match (mode, rev) {
-        (WriteMode::Edit, Some(rev)) => local_number(&rev).ok_or(RevisionError::InvalidId)?,
-        (WriteMode::Edit, None) => 0,
-        (WriteMode::Replicate, _) => tree.checkpoint().map_or(0, |stored| stored.number),
+        (RevisionMode::Edit, Some(rev)) => local_number(&rev).ok_or(RevisionError::InvalidId)?,
+        (RevisionMode::Edit, None) => 0,
+        (RevisionMode::Replicate, _) => tree.checkpoint().map_or(0, |stored| stored.number),
     };
     if draft.is_deleted {
         return Ok((0, Revise::Checkpoint { replaces: Some(replaces), json: None }));

@@ -10,9 +10,9 @@ use crate::error::CouchError;
 
 /// Decoded parameters. The last of a name counts.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Query(Vec<(String, String)>);
+pub(crate) struct CouchQuery(Vec<(String, String)>);
 
-impl Query {
+impl CouchQuery {
     pub(crate) fn parse(raw: &str) -> Self {
         Self(form_urlencoded::parse(raw.as_bytes()).into_owned().collect())
     }
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn the_last_parameter_of_a_name_counts() {
-        let query = Query::parse("limit=1&limit=2&revs=true&keys=%5B%22a+b%22%5D");
+        let query = CouchQuery::parse("limit=1&limit=2&revs=true&keys=%5B%22a+b%22%5D");
         assert_eq!(query.number("limit"), Ok(Some(2)));
         assert_eq!(query.flag("revs"), Ok(true));
         assert_eq!(query.flag("latest"), Ok(false));
@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn a_malformed_parameter_is_named() {
-        let error = Query::parse("revs=1").flag("revs").unwrap_err();
+        let error = CouchQuery::parse("revs=1").flag("revs").unwrap_err();
         assert_eq!(error.to_string(), "query_parse_error: `revs` must be true or false");
     }
 }

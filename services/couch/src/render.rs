@@ -15,7 +15,7 @@ use tombolo_datatypes::{
 
 use crate::error::CouchError;
 use crate::multipart::MultipartWriter;
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::reply::{JSON, member, name};
 
 /// The characters that a quoted file name cannot hold.
@@ -34,7 +34,7 @@ pub(crate) struct RenderOptions {
 }
 
 impl RenderOptions {
-    pub(crate) fn of(query: &Query) -> Result<Self, CouchError> {
+    pub(crate) fn of(query: &CouchQuery) -> Result<Self, CouchError> {
         let meta = query.flag("meta")?;
         Ok(Self {
             revs: query.flag("revs")?,
@@ -46,7 +46,7 @@ impl RenderOptions {
     }
 
     /// Returns the form of `doc` in the rows of a list, if `include_docs` asks for it.
-    pub(crate) fn of_included_documents(query: &Query) -> Result<Option<Self>, CouchError> {
+    pub(crate) fn of_included_documents(query: &CouchQuery) -> Result<Option<Self>, CouchError> {
         let is_included = query.flag("include_docs")?;
         // A malformed option is refused in either case.
         let options = Self::of(query)?;
@@ -54,7 +54,7 @@ impl RenderOptions {
     }
 }
 
-fn attachments_since(query: &Query) -> Result<Option<Vec<RevisionId>>, CouchError> {
+fn attachments_since(query: &CouchQuery) -> Result<Option<Vec<RevisionId>>, CouchError> {
     let known = query.revisions("atts_since")?;
     if query.flag("attachments")? {
         return Ok(Some(known.unwrap_or_default()));

@@ -8,7 +8,7 @@ use tombolo_datatypes::DataType;
 use tombolo_replication::access::Scope;
 
 use crate::error::CouchError;
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::reply;
 use crate::route::ServerCall;
 
@@ -22,7 +22,7 @@ pub(crate) fn answer(
     call: ServerCall,
     uuid: &str,
     caller: &Caller,
-    query: &Query,
+    query: &CouchQuery,
 ) -> Result<HttpResponse, CouchError> {
     let region = caller.region();
     let value = match call {

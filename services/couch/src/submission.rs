@@ -37,14 +37,14 @@ pub(crate) struct Submission {
 
 /// The meaning of a submission's revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum WriteMode {
+pub(crate) enum RevisionMode {
     /// It is the parent of a new revision.
     Edit,
     /// It is the submission's own: `new_edits=false`.
     Replicate,
 }
 
-impl WriteMode {
+impl RevisionMode {
     pub(crate) fn from_new_edits(new_edits: bool) -> Self {
         if new_edits { Self::Edit } else { Self::Replicate }
     }
@@ -131,7 +131,10 @@ impl SubmissionParser {
     }
 
     /// Parses the body of `_bulk_docs`.
-    pub(crate) fn bulk(mut self, body: &[u8]) -> Result<(Vec<Submission>, WriteMode), CouchError> {
+    pub(crate) fn bulk(
+        mut self,
+        body: &[u8],
+    ) -> Result<(Vec<Submission>, RevisionMode), CouchError> {
         #[derive(Deserialize)]
         #[serde(expecting = "an object with `docs`")]
         struct Bulk<'a> {
@@ -152,7 +155,7 @@ impl SubmissionParser {
             submissions.push(self.document(document)?);
             Ok(())
         })?;
-        Ok((submissions, WriteMode::from_new_edits(bulk.new_edits.unwrap_or(true))))
+        Ok((submissions, RevisionMode::from_new_edits(bulk.new_edits.unwrap_or(true))))
     }
 
     fn document(&mut self, document: &RawValue) -> Result<Submission, CouchError> {

@@ -8,7 +8,7 @@ use mlua::{Lua, LuaString, Result, Table, Value};
 use tombolo_resp::{Bytes, Protocol, Reply, format_double};
 
 use crate::Stop;
-use crate::meter::Meter;
+use crate::meter::ScriptMeter;
 
 const NO_ARGUMENTS: &str = "ERR Please specify at least one argument for this redis lib call";
 const BAD_ARGUMENT: &str = "ERR Lua redis lib command arguments must be strings or integers";
@@ -23,13 +23,13 @@ pub(crate) enum CallArguments {
 /// Converts one command and its reply, or one result.
 pub(crate) struct Converter<'a> {
     lua: &'a Lua,
-    meter: &'a Meter,
+    meter: &'a ScriptMeter,
     protocol: Protocol,
     left_bytes: usize,
 }
 
 impl<'a> Converter<'a> {
-    pub(crate) fn new(lua: &'a Lua, meter: &'a Meter, protocol: Protocol) -> Self {
+    pub(crate) fn new(lua: &'a Lua, meter: &'a ScriptMeter, protocol: Protocol) -> Self {
         Self { lua, meter, protocol, left_bytes: meter.memory_bytes.get() }
     }
 

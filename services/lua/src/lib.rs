@@ -7,7 +7,7 @@ mod convert;
 mod meter;
 mod vm;
 
-pub use meter::{Limits, Stop};
+pub use meter::{LuaLimits, Stop};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use tombolo_resp::{Bytes, Reply};
 use vm::{Compiled, Vm};
@@ -20,7 +20,7 @@ pub fn run(
     source: &Bytes,
     keys: &[Bytes],
     arguments: &[Bytes],
-    limits: Limits,
+    limits: LuaLimits,
     call: &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
     lack: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Reply, Stop> {
@@ -31,7 +31,7 @@ pub fn run(
 }
 
 /// Compiles a script without running it. The error is the reply line.
-pub fn check(source: &Bytes, limits: Limits) -> Result<(), String> {
+pub fn check(source: &Bytes, limits: LuaLimits) -> Result<(), String> {
     let compile = &mut |vm: &mut Vm| match vm.compile(source)? {
         Compiled::Script(_) => Ok(Reply::OK),
         Compiled::Error(line) => Ok(Reply::error(line)),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 /// The resources that one script may use, compilation included.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
+pub struct LuaLimits {
     /// Lua instructions, plus the values that enter or leave the VM.
     pub steps: u64,
     /// The growth of the VM. It also bounds the size of each command, and of the result.
@@ -19,26 +19,26 @@ pub struct Limits {
 /// The reason why a script ended early. The script cannot catch it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// It exceeded [`Limits::steps`].
+    /// It exceeded [`LuaLimits::steps`].
     Steps,
-    /// It exceeded [`Limits::memory_bytes`].
+    /// It exceeded [`LuaLimits::memory_bytes`].
     Memory,
-    /// It exceeded [`Limits::time`].
+    /// It exceeded [`LuaLimits::time`].
     Time,
     /// The host has ended it.
     Host,
 }
 
 #[derive(Default)]
-pub(crate) struct Meter {
+pub(crate) struct ScriptMeter {
     steps_left: Cell<u64>,
     deadline: Cell<Option<Instant>>,
     pub(crate) memory_bytes: Cell<usize>,
     pub(crate) stopped: Cell<Option<Stop>>,
 }
 
-impl Meter {
-    pub(crate) fn start(&self, limits: Limits) {
+impl ScriptMeter {
+    pub(crate) fn start(&self, limits: LuaLimits) {
         self.steps_left.set(limits.steps);
         self.deadline.set(Instant::now().checked_add(limits.time));
         self.memory_bytes.set(limits.memory_bytes);

@@ -10,8 +10,8 @@ use mlua::{Function, HookTriggers, Lua, LuaOptions, LuaString, StdLib, Table, Va
 use tombolo_resp::{Bytes, Protocol, Reply};
 
 use crate::convert::{CallArguments, Converter};
-use crate::meter::Meter;
-use crate::{Limits, Stop, sha1_hex};
+use crate::meter::ScriptMeter;
+use crate::{LuaLimits, Stop, sha1_hex};
 
 /// The files form one chunk, so each sees the locals of those before it.
 const LIBRARY: &str = concat!(
@@ -41,7 +41,7 @@ pub(crate) struct Vm {
     run: Function,
     cache: HashMap<Bytes, Function>,
     cache_bytes: usize,
-    meter: Rc<Meter>,
+    meter: Rc<ScriptMeter>,
     lua: Lua,
 }
 
@@ -55,7 +55,7 @@ type Job<'a> = &'a mut dyn FnMut(&mut Vm) -> mlua::Result<Reply>;
 
 impl Vm {
     /// Does a job in this thread's VM.
-    pub(crate) fn with(limits: Limits, job: Job) -> Result<Reply, Stop> {
+    pub(crate) fn with(limits: LuaLimits, job: Job) -> Result<Reply, Stop> {
         let mut vm = match IDLE.take() {
             Some(vm) => vm,
             None => Self::new().map_err(|error| {
@@ -89,7 +89,7 @@ impl Vm {
         Ok(Box::new(Self { compile, run, cache, cache_bytes: 0, meter, lua }))
     }
 
-    fn limit(&self, limits: Limits) -> mlua::Result<()> {
+    fn limit(&self, limits: LuaLimits) -> mlua::Result<()> {
         let bytes = self.lua.used_memory().saturating_add(limits.memory_bytes);
         self.lua.set_memory_limit(bytes.min(isize::MAX.unsigned_abs()))?;
         self.meter.start(limits);
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn an_idle_vm_stays_small() {
-        let limits = Limits { steps: 10_000, memory_bytes: 64 << 20, time: Duration::MAX };
+        let limits = LuaLimits { steps: 10_000, memory_bytes: 64 << 20, time: Duration::MAX };
         let small = (0..2000).map(|number| format!("return {number}"));
         for source in small.chain(["KEYS[1] = ('x'):rep(4e6)".to_owned()]) {
             crate::run(&source.as_bytes().into(), &[], &[], limits, &mut |_| None, &|_| None)

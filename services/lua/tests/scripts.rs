@@ -3,16 +3,16 @@
 
 use std::time::Duration;
 
-use tombolo_lua::{Limits, Stop, check, run, sha1_hex};
+use tombolo_lua::{LuaLimits, Stop, check, run, sha1_hex};
 use tombolo_resp::{Bytes, Protocol, Reply};
 
-const LIMITS: Limits = Limits { steps: 100_000, memory_bytes: 1 << 20, time: Duration::MAX };
+const LIMITS: LuaLimits = LuaLimits { steps: 100_000, memory_bytes: 1 << 20, time: Duration::MAX };
 
 fn bytes(text: &str) -> Bytes {
     text.as_bytes().into()
 }
 
-fn eval(source: &str, limits: Limits) -> Result<Reply, Stop> {
+fn eval(source: &str, limits: LuaLimits) -> Result<Reply, Stop> {
     let call = &mut |words: Vec<Bytes>| match &*words[0] {
         b"stop" => None,
         b"fail" => Some(Reply::error("MY fault")),
@@ -85,7 +85,7 @@ fn check_compiles_text_and_runs_nothing() {
 fn rewritten_functions_agree_with_lua() {
     let source = include_str!("library.lua");
     let expected: Vec<String> = mlua::Lua::new().load(source).call(()).unwrap();
-    let limits = Limits { steps: u64::MAX, memory_bytes: usize::MAX, ..LIMITS };
+    let limits = LuaLimits { steps: u64::MAX, memory_bytes: usize::MAX, ..LIMITS };
     let lines = match eval(source, limits) {
         Ok(Reply::Array(lines)) => lines,
         other => panic!("{other:?}"),
@@ -132,7 +132,10 @@ fn a_script_cannot_catch_a_stop() {
             assert_eq!(wire("return #('a'):rep(2e5) + #(''):rep(2^31)"), ":200000|");
         }
     }
-    assert_eq!(eval("while 1 do end", Limits { time: Duration::ZERO, ..LIMITS }), Err(Stop::Time));
+    assert_eq!(
+        eval("while 1 do end", LuaLimits { time: Duration::ZERO, ..LIMITS }),
+        Err(Stop::Time)
+    );
 }
 
 #[test]
@@ -150,7 +153,7 @@ fn the_host_can_end_a_script_that_needs_what_only_redis_has() {
 #[test]
 fn compilation_costs_steps() {
     let source = format!("return 1{}", " or 1".repeat(10_000));
-    assert_eq!(eval(&source, Limits { steps: 1000, ..LIMITS }), Err(Stop::Steps));
+    assert_eq!(eval(&source, LuaLimits { steps: 1000, ..LIMITS }), Err(Stop::Steps));
 }
 
 #[test]
@@ -158,7 +161,7 @@ fn any_memory_limit_gives_the_result_or_a_stop() {
     for memory_bytes in (0..40_000).step_by(61) {
         let source =
             format!("return #redis.call(unpack({{('a'):rep(99):byte(1, -1)}})) --{memory_bytes}");
-        let result = eval(&source, Limits { memory_bytes, ..LIMITS });
+        let result = eval(&source, LuaLimits { memory_bytes, ..LIMITS });
         assert!(matches!(result, Ok(Reply::Integer(99)) | Err(Stop::Memory)), "{result:?}");
     }
 }

@@ -18,8 +18,8 @@ use tombolo_keyspace::matches;
 use tombolo_redis_executor::channel::{ChannelMessage, Subscribers};
 use tombolo_resp::{Bytes, Reply};
 
-pub(crate) use self::outbox::Outbox;
 use self::outbox::OutboxMessage;
+pub(crate) use self::outbox::SubscriberOutbox;
 use self::waiting::{PublishedMessage, WaitingMessages};
 use crate::{ServerState, lock};
 
@@ -59,7 +59,7 @@ impl<T> NamesAndPatterns<T> {
     }
 }
 
-type Outboxes = NamesAndPatterns<BTreeMap<Bytes, Vec<Arc<Outbox>>>>;
+type Outboxes = NamesAndPatterns<BTreeMap<Bytes, Vec<Arc<SubscriberOutbox>>>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Channels {
@@ -75,7 +75,7 @@ impl Channels {
         &self,
         by: SubscribeBy,
         name: &Bytes,
-        outbox: &Arc<Outbox>,
+        outbox: &Arc<SubscriberOutbox>,
     ) -> Result<(), Reply> {
         let mut subscriptions = lock(&self.subscriptions);
         let names = subscriptions.get_mut(by);
@@ -91,7 +91,7 @@ impl Channels {
         Ok(())
     }
 
-    pub(crate) fn unsubscribe(&self, by: SubscribeBy, name: &[u8], outbox: &Arc<Outbox>) {
+    pub(crate) fn unsubscribe(&self, by: SubscribeBy, name: &[u8], outbox: &Arc<SubscriberOutbox>) {
         let mut subscriptions = lock(&self.subscriptions);
         let names = subscriptions.get_mut(by);
         let Some(outboxes) = names.get_mut(name) else { return };
@@ -130,7 +130,7 @@ impl Subscribers for Channels {
     }
 }
 
-fn bytes_of(names: &BTreeMap<Bytes, Vec<Arc<Outbox>>>) -> usize {
+fn bytes_of(names: &BTreeMap<Bytes, Vec<Arc<SubscriberOutbox>>>) -> usize {
     names.keys().map(|name| name.len()).sum()
 }
 
@@ -138,7 +138,7 @@ fn bytes_of(names: &BTreeMap<Bytes, Vec<Arc<Outbox>>>) -> usize {
 fn receivers<'a>(
     Outboxes { names, patterns }: &'a Outboxes,
     channel: &[u8],
-) -> impl Iterator<Item = (Option<&'a Bytes>, &'a Vec<Arc<Outbox>>)> {
+) -> impl Iterator<Item = (Option<&'a Bytes>, &'a Vec<Arc<SubscriberOutbox>>)> {
     let matching = patterns.iter().filter(|(pattern, _)| matches(pattern, channel));
     let by_pattern = matching.map(|(pattern, outboxes)| (Some(pattern), outboxes));
     let by_name = names.get(channel).map(|outboxes| (None, outboxes));

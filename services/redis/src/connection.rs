@@ -23,7 +23,7 @@ use std::sync::Arc;
 use tokio::time::{Instant, sleep_until, timeout};
 use tombolo_api::mount::{Admission, Refusal, Socket};
 use tombolo_redis_executor::RedisClient;
-use tombolo_resp::{Bytes, Reply, RequestError, RequestLimits};
+use tombolo_resp::{Bytes, Reply, RespLimits, RespRequestError};
 
 use self::multi::Multi;
 use self::pipeline::PendingCommands;
@@ -48,7 +48,7 @@ const LINGER: Duration = Duration::from_secs(1);
 /// The requests that a connection takes before it lets others run.
 const TURN_REQUESTS: usize = 1_024;
 
-struct Connection<'a> {
+struct RedisConnection<'a> {
     server: Arc<ServerState>,
     admission: &'a Admission,
     /// It is ready once the token has ended or the server stops.
@@ -85,7 +85,7 @@ pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: A
     let id = IDS.fetch_add(1, Ordering::Relaxed);
     let combiner = server.combiner_of_this_worker();
     let frontend = ConnectionFrontend { server: Arc::clone(&server), admission: &admission, id };
-    let mut connection = Connection {
+    let mut connection = RedisConnection {
         admission: &admission,
         ended,
         stream: BufferedSocket::new(socket),
@@ -107,14 +107,14 @@ pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: A
     }
 }
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     /// Executes the requests that have arrived, and waits for more.
     async fn turn(&mut self) -> Result<(), Closed> {
         for _ in 0..TURN_REQUESTS {
             match self.stream.request(self.limits()) {
                 Ok(Some(request)) => self.dispatch(request).await?,
                 Ok(None) => break,
-                Err(error @ RequestError::Framing(_)) => {
+                Err(error @ RespRequestError::Framing(_)) => {
                     self.execute_pending().await?;
                     self.server.metrics.closed_invalid.inc();
                     self.send(&Reply::error(format!("ERR {error}")));
@@ -151,9 +151,9 @@ impl Connection<'_> {
         self.client.context.principal.is_none() && self.server.region.settings().security.tokens
     }
 
-    fn limits(&self) -> RequestLimits {
+    fn limits(&self) -> RespLimits {
         let argument_bytes_max = self.server.region.settings().http.value_bytes_max;
-        RequestLimits {
+        RespLimits {
             argument_bytes_max,
             request_bytes_max: REDIS_REQUEST_BYTES_MAX.max(2 * argument_bytes_max),
         }

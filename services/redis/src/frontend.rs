@@ -67,7 +67,7 @@ pub(crate) fn run_lua(script: Script<'_>, limits: ScriptLimits) -> Result<Reply,
         .map_err(|_stop| Abort::Exhausted)
 }
 
-pub(crate) fn lua_limits(limits: ScriptLimits) -> tombolo_lua::Limits {
+pub(crate) fn lua_limits(limits: ScriptLimits) -> tombolo_lua::LuaLimits {
     let ScriptLimits { steps, memory_bytes, time } = limits;
-    tombolo_lua::Limits { steps, memory_bytes, time }
+    tombolo_lua::LuaLimits { steps, memory_bytes, time }
 }

@@ -7,7 +7,7 @@ use std::io;
 
 use tokio::io::{AsyncReadExt as _, AsyncWrite as _};
 use tombolo_api::mount::Socket;
-use tombolo_resp::{Bytes, Parser, Protocol, Reply, RequestError, RequestLimits};
+use tombolo_resp::{Bytes, Parser, Protocol, Reply, RespLimits, RespRequestError};
 
 /// The size of a buffer at rest.
 const BUFFER_BYTES: usize = 16 << 10;
@@ -73,8 +73,8 @@ impl BufferedSocket {
     /// Takes the next request that has arrived.
     pub(crate) fn request(
         &mut self,
-        limits: RequestLimits,
-    ) -> Result<Option<Vec<Bytes>>, RequestError> {
+        limits: RespLimits,
+    ) -> Result<Option<Vec<Bytes>>, RespRequestError> {
         let mut rest = self.input.rest();
         let request = self.parser.parse(&mut rest, limits);
         self.input.consume(self.input.rest().len() - rest.len());

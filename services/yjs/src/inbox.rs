@@ -10,7 +10,7 @@ use tombolo_api::mount::Caller;
 use crate::budget::{Budget, Reservation};
 use crate::close::CloseCause;
 use crate::message::YjsMessage;
-use crate::outbox::Outbox;
+use crate::outbox::EditorOutbox;
 
 /// The most events that wait for one room. It also bounds the updates that share a write.
 pub(crate) const ROOM_EVENTS_MAX: usize = 4_096;
@@ -33,7 +33,7 @@ pub(crate) enum EditorRole {
 #[derive(Debug)]
 pub(crate) struct Editor {
     pub(crate) caller: Caller,
-    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) outbox: Arc<EditorOutbox>,
     pub(crate) role: EditorRole,
     /// True while the editor has not yet answered the room's state vector.
     pub(crate) is_asked: bool,

@@ -28,7 +28,7 @@ const FRAME_BYTES: usize = 128;
 const CHUNK_BYTES: usize = 32 << 10;
 
 #[derive(Debug)]
-pub(crate) struct Outbox {
+pub(crate) struct EditorOutbox {
     memory: Budget,
     backlog: Mutex<Backlog>,
     changed: Notify,
@@ -51,7 +51,7 @@ struct ReservedFrame {
 
 /// The connection's progress through an outbox.
 struct ChunkReader {
-    outbox: Arc<Outbox>,
+    outbox: Arc<EditorOutbox>,
     /// The unsent bytes of the current frame.
     rest: Bytes,
     may_close: Rc<Cell<bool>>,
@@ -73,7 +73,7 @@ pub(crate) fn frame(memory: &Budget, code: OpCode, payload: &[u8]) -> Result<Byt
     Ok(Bytes::from_owner(ReservedFrame { bytes, _memory: reservation }))
 }
 
-impl Outbox {
+impl EditorOutbox {
     pub(crate) fn new(memory: Budget) -> Arc<Self> {
         Arc::new(Self {
             memory,
@@ -188,7 +188,7 @@ mod tests {
     async fn a_backlog_ends_in_a_close_frame_and_sooner_if_memory_is_scarce() {
         for (memory_mib, frames) in [(64, 9), (5, 3)] {
             let memory = Budget::of(memory_mib << 20);
-            let outbox = Outbox::new(memory.clone());
+            let outbox = EditorOutbox::new(memory.clone());
             for _ in 0..frames {
                 assert_eq!(outbox.closed.get(), None);
                 outbox.send(&YjsMessage::Update(vec![0; 1 << 20].into()));
@@ -201,7 +201,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_close_frame_may_replace_only_the_first_chunk_of_another_frame() {
-        let outbox = Outbox::new(Budget::of(1 << 20));
+        let outbox = EditorOutbox::new(Budget::of(1 << 20));
         let may_close = Rc::new(Cell::new(false));
         outbox.send(&YjsMessage::Update(vec![0; CHUNK_BYTES].into()));
         let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));

@@ -23,7 +23,7 @@ use self::frames::{FrameDecoder, SocketMessage};
 use crate::close::CloseCause;
 use crate::inbox::{Editor, EditorRole, RoomEvent};
 use crate::message::YjsMessage;
-use crate::outbox::{Outbox, frame};
+use crate::outbox::{EditorOutbox, frame};
 use crate::rooms::RoomHandle;
 
 /// The time that an editor may send nothing, not even a pong.
@@ -39,7 +39,7 @@ const EMPTY_AWARENESS: &[u8] = &[0];
 struct EditorSocket {
     room: RoomHandle,
     caller: Caller,
-    outbox: Arc<Outbox>,
+    outbox: Arc<EditorOutbox>,
 }
 
 /// Starts a socket's task. Returns `response` with the bytes for the editor.
@@ -50,7 +50,7 @@ pub(crate) fn open(
     mut response: HttpResponseBuilder,
     incoming: ClientBytes,
 ) -> HttpResponse {
-    let outbox = Outbox::new(room.inbox.memory.clone());
+    let outbox = EditorOutbox::new(room.inbox.memory.clone());
     let editor =
         Editor { caller: caller.clone(), outbox: Arc::clone(&outbox), role, is_asked: false };
     let may_close = Rc::new(Cell::new(true));

@@ -19,7 +19,7 @@ mod status;
 mod vector;
 
 pub use limits::{CHANGE_BYTES_MAX, PACKET_BYTES_MAX, REGIONS_MAX};
-pub use node::{Node, NodeStep, Options, RegionFacts};
+pub use node::{NodeStep, Options, RaftParticipant, RegionFacts};
 pub use packet::{Message, MessageKind, NodeReport, Packet, PacketOrigin};
 pub use state::{
     GroupId, Proposal, RaftCommand, RaftEntry, RaftLog, RaftSnapshot, Role, Seat, VoterId,

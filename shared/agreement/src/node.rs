@@ -1,6 +1,6 @@
 //! A node plays one region's part in the agreement.
 //!
-//! The caller feeds it any number of inputs, then calls [`Node::poll`]. The node releases a packet or status
+//! The caller feeds it any number of inputs, then calls [`RaftParticipant::poll`]. The node releases a packet or status
 //! only after the record behind it is durable.
 
 mod bootstrap;
@@ -65,7 +65,7 @@ pub struct RegionFacts {
 /// The caller's next task.
 #[derive(Debug)]
 pub enum NodeStep {
-    /// Make this durable, call [`Node::synced`] before any other input, and poll again.
+    /// Make this durable, call [`RaftParticipant::synced`] before any other input, and poll again.
     Persist(Box<VoterRecord>),
     /// Send each packet on the connection with its region, and publish the status.
     Proceed(Vec<(RegionId, Packet)>, Box<Status>),
@@ -73,7 +73,7 @@ pub enum NodeStep {
 
 /// The agreement's state machine for one region.
 #[derive(Debug)]
-pub struct Node {
+pub struct RaftParticipant {
     options: Options,
     facts: RegionFacts,
     own: PacketOrigin,
@@ -107,7 +107,7 @@ fn voter_id(nonce: u64) -> VoterId {
     VoterId(NonZeroU64::new(nonce).unwrap_or(NonZeroU64::MIN))
 }
 
-impl Node {
+impl RaftParticipant {
     /// Starts from a valid record. If the record has no log, the node takes a new id.
     pub fn new(options: Options, record: VoterRecord) -> Result<Self, AgreementError> {
         let VoterRecord { revision, term, log } = record;

@@ -9,7 +9,7 @@
 
 use tombolo_causality::ReplicaId;
 
-use crate::cell::repair::Rule;
+use crate::cell::repair::RepairRule;
 use crate::{CellEntry, Crdt, Disputed, ItemState, Repair, Side, WriteId};
 
 impl ItemState {
@@ -24,7 +24,7 @@ impl ItemState {
     ) -> Result<(), Disputed> {
         self.repair_context();
         other.repair_context();
-        self.repair(other, Rule::Contents(&authority))
+        self.repair(other, RepairRule::Contents(&authority))
     }
 
     /// Makes both states agree on writes that one must have lost. Given the side that holds a write,
@@ -36,10 +36,10 @@ impl ItemState {
         other: &mut Self,
         authority: impl Fn(Side) -> Option<Side>,
     ) -> Result<(), Disputed> {
-        self.repair(other, Rule::Losses(&authority))
+        self.repair(other, RepairRule::Losses(&authority))
     }
 
-    fn repair(&mut self, other: &mut Self, rule: Rule<'_>) -> Result<(), Disputed> {
+    fn repair(&mut self, other: &mut Self, rule: RepairRule<'_>) -> Result<(), Disputed> {
         let rules = Repair { seen: &self.context, other_seen: &other.context, rule };
         dispatch!(&mut self.value, TypeState(ours) => {
             other.value.of_mut().map_or(Ok(()), |theirs| ours.repair(theirs, &rules))

@@ -7,19 +7,19 @@ use core::ops::Range;
 
 use tombolo_resp::{Bytes, parse_double, parse_integer};
 
-use crate::fault::{Fault, NO_FLOAT, NO_INTEGER, Outcome, SYNTAX, ensure, wrong_arity};
+use crate::fault::{CommandFault, NO_FLOAT, NO_INTEGER, Outcome, SYNTAX, ensure, wrong_arity};
 
 /// A command's name and arguments.
 pub(crate) type Request = [Bytes];
 
 /// One end of a list or a sorted set.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum ListEnd {
     Front,
     Back,
 }
 
-impl End {
+impl ListEnd {
     pub(crate) const OF_LISTS: [&str; 2] = ["left", "right"];
     pub(crate) const OF_SORTED_SETS: [&str; 2] = ["min", "max"];
 
@@ -74,7 +74,7 @@ pub(crate) fn pairs<'a>(request: &Request, rest: &'a [Bytes]) -> Outcome<&'a [[B
     }
 }
 
-pub(crate) fn arity_error(request: &Request) -> Fault {
+pub(crate) fn arity_error(request: &Request) -> CommandFault {
     wrong_arity(command_name(request)).into()
 }
 

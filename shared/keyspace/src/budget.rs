@@ -9,7 +9,7 @@ pub(crate) const STEP_BYTES: usize = 256;
 
 /// The limits of one transaction.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
+pub struct BudgetLimits {
     /// The longest string, field or element.
     pub value_bytes_max: usize,
     /// The arguments and elements visited. A long string counts as several.
@@ -18,7 +18,7 @@ pub struct Limits {
     pub bytes: usize,
 }
 
-impl Limits {
+impl BudgetLimits {
     pub(crate) fn spend_steps(&mut self, steps: usize) -> Result<(), Abort> {
         self.steps = self.steps.checked_sub(steps).ok_or(Abort::Exhausted)?;
         Ok(())

@@ -22,7 +22,7 @@ type WaitParser = fn(&Request) -> Outcome<Blocking>;
 
 /// A command's use of the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access {
+pub enum KeyAccess {
     /// It needs no database.
     None,
     /// It only reads.
@@ -86,7 +86,7 @@ pub struct Command {
     /// The length of a request with its name. A negative arity is a minimum.
     pub arity: i8,
     /// Its use of the keys.
-    pub access: Access,
+    pub access: KeyAccess,
     /// The first key, the last key and the step, as in `COMMAND INFO`.
     pub keys: [i8; 3],
     /// A sentence on how one region differs from Redis, or nothing.
@@ -143,7 +143,7 @@ impl Command {
 
     /// Returns true if it visits the keys of the whole database.
     pub fn scans(&self) -> bool {
-        self.access != Access::None && self.key_arguments == KeyArguments::None
+        self.access != KeyAccess::None && self.key_arguments == KeyArguments::None
     }
 
     pub(crate) const fn keys(self, key_arguments: KeyArguments) -> Self {
@@ -165,15 +165,15 @@ impl Command {
 
 /// A heading of the manual, which creates the rows of its commands. By default, the first argument is the only key.
 #[derive(Clone, Copy)]
-pub(crate) struct Section(pub(crate) &'static str);
+pub(crate) struct CommandSection(pub(crate) &'static str);
 
-impl Section {
+impl CommandSection {
     pub(crate) const fn read(self, name: &'static str, arity: i8, run: Handler) -> Command {
         Command {
             name,
             group: self.0,
             arity,
-            access: Access::Read,
+            access: KeyAccess::Read,
             keys: KeyArguments::First.positions(),
             difference: "",
             key_arguments: KeyArguments::First,
@@ -183,7 +183,7 @@ impl Section {
     }
 
     pub(crate) const fn write(self, name: &'static str, arity: i8, run: Handler) -> Command {
-        Command { access: Access::Write, ..self.read(name, arity, run) }
+        Command { access: KeyAccess::Write, ..self.read(name, arity, run) }
     }
 
     pub(crate) const fn without_database(
@@ -192,7 +192,7 @@ impl Section {
         arity: i8,
         run: Handler,
     ) -> Command {
-        Command { access: Access::None, ..self.read(name, arity, run).keys(KeyArguments::None) }
+        Command { access: KeyAccess::None, ..self.read(name, arity, run).keys(KeyArguments::None) }
     }
 }
 

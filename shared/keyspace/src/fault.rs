@@ -14,13 +14,13 @@ pub enum Abort {
     Failed(Reply),
 }
 
-pub(crate) enum Fault {
+pub(crate) enum CommandFault {
     /// The line of an error reply. The command has written nothing.
     Error(Cow<'static, str>),
     Abort(Abort),
 }
 
-pub(crate) type Outcome<T = Reply> = Result<T, Fault>;
+pub(crate) type Outcome<T = Reply> = Result<T, CommandFault>;
 
 pub(crate) const SYNTAX: &str = "ERR syntax error";
 pub(crate) const NO_KEY: &str = "ERR no such key";
@@ -35,7 +35,7 @@ pub(crate) fn wrong_arity(name: &[u8]) -> String {
     format!("ERR wrong number of arguments for '{}' command", lower_case(name))
 }
 
-pub(crate) fn invalid_deadline(name: &[u8]) -> Fault {
+pub(crate) fn invalid_deadline(name: &[u8]) -> CommandFault {
     format!("ERR invalid expire time in '{}' command", lower_case(name)).into()
 }
 
@@ -43,19 +43,19 @@ fn lower_case(name: &[u8]) -> String {
     String::from_utf8_lossy(name).to_ascii_lowercase()
 }
 
-impl From<&'static str> for Fault {
+impl From<&'static str> for CommandFault {
     fn from(line: &'static str) -> Self {
         Self::Error(line.into())
     }
 }
 
-impl From<String> for Fault {
+impl From<String> for CommandFault {
     fn from(line: String) -> Self {
         Self::Error(line.into())
     }
 }
 
-impl From<Abort> for Fault {
+impl From<Abort> for CommandFault {
     fn from(abort: Abort) -> Self {
         Self::Abort(abort)
     }

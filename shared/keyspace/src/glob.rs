@@ -4,7 +4,7 @@
 //! and `\`.
 
 use crate::budget::STEP_BYTES;
-use crate::{Abort, Limits};
+use crate::{Abort, BudgetLimits};
 
 /// The comparisons after which a match gives up. That is four times the square of the longest key.
 const COMPARISONS: usize = 1 << 20;
@@ -26,7 +26,7 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     compare(pattern, text, &mut 0) == Ok(true)
 }
 
-impl Limits {
+impl BudgetLimits {
     /// Matches a key or an element. Only a long match costs steps.
     pub(crate) fn matches(&mut self, pattern: &[u8], text: &[u8]) -> Result<bool, Abort> {
         if pattern == b"*" {

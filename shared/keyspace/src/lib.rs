@@ -1,6 +1,6 @@
 //! This crate runs the data commands of Redis on the keys of one database, with the replies of Redis 7.0.
 //!
-//! A [`Transaction`] reads from a [`Store`] and yields one operation for each key that it has written. Connections,
+//! A [`Transaction`] reads from a [`KeyStore`] and yields one operation for each key that it has written. Connections,
 //! waiting, subscriptions and the Lua interpreter are the caller's.
 
 mod arguments;
@@ -17,10 +17,10 @@ mod store;
 mod tests;
 mod transaction;
 
-pub use budget::Limits;
-pub use command::{Access, Blocking, Command, check_arity};
+pub use budget::BudgetLimits;
+pub use command::{Blocking, Command, KeyAccess, check_arity};
 pub use fault::Abort;
 pub use glob::matches;
 pub use script::{Eval, Script};
-pub use store::{Store, item_key};
+pub use store::{KeyStore, item_key};
 pub use transaction::Transaction;

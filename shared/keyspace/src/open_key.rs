@@ -6,8 +6,8 @@ use core::ops::{Deref, Range};
 use tombolo_datatypes::redis::{Draft, Element, Kind};
 use tombolo_resp::Bytes;
 
-use crate::Limits;
-use crate::arguments::End;
+use crate::BudgetLimits;
+use crate::arguments::ListEnd;
 use crate::fault::Outcome;
 use crate::random::Random;
 
@@ -15,7 +15,7 @@ pub(crate) struct OpenKey<'a> {
     pub(crate) draft: &'a mut Draft,
     /// The kind that the key has, or gets with its first element.
     pub(crate) kind: Kind,
-    pub(crate) budget: &'a mut Limits,
+    pub(crate) budget: &'a mut BudgetLimits,
     pub(crate) random: &'a mut Random,
     pub(crate) now_ms: u64,
 }
@@ -84,27 +84,27 @@ impl OpenKey<'_> {
     }
 
     /// Returns the elements with these ranks, beginning at one end.
-    pub(crate) fn elements(&mut self, ranks: Range<usize>, from: End) -> Outcome<Vec<Element>> {
+    pub(crate) fn elements(&mut self, ranks: Range<usize>, from: ListEnd) -> Outcome<Vec<Element>> {
         self.reserve(ranks.len())?;
         let mut elements: Vec<_> = self.draft.range(ranks).cloned().collect();
-        if from == End::Back {
+        if from == ListEnd::Back {
             elements.reverse();
         }
         Ok(elements)
     }
 
     pub(crate) fn all(&mut self) -> Outcome<Vec<Element>> {
-        self.elements(0..self.len(), End::Front)
+        self.elements(0..self.len(), ListEnd::Front)
     }
 
     /// Removes and returns the elements with these ranks.
-    pub(crate) fn drain(&mut self, ranks: Range<usize>, from: End) -> Outcome<Vec<Element>> {
+    pub(crate) fn drain(&mut self, ranks: Range<usize>, from: ListEnd) -> Outcome<Vec<Element>> {
         let elements = self.elements(ranks, from)?;
         self.remove_all(&elements)?;
         Ok(elements)
     }
 
-    pub(crate) fn pop(&mut self, count: usize, from: End) -> Outcome<Vec<Element>> {
+    pub(crate) fn pop(&mut self, count: usize, from: ListEnd) -> Outcome<Vec<Element>> {
         self.drain(from.take(0..self.len(), 0, count), from)
     }
 

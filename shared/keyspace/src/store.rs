@@ -1,4 +1,4 @@
-//! The same commands run in the leader, on a view and in tests. So they know a region only as a [`Store`].
+//! The same commands run in the leader, on a view and in tests. So they know a region only as a [`KeyStore`].
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use tombolo_resp::{Bytes, Reply};
 use crate::Abort;
 
 /// The rows of one database, without the writes of the transaction.
-pub trait Store {
+pub trait KeyStore {
     /// Returns a row, which may be deleted or expired.
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort>;
 

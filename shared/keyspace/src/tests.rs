@@ -6,9 +6,10 @@ use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Reply};
 
 use self::memory::Memory;
-use crate::{Abort, Blocking, Command, Limits, Script, Transaction, matches};
+use crate::{Abort, Blocking, BudgetLimits, Command, Script, Transaction, matches};
 
-const LIMITS: Limits = Limits { value_bytes_max: 10_000, steps: 50_000, bytes: 200_000 };
+const LIMITS: BudgetLimits =
+    BudgetLimits { value_bytes_max: 10_000, steps: 50_000, bytes: 200_000 };
 
 fn request(line: &str) -> (&'static Command, Vec<Bytes>) {
     let words: Vec<Bytes> = line.split(' ').map(|word| word.as_bytes().into()).collect();

@@ -14,17 +14,17 @@ use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
 use crate::arguments::Request;
-use crate::fault::{Fault, Outcome, ensure};
+use crate::fault::{CommandFault, Outcome, ensure};
 use crate::open_key::OpenKey;
 use crate::random::Random;
-use crate::{Abort, Command, Eval, Limits, Store, check_arity, item_key};
+use crate::{Abort, BudgetLimits, Command, Eval, KeyStore, check_arity, item_key};
 
 /// A pipeline, a `MULTI` or a script on one database.
 pub struct Transaction<'a> {
-    pub(crate) store: &'a mut dyn Store,
+    pub(crate) store: &'a mut dyn KeyStore,
     pub(crate) eval: Eval<'a>,
     /// What is left of the limits.
-    pub(crate) budget: Limits,
+    pub(crate) budget: BudgetLimits,
     pub(crate) now_ms: u64,
     pub(crate) random: Random,
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
@@ -45,9 +45,9 @@ fn parse_context(text: &[u8]) -> Option<VersionVector> {
 impl<'a> Transaction<'a> {
     /// Begins a transaction. `seed` must be random, because it keeps the pushes of different regions apart.
     pub fn new(
-        store: &'a mut dyn Store,
+        store: &'a mut dyn KeyStore,
         eval: Eval<'a>,
-        limits: Limits,
+        limits: BudgetLimits,
         now_ms: u64,
         seed: u64,
     ) -> Self {
@@ -121,8 +121,8 @@ impl<'a> Transaction<'a> {
     pub(crate) fn run(&mut self, command: &Command, request: &Request) -> Result<Reply, Abort> {
         match self.admit(command, request).and_then(|()| (command.run)(self, request)) {
             Ok(reply) => Ok(reply),
-            Err(Fault::Error(line)) => Ok(Reply::Error(line)),
-            Err(Fault::Abort(abort)) => Err(abort),
+            Err(CommandFault::Error(line)) => Ok(Reply::Error(line)),
+            Err(CommandFault::Abort(abort)) => Err(abort),
         }
     }
 

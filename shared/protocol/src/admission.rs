@@ -26,7 +26,7 @@ pub struct AdmissionPolicy<'a> {
 
 /// The listener's knowledge of a caller, apart from its hello.
 #[derive(Clone, Copy, Debug)]
-pub struct Caller {
+pub struct DialingPeer {
     /// The region that the connection belongs to, if the transport can tell.
     pub peer: Option<RegionId>,
     /// The standing of the region that the hello names.
@@ -62,7 +62,7 @@ impl Standing {
 
 impl AdmissionPolicy<'_> {
     /// Admits the sender of `hello`, and returns the negotiated protocol.
-    pub fn admit(&self, hello: &Hello, caller: Caller) -> Result<u8, HandshakeRefusal> {
+    pub fn admit(&self, hello: &Hello, caller: DialingPeer) -> Result<u8, HandshakeRefusal> {
         if self.needs_certificate && caller.peer.is_none() {
             let detail = format!("this address needs TLS; set tls.replication in {}", hello.region);
             return Err((RefusalCode::Unavailable, detail));
@@ -191,7 +191,7 @@ mod tests {
         hello: &Hello,
         standing: Standing,
     ) -> Result<u8, RefusalCode> {
-        policy.admit(hello, Caller { peer: None, standing }).map_err(|(code, _)| code)
+        policy.admit(hello, DialingPeer { peer: None, standing }).map_err(|(code, _)| code)
     }
 
     fn voting(from: &str) -> Hello {
@@ -264,7 +264,7 @@ mod tests {
         for (members, hello) in [(Some(&members), hello("b")), (None, voting("b"))] {
             let policy = AdmissionPolicy { needs_certificate: true, ..policy(members) };
             assert_eq!(admit(policy, &hello, Standing::Linked), Err(RefusalCode::Unavailable));
-            let caller = Caller { peer: Some(region("b")), standing: Standing::Linked };
+            let caller = DialingPeer { peer: Some(region("b")), standing: Standing::Linked };
             assert_eq!(policy.admit(&hello, caller), Ok(1));
         }
     }
@@ -276,7 +276,7 @@ mod tests {
         let witness = policy(None);
         for (policy, hello) in [(member, hello("b")), (member, voting("b")), (witness, voting("b"))]
         {
-            let from = |peer| Caller { peer: Some(region(peer)), standing: Standing::Linked };
+            let from = |peer| DialingPeer { peer: Some(region(peer)), standing: Standing::Linked };
             assert_eq!(policy.admit(&hello, from("b")), Ok(1));
             let detail = "the connection is from new, but claims to be b".to_owned();
             assert_eq!(policy.admit(&hello, from("new")), Err((RefusalCode::Malformed, detail)));

@@ -46,7 +46,7 @@ struct BaseEntry {
 }
 
 /// An entry in which `deps` differ from the base.
-struct Difference {
+struct DepsDifference {
     place: usize,
     code: u64,
 }
@@ -174,8 +174,8 @@ impl BaseVector {
         &self,
         rest: &mut &[u8],
         author: usize,
-    ) -> Result<SmallVec<[Difference; 8]>, DecodeError> {
-        let mut differences = SmallVec::<[Difference; 8]>::new();
+    ) -> Result<SmallVec<[DepsDifference; 8]>, DecodeError> {
+        let mut differences = SmallVec::<[DepsDifference; 8]>::new();
         loop {
             let place = match take_int(rest).ok_or(MALFORMED)? {
                 END => return Ok(differences),
@@ -183,7 +183,7 @@ impl BaseVector {
             };
             let is_ascending = differences.last().is_none_or(|last| last.place < place);
             require(WHAT, is_ascending && place != author)?;
-            differences.push(Difference { place, code: take_int(rest).ok_or(MALFORMED)? });
+            differences.push(DepsDifference { place, code: take_int(rest).ok_or(MALFORMED)? });
         }
     }
 
@@ -200,14 +200,14 @@ impl BaseVector {
     fn deps<'a>(
         &'a self,
         author: usize,
-        differences: &'a [Difference],
+        differences: &'a [DepsDifference],
     ) -> impl Iterator<Item = (&'a [u8], u64)> {
         let mut differences = differences.iter().peekable();
         self.others(author).filter_map(move |(place, entry)| {
             let seq = match differences.next_if(|difference| difference.place == place) {
                 None => entry.seq,
-                Some(Difference { code: ABSENT, .. }) => return None,
-                Some(Difference { code, .. }) => entry.seq.wrapping_add(unzigzag(*code)),
+                Some(DepsDifference { code: ABSENT, .. }) => return None,
+                Some(DepsDifference { code, .. }) => entry.seq.wrapping_add(unzigzag(*code)),
             };
             Some((&*entry.replica, seq))
         })

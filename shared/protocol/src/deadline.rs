@@ -5,7 +5,7 @@ use tombolo_datatypes::{Deadline, Deadlines, Delta, DeltaBody, ItemState, TypeSt
 use crate::envelope::{append, collect_exact, take};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, require};
-use crate::types::{self, RowSource};
+use crate::types::{self, RowOrigin};
 use crate::{DecodeError, EncodeError};
 
 /// The amount that deadlines add to the kind of a data type.
@@ -57,7 +57,7 @@ pub(crate) fn decode_state(
     kind: u8,
     bytes: &[u8],
     replicas: ReplicaLookup<'_>,
-    source: RowSource,
+    source: RowOrigin,
 ) -> Result<(TypeState, Deadlines), DecodeError> {
     let Some(kind) = kind.checked_sub(WITH_DEADLINES) else {
         return Ok((types::decode_state(kind, bytes, replicas, source)?, Vec::new()));

@@ -12,7 +12,7 @@ use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
 use crate::settled::{decode_row_decisions, encode_row_decisions, load_decisions};
 use crate::tentative::{decode_undo_log, encode_writes};
-use crate::types::{self, RowSource};
+use crate::types::{self, RowOrigin};
 use crate::wire::{RowV1, raw};
 use crate::{DecodeError, EncodeError, deadline};
 
@@ -94,12 +94,12 @@ fn encode_state(
 
 /// Decodes a stored row. It relies on the store's checksums and does not validate the JSON.
 pub fn decode_row(bytes: &[u8]) -> Result<ItemState, DecodeError> {
-    decode(bytes, RowSource::Store)
+    decode(bytes, RowOrigin::Store)
 }
 
 /// Decodes a peer's row, validating its JSON like a client's.
 pub(crate) fn decode_peer_row(bytes: &[u8]) -> Result<ItemState, DecodeError> {
-    decode(bytes, RowSource::Peer)
+    decode(bytes, RowOrigin::Peer)
 }
 
 /// The inverse of [`encode_compact_row`], for the store's own rows.
@@ -111,11 +111,11 @@ pub(crate) fn decode_compact_row(
     let (context, encoded) = take::<FixedContext>(WHAT, rest)?;
     let context = context.into_iter().map(|(at, seq)| (at, u64::from_le_bytes(seq)));
     let context = replicas.vector(&context.collect::<Vec<_>>())?;
-    let decoded = decode_state(encoded, replicas.relative_to(&context), RowSource::Store)?;
+    let decoded = decode_state(encoded, replicas.relative_to(&context), RowOrigin::Store)?;
     with_context(flag, context, decoded)
 }
 
-fn decode(bytes: &[u8], source: RowSource) -> Result<ItemState, DecodeError> {
+fn decode(bytes: &[u8], source: RowOrigin) -> Result<ItemState, DecodeError> {
     if !row_is_tentative(bytes) {
         return decode_without_undo_log(bytes, source);
     }
@@ -126,7 +126,7 @@ fn decode(bytes: &[u8], source: RowSource) -> Result<ItemState, DecodeError> {
     decode_undo_log(state, decode_without_undo_log(base, source)?, writes)
 }
 
-fn decode_without_undo_log(bytes: &[u8], source: RowSource) -> Result<ItemState, DecodeError> {
+fn decode_without_undo_log(bytes: &[u8], source: RowOrigin) -> Result<ItemState, DecodeError> {
     let (flag, rest) = split_header(VERSION, bytes)?;
     let (replicas, rest) = take::<Vec<ReplicaId>>(WHAT, rest)?;
     let (context, encoded) = take::<Vec<WireDot>>(WHAT, rest)?;
@@ -156,7 +156,7 @@ fn with_context(
 fn decode_state(
     encoded: &[u8],
     replicas: ReplicaLookup<'_>,
-    source: RowSource,
+    source: RowOrigin,
 ) -> Result<(TypeState, Deadlines, Vec<StoredDecision>), DecodeError> {
     let wire: RowV1<'_> = decode_exact(WHAT, encoded)?;
     let (value, deadlines) = deadline::decode_state(wire.kind, wire.body, replicas, source)?;

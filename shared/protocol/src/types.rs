@@ -37,7 +37,7 @@ trait Format: Crdt {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        source: RowSource,
+        source: RowOrigin,
     ) -> Result<Self, DecodeError>;
 
     /// Checks the rules that need the decisions, which determine the writes in effect.
@@ -48,14 +48,14 @@ trait Format: Crdt {
 
 /// A row's origin, which decides whether its JSON needs validation.
 #[derive(Clone, Copy)]
-pub(crate) enum RowSource {
+pub(crate) enum RowOrigin {
     /// The local store, protected by its checksums.
     Store,
     /// A peer, whose input is untrusted.
     Peer,
 }
 
-impl RowSource {
+impl RowOrigin {
     fn json(self, text: &str) -> Result<JsonText, DecodeError> {
         match self {
             Self::Store => Ok(JsonText::from_checked(text)),
@@ -101,7 +101,7 @@ pub(crate) fn decode_state(
     kind: u8,
     bytes: &[u8],
     replicas: ReplicaLookup<'_>,
-    source: RowSource,
+    source: RowOrigin,
 ) -> Result<TypeState, DecodeError> {
     let data_type = data_type("rows", kind)?;
     dispatch!(data_type, DataType::<T> => T::decode_row(bytes, replicas, source).map(TypeState::from))

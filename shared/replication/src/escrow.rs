@@ -27,7 +27,7 @@ pub struct Holders {
 
 /// The reason why no borrowing can cover a decrement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shortage {
+pub enum ShareShortage {
     /// Every member has answered, and the cluster has too little.
     BelowFloor,
     /// The reachable members have too little.
@@ -56,16 +56,21 @@ impl Holders {
 
     /// Judges a decrement by `amount`, once `stock` holds the changes of the peers that have `answered` since
     /// it was asked for. Returns `None` if borrowing may still cover it.
-    pub fn shortage(&self, stock: &Stock, amount: i128, answered: &[RegionId]) -> Option<Shortage> {
+    pub fn shortage(
+        &self,
+        stock: &Stock,
+        amount: i128,
+        answered: &[RegionId],
+    ) -> Option<ShareShortage> {
         if self.obtainable(stock) >= amount {
             None
         } else if self.peers.keys().all(|peer| answered.contains(peer))
             && stock.available() < amount
         {
-            Some(Shortage::BelowFloor)
+            Some(ShareShortage::BelowFloor)
         } else {
             let has_all = self.reachable().all(|peer| answered.contains(&peer.region));
-            has_all.then_some(Shortage::AllowanceExhausted)
+            has_all.then_some(ShareShortage::AllowanceExhausted)
         }
     }
 

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
-use self::holders::Holders;
+use self::holders::ChangeHolders;
 use self::origin_losses::OriginLosses;
 pub use self::refusal::BatchRefusal;
 use self::stream::Stream;
@@ -150,7 +150,7 @@ pub struct Intake {
     /// The time at which each stream's own region last shipped it.
     shipped_at_ms: BTreeMap<ReplicaId, u64>,
     origin_losses: OriginLosses,
-    holders: Holders,
+    holders: ChangeHolders,
     duplicates: u64,
     gaps: u64,
     /// True while batches are dropped until streams are adopted.
@@ -171,7 +171,7 @@ impl Intake {
             last_message_ms: BTreeMap::new(),
             shipped_at_ms: BTreeMap::new(),
             origin_losses: OriginLosses::default(),
-            holders: Holders::default(),
+            holders: ChangeHolders::default(),
             duplicates: 0,
             gaps: 0,
             awaits_transfer: false,

@@ -91,7 +91,7 @@ pub struct TransferGoal {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum TransferStage {
     Pulling,
     Adopting,
     Waiting,
@@ -123,14 +123,15 @@ pub struct StateTransfer {
     /// The items and idempotency records that have arrived.
     received: u64,
     is_merging: bool,
-    stage: Stage,
+    stage: TransferStage,
     requests: u64,
 }
 
 impl StateTransfer {
     /// Starts a transfer, or resumes one from its persisted goal.
     pub fn new(persisted: TransferGoal) -> Self {
-        let stage = if persisted.is_adopted { Stage::Waiting } else { Stage::Pulling };
+        let stage =
+            if persisted.is_adopted { TransferStage::Waiting } else { TransferStage::Pulling };
         let wanted = if persisted.is_adopted { None } else { Some(PartSelector::StateHead) };
         Self {
             goal: persisted.clone(),
@@ -199,7 +200,7 @@ impl StateTransfer {
     /// Returns the initial actions.
     pub fn begin(&mut self) -> Vec<Output> {
         let mut outputs = Vec::new();
-        if self.stage == Stage::Waiting {
+        if self.stage == TransferStage::Waiting {
             outputs.push(Output::Wait(self.goal.seen.streams.vector()));
         }
         self.advance(&mut outputs);
@@ -210,21 +211,21 @@ impl StateTransfer {
     pub fn handle(&mut self, input: Input) -> Result<Vec<Output>, UnexpectedResponse> {
         let mut outputs = Vec::new();
         match (input, self.stage) {
-            (Input::Pulled(pulled), Stage::Pulling) => self.pulled(pulled)?,
-            (Input::Disconnected, Stage::Pulling) => {
+            (Input::Pulled(pulled), TransferStage::Pulling) => self.pulled(pulled)?,
+            (Input::Disconnected, TransferStage::Pulling) => {
                 if let Some((_, part)) = self.pulling.take() {
                     self.wanted.push_front(part);
                 }
             }
-            (Input::Merged, Stage::Pulling) => self.is_merging = false,
-            (Input::Adopted, Stage::Adopting) => {
+            (Input::Merged, TransferStage::Pulling) => self.is_merging = false,
+            (Input::Adopted, TransferStage::Adopting) => {
                 self.goal.is_adopted = true;
-                self.stage = Stage::Waiting;
+                self.stage = TransferStage::Waiting;
                 self.persist(&mut outputs);
                 outputs.push(Output::Wait(self.goal.seen.streams.vector()));
             }
-            (Input::Visible, Stage::Waiting) => {
-                self.stage = Stage::Done;
+            (Input::Visible, TransferStage::Waiting) => {
+                self.stage = TransferStage::Done;
                 outputs.push(Output::Done);
             }
             _ => return Err(UnexpectedResponse { what: "a response" }),
@@ -234,7 +235,7 @@ impl StateTransfer {
     }
 
     fn advance(&mut self, out: &mut Vec<Output>) {
-        if self.stage != Stage::Pulling {
+        if self.stage != TransferStage::Pulling {
             return;
         }
         if !self.is_merging
@@ -262,7 +263,7 @@ impl StateTransfer {
         }
         let is_over = self.pulling.is_none() && !self.is_merging;
         if is_over && let Some(head) = self.head.take() {
-            self.stage = Stage::Adopting;
+            self.stage = TransferStage::Adopting;
             out.push(Output::Adopt(head));
         }
     }

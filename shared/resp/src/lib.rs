@@ -9,10 +9,10 @@ mod number;
 mod reply;
 mod request;
 
-pub use decode::DecodeError;
+pub use decode::ReplyDecodeError;
 pub use number::{format_double, parse_double, parse_integer};
 pub use reply::{Protocol, Reply};
-pub use request::{Parser, RequestError, RequestLimits, encode_request};
+pub use request::{Parser, RespLimits, RespRequestError, encode_request};
 
 /// The end of every line and of every string.
 const LINE_BREAK: &[u8] = b"\r\n";

@@ -205,7 +205,7 @@ mod tests {
                 assert_eq!(again, out);
                 assert_eq!(
                     Reply::decode(&mut &out[..out.len() - 1]),
-                    Err(crate::DecodeError::Incomplete)
+                    Err(crate::ReplyDecodeError::Incomplete)
                 );
             }
         }

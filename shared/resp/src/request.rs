@@ -17,7 +17,7 @@ const ARGUMENT_BYTES: usize = 40;
 
 /// The limits of one request.
 #[derive(Clone, Copy, Debug)]
-pub struct RequestLimits {
+pub struct RespLimits {
     /// The longest argument.
     pub argument_bytes_max: usize,
     /// The memory of all arguments.
@@ -26,7 +26,7 @@ pub struct RequestLimits {
 
 /// The reason why a request is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RequestError {
+pub enum RespRequestError {
     /// The stream is not RESP. The connection must close.
     #[error("Protocol error: {0}")]
     Framing(String),
@@ -49,7 +49,7 @@ pub struct Parser {
     /// The memory of `arguments`.
     bytes: usize,
     /// The reason why the current request is being skipped.
-    refusal: Option<RequestError>,
+    refusal: Option<RespRequestError>,
 }
 
 impl Parser {
@@ -67,8 +67,8 @@ impl Parser {
     pub fn parse(
         &mut self,
         input: &mut &[u8],
-        limits: RequestLimits,
-    ) -> Result<Option<Vec<Bytes>>, RequestError> {
+        limits: RespLimits,
+    ) -> Result<Option<Vec<Bytes>>, RespRequestError> {
         loop {
             if self.pending_bytes > 0 {
                 if !self.take_argument(input)? {
@@ -91,7 +91,7 @@ impl Parser {
                 let words =
                     inline::split(line).ok_or_else(|| framing("unbalanced quotes in request"))?;
                 if words.iter().any(|word| word.len() > limits.argument_bytes_max) {
-                    return Err(RequestError::ArgumentTooLarge(limits.argument_bytes_max));
+                    return Err(RespRequestError::ArgumentTooLarge(limits.argument_bytes_max));
                 }
                 if !words.is_empty() {
                     return Ok(Some(words));
@@ -100,14 +100,14 @@ impl Parser {
         }
     }
 
-    fn begin_argument(&mut self, line: &[u8], limits: RequestLimits) -> Result<(), RequestError> {
+    fn begin_argument(&mut self, line: &[u8], limits: RespLimits) -> Result<(), RespRequestError> {
         let length = argument_length(line)?;
         self.missing_arguments -= 1;
         self.pending_bytes = length + LINE_BREAK.len();
         if length > limits.argument_bytes_max {
-            self.refusal = Some(RequestError::ArgumentTooLarge(limits.argument_bytes_max));
+            self.refusal = Some(RespRequestError::ArgumentTooLarge(limits.argument_bytes_max));
         } else if self.bytes + ARGUMENT_BYTES + length > limits.request_bytes_max {
-            self.refusal = Some(RequestError::RequestTooLarge(limits.request_bytes_max));
+            self.refusal = Some(RespRequestError::RequestTooLarge(limits.request_bytes_max));
         }
         if self.refusal.is_some() {
             self.arguments = Vec::new();
@@ -117,7 +117,7 @@ impl Parser {
     }
 
     /// Returns true if the argument is complete.
-    fn take_argument(&mut self, input: &mut &[u8]) -> Result<bool, RequestError> {
+    fn take_argument(&mut self, input: &mut &[u8]) -> Result<bool, RespRequestError> {
         if self.refusal.is_some() {
             let skipped = self.pending_bytes.min(input.len());
             *input = &input[skipped..];
@@ -142,7 +142,7 @@ pub fn encode_request(arguments: &[impl AsRef<[u8]>], out: &mut Vec<u8>) {
 }
 
 /// Reads the number after `*`. As in Redis, a negative one means an empty request.
-fn argument_count(digits: &[u8]) -> Result<usize, RequestError> {
+fn argument_count(digits: &[u8]) -> Result<usize, RespRequestError> {
     match parse_integer(digits) {
         Some(count) if count <= i32::MAX.into() => Ok(usize::try_from(count).unwrap_or(0)),
         _ => Err(framing("invalid multibulk length")),
@@ -150,7 +150,7 @@ fn argument_count(digits: &[u8]) -> Result<usize, RequestError> {
 }
 
 /// Reads a line such as `$3`.
-fn argument_length(line: &[u8]) -> Result<usize, RequestError> {
+fn argument_length(line: &[u8]) -> Result<usize, RespRequestError> {
     let [b'$', digits @ ..] = line else {
         let first = line.first().unwrap_or(&b' ').escape_ascii();
         return Err(framing(&format!("expected '$', got '{first}'")));
@@ -161,7 +161,7 @@ fn argument_length(line: &[u8]) -> Result<usize, RequestError> {
     }
 }
 
-fn take_line<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, RequestError> {
+fn take_line<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, RespRequestError> {
     match memchr::memchr(b'\n', &input[..input.len().min(INLINE_BYTES_MAX)]) {
         Some(end) => {
             let line = &input[..end];
@@ -173,8 +173,8 @@ fn take_line<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, RequestError>
     }
 }
 
-fn framing(cause: &str) -> RequestError {
-    RequestError::Framing(cause.to_owned())
+fn framing(cause: &str) -> RespRequestError {
+    RespRequestError::Framing(cause.to_owned())
 }
 
 #[cfg(test)]
@@ -183,7 +183,7 @@ mod tests {
 
     /// Parses `text`, where `|` is a line break, in pieces of `step` bytes.
     fn parse(text: &str, step: usize) -> Vec<String> {
-        let limits = RequestLimits { argument_bytes_max: 8, request_bytes_max: 100 };
+        let limits = RespLimits { argument_bytes_max: 8, request_bytes_max: 100 };
         let mut parser = Parser::default();
         let mut buffer = Vec::new();
         let mut results = Vec::new();
@@ -193,7 +193,7 @@ mod tests {
             while let Some(result) = parser.parse(&mut input, limits).transpose() {
                 results.push(match result {
                     Ok(words) => String::from_utf8(words.join(&b',')).unwrap(),
-                    Err(RequestError::Framing(cause)) => return vec![cause],
+                    Err(RespRequestError::Framing(cause)) => return vec![cause],
                     Err(error) => error.to_string(),
                 });
             }

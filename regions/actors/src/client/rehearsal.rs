@@ -14,7 +14,7 @@ use tombolo_storage::{ContestedItem, View};
 use super::folds::{FOLDED_BYTES_MAX, FOLDING_TIME_MAX};
 use super::{Client, find_table};
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Lane, in_time};
+use crate::folding::{FunctionQueue, in_time};
 use crate::host::permits::run_blocking;
 use crate::region::Region;
 use crate::rendering::Rendering;
@@ -135,7 +135,7 @@ impl Contested {
         if let Some(rendering) = rendering {
             region.resolve(&mut now, &rendering).await?;
         }
-        let lane = Lane { table: None, source: Digest::of_row(source.as_bytes()) };
+        let lane = FunctionQueue { table: None, source: Digest::of_row(source.as_bytes()) };
         let latest = writes.last().map(|write| write.written);
         let bytes_max = region.settings().http.value_bytes_max;
         let folded =

@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{
-    AdmissionPolicy, Caller, Frame, HandshakeRefusal, Hello, Protocols, Purpose,
+    AdmissionPolicy, DialingPeer, Frame, HandshakeRefusal, Hello, Protocols, Purpose,
 };
 use tombolo_replication::Gate;
 use tombolo_settings::Settings;
@@ -175,7 +175,7 @@ impl PeerAdmission {
         };
         let may_vote = || transport.is_some_and(|transport| transport.may_vote(region));
         let standing = self.links.standing(region, may_vote);
-        let protocol = policy.admit(hello, Caller { peer, standing })?;
+        let protocol = policy.admit(hello, DialingPeer { peer, standing })?;
         if let Some(link) = self.links.get(&region) {
             link.health().protocol = Some(protocol);
         }

@@ -14,7 +14,7 @@ mod transport;
 use std::sync::Arc;
 
 use tokio::sync::{Mutex, mpsc};
-use tombolo_agreement::{Node, Options, Packet, Proposal, Status, VoterRecord};
+use tombolo_agreement::{Options, Packet, Proposal, RaftParticipant, Status, VoterRecord};
 use tombolo_causality::{Partition, RegionId, ReplicaId};
 use tombolo_replication::Gate;
 use tombolo_settings::Settings;
@@ -104,7 +104,7 @@ impl AgreementHandle {
             reads: watch::Sender::new(0),
         });
         let driver = AgreementDriver {
-            node: Node::new(options, record)?,
+            node: RaftParticipant::new(options, record)?,
             agreement: Arc::clone(&agreement),
             inputs: receiver,
             publish,

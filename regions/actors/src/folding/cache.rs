@@ -17,10 +17,10 @@ const SLOT_BYTES: usize = 256;
 type Slot = Arc<tokio::sync::Mutex<Option<Folded>>>;
 
 #[derive(Debug)]
-pub(super) struct FoldCache(Mutex<Slots>);
+pub(super) struct FoldCache(Mutex<FoldSlots>);
 
 #[derive(Debug)]
-struct Slots {
+struct FoldSlots {
     /// Each slot with its size.
     by_use: LruCache<FoldId, (Slot, usize)>,
     bytes: usize,
@@ -31,7 +31,7 @@ impl FoldCache {
     /// Creates a cache that stays within its share of the region's memory.
     pub(super) fn new(share_bytes: usize) -> Self {
         let bytes_max = share_bytes.min(FOLD_CACHE_BYTES_MAX);
-        Self(Mutex::new(Slots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
+        Self(Mutex::new(FoldSlots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
     }
 
     /// Returns the slot of `id`, which is empty if it is new.
@@ -56,7 +56,7 @@ impl FoldCache {
     }
 }
 
-impl Slots {
+impl FoldSlots {
     fn grow(&mut self, id: &FoldId, added: usize) {
         if let Some((_, bytes)) = self.by_use.get_mut(id) {
             *bytes += added;

@@ -33,21 +33,21 @@ const THREAD_STACK_BYTES: usize = 4 << 20;
 
 /// The calls of one function for one table, or for none. A new version never waits for its predecessor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Lane {
+pub(crate) struct FunctionQueue {
     pub(crate) table: Option<TableId>,
     pub(crate) source: Digest,
 }
 
 #[derive(Debug)]
-pub(crate) struct Pool {
+pub(crate) struct FunctionPool {
     engine: Arc<dyn Engine>,
     pub(super) watchdog: Watchdog,
     threads: Arc<Semaphore>,
     /// Each call holds one reference to its lane.
-    lanes: Mutex<HashMap<Lane, Weak<Semaphore>>>,
+    lanes: Mutex<HashMap<FunctionQueue, Weak<Semaphore>>>,
 }
 
-impl Pool {
+impl FunctionPool {
     pub(super) fn new(engine: Arc<dyn Engine>) -> Self {
         let threads = Arc::new(Semaphore::new(FOLD_THREADS_MAX));
         Self { engine, watchdog: is_overdue, threads, lanes: Mutex::default() }
@@ -56,7 +56,7 @@ impl Pool {
     /// Runs `work` in its turn. Once it has begun, it runs on even if the caller leaves.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
-        lane: Lane,
+        lane: FunctionQueue,
         work: impl FnOnce(&dyn Engine, Watchdog) -> T + Send + 'static,
     ) -> Result<T, SubmitError> {
         if host::is_simulated() {
@@ -80,7 +80,7 @@ impl Pool {
         result.await.map_err(|_| SubmitError::Overloaded)
     }
 
-    fn enter(&self, lane: Lane) -> Result<Arc<Semaphore>, SubmitError> {
+    fn enter(&self, lane: FunctionQueue) -> Result<Arc<Semaphore>, SubmitError> {
         let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(turns) = lanes.get(&lane).and_then(Weak::upgrade) {
             let has_room = Arc::strong_count(&turns) <= LANE_CALLS_MAX;
@@ -106,13 +106,13 @@ mod tests {
     use super::*;
     use crate::folding::{NoEngine, in_time};
 
-    fn lane(nth: u8) -> Lane {
-        Lane { table: None, source: Digest([nth; 16]) }
+    fn lane(nth: u8) -> FunctionQueue {
+        FunctionQueue { table: None, source: Digest([nth; 16]) }
     }
 
     #[tokio::test]
     async fn a_full_lane_refuses_its_own_calls_and_delays_no_other() {
-        let pool = Pool::new(Arc::new(NoEngine));
+        let pool = FunctionPool::new(Arc::new(NoEngine));
         let gate = Arc::new(tokio::sync::RwLock::new(()));
         let closed = gate.write().await;
         let mut calls = Vec::new();
@@ -133,7 +133,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_wait_for_a_thread_ends() {
-        let pool = Pool::new(Arc::new(NoEngine));
+        let pool = FunctionPool::new(Arc::new(NoEngine));
         let _all = pool.threads.acquire_many(FOLD_THREADS_MAX.try_into().unwrap()).await;
         assert!(matches!(
             in_time(pool.run(lane(1), |_, _| ())).await,

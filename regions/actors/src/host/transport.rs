@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, BufReader, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use tombolo_tls::{Accepted, HandshakeError, PeerStream, PlainConnection, Side, Tls};
+use tombolo_tls::{Accepted, HandshakeError, HandshakeSide, PeerStream, PlainConnection, Tls};
 
 use super::{Accept, Connection, Task, with_simulated};
 
@@ -72,7 +72,7 @@ impl AcceptedConnection {
         };
         Ok(match tls.accept_peer(stream, deadline).await? {
             Accepted::Plain(stream) => plain(stream, tls, reloads),
-            Accepted::Tls(peer) => encrypted(peer, Side::Dialler, tls, reloads),
+            Accepted::Tls(peer) => encrypted(peer, HandshakeSide::Dialler, tls, reloads),
         })
     }
 }
@@ -100,7 +100,7 @@ pub(crate) fn plain(stream: TcpStream, tls: &Tls, reloads: watch::Receiver<()>) 
 /// Makes a connection with the region on the other `side`. `reloads` must be older than the handshake.
 pub(crate) fn encrypted(
     PeerStream { stream, region }: PeerStream,
-    side: Side,
+    side: HandshakeSide,
     tls: &Tls,
     reloads: watch::Receiver<()>,
 ) -> Connection {

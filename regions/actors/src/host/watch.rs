@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 
 /// All senders are gone, so the value never changes again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Closed;
+pub(crate) struct SendersGone;
 
 #[derive(Debug)]
 struct WatchState<T> {
@@ -132,7 +132,7 @@ impl<T> Receiver<T> {
     }
 
     /// Waits for an unseen value and marks it as seen. Cancel safe.
-    pub(crate) async fn changed(&mut self) -> Result<(), Closed> {
+    pub(crate) async fn changed(&mut self) -> Result<(), SendersGone> {
         loop {
             // Create the future first: any later change wakes it, even before it is polled.
             let changed = self.shared.changed.notified();
@@ -146,7 +146,7 @@ impl<T> Receiver<T> {
                 return Ok(());
             }
             if is_closed {
-                return Err(Closed);
+                return Err(SendersGone);
             }
             changed.await;
         }
@@ -156,7 +156,7 @@ impl<T> Receiver<T> {
     pub(crate) async fn wait_for(
         &mut self,
         wanted: impl Fn(&T) -> bool,
-    ) -> Result<RwLockReadGuard<'_, T>, Closed> {
+    ) -> Result<RwLockReadGuard<'_, T>, SendersGone> {
         while !wanted(&self.borrow_and_update()) {
             self.changed().await?;
         }
@@ -189,7 +189,7 @@ mod tests {
         let (sender, mut receiver) = channel(0);
         OTHER_THREAD.set(Some(Box::new(move || sender.send_replace(1))));
         assert_eq!(receiver.changed().await, Ok(()));
-        assert_eq!((receiver.changed().await, *receiver.borrow()), (Err(Closed), 1));
+        assert_eq!((receiver.changed().await, *receiver.borrow()), (Err(SendersGone), 1));
     }
 
     #[tokio::test]
@@ -201,7 +201,10 @@ mod tests {
         assert_eq!(*one.borrow(), 2);
         assert_eq!(*other.borrow_and_update(), 2);
         drop(sender);
-        assert_eq!((one.changed().await, other.changed().await), (Err(Closed), Err(Closed)));
+        assert_eq!(
+            (one.changed().await, other.changed().await),
+            (Err(SendersGone), Err(SendersGone))
+        );
     }
 
     #[tokio::test]
@@ -216,7 +219,10 @@ mod tests {
         });
         drop(other);
         assert_eq!(receiver.wait_for(|value| *value == 2).await.map(|value| *value), Ok(2));
-        assert_eq!(receiver.wait_for(|value| *value == 3).await.map(|value| *value), Err(Closed));
+        assert_eq!(
+            receiver.wait_for(|value| *value == 3).await.map(|value| *value),
+            Err(SendersGone)
+        );
     }
 
     #[tokio::test]

@@ -11,7 +11,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tombolo_storage::journal::{JournalPosition, JournalStore, Preparer};
-use tombolo_storage::{CommitGroup, DiskSpace, Exhausted, LogWriter, Shortage, StorageError};
+use tombolo_storage::{CommitGroup, DiskShortage, DiskSpace, Exhausted, LogWriter, StorageError};
 
 use crate::host::clock::instant;
 use crate::status::health::RegionHealth;
@@ -28,7 +28,7 @@ pub(crate) struct LeaderJournal {
     /// The duration of the last write with its sync.
     pub(super) last_sync: Duration,
     /// Set while a resource is exhausted.
-    shortage: Option<Shortage>,
+    shortage: Option<DiskShortage>,
 }
 
 impl LeaderJournal {

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tombolo_causality::RegionId;
 use tombolo_settings::{Listener, TlsMode};
 use tombolo_storage::Lease;
-use tombolo_tls::{HandshakeError, Side, Tls};
+use tombolo_tls::{HandshakeError, HandshakeSide, Tls};
 
 use self::race::race;
 use crate::host::watch;
@@ -73,7 +73,7 @@ pub(crate) enum DialError {
 }
 
 /// The use of one address. Unless it is confirmed, the next dial tries the other addresses first.
-pub(crate) struct Attempt<'a> {
+pub(crate) struct DialAttempt<'a> {
     /// The end of the time for this dial.
     pub(crate) deadline: Instant,
     /// Ends when a reload has made a better connection possible. A simulated one has none.
@@ -123,10 +123,10 @@ impl PeerEndpoint {
         peer: RegionId,
         encryption: Encryption,
         wait: Duration,
-    ) -> Result<(Connection, Attempt<'_>), DialError> {
+    ) -> Result<(Connection, DialAttempt<'_>), DialError> {
         self.resolve(wait).await?;
         let deadline = Instant::now() + wait;
-        let mut attempt = Attempt {
+        let mut attempt = DialAttempt {
             deadline,
             address: None,
             endpoint: self,
@@ -151,7 +151,7 @@ impl PeerEndpoint {
         }
         let secured = timeout_at(deadline, tls.connect(stream, peer)).await;
         let secured = secured.unwrap_or(Err(HandshakeError::Timeout))?;
-        Ok((transport::encrypted(secured, Side::Listener, tls, reloads), attempt))
+        Ok((transport::encrypted(secured, HandshakeSide::Listener, tls, reloads), attempt))
     }
 
     /// Returns this region's use of TLS with other regions.
@@ -242,14 +242,14 @@ impl EndpointState {
     }
 }
 
-impl Attempt<'_> {
+impl DialAttempt<'_> {
     /// Records that the peer has answered at this address, so that the next dial begins with it.
     pub(crate) fn confirm(mut self) {
         self.is_confirmed = true;
     }
 }
 
-impl Drop for Attempt<'_> {
+impl Drop for DialAttempt<'_> {
     fn drop(&mut self) {
         self.endpoint.state.send_if_modified(|state| {
             // The sort is stable, so it moves only this address.

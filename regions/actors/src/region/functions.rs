@@ -6,7 +6,7 @@ use tombolo_resolvers::SourceError;
 
 use super::Region;
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Fold, FoldMetrics, Folded, Lane, ResolverFailure, in_time};
+use crate::folding::{Fold, FoldMetrics, Folded, FunctionQueue, ResolverFailure, in_time};
 use crate::rendering::Rendering;
 
 impl Region {
@@ -15,7 +15,7 @@ impl Region {
         &self,
         source: &str,
     ) -> Result<Result<(), SourceError>, SubmitError> {
-        let lane = Lane { table: None, source: Digest::of_row(source.as_bytes()) };
+        let lane = FunctionQueue { table: None, source: Digest::of_row(source.as_bytes()) };
         let source = source.to_owned();
         in_time(
             self.0.folding.pool.run(lane, move |engine, watchdog| engine.check(&source, watchdog)),

@@ -248,7 +248,7 @@ impl Region {
                         biased;
                         changed = published.changed(), if !is_here => changed,
                         changed = acknowledged.changed() => changed,
-                        _ = self.failed() => Err(crate::host::watch::Closed),
+                        _ = self.failed() => Err(crate::host::watch::SendersGone),
                         () = sleep_until_ms(until_ms) => Ok(()),
                     };
                     if changed.is_err() {

@@ -18,10 +18,10 @@ const MEMORY_PER_BYTE: usize = 16;
 type Slot = Arc<tokio::sync::Mutex<Option<Loaded>>>;
 
 #[derive(Debug)]
-pub(crate) struct TextCache(Mutex<Slots>);
+pub(crate) struct TextCache(Mutex<TextSlots>);
 
 #[derive(Debug)]
-struct Slots {
+struct TextSlots {
     /// Each slot with its size.
     by_use: LruCache<ItemKey, (Slot, usize)>,
     bytes: usize,
@@ -40,7 +40,7 @@ impl TextCache {
     /// Creates a cache that stays within its share of the region's memory.
     pub(super) fn new(share_bytes: usize) -> Self {
         let bytes_max = share_bytes.min(TEXT_CACHE_BYTES_MAX);
-        Self(Mutex::new(Slots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
+        Self(Mutex::new(TextSlots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
     }
 
     /// Waits for the earlier users of `item`.
@@ -53,12 +53,12 @@ impl TextCache {
         self.slots().bytes
     }
 
-    fn slots(&self) -> MutexGuard<'_, Slots> {
+    fn slots(&self) -> MutexGuard<'_, TextSlots> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Slots {
+impl TextSlots {
     /// Sets the size of a slot, and returns those that must go. A slot in use stays, because it orders edits.
     fn weigh(&mut self, item: &ItemKey, bytes: usize) -> Vec<Slot> {
         if let Some((_, counted)) = self.by_use.get_mut(item) {

@@ -29,7 +29,7 @@ use crate::engine::{PARTIAL, TOTAL, items};
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 use crate::request::ClusterCommand;
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 const CARTS: &str = "carts";
 /// The carts from this key on are deleted now and then, and their tombstones collected.
@@ -191,7 +191,7 @@ impl<'a> Carts<'a> {
     }
 
     /// Checks that all members show the same carts, with every acknowledged number.
-    async fn check_members(&self, survey: &Survey) -> Result<(), Violation> {
+    async fn check_members(&self, survey: &WorldSurvey) -> Result<(), Violation> {
         let mut shown = Vec::new();
         for region in &survey.members {
             loop {

@@ -27,14 +27,14 @@ const WRITE_TIMEOUT: Duration = Duration::from_millis(800);
 const HORIZON_PAUSES_MAX: usize = 20;
 
 /// An unconfirmed write, as a region has shown it.
-pub(super) struct Unconfirmed {
+pub(super) struct ShownWrite {
     key: u64,
     item: Item,
 }
 
 impl Application<'_> {
     /// Writes deeds in `region` until the world heals. Returns the unconfirmed writes that it has seen.
-    pub(super) async fn write_deeds(self, region: RegionIndex) -> Vec<Unconfirmed> {
+    pub(super) async fn write_deeds(self, region: RegionIndex) -> Vec<ShownWrite> {
         let mut seen = Vec::new();
         let mut key = self.0.next_number();
         while !self.0.is_healed() {
@@ -49,7 +49,7 @@ impl Application<'_> {
             if let Some(Ok(item)) = self.get(region, DEEDS, key, Consistency::Eventual).await
                 && values(&item) == [value]
             {
-                seen.push(Unconfirmed { key, item });
+                seen.push(ShownWrite { key, item });
             }
             key = self.0.next_number();
         }
@@ -57,11 +57,11 @@ impl Application<'_> {
     }
 
     /// Writes on each of the versions, after healing. That must succeed exactly if the deed still has the value.
-    pub(super) async fn use_versions(self, seen: Vec<Unconfirmed>) -> Result<(), Violation> {
+    pub(super) async fn use_versions(self, seen: Vec<ShownWrite>) -> Result<(), Violation> {
         let Some(region) = self.living_regions().next() else { return Ok(()) };
         let versions = seen.iter().flat_map(|write| write.item.version.iter());
         let is_collected = self.await_horizon(region, versions.collect()).await;
-        for Unconfirmed { key, item } in seen {
+        for ShownWrite { key, item } in seen {
             let now = loop {
                 match self.get(region, DEEDS, key, Consistency::Strong).await {
                     Some(Ok(now)) => break now,

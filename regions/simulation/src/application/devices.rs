@@ -27,7 +27,7 @@ use crate::clients::short_key;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 const NOTES: &str = "notes";
 const KEYS: u64 = 8;
@@ -127,7 +127,7 @@ impl<'a> Devices<'a> {
         answer.await == Some(Ok(()))
     }
 
-    async fn check_members(&self, key: u64, survey: &Survey) -> Result<(), Violation> {
+    async fn check_members(&self, key: u64, survey: &WorldSurvey) -> Result<(), Violation> {
         let mut first = None;
         for region in &survey.members {
             let tree = loop {

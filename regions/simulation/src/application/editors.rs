@@ -23,7 +23,7 @@ use crate::clients::short_key;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 const PAGES: &str = "pages";
 const KEYS: u64 = 2;
@@ -159,7 +159,7 @@ impl<'a> Editors<'a> {
         Ok(())
     }
 
-    async fn check_members(&self, key: u64, survey: &Survey) -> Result<(), Violation> {
+    async fn check_members(&self, key: u64, survey: &WorldSurvey) -> Result<(), Violation> {
         let mut first = None;
         for region in &survey.members {
             let text = loop {

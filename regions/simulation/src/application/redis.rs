@@ -25,7 +25,7 @@ use crate::Random;
 use crate::clients::short_key;
 use crate::invariant::{Invariant, Violation};
 use crate::redis_server::BareFrontend;
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 /// The database that every region writes.
 const MERGED: usize = 0;
@@ -74,7 +74,7 @@ impl Application<'_> {
         self,
         database: usize,
         key: &str,
-        survey: &Survey,
+        survey: &WorldSurvey,
     ) -> Result<serde_json::Value, Violation> {
         let table = table_of(database);
         let mut first = None;

@@ -22,7 +22,7 @@ use tombolo_replication::request::{ErrorCode, Failure, Guarantees, Item, ItemWri
 use tombolo_replication::{Quorum, Schema, Strategy};
 use tombolo_resolvers::ResolverKind;
 
-use self::book::{Action, Book, StockCall, StockOutcome};
+use self::book::{Book, StockAction, StockCall, StockOutcome};
 use super::{Application, CallResult, json, values, write};
 use crate::Random;
 use crate::api::span;
@@ -47,7 +47,7 @@ type Results = Vec<Result<Item, Failure>>;
 
 /// The way in which a call sends its writes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Form {
+enum CallForm {
     Single,
     /// A transaction that also writes an order.
     Checkout,
@@ -117,19 +117,19 @@ impl<'a> Shop<'a> {
                 region = random.index(self.regions.get());
             }
             let key = random.below(KEYS);
-            let mut sale = || Action::Adjust(-random.pick([1, 1, 1, 2, 3, 12]));
+            let mut sale = || StockAction::Adjust(-random.pick([1, 1, 1, 2, 3, 12]));
             let first = (key, sale());
             let second = ((key + 1) % KEYS, sale());
-            let restock = (key, Action::Adjust(1 + random.below(restock_max).cast_signed()));
+            let restock = (key, StockAction::Adjust(1 + random.below(restock_max).cast_signed()));
             let (form, actions) = match random.below(32) {
-                0 => (Form::Single, vec![(SEASONAL, Action::Delete)]),
-                1..5 => (Form::Single, vec![restock]),
-                5 => (Form::Batch, vec![restock, second]),
-                6 => (Form::Checkout, vec![restock, second]),
-                7..10 => (Form::Batch, vec![first, second]),
-                10..13 => (Form::Checkout, vec![first, second]),
-                13..17 => (Form::Checkout, vec![first]),
-                _ => (Form::Single, vec![first]),
+                0 => (CallForm::Single, vec![(SEASONAL, StockAction::Delete)]),
+                1..5 => (CallForm::Single, vec![restock]),
+                5 => (CallForm::Batch, vec![restock, second]),
+                6 => (CallForm::Checkout, vec![restock, second]),
+                7..10 => (CallForm::Batch, vec![first, second]),
+                10..13 => (CallForm::Checkout, vec![first, second]),
+                13..17 => (CallForm::Checkout, vec![first]),
+                _ => (CallForm::Single, vec![first]),
             };
             let timeout = Duration::from_millis(random.pick([300, 1_000, 3_000]));
             let guarantees = Guarantees { w: Some(self.w), timeout, ..Guarantees::default() };
@@ -144,23 +144,23 @@ impl<'a> Shop<'a> {
     async fn create(&self, region: RegionIndex, key: u64, random: &mut Random) {
         let floor =
             self.application.0.next_number().cast_signed() * random.pick([-FLOOR_STEP, FLOOR_STEP]);
-        let action = Action::Create { floor, stock: random.pick([0, 7, 40, 100]) };
-        self.send(region, Form::Single, &[(key, action)], Guarantees::default()).await;
+        let action = StockAction::Create { floor, stock: random.pick([0, 7, 40, 100]) };
+        self.send(region, CallForm::Single, &[(key, action)], Guarantees::default()).await;
     }
 
     /// Sends actions on distinct keys, and records their replies.
     async fn send(
         &self,
         region: RegionIndex,
-        form: Form,
-        actions: &[(u64, Action)],
+        form: CallForm,
+        actions: &[(u64, StockAction)],
         guarantees: Guarantees,
     ) -> Vec<StockOutcome> {
         let workload = self.application.0;
         let number = workload.next_number();
         let stock = actions.iter().map(|(key, action)| write(STOCK, *key, action.operation()));
         let order = write(ORDERS, KEYS + number, Operation::Put(json("true")));
-        let writes: Vec<_> = stock.chain((form == Form::Checkout).then_some(order)).collect();
+        let writes: Vec<_> = stock.chain((form == CallForm::Checkout).then_some(order)).collect();
         let options = WriteOptions {
             guarantees,
             span: Some(span(CLIENT, number)),
@@ -184,19 +184,19 @@ impl<'a> Shop<'a> {
     async fn call(
         &self,
         region: RegionIndex,
-        form: Form,
+        form: CallForm,
         writes: Vec<ItemWrite>,
         options: WriteOptions,
     ) -> CallResult<Results> {
         let call = self.application.call(region, async move |client| {
             let results = match form {
-                Form::Single => {
+                CallForm::Single => {
                     client.write(&writes, &options).await?.items.into_iter().map(Ok).collect()
                 }
-                Form::Checkout => {
+                CallForm::Checkout => {
                     client.transact(&writes, &options).await?.items.into_iter().map(Ok).collect()
                 }
-                Form::Batch => client.batch(&writes, &options).await?,
+                CallForm::Batch => client.batch(&writes, &options).await?,
             };
             Ok(results.into_iter().map(|result| result.map(|written| written.item)).collect())
         });
@@ -205,7 +205,11 @@ impl<'a> Shop<'a> {
 }
 
 /// Returns the reply to `action`, the entry at place `at` of a call.
-fn reply(answer: Option<&Result<Results, Failure>>, at: usize, action: Action) -> StockOutcome {
+fn reply(
+    answer: Option<&Result<Results, Failure>>,
+    at: usize,
+    action: StockAction,
+) -> StockOutcome {
     let result = match answer {
         None => return StockOutcome::Unknown,
         Some(Ok(results)) => results[at].as_ref(),
@@ -213,9 +217,9 @@ fn reply(answer: Option<&Result<Results, Failure>>, at: usize, action: Action) -
     };
     match (result, action) {
         (Err(failure), _) => StockOutcome::failed(failure, at),
-        (Ok(_), Action::Create { floor, .. }) => StockOutcome::Done(Some(floor)),
-        (Ok(_), Action::Delete) => StockOutcome::Done(None),
-        (Ok(item), Action::Adjust(_)) => {
+        (Ok(_), StockAction::Create { floor, .. }) => StockOutcome::Done(Some(floor)),
+        (Ok(_), StockAction::Delete) => StockOutcome::Done(None),
+        (Ok(item), StockAction::Adjust(_)) => {
             let Some(value) = value_of(item) else { unreachable!("an adjustment has a value") };
             StockOutcome::Done(Some((value + FLOOR_STEP / 2).div_euclid(FLOOR_STEP) * FLOOR_STEP))
         }
@@ -226,13 +230,13 @@ fn value_of(item: &Item) -> Option<i64> {
     values(item).first()?.as_i64()
 }
 
-fn path_of(entry: &StockCall, form: Form) -> Option<PathKind> {
+fn path_of(entry: &StockCall, form: CallForm) -> Option<PathKind> {
     match (entry.action, entry.reply) {
-        (Action::Adjust(..0), StockOutcome::Done(_)) if form == Form::Checkout => {
+        (StockAction::Adjust(..0), StockOutcome::Done(_)) if form == CallForm::Checkout => {
             Some(PathKind::CheckedOut)
         }
-        (Action::Adjust(..0), StockOutcome::Done(_)) => Some(PathKind::Sold),
-        (Action::Delete, StockOutcome::Done(_)) => Some(PathKind::StockDeleted),
+        (StockAction::Adjust(..0), StockOutcome::Done(_)) => Some(PathKind::Sold),
+        (StockAction::Delete, StockOutcome::Done(_)) => Some(PathKind::StockDeleted),
         (_, StockOutcome::Refused(ErrorCode::BelowFloor)) => Some(PathKind::BelowFloor),
         (_, StockOutcome::Refused(ErrorCode::AllowanceExhausted)) => {
             Some(PathKind::AllowanceExhausted)

@@ -1,6 +1,6 @@
 //! The disk tracks its enabled faults here.
 
-use super::Gate;
+use super::DiskGate;
 
 /// A fault of the simulated disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,9 +39,9 @@ pub(super) struct DiskFaults {
     pub(super) is_out_of_descriptors: bool,
     pub(super) lie: Option<Lie>,
     /// Blocks every sync.
-    pub(super) gate: Option<Gate>,
+    pub(super) gate: Option<DiskGate>,
     /// Blocks the next sync.
-    pub(super) next_gate: Option<Gate>,
+    pub(super) next_gate: Option<DiskGate>,
 }
 
 impl DiskFaults {
@@ -57,7 +57,7 @@ impl DiskFaults {
     }
 
     /// Returns the gate that the starting sync must pass.
-    pub(super) fn gate(&mut self) -> Option<Gate> {
+    pub(super) fn gate(&mut self) -> Option<DiskGate> {
         self.next_gate.take().or_else(|| self.gate.clone())
     }
 

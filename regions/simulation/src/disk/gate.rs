@@ -4,7 +4,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 /// A barrier for syncs. Clones share it.
 #[derive(Clone, Debug)]
-pub struct Gate {
+pub struct DiskGate {
     shared: Arc<(Mutex<GateState>, Condvar)>,
 }
 
@@ -14,7 +14,7 @@ struct GateState {
     open: bool,
 }
 
-impl Gate {
+impl DiskGate {
     pub(super) fn new() -> Self {
         let state = GateState { reached: false, open: false };
         Self { shared: Arc::new((Mutex::new(state), Condvar::new())) }

@@ -35,7 +35,7 @@ pub(super) struct VersionedAnswer<'a> {
 
 /// The writes of one replica, in their order.
 #[derive(Debug)]
-struct Stream {
+struct ReplicaWrites {
     replica: ReplicaId,
     seqs: Vec<u64>,
     indexes: Vec<usize>,
@@ -49,7 +49,7 @@ pub(super) struct ItemHistory<'a> {
     pub(super) resolver: ResolverKind,
     /// The acknowledged writes, in causal order.
     pub(super) writes: Vec<AcknowledgedWrite<'a>>,
-    streams: Vec<Stream>,
+    streams: Vec<ReplicaWrites>,
     /// The indexes of the deletions and, below, of the settlements.
     deletions: Vec<usize>,
     settlements: Vec<usize>,
@@ -124,7 +124,7 @@ impl<'a> ItemHistory<'a> {
         }
         for dot in by_dot.keys() {
             if self.streams.last().is_none_or(|stream| stream.replica != dot.replica) {
-                self.streams.push(Stream::new(dot.replica));
+                self.streams.push(ReplicaWrites::new(dot.replica));
             }
             self.streams.last_mut().into_iter().for_each(|stream| stream.seqs.push(dot.seq));
         }
@@ -246,7 +246,7 @@ impl<'a> ItemHistory<'a> {
     }
 }
 
-impl Stream {
+impl ReplicaWrites {
     fn new(replica: ReplicaId) -> Self {
         Self { replica, seqs: Vec::new(), indexes: Vec::new(), replaced: Vec::new() }
     }

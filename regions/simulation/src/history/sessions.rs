@@ -29,7 +29,7 @@ struct CausalPast {
 
 /// The writes that a session's next answers must contain.
 #[derive(Clone, Debug, Default)]
-struct Session {
+struct SessionPromises {
     written: VersionVector,
     read: VersionVector,
     /// The causal past of everything that it saw.
@@ -54,7 +54,7 @@ enum SessionEvent<'a> {
 
 #[derive(Debug, Default)]
 struct SessionChecker<'a> {
-    sessions: BTreeMap<(usize, usize), Session>,
+    sessions: BTreeMap<(usize, usize), SessionPromises>,
     regions: BTreeMap<RegionId, VersionVector>,
     pending: BTreeMap<u64, PendingOperation>,
     /// The past of each write: by dot, by idempotency key, or by start moment if it got no dot.
@@ -103,7 +103,7 @@ impl CausalPast {
     }
 }
 
-impl Session {
+impl SessionPromises {
     /// Returns the causal past of the session's next write.
     fn past(&self) -> CausalPast {
         let mut read = self.read.clone();
@@ -144,7 +144,7 @@ impl<'a> SessionChecker<'a> {
         self.pending.values_mut().for_each(|pending| pending.shown = None);
     }
 
-    fn session(&mut self, operation: &Operation) -> Option<&mut Session> {
+    fn session(&mut self, operation: &Operation) -> Option<&mut SessionPromises> {
         Some(self.sessions.entry((operation.client, operation.session?)).or_default())
     }
 

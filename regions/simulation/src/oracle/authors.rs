@@ -15,7 +15,7 @@ use super::item::WriteContext;
 
 /// A client's write request.
 #[derive(Clone, Debug)]
-pub(crate) struct Submission<W = ItemWrite> {
+pub(crate) struct WriteRequestRecord<W = ItemWrite> {
     pub(crate) writes: Vec<W>,
     pub(crate) request: Option<IdempotencyKeyHash>,
     /// The client, and the number of its request.
@@ -59,8 +59,8 @@ impl Oracle {
     pub(super) fn attribute(
         &self,
         change: &Change,
-        submission: &Submission,
-    ) -> Option<Submission<SubmittedWrite>> {
+        submission: &WriteRequestRecord,
+    ) -> Option<WriteRequestRecord<SubmittedWrite>> {
         let Body::Items(items) = &change.body else { return None };
         let kept = submission.writes.iter().enumerate();
         let kept = kept.filter(|(at, _)| !self.is_left_over(&change.dot, *at)).map(|(_, it)| it);
@@ -84,7 +84,7 @@ impl Oracle {
                 if_match,
             }
         });
-        Some(Submission {
+        Some(WriteRequestRecord {
             writes: writes.collect(),
             request: submission.request,
             by: submission.by,
@@ -133,13 +133,13 @@ pub(crate) fn seen_by(change: &Change) -> VersionVector {
 }
 
 /// Returns the write that `change` stands for if a leader has rewritten a claim, which no client asks for.
-pub(super) fn rewritten_claim(change: &Change) -> Option<Submission<SubmittedWrite>> {
+pub(super) fn rewritten_claim(change: &Change) -> Option<WriteRequestRecord<SubmittedWrite>> {
     let (Body::Items(items), 1..) = (&change.body, change.stamp.epoch().claim) else { return None };
     let ItemDelta { table, key, delta } = items.first()?;
     let item = ItemKey { table: *table, key: key.clone() };
     let operation = delta.operation(None)?;
     let writes = vec![SubmittedWrite { item, operation, if_match: None }];
-    Some(Submission { writes, request: None, by: (usize::MAX, 0) })
+    Some(WriteRequestRecord { writes, request: None, by: (usize::MAX, 0) })
 }
 
 fn author(

@@ -15,7 +15,7 @@ pub(crate) type Time = (HybridTimestamp, ReplicaId, u64);
 
 /// The rule that picks the winning write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rule {
+pub(crate) enum WinnerRule {
     /// The latest unreplaced write.
     Last,
     /// The earliest ever, of the latest epoch.
@@ -64,8 +64,8 @@ pub(crate) struct LastDecision {
 
 /// All writes to one value, and the rule that resolves them.
 #[derive(Clone, Debug)]
-pub(crate) struct Cell {
-    pub(crate) rule: Rule,
+pub(crate) struct OracleCell {
+    pub(crate) rule: WinnerRule,
     pub(crate) writes: Vec<ModelWrite>,
 }
 
@@ -87,8 +87,8 @@ impl ModelWrite {
     }
 }
 
-impl Cell {
-    pub(crate) fn new(rule: Rule) -> Self {
+impl OracleCell {
+    pub(crate) fn new(rule: WinnerRule) -> Self {
         Self { rule, writes: Vec::new() }
     }
 
@@ -175,11 +175,15 @@ impl Cell {
     pub(crate) fn winner(&self, seen: &VersionVector) -> Option<&ModelWrite> {
         let ever = self.all(seen).filter(|write| !write.only_replaces);
         match self.rule {
-            Rule::First => ever.min_by_key(|write| (Reverse(write.time.0.epoch()), write.time)),
-            Rule::Largest => ever.max_by(|a, b| ranked(a, b, |order| order)),
-            Rule::Smallest => ever.max_by(|a, b| ranked(a, b, Ordering::reverse)),
-            Rule::Last | Rule::All => self.live(seen).into_iter().max_by_key(|w| w.time),
-            Rule::Side(prevails) => {
+            WinnerRule::First => {
+                ever.min_by_key(|write| (Reverse(write.time.0.epoch()), write.time))
+            }
+            WinnerRule::Largest => ever.max_by(|a, b| ranked(a, b, |order| order)),
+            WinnerRule::Smallest => ever.max_by(|a, b| ranked(a, b, Ordering::reverse)),
+            WinnerRule::Last | WinnerRule::All => {
+                self.live(seen).into_iter().max_by_key(|w| w.time)
+            }
+            WinnerRule::Side(prevails) => {
                 let winner = |write: &&ModelWrite| (write.is_on() == prevails, write.time);
                 self.live(seen).into_iter().max_by_key(winner)
             }
@@ -235,15 +239,15 @@ impl Cell {
     fn also_wins(&self, write: &ModelWrite, winner: &ModelWrite) -> bool {
         match self.rule {
             // Two deletions do not conflict.
-            Rule::Last => write.dot == winner.dot || !(write.is_on() || winner.is_on()),
-            Rule::First => write.dot == winner.dot,
-            Rule::All => true,
+            WinnerRule::Last => write.dot == winner.dot || !(write.is_on() || winner.is_on()),
+            WinnerRule::First => write.dot == winner.dot,
+            WinnerRule::All => true,
             // Equal values do not conflict, even if a number is spelled differently.
-            Rule::Largest | Rule::Smallest => match (write.value(), winner.value()) {
+            WinnerRule::Largest | WinnerRule::Smallest => match (write.value(), winner.value()) {
                 (Some(one), Some(other)) => one.is_equivalent(other),
                 (one, other) => one.is_none() && other.is_none(),
             },
-            Rule::Side(_) => write.is_on() == winner.is_on(),
+            WinnerRule::Side(_) => write.is_on() == winner.is_on(),
         }
     }
 }

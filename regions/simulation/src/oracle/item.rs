@@ -10,7 +10,7 @@ use tombolo_datatypes::{
 };
 use tombolo_resolvers::ResolverKind;
 
-use super::cell::{Cell, CellValue, ModelWrite, Rule, Time};
+use super::cell::{CellValue, ModelWrite, OracleCell, Time, WinnerRule};
 
 /// The dot, time and causal context of a write.
 #[derive(Clone, Debug)]
@@ -30,13 +30,13 @@ pub(crate) struct WriteContext {
 #[derive(Clone, Debug)]
 pub(crate) struct ModelItem {
     data_type: DataType,
-    rule: Rule,
+    rule: WinnerRule,
     /// The cell of a register or flag.
-    whole: Cell,
+    whole: OracleCell,
     /// The cells of a set.
-    elements: BTreeMap<Element, Cell>,
+    elements: BTreeMap<Element, OracleCell>,
     /// The writes that make a counter or set exist.
-    exists: Cell,
+    exists: OracleCell,
     increments: Vec<(Dot, i64)>,
     /// The deletions of a counter, each with the vector that it had seen.
     resets: Vec<(Dot, VersionVector)>,
@@ -45,20 +45,20 @@ pub(crate) struct ModelItem {
 impl ModelItem {
     pub(crate) fn new(data_type: DataType, resolver: ResolverKind) -> Self {
         let rule = match resolver {
-            ResolverKind::FirstWriteWins => Rule::First,
-            ResolverKind::Siblings | ResolverKind::Custom => Rule::All,
-            ResolverKind::Max => Rule::Largest,
-            ResolverKind::Min => Rule::Smallest,
-            ResolverKind::AddWins | ResolverKind::EnableWins => Rule::Side(true),
-            ResolverKind::RemoveWins | ResolverKind::DisableWins => Rule::Side(false),
-            ResolverKind::LastWriteWins | ResolverKind::Merge => Rule::Last,
+            ResolverKind::FirstWriteWins => WinnerRule::First,
+            ResolverKind::Siblings | ResolverKind::Custom => WinnerRule::All,
+            ResolverKind::Max => WinnerRule::Largest,
+            ResolverKind::Min => WinnerRule::Smallest,
+            ResolverKind::AddWins | ResolverKind::EnableWins => WinnerRule::Side(true),
+            ResolverKind::RemoveWins | ResolverKind::DisableWins => WinnerRule::Side(false),
+            ResolverKind::LastWriteWins | ResolverKind::Merge => WinnerRule::Last,
         };
         Self {
             data_type,
             rule,
-            whole: Cell::new(rule),
+            whole: OracleCell::new(rule),
             elements: BTreeMap::new(),
-            exists: Cell::new(Rule::All),
+            exists: OracleCell::new(WinnerRule::All),
             increments: Vec::new(),
             resets: Vec::new(),
         }
@@ -84,10 +84,12 @@ impl ModelItem {
             }
             DataType::Register => {
                 let mut winner = match self.rule {
-                    Rule::All => self.whole.live(seen),
-                    Rule::Last | Rule::First | Rule::Largest | Rule::Smallest | Rule::Side(_) => {
-                        self.whole.winner(seen).into_iter().collect()
-                    }
+                    WinnerRule::All => self.whole.live(seen),
+                    WinnerRule::Last
+                    | WinnerRule::First
+                    | WinnerRule::Largest
+                    | WinnerRule::Smallest
+                    | WinnerRule::Side(_) => self.whole.winner(seen).into_iter().collect(),
                 };
                 winner.sort_by_key(|write| write.time);
                 winner.into_iter().filter_map(|write| text(&write.wrote)).collect()
@@ -209,7 +211,8 @@ impl ModelItem {
 
     /// Returns the spellings in which a number has a live add.
     fn spellings(&self, element: &Element, seen: &VersionVector) -> Vec<Element> {
-        let is_added = |cell: &Cell| cell.live(seen).iter().any(|w| w.wrote != CellValue::Nothing);
+        let is_added =
+            |cell: &OracleCell| cell.live(seen).iter().any(|w| w.wrote != CellValue::Nothing);
         let exists = !self.exists.live(seen).is_empty();
         let all = self.elements.iter().filter(|(other, _)| exists && other.is_same(element));
         all.filter(|(_, cell)| is_added(cell)).map(|(other, _)| other.clone()).collect()
@@ -219,11 +222,11 @@ impl ModelItem {
         let rule = self.rule;
         let removed: BTreeSet<_> = removed.into_iter().filter(|e| !added.contains(e)).collect();
         for element in added {
-            let cell = self.elements.entry(element).or_insert_with(|| Cell::new(rule));
+            let cell = self.elements.entry(element).or_insert_with(|| OracleCell::new(rule));
             write(cell, author, None);
         }
         for element in removed {
-            let cell = self.elements.entry(element).or_insert_with(|| Cell::new(rule));
+            let cell = self.elements.entry(element).or_insert_with(|| OracleCell::new(rule));
             remove(cell, author);
         }
         write(&mut self.exists, author, None);
@@ -299,19 +302,19 @@ fn text(wrote: &CellValue) -> Option<String> {
     }
 }
 
-fn is_on(cell: &Cell, seen: &VersionVector) -> bool {
+fn is_on(cell: &OracleCell, seen: &VersionVector) -> bool {
     cell.winner(seen).is_some_and(|write| write.wrote != CellValue::Nothing)
 }
 
-fn write(cell: &mut Cell, author: &WriteContext, value: Option<JsonText>) {
+fn write(cell: &mut OracleCell, author: &WriteContext, value: Option<JsonText>) {
     cell.writes.push(written(cell, author, CellValue::Value(value)));
 }
 
-fn remove(cell: &mut Cell, author: &WriteContext) {
+fn remove(cell: &mut OracleCell, author: &WriteContext) {
     cell.writes.push(written(cell, author, CellValue::Nothing));
 }
 
-fn written(cell: &Cell, author: &WriteContext, wrote: CellValue) -> ModelWrite {
+fn written(cell: &OracleCell, author: &WriteContext, wrote: CellValue) -> ModelWrite {
     let mut replaces = cell.replaced_by_next(&author.seen);
     if let Some(if_match) = &author.if_match {
         let is_collected = |write: &ModelWrite| {
@@ -349,7 +352,7 @@ fn settling(author: &WriteContext, lost: Dot, outcome: Outcome) -> ModelWrite {
 }
 
 /// Builds a write that restores `lost`. It covers the writes in effect until it is undone.
-fn restoring(cell: &Cell, author: &WriteContext, lost: Dot, wrote: CellValue) -> ModelWrite {
+fn restoring(cell: &OracleCell, author: &WriteContext, lost: Dot, wrote: CellValue) -> ModelWrite {
     let replaced = cell.replaced_by_next(&author.seen);
     let live = cell.live(&author.seen).iter().map(|write| write.dot).collect();
     let covered = (&replaced & &live).into_iter().map(|dot| (dot, Outcome::Covered));
@@ -358,7 +361,7 @@ fn restoring(cell: &Cell, author: &WriteContext, lost: Dot, wrote: CellValue) ->
 }
 
 /// Builds a write that reopens `lost`. It removes any restore still in effect and uncovers the writes below.
-fn undoing(cell: &Cell, author: &WriteContext, lost: Dot) -> ModelWrite {
+fn undoing(cell: &OracleCell, author: &WriteContext, lost: Dot) -> ModelWrite {
     let mut undoing = settling(author, lost, Outcome::Open);
     let live = cell.live(&author.seen).into_iter().map(|write| write.dot);
     for by in live.filter(|by| cell.restored(*by, &author.seen) == Some(lost)) {

@@ -21,7 +21,7 @@ use crate::machine::Machine;
 use crate::mutant::Mutant;
 use crate::opened_region::OpenedRegion;
 
-pub(crate) struct Nodes {
+pub(crate) struct SimulatedNodes {
     pub(crate) database: Arc<SimulatedDatabase>,
     /// The node of the current process. The next one keeps it if only the lease has ended.
     pub(crate) current: Rc<RefCell<Option<Node>>>,
@@ -35,7 +35,7 @@ pub(crate) struct Nodes {
     pub(crate) copy: Option<MemoryDatabase>,
 }
 
-impl Nodes {
+impl SimulatedNodes {
     pub(super) fn new(seed: u64, mutant: Option<Mutant>) -> Self {
         let database =
             Arc::new(SimulatedDatabase::new(seed, mutant == Some(Mutant::HolderUnchecked)));

@@ -43,12 +43,12 @@ pub(super) struct Promotion {
     survivor: RegionIndex,
     /// The sites that go down, or are yet to return. The last returns first.
     others: Vec<RegionIndex>,
-    phase: Phase,
+    phase: PromotionPhase,
     since_us: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Phase {
+enum PromotionPhase {
     Mending,
     /// The promotion must name these regions.
     Promoting(Vec<RegionId>),
@@ -66,7 +66,7 @@ impl World {
         self.mend();
         let sites = if fails_too { self.sites() } else { self.regions.len() };
         let others = (0..sites).rev().filter(|site| *site != survivor).collect();
-        let phase = Phase::Mending;
+        let phase = PromotionPhase::Mending;
         let since_us = self.env.now_us;
         self.promotion = Some(Promotion { survivor, others, phase, since_us });
         self.env.queue.schedule(since_us, ScheduledEvent::Promotion);
@@ -75,18 +75,18 @@ impl World {
 
     /// Returns true while the other operator must not begin a call.
     pub(super) fn is_promotion_near(&self) -> bool {
-        self.promotion.as_ref().is_some_and(|promotion| promotion.phase == Phase::Mending)
+        self.promotion.as_ref().is_some_and(|promotion| promotion.phase == PromotionPhase::Mending)
     }
 
     pub(super) fn advance_promotion(&mut self) {
         let Some(mut promotion) = self.promotion.take() else { return };
         let before = promotion.phase.clone();
         match &before {
-            Phase::Mending if self.healed => return,
-            Phase::Mending => self.take_down(&mut promotion),
-            Phase::Promoting(_) => {}
-            Phase::Defining(table) => self.define_on_survivor(&mut promotion, table),
-            Phase::Returning => {
+            PromotionPhase::Mending if self.healed => return,
+            PromotionPhase::Mending => self.take_down(&mut promotion),
+            PromotionPhase::Promoting(_) => {}
+            PromotionPhase::Defining(table) => self.define_on_survivor(&mut promotion, table),
+            PromotionPhase::Returning => {
                 let Some(site) = promotion.others.last().copied() else { return };
                 self.let_start(site);
                 let leader =
@@ -155,13 +155,13 @@ impl World {
             let is_power_cut = self.env.random.one_in(2);
             self.keep_down(*site, is_power_cut);
         }
-        promotion.phase = Phase::Promoting(absent);
+        promotion.phase = PromotionPhase::Promoting(absent);
     }
 
     pub(super) fn on_promoted(&mut self, mut result: Result<Vec<RegionId>, MemberError>) {
         self.env.log(|| format!("the promotion ends with {result:?}"));
         let Some(promotion) = &mut self.promotion else { return };
-        let Phase::Promoting(absent) = &promotion.phase else { return };
+        let PromotionPhase::Promoting(absent) = &promotion.phase else { return };
         if let Ok(left_out) = &mut result {
             left_out.sort_unstable();
         }
@@ -171,13 +171,13 @@ impl World {
         }
         let path = if absent.is_empty() { PathKind::PromotionNeedless } else { PathKind::Promoted };
         self.env.record_path(path);
-        promotion.phase = Phase::Defining(format!("promoted_{}", self.env.now_ms()));
+        promotion.phase = PromotionPhase::Defining(format!("promoted_{}", self.env.now_ms()));
     }
 
     fn define_on_survivor(&mut self, promotion: &mut Promotion, table: &str) {
         let view = self.regions[promotion.survivor].view();
         if view.is_some_and(|view| view.catalog().by_name(table).is_some()) {
-            promotion.phase = Phase::Returning;
+            promotion.phase = PromotionPhase::Returning;
         } else if let Some(command) =
             multi_leader_table(table, DataType::Counter, ResolverKind::Merge)
         {

@@ -9,7 +9,7 @@ use crate::clients::short_key;
 use crate::coverage::FaultKind;
 use crate::invariant::Invariant;
 use crate::network::RegionIndex;
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 /// The faults that put a copy of a directory back.
 const RESTORES: [FaultKind; 3] =
@@ -47,8 +47,8 @@ impl World {
             || is_restored && oracle.once_lost.len() > oracle.lost.len() + oracle.reused.len()
     }
 
-    pub(super) fn survey(&mut self) -> Survey {
-        let mut survey = Survey { regions: self.regions.len(), ..Survey::default() };
+    pub(super) fn survey(&mut self) -> WorldSurvey {
+        let mut survey = WorldSurvey { regions: self.regions.len(), ..WorldSurvey::default() };
         if !self.healed {
             return survey;
         }
@@ -63,7 +63,7 @@ impl World {
         let has_loss = |index: &RegionIndex| {
             self.regions_with_lost_data.contains(index) || !survey.members.contains(index)
         };
-        Survey {
+        WorldSurvey {
             applied: self.env.oracle.calls_within(&vector),
             vector: Some(vector),
             regions_with_losses: (0..self.regions.len()).filter(has_loss).count(),

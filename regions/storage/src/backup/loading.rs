@@ -17,7 +17,7 @@ use crate::journal::RemoteJournal;
 use crate::keys::byte_range::ByteRange;
 use crate::layer::{Layer, weight};
 use crate::records::{small_file, token_file};
-use crate::state::{Checkpoint, RemoteState, StateStore as _};
+use crate::state::{RemoteState, StateCheckpoint, StateStore as _};
 use crate::{Identity, Lease, OpenMode, RecordDisk, StorageError, Store, StoreOptions, View};
 
 /// Copies `restored`, the directory that a restore of `manifest` has made, into the empty database of `lease`.
@@ -70,11 +70,11 @@ fn copy_state(
     mut state: RemoteState,
     limits: LedgerLimits,
 ) -> Result<(), StorageError> {
-    let after = Checkpoint {
+    let after = StateCheckpoint {
         position: (**view.position()).clone(),
         catalog: (**view.catalog()).clone(),
         exceptions: Arc::clone(view.exceptions()),
-        ..Checkpoint::default()
+        ..StateCheckpoint::default()
     };
     state.write_layer(&Layer::default(), &Catalog::default(), &after)?;
     let mut layer = Layer::default();

@@ -172,12 +172,12 @@ fn install_tokens(
     token_file::write(disk, &TokenFile { is_outdated: true, ..file })
 }
 
-pub(super) trait StateSource {
+pub(super) trait RestoreSource {
     fn len_bytes(&self) -> io::Result<u64>;
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()>;
 }
 
-impl StateSource for File {
+impl RestoreSource for File {
     fn len_bytes(&self) -> io::Result<u64> {
         Ok(self.metadata()?.len())
     }
@@ -187,7 +187,7 @@ impl StateSource for File {
     }
 }
 
-impl StateSource for Arc<dyn DiskFile> {
+impl RestoreSource for Arc<dyn DiskFile> {
     fn len_bytes(&self) -> io::Result<u64> {
         (**self).len_bytes()
     }
@@ -228,7 +228,7 @@ fn is_empty(directory: &Path) -> Result<bool, DiskOpenError> {
 
 /// Passes the state file to a callback in chunks, and verifies it against the manifest.
 fn copy(
-    state: &dyn StateSource,
+    state: &dyn RestoreSource,
     manifest: &BackupManifest,
     mut on_chunk: impl FnMut(&[u8], u64) -> Result<(), StorageError>,
 ) -> Result<(), RestoreError> {
@@ -251,7 +251,7 @@ fn copy(
 }
 
 pub(super) fn install(
-    state: &dyn StateSource,
+    state: &dyn RestoreSource,
     manifest: &BackupManifest,
     identity: &Identity,
     disk: &Arc<dyn Disk>,

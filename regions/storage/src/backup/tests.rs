@@ -206,7 +206,7 @@ struct UnreadableSource {
     len_bytes: u64,
 }
 
-impl restoring::StateSource for UnreadableSource {
+impl restoring::RestoreSource for UnreadableSource {
     fn len_bytes(&self) -> io::Result<u64> {
         Ok(self.len_bytes)
     }

@@ -20,7 +20,7 @@ const HOLDER: Fence<'_> = Fence { holder: u64::MAX - 1, journal_key: &[] };
 
 /// A failed check.
 #[derive(Debug, thiserror::Error)]
-pub enum Violation {
+pub enum ContractViolation {
     /// A call that must succeed has failed.
     #[error(transparent)]
     Failed(#[from] DatabaseError),
@@ -29,7 +29,7 @@ pub enum Violation {
     Wrong(&'static str),
 }
 
-type Outcome = Result<(), Violation>;
+type Outcome = Result<(), ContractViolation>;
 type Check = fn(&dyn Database) -> Outcome;
 
 const CHECKS: [(&str, Check); 9] = [
@@ -45,7 +45,10 @@ const CHECKS: [(&str, Check); 9] = [
 ];
 
 /// Runs the checks up to the first violation. It tells `report` each one's name, and whether it has passed.
-pub fn check(database: &dyn Database, report: &mut dyn FnMut(&str, bool)) -> Result<(), Violation> {
+pub fn check(
+    database: &dyn Database,
+    report: &mut dyn FnMut(&str, bool),
+) -> Result<(), ContractViolation> {
     CHECKS.iter().try_for_each(|(name, check)| {
         let outcome = check(database);
         report(name, outcome.is_ok());
@@ -54,7 +57,7 @@ pub fn check(database: &dyn Database, report: &mut dyn FnMut(&str, bool)) -> Res
 }
 
 fn ensure(holds: bool, expectation: &'static str) -> Outcome {
-    holds.then_some(()).ok_or(Violation::Wrong(expectation))
+    holds.then_some(()).ok_or(ContractViolation::Wrong(expectation))
 }
 
 /// Repeats `write` until its outcome is known. Returns false if it is fenced.
@@ -81,7 +84,11 @@ fn entries(keys: &[&[u8]], value: &[u8]) -> Vec<KeyValue> {
 }
 
 /// Replaces all entries of `space`, and returns its new revision.
-fn fill(database: &dyn Database, space: Space, written: &[KeyValue]) -> Result<u64, Violation> {
+fn fill(
+    database: &dyn Database,
+    space: Space,
+    written: &[KeyValue],
+) -> Result<u64, ContractViolation> {
     let revision = database.read(space, Selection::Keys(&[]), 1)?.revision + 1;
     let writes = WriteSet {
         cleared: vec![vec![]..vec![0xFF; 9]],
@@ -99,7 +106,7 @@ fn race(
     thread::scope(|scope| {
         let other = scope.spawn(background);
         let own = foreground();
-        other.join().unwrap_or(Err(Violation::Wrong("no call panics"))).and(own)
+        other.join().unwrap_or(Err(ContractViolation::Wrong("no call panics"))).and(own)
     })
 }
 

@@ -102,12 +102,12 @@ pub struct Lease {
     directory: Arc<dyn Disk>,
     holder: u64,
     options: LeaseOptions,
-    status: Mutex<Status>,
+    status: Mutex<LeaseStatus>,
     renewed: Condvar,
 }
 
 #[derive(Debug)]
-struct Status {
+struct LeaseStatus {
     revision: u64,
     valid_until: Instant,
     /// The first attempt at the next revision. A candidate may have seen it, although it seemed to fail.
@@ -127,7 +127,7 @@ impl Lease {
         record: LeaseRecord,
         options: LeaseOptions,
     ) -> Self {
-        let status = Status {
+        let status = LeaseStatus {
             revision: record.revision,
             valid_until: (options.now)(),
             renewing_since: None,
@@ -314,7 +314,7 @@ impl Lease {
         }
     }
 
-    fn status(&self) -> MutexGuard<'_, Status> {
+    fn status(&self) -> MutexGuard<'_, LeaseStatus> {
         self.status.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -12,7 +12,7 @@ use super::{
 /// A database in memory.
 #[derive(Debug, Default)]
 pub struct MemoryDatabase {
-    content: Mutex<Content>,
+    content: Mutex<DatabaseContent>,
     /// A restore replaces it, which ends the pins.
     server: Mutex<Arc<()>>,
 }
@@ -24,7 +24,7 @@ struct Pin {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Content {
+struct DatabaseContent {
     holder: u64,
     /// Copies share a space until it is written.
     spaces: [Arc<SpaceContent>; Space::ALL.len()],
@@ -54,12 +54,12 @@ impl MemoryDatabase {
         self.server.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Content> {
+    fn lock(&self) -> MutexGuard<'_, DatabaseContent> {
         self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Content {
+impl DatabaseContent {
     fn lease(&self) -> LeaseRecord {
         LeaseRecord { holder: self.holder, revision: self.spaces[Space::Nodes as usize].revision }
     }

@@ -38,7 +38,7 @@ pub struct DiskSpace {
 
 /// A guard that reports a resource as exhausted until it is dropped.
 #[derive(Debug)]
-pub struct Shortage {
+pub struct DiskShortage {
     disk_space: Arc<DiskSpace>,
     resource: Exhausted,
 }
@@ -77,14 +77,14 @@ impl DiskSpace {
     }
 
     /// Reports a resource as exhausted until the returned guard is dropped.
-    pub fn shortage(self: &Arc<Self>, resource: Exhausted) -> Shortage {
+    pub fn shortage(self: &Arc<Self>, resource: Exhausted) -> DiskShortage {
         if resource == Exhausted::Space {
             self.space_waiters.fetch_add(1, Ordering::AcqRel);
         }
         if self.waiters.fetch_add(1, Ordering::AcqRel) == 0 {
             tracing::error!("{resource}; refusing writes, still serving reads");
         }
-        Shortage { disk_space: Arc::clone(self), resource }
+        DiskShortage { disk_space: Arc::clone(self), resource }
     }
 
     /// Retries `attempt` while a resource is exhausted and waiting is enabled. Blocks.
@@ -115,7 +115,7 @@ impl DiskSpace {
     }
 }
 
-impl Drop for Shortage {
+impl Drop for DiskShortage {
     fn drop(&mut self) {
         if self.resource == Exhausted::Space {
             self.disk_space.space_waiters.fetch_sub(1, Ordering::AcqRel);

@@ -21,7 +21,7 @@ use super::{
     frame::{self, FrameRole, FrameTag},
     probe,
     segment::{FOLDER, FileKind, SegmentHead, clear, fill_zeros, head_fits},
-    tail::{self, Tail},
+    tail::{self, JournalTail},
 };
 use crate::disk::{Disk, DiskFile};
 
@@ -220,7 +220,7 @@ fn find_end(
     file: &dyn DiskFile,
     tag: FrameTag,
     unstarted: Option<&SegmentFile>,
-) -> Result<Tail, OpenError> {
+) -> Result<JournalTail, OpenError> {
     let name = FileKind::Log(segment.number).name();
     let tail =
         tail::find(file, tag, segment.start.offset, segment.file_bytes).map_err(io_error(&name))?;

@@ -21,12 +21,12 @@ pub(crate) struct RemoteJournal {
     view: Arc<ArcSwap<JournalView>>,
     cache: Arc<FrameCache>,
     segment_bytes: u64,
-    deletion: Arc<Deletion>,
+    deletion: Arc<SegmentDeletion>,
 }
 
 /// The deletion of released segments, one per commit.
 #[derive(Debug)]
-struct Deletion {
+struct SegmentDeletion {
     lease: Arc<Lease>,
     view: Arc<ArcSwap<JournalView>>,
     first_stored: AtomicU64,
@@ -70,7 +70,7 @@ impl RemoteJournal {
         let lease = Arc::clone(lease);
         let cache = Arc::new(FrameCache::new(options.newest_bytes_max));
         let reader = reader(lease.clone(), &view, Arc::clone(&cache));
-        let deletion = Deletion {
+        let deletion = SegmentDeletion {
             lease: Arc::clone(&lease),
             view: Arc::clone(&view),
             first_stored,
@@ -140,13 +140,13 @@ fn failure(error: DatabaseError, segment: u64) -> AppendError {
     }
 }
 
-impl Deletion {
+impl SegmentDeletion {
     fn revision(&self) -> MutexGuard<'_, u64> {
         self.revision.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Preparation for Deletion {
+impl Preparation for SegmentDeletion {
     fn has_work(&self) -> bool {
         self.first_stored.load(Ordering::Relaxed) < self.view.load().first().segment
     }

@@ -17,7 +17,7 @@ use crate::disk::DiskFile;
 const WINDOW_BYTES: usize = 256 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Tail {
+pub(super) struct JournalTail {
     /// The offset of the next frame.
     pub(super) end: u64,
     pub(super) next_number: u64,
@@ -29,8 +29,8 @@ pub(super) fn find(
     head: FrameTag,
     start: u64,
     file_bytes: u64,
-) -> io::Result<Tail> {
-    let mut tail = Tail { end: start, next_number: head.number + 1 };
+) -> io::Result<JournalTail> {
+    let mut tail = JournalTail { end: start, next_number: head.number + 1 };
     while let Some(header) = probe::header(file, tail.end, file_bytes)? {
         let tag = header.tag;
         let expected = tag.role == FrameRole::Payload

@@ -45,7 +45,7 @@ pub struct FeedReader {
 }
 
 /// The reason why a walk ends.
-enum Stop {
+enum WalkEnd {
     /// The batch is large enough.
     Full,
     /// The view has no later change.
@@ -85,12 +85,12 @@ impl FeedReader {
         let mut advanced_bytes = 0;
         let stop = loop {
             if cursor.position().descends(read.until) {
-                break Stop::End;
+                break WalkEnd::End;
             }
             if advanced_bytes >= read.bytes_max.min(FEED_READ_BYTES_MAX) && cursor.has_advanced() {
-                break Stop::Full;
+                break WalkEnd::Full;
             }
-            let Some(frame) = journal.read_at(at.position)? else { break Stop::End };
+            let Some(frame) = journal.read_at(at.position)? else { break WalkEnd::End };
             let frame_bytes = frame.payload.len() as u64;
             self.read_bytes.fetch_add(frame_bytes, Ordering::Relaxed);
             let mut applied = at.applied.clone();
@@ -109,10 +109,10 @@ impl FeedReader {
         };
         self.marks().add(&at, journal.first());
         Ok(match stop {
-            Stop::Full => Ok(cursor.finish()),
-            Stop::End if cursor.position().descends(read.until) => Ok(cursor.finish()),
+            WalkEnd::Full => Ok(cursor.finish()),
+            WalkEnd::End if cursor.position().descends(read.until) => Ok(cursor.finish()),
             // A state transfer has brought the rest.
-            Stop::End | Stop::Gap => Err(Gap),
+            WalkEnd::End | WalkEnd::Gap => Err(Gap),
         })
     }
 
@@ -157,7 +157,7 @@ fn walk_frame(
     read: FeedRead<'_>,
     cursor: &mut FeedCursor<'_>,
     applied: &mut VersionVector,
-) -> Result<Option<Stop>, StorageError> {
+) -> Result<Option<WalkEnd>, StorageError> {
     let mut dropped = None;
     for record in decode(frame)?.records() {
         match record.map_err(malformed)? {
@@ -170,12 +170,12 @@ fn walk_frame(
                     continue;
                 }
                 if !read.until.contains(&dot) {
-                    return Ok(Some(Stop::End));
+                    return Ok(Some(WalkEnd::End));
                 }
                 match cursor.pass(&decode_change(bytes).map_err(malformed)?, dropped) {
                     Ok(true) => {}
-                    Ok(false) => return Ok(Some(Stop::Full)),
-                    Err(Gap) => return Ok(Some(Stop::Gap)),
+                    Ok(false) => return Ok(Some(WalkEnd::Full)),
+                    Err(Gap) => return Ok(Some(WalkEnd::Gap)),
                 }
             }
             JournalRecord::Position(bytes) => {

@@ -12,7 +12,7 @@ use super::{Overlay, StaleHints};
 use crate::View;
 use crate::layer::Layer;
 use crate::materializer::{MaterializedLayer, SealedLayer};
-use crate::state::Checkpoint;
+use crate::state::StateCheckpoint;
 
 /// A materialized layer and the last view that held it. Dropping them may free many items and take a while.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub(super) struct PendingLayer {
     /// The combined context of the states joined by then.
     pub(super) joined: VersionVector,
     /// The checkpoint after this layer. Set once its last group is durable, then taken for the materializer.
-    pub(super) after: Option<Checkpoint>,
+    pub(super) after: Option<StateCheckpoint>,
 }
 
 impl Overlay {
@@ -111,7 +111,7 @@ impl Overlay {
         let view = self.view.load_full();
         let commit = self.commit - 1;
         let joined = self.joined_ahead();
-        let after = (view.commit == commit).then(|| Checkpoint {
+        let after = (view.commit == commit).then(|| StateCheckpoint {
             position: (*view.position).clone(),
             catalog: (*view.catalog).clone(),
             exceptions: Arc::clone(&view.exceptions),

@@ -10,7 +10,7 @@ use redb::{ReadTransaction, ReadableTable, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 use tombolo_replication::index::{Index, IndexId};
 
-use super::edits::{Edits, List};
+use super::edits::{Edits, KeyTable};
 use super::{StateSource, open_if_present};
 use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
@@ -139,7 +139,7 @@ impl Builds {
                 table.insert(&id.0, &*build)?;
             } else {
                 table.remove(&id.0)?;
-                List::Index(id).with(|entries| transaction.delete_table(entries))?;
+                KeyTable::Index(id).with(|entries| transaction.delete_table(entries))?;
             }
         }
         Ok(())
@@ -181,7 +181,7 @@ impl Build {
             let (key, state) = row?;
             let waiting = edits.bytes();
             for entry in index.entries(&key[TABLE_BYTES..], &state) {
-                edits.add(List::Index(index.id()), entry, IndexEdit::Insert);
+                edits.add(KeyTable::Index(index.id()), entry, IndexEdit::Insert);
             }
             let cost_bytes = weight(&state) + edits.bytes() - waiting;
             *budget_bytes = budget_bytes.saturating_sub(cost_bytes);

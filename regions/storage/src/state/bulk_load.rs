@@ -16,7 +16,7 @@ use super::builds::Builds;
 use super::edits::{self, Edits};
 use super::rows::ItemTables;
 use super::tentative::write_void;
-use super::{CONTESTED, Checkpoint, ITEMS, StateDatabase, requests, write_meta};
+use super::{CONTESTED, ITEMS, StateCheckpoint, StateDatabase, requests, write_meta};
 use crate::StorageError;
 use crate::keys::indexes::Indexes;
 use crate::layer::Layer;
@@ -68,9 +68,9 @@ impl StateDatabase {
     }
 
     /// Clears the member list, durably.
-    pub(crate) fn clear_members(&self, checkpoint: Checkpoint) -> Result<(), StorageError> {
+    pub(crate) fn clear_members(&self, checkpoint: StateCheckpoint) -> Result<(), StorageError> {
         let before = checkpoint.catalog.clone();
-        let without = Checkpoint {
+        let without = StateCheckpoint {
             catalog: checkpoint.catalog.with_members_of(&Catalog::default()),
             ..checkpoint
         };
@@ -81,7 +81,7 @@ impl StateDatabase {
     }
 
     /// Records the checkpoint of the loaded data in one durable two-phase commit.
-    pub(crate) fn finish_load(&self, checkpoint: &Checkpoint) -> Result<(), StorageError> {
+    pub(crate) fn finish_load(&self, checkpoint: &StateCheckpoint) -> Result<(), StorageError> {
         let builds =
             Builds::of(&Indexes::of(&checkpoint.catalog), &self.snapshot()?, &Layer::default())?;
         let mut transaction = self.database.begin_write()?;

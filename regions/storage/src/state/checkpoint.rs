@@ -23,7 +23,7 @@ type NamedValue = (&'static str, Option<Vec<u8>>);
 
 /// The position and the metadata of the materialized state.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub(crate) struct Checkpoint {
+pub(crate) struct StateCheckpoint {
     pub(crate) position: RegionPosition,
     pub(crate) catalog: Catalog,
     pub(crate) exceptions: Arc<Exceptions>,
@@ -33,7 +33,7 @@ pub(crate) struct Checkpoint {
     pub(crate) replay_from: Option<JournalPosition>,
 }
 
-impl Checkpoint {
+impl StateCheckpoint {
     pub(super) fn read(
         value: impl Fn(&str) -> Result<Option<Vec<u8>>, StorageError>,
     ) -> Result<Self, StorageError> {

@@ -16,12 +16,12 @@ const EDIT_BYTES: usize = 64;
 
 /// A table of the state file that has only keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum List {
+pub(super) enum KeyTable {
     Deadlines,
     Index(IndexId),
 }
 
-impl List {
+impl KeyTable {
     /// Passes the table's definition to `open`.
     pub(super) fn with<T>(
         self,
@@ -35,7 +35,7 @@ impl List {
 }
 
 /// An edit of one entry of a list.
-pub(super) type ListEdit = (List, Box<[u8]>, IndexEdit);
+pub(super) type ListEdit = (KeyTable, Box<[u8]>, IndexEdit);
 
 /// The edits that written rows have caused.
 #[derive(Debug)]
@@ -63,17 +63,18 @@ impl<'a> Edits<'a> {
     /// Adds the edits for a row's states before and after a write.
     pub(super) fn add_row(&mut self, key: &[u8], states: [Option<&ItemState>; 2]) {
         let indexes = self.indexes;
-        indexes
-            .compare(key, states, |id, edit, entry| self.add(List::Index(id), entry.into(), edit));
+        indexes.compare(key, states, |id, edit, entry| {
+            self.add(KeyTable::Index(id), entry.into(), edit);
+        });
         let [before, after] = states.map(|state| state?.collectable_at());
         for (deadline, edit) in [(before, IndexEdit::Remove), (after, IndexEdit::Insert)] {
             if let Some(deadline) = deadline.filter(|_| before != after) {
-                self.add(List::Deadlines, deadline_entry(deadline, key), edit);
+                self.add(KeyTable::Deadlines, deadline_entry(deadline, key), edit);
             }
         }
     }
 
-    pub(super) fn add(&mut self, list: List, entry: Box<[u8]>, edit: IndexEdit) {
+    pub(super) fn add(&mut self, list: KeyTable, entry: Box<[u8]>, edit: IndexEdit) {
         self.bytes += EDIT_BYTES + entry.len();
         self.waiting.push((list, entry, edit));
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_replication::Catalog;
 
-use super::{Checkpoint, Compactor, StateDatabase, StateSource, StateStore, Sweeps};
+use super::{Compactor, StateCheckpoint, StateDatabase, StateSource, StateStore, Sweeps};
 use crate::StorageError;
 use crate::layer::Layer;
 
@@ -23,7 +23,7 @@ impl StateFile {
 }
 
 impl StateStore for StateFile {
-    fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
+    fn checkpoint(&self) -> Result<StateCheckpoint, StorageError> {
         self.state.checkpoint()
     }
 
@@ -37,12 +37,12 @@ impl StateStore for StateFile {
         &mut self,
         layer: &Layer,
         before: &Catalog,
-        after: &Checkpoint,
+        after: &StateCheckpoint,
     ) -> Result<u64, StorageError> {
         self.state.materialize(layer, before, after, &mut self.sweeps, self.runs_max)
     }
 
-    fn write_slice(&mut self, checkpoint: &Checkpoint) -> Result<u64, StorageError> {
+    fn write_slice(&mut self, checkpoint: &StateCheckpoint) -> Result<u64, StorageError> {
         let snapshot = self.compactor.snapshot(&self.state)?;
         if !self.sweeps.has_work(&snapshot, &checkpoint.catalog) && self.compactor.is_due(&snapshot)
         {

@@ -15,7 +15,7 @@ use super::rows::ItemTables;
 use super::runs::{RunPlan, RunWriter};
 use super::tentative::write_void;
 use super::tombstones::Sweep;
-use super::{Checkpoint, StateDatabase, StateSource, catch_damage, edits, write_meta};
+use super::{StateCheckpoint, StateDatabase, StateSource, catch_damage, edits, write_meta};
 use crate::StorageError;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::indexes::Indexes;
@@ -48,7 +48,7 @@ impl StateDatabase {
         &self,
         layer: &Layer,
         before: &Catalog,
-        after: &Checkpoint,
+        after: &StateCheckpoint,
         sweeps: &mut Sweeps,
         runs_max: usize,
     ) -> Result<u64, StorageError> {
@@ -66,7 +66,7 @@ impl StateDatabase {
         &self,
         layer: &Layer,
         before: &Catalog,
-        after: &Checkpoint,
+        after: &StateCheckpoint,
         sweeps: &mut Sweeps,
         runs_max: usize,
     ) -> Result<u64, StorageError> {

@@ -22,7 +22,7 @@ use self::slices::Passes;
 pub(crate) use self::snapshot::RemoteSnapshot;
 use super::builds::Builds;
 use super::ledger::{self, LedgerEdit};
-use super::{Checkpoint, StateSource, StateStore, tentative};
+use super::{StateCheckpoint, StateSource, StateStore, tentative};
 use crate::database::{Space, WriteSet, pages};
 use crate::keys::byte_range::ByteRange;
 use crate::keys::indexes::Indexes;
@@ -33,7 +33,7 @@ use crate::{DiskSpace, Lease, StorageError};
 /// The first byte of a key. The rest, and the value, are as in the file's table of that name.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
-enum Section {
+enum KeySection {
     Builds = b'b',
     Contested = b'c',
     Deadlines = b'd',
@@ -51,7 +51,7 @@ enum Section {
     Indexes = b'x',
 }
 
-impl Section {
+impl KeySection {
     fn key(self, rest: &[u8]) -> Vec<u8> {
         [&[self as u8], rest].concat()
     }
@@ -110,8 +110,8 @@ impl RemoteState {
         let tables: BTreeMap<_, _> =
             catalog.iter().map(|table| (table_bytes(&table.id), table)).collect();
         let has_lists = self.latest.earliest_deadline().is_some()
-            || self.latest.first_key(&Section::Contested.all())?.is_some()
-            || self.latest.first_key(&Section::Tentative.all())?.is_some();
+            || self.latest.first_key(&KeySection::Contested.all())?.is_some()
+            || self.latest.first_key(&KeySection::Tentative.all())?.is_some();
         let mut listed = BTreeMap::new();
         let mut collected = 0;
         for (key, state) in layer.iter(&ByteRange::all(), u64::MAX) {
@@ -124,7 +124,7 @@ impl RemoteState {
             if table.collects_tombstones()
                 && state.as_ref().is_some_and(|state| state.may_have_tombstones())
             {
-                pending.set(Section::Tombstones, &key, Some(Vec::new()));
+                pending.set(KeySection::Tombstones, &key, Some(Vec::new()));
             }
             // The row before matters only if a list may name it.
             if has_lists || pending.edits.is_indexed(&key) {
@@ -146,12 +146,12 @@ impl RemoteState {
         &self,
         pending: &mut PendingCommit<'_>,
         layer: &Layer,
-        after: &Checkpoint,
+        after: &StateCheckpoint,
     ) -> Result<(), StorageError> {
         ledger::update(&*self.latest, layer, after.replay_from, &mut |edit| {
             match edit {
-                LedgerEdit::Record(key, record) => pending.set(Section::Requests, &key, record),
-                LedgerEdit::Row(key, row) => pending.set(Section::Ledger, &key, row),
+                LedgerEdit::Record(key, record) => pending.set(KeySection::Requests, &key, record),
+                LedgerEdit::Row(key, row) => pending.set(KeySection::Ledger, &key, row),
             }
             Ok(())
         })
@@ -159,7 +159,7 @@ impl RemoteState {
 }
 
 impl StateStore for RemoteState {
-    fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
+    fn checkpoint(&self) -> Result<StateCheckpoint, StorageError> {
         self.latest.checkpoint()
     }
 
@@ -171,7 +171,7 @@ impl StateStore for RemoteState {
         &mut self,
         layer: &Layer,
         before: &Catalog,
-        after: &Checkpoint,
+        after: &StateCheckpoint,
     ) -> Result<u64, StorageError> {
         let catalog = &after.catalog;
         let indexes = Indexes::of(&after.catalog);
@@ -179,26 +179,30 @@ impl StateStore for RemoteState {
         let collected = self.add_items(&mut pending, layer, catalog)?;
         pending.set_builds(self.latest.builds(), &Builds::of(&indexes, &*self.latest, layer)?)?;
         for table in before.iter().filter(|table| catalog.by_id(&table.id).is_none()) {
-            let prefix = Section::Items.key(&table_bytes(&table.id));
-            pending.set(Section::Garbage, &prefix, Some(Vec::new()));
+            let prefix = KeySection::Items.key(&table_bytes(&table.id));
+            pending.set(KeySection::Garbage, &prefix, Some(Vec::new()));
         }
         self.add_requests(&mut pending, layer, after)?;
         for void in
             layer.void_writes(u64::MAX).iter().filter(|void| tentative::is_kept(void, catalog))
         {
-            pending.set(Section::Void, &tentative::void_key(void), Some(encode_void_write(void)?));
+            pending.set(
+                KeySection::Void,
+                &tentative::void_key(void),
+                Some(encode_void_write(void)?),
+            );
         }
         for (name, value) in after.values(before)? {
-            pending.set(Section::Meta, name.as_bytes(), value);
+            pending.set(KeySection::Meta, name.as_bytes(), value);
         }
         let forgotten = tentative::forgotten_keys(before, catalog);
-        let cleared =
-            forgotten.map(|keys| Section::Void.key(&keys.start)..Section::Void.key(&keys.end));
+        let cleared = forgotten
+            .map(|keys| KeySection::Void.key(&keys.start)..KeySection::Void.key(&keys.end));
         self.commit(&WriteSet { cleared: cleared.collect(), ..pending.finish() })?;
         Ok(collected + self.slice(catalog, layer)?)
     }
 
-    fn write_slice(&mut self, checkpoint: &Checkpoint) -> Result<u64, StorageError> {
+    fn write_slice(&mut self, checkpoint: &StateCheckpoint) -> Result<u64, StorageError> {
         let indexes = Indexes::default();
         let mut pending = PendingCommit::new(&indexes);
         self.add_requests(&mut pending, &Layer::default(), checkpoint)?;

@@ -31,13 +31,13 @@ type Bytes = &'static [u8];
 type Bounds<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 
 #[derive(Debug)]
-pub(super) struct Run {
+pub(super) struct SortedRun {
     number: u64,
     name: String,
     filter: Filter,
 }
 
-impl Run {
+impl SortedRun {
     fn new(number: u64, filter: Filter) -> Self {
         Self { number, name: format!("{RUN_PREFIX}{number}"), filter }
     }
@@ -49,7 +49,7 @@ impl Run {
 
 impl StateDatabase {
     /// Returns the runs of the last commit, newest first.
-    pub(super) fn runs(&self) -> Result<Vec<Arc<Run>>, StorageError> {
+    pub(super) fn runs(&self) -> Result<Vec<Arc<SortedRun>>, StorageError> {
         let mut known = self.runs.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(runs) = &*known {
             return Ok(runs.clone());
@@ -59,13 +59,13 @@ impl StateDatabase {
             for entry in filters.iter()?.rev() {
                 let (number, filter) = entry?;
                 let filter = Filter::decode(filter.value()).ok_or(StorageError::StateDamaged)?;
-                runs.push(Arc::new(Run::new(number.value(), filter)));
+                runs.push(Arc::new(SortedRun::new(number.value(), filter)));
             }
         }
         Ok(known.insert(runs).clone())
     }
 
-    fn set_runs(&self, runs: Vec<Arc<Run>>) {
+    fn set_runs(&self, runs: Vec<Arc<SortedRun>>) {
         *self.runs.lock().unwrap_or_else(PoisonError::into_inner) = Some(runs);
     }
 }
@@ -74,7 +74,7 @@ impl StateDatabase {
 pub(super) struct RowTables<T> {
     main: T,
     /// The runs, newest first.
-    runs: Vec<(Arc<Run>, T)>,
+    runs: Vec<(Arc<SortedRun>, T)>,
 }
 
 impl<T: ReadableTable<Bytes, Bytes>> RowTables<T> {
@@ -86,7 +86,7 @@ impl<T: ReadableTable<Bytes, Bytes>> RowTables<T> {
         Ok(Self { main: open(ITEMS)?, runs: runs.collect::<Result<_, _>>()? })
     }
 
-    fn into_runs(self) -> Vec<(Arc<Run>, T)> {
+    fn into_runs(self) -> Vec<(Arc<SortedRun>, T)> {
         self.runs
     }
 

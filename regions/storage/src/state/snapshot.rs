@@ -14,11 +14,11 @@ use tombolo_replication::{Key, TableId};
 
 use super::builds::Builds;
 use super::compaction::{self, ReplacedFile};
-use super::edits::List;
+use super::edits::KeyTable;
 use super::ledger::{SUMMARY_KEY, StoredLedger};
 use super::rows::{SMALL_ROW_BYTES, decode, read_replicas};
 use super::runs::RowTables;
-use super::source::{Engine, RowVisitor, Scan, StateSource};
+use super::source::{EngineSnapshot, RowVisitor, Scan, StateSource};
 use super::tentative::TentativeTables;
 use super::{
     CONTESTED, ITEMS, META, StateDatabase, catch_damage, deadlines, guard_scan, open_if_present,
@@ -143,8 +143,8 @@ impl StateSnapshot {
 }
 
 impl StateSource for StateSnapshot {
-    fn engine(&self) -> Engine<'_> {
-        Engine::File(self)
+    fn engine(&self) -> EngineSnapshot<'_> {
+        EngineSnapshot::File(self)
     }
 
     fn builds(&self) -> &Builds {
@@ -224,7 +224,7 @@ impl StateSource for StateSnapshot {
         range: &ByteRange,
     ) -> Result<Scan<'_, Box<[u8]>>, StorageError> {
         let entries = catch_damage(|| {
-            let table = List::Index(index).with(|it| open_if_present(&self.transaction, it))?;
+            let table = KeyTable::Index(index).with(|it| open_if_present(&self.transaction, it))?;
             Ok(table.map(|table| table.range::<&[u8]>(range.bounds())).transpose()?)
         })?;
         let entries = entries.map(|it| range.order(it).map(|entry| Ok(entry?.0.value().into())));

@@ -13,7 +13,7 @@ use tombolo_replication::{Catalog, Key, TableId};
 
 use super::builds::Builds;
 use super::ledger::StoredLedger;
-use super::{Checkpoint, RemoteSnapshot, StateSnapshot};
+use super::{RemoteSnapshot, StateCheckpoint, StateSnapshot};
 use crate::StorageError;
 use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
@@ -27,14 +27,14 @@ pub(crate) type Scan<'a, T> = Box<dyn Iterator<Item = Result<T, StorageError>> +
 pub(crate) type RowVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError>;
 
 /// The snapshot of one engine, for what only that one has.
-pub(crate) enum Engine<'a> {
+pub(crate) enum EngineSnapshot<'a> {
     File(&'a StateSnapshot),
     Database(&'a RemoteSnapshot),
 }
 
 /// The state as of one commit. Every read may block.
 pub(crate) trait StateSource: Send + Sync + Debug {
-    fn engine(&self) -> Engine<'_>;
+    fn engine(&self) -> EngineSnapshot<'_>;
 
     fn builds(&self) -> &Builds;
 
@@ -95,7 +95,7 @@ pub(crate) trait StateSource: Send + Sync + Debug {
 
 /// The single writer of the state. A write is durable at return, and gives the number of collected rows.
 pub(crate) trait StateStore: Send + Debug {
-    fn checkpoint(&self) -> Result<Checkpoint, StorageError>;
+    fn checkpoint(&self) -> Result<StateCheckpoint, StorageError>;
 
     /// Returns the latest state, and true if a slice is due under `catalog`.
     fn snapshot(&self, catalog: &Catalog) -> Result<(Arc<dyn StateSource>, bool), StorageError>;
@@ -105,9 +105,9 @@ pub(crate) trait StateStore: Send + Debug {
         &mut self,
         layer: &Layer,
         before: &Catalog,
-        after: &Checkpoint,
+        after: &StateCheckpoint,
     ) -> Result<u64, StorageError>;
 
     /// Writes a slice alone.
-    fn write_slice(&mut self, checkpoint: &Checkpoint) -> Result<u64, StorageError>;
+    fn write_slice(&mut self, checkpoint: &StateCheckpoint) -> Result<u64, StorageError>;
 }

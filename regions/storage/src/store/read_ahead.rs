@@ -15,7 +15,7 @@ use crate::{Prefetched, StorageError, View};
 const WINDOW_BYTES: usize = 256 << 10;
 
 /// Consecutive frames, their changes, and the stored rows of their items.
-pub(super) struct Window {
+pub(super) struct ReadAheadWindow {
     pub(super) frames: Vec<StoredFrame>,
     pub(super) changes: Vec<SealedChange>,
     pub(super) prefetched: Prefetched,
@@ -26,7 +26,7 @@ pub(super) fn windows(
     reader: &JournalReader,
     from: JournalPosition,
     views: &ArcSwap<View>,
-) -> impl Iterator<Item = Result<Window, StorageError>> + Send {
+) -> impl Iterator<Item = Result<ReadAheadWindow, StorageError>> + Send {
     let mut frames = reader.frames(from);
     core::iter::from_fn(move || read_window(&mut frames, views).transpose())
 }
@@ -34,7 +34,7 @@ pub(super) fn windows(
 fn read_window(
     journal: &mut impl Iterator<Item = Result<StoredFrame, ReadError>>,
     views: &ArcSwap<View>,
-) -> Result<Option<Window>, StorageError> {
+) -> Result<Option<ReadAheadWindow>, StorageError> {
     let mut frames = Vec::new();
     let mut changes = Vec::new();
     let mut window_bytes = 0;
@@ -52,14 +52,14 @@ fn read_window(
     }
     let deltas = changes.iter().flat_map(|sealed| sealed.change.deltas());
     let prefetched = views.load_full().prefetch(deltas.map(|it| (&it.table, &it.key)));
-    Ok((!frames.is_empty()).then_some(Window { frames, changes, prefetched }))
+    Ok((!frames.is_empty()).then_some(ReadAheadWindow { frames, changes, prefetched }))
 }
 
 /// Passes `apply` each window, up to the first error. Without a thread, the order of I/O is deterministic.
 pub(super) fn for_each(
-    mut windows: impl Iterator<Item = Result<Window, StorageError>> + Send,
+    mut windows: impl Iterator<Item = Result<ReadAheadWindow, StorageError>> + Send,
     has_thread: bool,
-    mut apply: impl FnMut(Window) -> Result<(), StorageError>,
+    mut apply: impl FnMut(ReadAheadWindow) -> Result<(), StorageError>,
 ) -> Result<(), StorageError> {
     if !has_thread {
         return windows.try_for_each(|window| apply(window?));

@@ -12,17 +12,17 @@ use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::leader::{Applier, ApplyError};
 use tombolo_replication::{Catalog, Exceptions, SealedChange};
 
-use super::read_ahead::{self, Window};
+use super::read_ahead::{self, ReadAheadWindow};
 use super::{OverflowPolicy, OverlayOptions, StoreOptions};
 use crate::journal::{JournalPosition, JournalReader, StoredFrame};
 use crate::log::malformed;
 use crate::materializer::{Materializer, SealedLayer};
 use crate::overlay::Overlay;
-use crate::state::{Checkpoint, StateSource, StateStore, ledger};
+use crate::state::{StateCheckpoint, StateSource, StateStore, ledger};
 use crate::{Prefetched, StorageError};
 
 fn replay_from(
-    materialized: &Checkpoint,
+    materialized: &StateCheckpoint,
     reader: &JournalReader,
 ) -> Result<JournalPosition, StorageError> {
     let first = reader.first();
@@ -85,11 +85,11 @@ impl Replay {
 
     pub(super) fn new(
         snapshot: Arc<dyn StateSource>,
-        checkpoint: Checkpoint,
+        checkpoint: StateCheckpoint,
         from: JournalPosition,
         (overlay, requests): (OverlayOptions, LedgerLimits),
     ) -> Result<Self, StorageError> {
-        let Checkpoint { position, catalog, exceptions, .. } = &checkpoint;
+        let StateCheckpoint { position, catalog, exceptions, .. } = &checkpoint;
         check_protocol(catalog)?;
         let applier =
             Applier::resume(position.streams.vector(), position.stamp_floor, catalog.clone())
@@ -103,7 +103,7 @@ impl Replay {
     /// Applies the frames of a window. `materializer` writes a layer whenever the overlay is full.
     pub(super) fn apply_window(
         &mut self,
-        Window { frames, changes, prefetched }: Window,
+        ReadAheadWindow { frames, changes, prefetched }: ReadAheadWindow,
         mut materializer: Option<&mut Materializer>,
     ) -> Result<(), StorageError> {
         let mut changes = changes.into_iter();

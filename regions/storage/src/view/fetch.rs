@@ -8,7 +8,7 @@ use tombolo_replication::{Key, TableId};
 use super::View;
 use crate::keys::item_bytes::{ItemBytes, stored_key};
 use crate::layer::Layer;
-use crate::state::{Engine, Scan, StateSource, ledger};
+use crate::state::{EngineSnapshot, Scan, StateSource, ledger};
 use crate::{DatabaseReads, StorageError};
 
 /// The entries of a list whose items are fetched together.
@@ -29,7 +29,7 @@ impl Fetch {
         snapshot: &Arc<dyn StateSource>,
         keys: &mut dyn Iterator<Item = ItemBytes>,
     ) -> Option<Self> {
-        let Engine::Database(remote) = snapshot.engine() else { return None };
+        let EngineSnapshot::Database(remote) = snapshot.engine() else { return None };
         let keys: Vec<_> = keys.filter(|key| !remote.is_cached(key)).collect();
         (!keys.is_empty()).then(|| Self {
             snapshot: Arc::clone(snapshot),
@@ -44,7 +44,7 @@ impl Fetch {
         snapshot: &Arc<dyn StateSource>,
         keys: impl Iterator<Item = IdempotencyKeyHash>,
     ) -> Option<Self> {
-        let Engine::Database(_) = snapshot.engine() else { return None };
+        let EngineSnapshot::Database(_) = snapshot.engine() else { return None };
         let requests: Vec<_> = keys.filter(|key| !snapshot.ledger().knows(*key)).collect();
         if requests.is_empty() {
             return items;
@@ -55,7 +55,7 @@ impl Fetch {
 
     /// Reads the rows into the cache, as far as they fit. It blocks.
     pub fn run(self) -> Result<(), StorageError> {
-        let Engine::Database(remote) = self.snapshot.engine() else { return Ok(()) };
+        let EngineSnapshot::Database(remote) = self.snapshot.engine() else { return Ok(()) };
         remote.fetch(&self.keys)?;
         ledger::prefetch(remote, &self.requests).map(drop)
     }
@@ -64,14 +64,14 @@ impl Fetch {
 impl View {
     /// Returns true if the state is in a database, so that a scan waits for the network.
     pub fn is_remote(&self) -> bool {
-        matches!(self.snapshot.engine(), Engine::Database(_))
+        matches!(self.snapshot.engine(), EngineSnapshot::Database(_))
     }
 
     /// Returns this node's reads of the state in a database.
     pub fn database_reads(&self) -> DatabaseReads {
         match self.snapshot.engine() {
-            Engine::File(_) => DatabaseReads::default(),
-            Engine::Database(remote) => remote.reads(),
+            EngineSnapshot::File(_) => DatabaseReads::default(),
+            EngineSnapshot::Database(remote) => remote.reads(),
         }
     }
 

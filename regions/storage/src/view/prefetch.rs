@@ -13,7 +13,7 @@ use crate::StorageError;
 use crate::keys::filter::KeyHash;
 use crate::keys::item_bytes::{ItemBytes, stored_key};
 use crate::layer::weight;
-use crate::state::{Engine, SmallRow, StateSource};
+use crate::state::{EngineSnapshot, SmallRow, StateSource};
 
 /// A state that takes more memory is not kept. A short row of a set can take forty times its length.
 const STATE_BYTES: usize = 2 << 10;
@@ -70,7 +70,7 @@ impl View {
     }
 
     fn prefetch_keys(&self, mut keys: Vec<ItemBytes>) -> Prefetched {
-        let Engine::File(file) = self.snapshot.engine() else {
+        let EngineSnapshot::File(file) = self.snapshot.engine() else {
             // The rows wait in the cache. The leader reads a failed one again, and reports the error.
             self.missing_keys(keys.into_iter()).map(Fetch::run);
             return Prefetched::default();

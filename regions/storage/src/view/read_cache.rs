@@ -21,12 +21,12 @@ type Read = Result<Option<Arc<ItemState>>, StorageError>;
 #[derive(Debug)]
 pub(crate) struct ReadCache {
     /// It is set with the first entry, so a region without such keys takes no lock.
-    entries: OnceLock<Mutex<Entries>>,
+    entries: OnceLock<Mutex<CachedItems>>,
     bytes_max: usize,
 }
 
 #[derive(Debug)]
-struct Entries {
+struct CachedItems {
     states: LruCache<ItemBytes, Arc<ItemState>, RandomState>,
     bytes: usize,
 }
@@ -66,14 +66,14 @@ impl ReadCache {
             return;
         }
         let new = || {
-            Mutex::new(Entries {
+            Mutex::new(CachedItems {
                 states: LruCache::unbounded_with_hasher(RandomState::new()),
                 bytes: 0,
             })
         };
         // Freeing a state takes long, so that comes after the lock is released.
         let mut evicted = Vec::new();
-        let Entries { states, bytes } = &mut *lock(self.entries.get_or_init(new));
+        let CachedItems { states, bytes } = &mut *lock(self.entries.get_or_init(new));
         states.get_or_insert(ItemBytes::from_slice(key), || {
             *bytes += weight(state);
             Arc::clone(state)
@@ -84,7 +84,7 @@ impl ReadCache {
     }
 }
 
-fn lock(entries: &Mutex<Entries>) -> MutexGuard<'_, Entries> {
+fn lock(entries: &Mutex<CachedItems>) -> MutexGuard<'_, CachedItems> {
     entries.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -8,7 +8,7 @@ use core::ops::Range;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{ENTRY_BYTES, List, Outline, Span};
+use super::{BlockList, ENTRY_BYTES, InsertionSpan, Outline};
 use crate::InvalidUpdate;
 use crate::lib0::{Reader, write_integers};
 use crate::validate::block::{Block, Id};
@@ -34,21 +34,21 @@ pub struct Difference {
 #[derive(Default)]
 struct ClientBlocks<'a> {
     /// The blocks that are not yet taken, the next one last.
-    offered: Vec<Offered<'a>>,
+    offered: Vec<OfferedBlocks<'a>>,
     /// The encoding of the taken blocks.
     taken: Vec<u8>,
     taken_count: u64,
 }
 
 #[derive(Clone, Copy)]
-struct Offered<'a> {
+struct OfferedBlocks<'a> {
     clock: u64,
     bytes: &'a [u8],
     update: usize,
 }
 
 /// A range that an update deletes.
-struct Deletion {
+struct DeletedRange {
     client: u64,
     range: Range<u64>,
     update: usize,
@@ -64,9 +64,9 @@ enum Progress {
 
 /// The spans of the insertions that a block names.
 struct Dependencies<'a> {
-    left: Option<&'a Span>,
-    right: Option<&'a Span>,
-    parent: Option<&'a Span>,
+    left: Option<&'a InsertionSpan>,
+    right: Option<&'a InsertionSpan>,
+    parent: Option<&'a InsertionSpan>,
 }
 
 impl Difference {
@@ -92,11 +92,12 @@ impl Difference {
         for (update, bytes) in updates.iter().enumerate() {
             let on_block = |block: &Block<'a>| {
                 if known.span(block.last()).is_none() {
-                    let offered = Offered { clock: block.id.clock, bytes: block.bytes, update };
+                    let offered =
+                        OfferedBlocks { clock: block.id.clock, bytes: block.bytes, update };
                     clients.entry(block.id.client).or_default().offered.push(offered);
                 }
             };
-            let on_deleted = |client, range| deletions.push(Deletion { client, range, update });
+            let on_deleted = |client, range| deletions.push(DeletedRange { client, range, update });
             if let Err(error) = read_update(bytes, on_block, on_deleted) {
                 difference.invalid.insert(update, error);
             }
@@ -122,7 +123,11 @@ impl Difference {
     }
 
     /// Takes the part of a deletion whose insertions are known, unless all of them are deleted already.
-    fn take_deletion(&mut self, known: &Outline, Deletion { client, mut range, update }: Deletion) {
+    fn take_deletion(
+        &mut self,
+        known: &Outline,
+        DeletedRange { client, mut range, update }: DeletedRange,
+    ) {
         let end = self.next_id(known, client).clock;
         if range.end > end {
             self.incomplete.insert(update);
@@ -169,7 +174,7 @@ impl Difference {
         &mut self,
         known: &Outline,
         client: u64,
-        offered: Offered<'_>,
+        offered: OfferedBlocks<'_>,
         blocks: &mut ClientBlocks<'_>,
     ) -> Result<Progress, InvalidUpdate> {
         let next = self.next_id(known, client);
@@ -202,12 +207,12 @@ impl Difference {
                     self.added.deleted.insert(client, replaced);
                 }
                 blocks.taken.extend_from_slice(block.bytes);
-                Span { list, kind: block.kind }
+                InsertionSpan { list, kind: block.kind }
             }
             Err(error) => {
                 self.invalid.insert(offered.update, error);
                 write_integers(&mut blocks.taken, &[COLLECTED.into(), block.end - next.clock]);
-                Span::default()
+                InsertionSpan::default()
             }
         };
         blocks.taken_count += 1;
@@ -240,12 +245,14 @@ impl Difference {
 fn list_of(
     block: &Block<'_>,
     dependencies: &Dependencies<'_>,
-) -> Result<Option<Arc<List>>, InvalidUpdate> {
+) -> Result<Option<Arc<BlockList>>, InvalidUpdate> {
     let depth = match dependencies.parent {
         None if block.root.is_some() => 0,
         None => return list_of_neighbours(dependencies),
-        Some(Span { list: None, .. } | Span { kind: DELETED, .. }) => return Ok(None),
-        Some(Span { list: Some(list), kind: TYPE }) => list.depth + 1,
+        Some(InsertionSpan { list: None, .. } | InsertionSpan { kind: DELETED, .. }) => {
+            return Ok(None);
+        }
+        Some(InsertionSpan { list: Some(list), kind: TYPE }) => list.depth + 1,
         Some(_) => return Err(InvalidUpdate::Parent),
     };
     if depth > YJS_NESTING_MAX {
@@ -253,11 +260,13 @@ fn list_of(
     }
     let root = block.root.map(Box::from);
     let key = block.key.map(Box::from);
-    Ok(Some(Arc::new(List { root, parent: block.parent, key, depth })))
+    Ok(Some(Arc::new(BlockList { root, parent: block.parent, key, depth })))
 }
 
 /// A block that names no parent joins the list of its neighbours, which must agree.
-fn list_of_neighbours(dependencies: &Dependencies<'_>) -> Result<Option<Arc<List>>, InvalidUpdate> {
+fn list_of_neighbours(
+    dependencies: &Dependencies<'_>,
+) -> Result<Option<Arc<BlockList>>, InvalidUpdate> {
     let left = dependencies.left.and_then(|span| span.list.as_ref());
     let right = dependencies.right.and_then(|span| span.list.as_ref());
     if left.is_some() && right.is_some() && left != right {

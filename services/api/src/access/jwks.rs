@@ -52,7 +52,7 @@ pub(super) struct Jwks {
     _running: SyncSender<Infallible>,
 }
 
-struct Reader {
+struct JwksReader {
     source: KeySource,
     agent: Agent,
 }
@@ -67,7 +67,7 @@ impl Jwks {
             agent = agent.tls_config(tls.map_err(io::Error::other)?);
         }
         let reader =
-            Reader { source: settings.jwks.clone(), agent: agent.proxy(None).build().into() };
+            JwksReader { source: settings.jwks.clone(), agent: agent.proxy(None).build().into() };
         let first = match &reader.source {
             KeySource::File(path) => Some(reader.read().map_err(|error| {
                 io::Error::other(format!("cannot use {} (jwt.jwks): {error}", path.display()))
@@ -98,7 +98,7 @@ impl Jwks {
     }
 }
 
-impl Reader {
+impl JwksReader {
     fn run(
         &self,
         publish: &watch::Sender<Option<Arc<KeySet>>>,

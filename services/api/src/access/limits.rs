@@ -14,13 +14,13 @@ use tombolo_replication::request::ENTRIES_MAX;
 use tombolo_settings::Security;
 
 use crate::http::connections::{ClientConnection, Connections, OpenConnection};
-use crate::problem::{Limit, Problem};
+use crate::problem::{Problem, ReachedLimit};
 
 /// The most principals whose use is remembered. The one that was idle for longest starts anew.
 const PRINCIPALS_MAX: NonZeroUsize = NonZeroUsize::new(100_000).unwrap();
 
 #[derive(Debug)]
-pub(crate) struct Limits {
+pub(crate) struct ClientLimiter {
     defaults: RequestLimits,
     usage: Mutex<LruCache<String, Arc<Usage>>>,
 }
@@ -51,7 +51,7 @@ impl Usage {
             None => *counted = None,
             Some(own) if counted.as_ref().is_some_and(|it| it.belongs_to(own)) => {}
             Some(own) => {
-                let limit = Limit::Connections(own.limit);
+                let limit = ReachedLimit::Connections(own.limit);
                 let retry_after = Duration::ZERO;
                 *counted = Some(own.try_open().ok_or(Problem::Limited { limit, retry_after })?);
             }
@@ -60,7 +60,9 @@ impl Usage {
     }
 
     pub(crate) fn admit_request(&self) -> Result<(), Problem> {
-        self.requests.as_ref().map_or(Ok(()), |rate| rate.take(NonZeroU32::MIN, Limit::Requests))
+        self.requests
+            .as_ref()
+            .map_or(Ok(()), |rate| rate.take(NonZeroU32::MIN, ReachedLimit::Requests))
     }
 }
 
@@ -72,7 +74,7 @@ impl Rate {
     }
 
     /// Takes all of `count` or none. `limit` names the rate in a refusal.
-    fn take(&self, count: NonZeroU32, limit: fn(u32) -> Limit) -> Result<(), Problem> {
+    fn take(&self, count: NonZeroU32, limit: fn(u32) -> ReachedLimit) -> Result<(), Problem> {
         let retry_after = match self.limiter.check_n(count) {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(until)) => until.wait_time_from(self.limiter.clock().now()),
@@ -86,7 +88,7 @@ fn nonzero(count: usize) -> Option<NonZeroU32> {
     NonZeroU32::new(u32::try_from(count).unwrap_or(u32::MAX))
 }
 
-impl Limits {
+impl ClientLimiter {
     pub(super) fn new(settings: &Security) -> Self {
         let defaults = RequestLimits {
             requests_per_s: NonZeroU32::new(settings.token_requests_per_s_max),
@@ -113,7 +115,7 @@ impl Limits {
     pub(super) fn admit_entries(&self, principal: &Principal, count: usize) -> Result<(), Problem> {
         let Some(further) = nonzero(count.saturating_sub(1)) else { return Ok(()) };
         let Some(usage) = self.usage(principal) else { return Ok(()) };
-        usage.entries.as_ref().map_or(Ok(()), |rate| rate.take(further, Limit::Entries))
+        usage.entries.as_ref().map_or(Ok(()), |rate| rate.take(further, ReachedLimit::Entries))
     }
 
     /// Returns `None` for a principal without limits.

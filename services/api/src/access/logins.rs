@@ -14,7 +14,7 @@ use tombolo_actors::TokenError;
 use tombolo_causality::RegionId;
 
 use super::penalties::Penalties;
-use crate::problem::{Limit, Problem};
+use crate::problem::{Problem, ReachedLimit};
 
 /// The longest time from a login to the next.
 const LOGIN_AGE_MAX: Duration = Duration::from_hours(12);
@@ -24,9 +24,9 @@ const LOGINS_MAX: NonZeroUsize = NonZeroUsize::new(1_024).unwrap();
 const PRINCIPAL_LOGINS_MAX: usize = 32;
 
 /// The type of a session's id compares in constant time.
-type Sessions = LruCache<blake3::Hash, Session>;
+type Sessions = LruCache<blake3::Hash, LoginSession>;
 
-struct Session {
+struct LoginSession {
     principal_id: String,
     credential: Arc<str>,
     began: Instant,
@@ -49,7 +49,7 @@ impl Logins {
     pub(crate) fn check(&self, from: Option<SocketAddr>) -> Result<(), Problem> {
         match self.failures.remaining(from) {
             Duration::ZERO => Ok(()),
-            retry_after => Err(Problem::Limited { limit: Limit::Logins, retry_after }),
+            retry_after => Err(Problem::Limited { limit: ReachedLimit::Logins, retry_after }),
         }
     }
 
@@ -74,7 +74,7 @@ impl Logins {
         }
         let principal_id = principal_id.to_owned();
         let credential = credential.into();
-        sessions.put(id, Session { principal_id, credential, began: Instant::now() });
+        sessions.put(id, LoginSession { principal_id, credential, began: Instant::now() });
         Ok(self.cookie(&id.to_hex(), LOGIN_AGE_MAX, is_https))
     }
 

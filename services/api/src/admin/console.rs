@@ -22,7 +22,7 @@ use tombolo_settings::Settings;
 
 use crate::access::Access;
 use crate::http::route::Rule;
-use crate::problem::{BadCredential, Limit, Problem, Subject};
+use crate::problem::{BadCredential, Problem, ReachedLimit, Subject};
 use crate::request::ApiRequest;
 use crate::request::body::BodyLimits;
 use crate::request::context::ApiContext;
@@ -106,7 +106,7 @@ impl ConsoleMount {
         let message = match problem {
             Problem::Unauthenticated(BadCredential::Missing) => None,
             Problem::Unauthenticated(_)
-            | Problem::Limited { limit: Limit::Logins, .. }
+            | Problem::Limited { limit: ReachedLimit::Logins, .. }
             | Problem::TokensOutdated
             | Problem::KeysUnavailable => Some(problem.detail(Subject::Other)),
             _ => return refusal,

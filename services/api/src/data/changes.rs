@@ -18,7 +18,7 @@ use tombolo_replication::feed::{FeedPage, FeedQuery, Since};
 use tombolo_settings::Settings;
 
 use self::stream::EventStream;
-use self::tail::Tail;
+use self::tail::FeedTail;
 use super::scan;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
@@ -28,17 +28,17 @@ pub(crate) const EVENT_STREAM: &str = "text/event-stream";
 
 /// The state that a region's streams share.
 #[derive(Debug)]
-pub(crate) struct Streams {
-    tail: Tail,
+pub(crate) struct FeedStreams {
+    tail: FeedTail,
     /// The bytes of large entries that single streams hold.
     unsent: Arc<Semaphore>,
     is_stopping: watch::Sender<bool>,
 }
 
-impl Streams {
+impl FeedStreams {
     pub(crate) fn new(settings: &Settings) -> Self {
         Self {
-            tail: Tail::default(),
+            tail: FeedTail::default(),
             unsent: Arc::new(Semaphore::new(settings.http.unsent_bytes_max)),
             is_stopping: watch::Sender::new(false),
         }
@@ -59,7 +59,7 @@ impl Streams {
 pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
-    streams: &Streams,
+    streams: &FeedStreams,
 ) -> Result<HttpResponse, Problem> {
     // A message from the console cannot carry a stream.
     let is_connected = request.connection().is_some();

@@ -19,7 +19,7 @@ use crate::http::reply::with_region_scope;
 use crate::problem::{Expected, Problem, Shortage, Subject};
 use crate::request::body::{BodyLimits, Media};
 use crate::request::context::ApiContext;
-use crate::request::entries::{self, Action, WriteEntry};
+use crate::request::entries::{self, EntryAction, WriteEntry};
 use crate::request::{ApiRequest, conditions, ttl};
 
 /// The usual size of an entry's result.
@@ -27,7 +27,7 @@ const RESULT_BYTES: usize = 128;
 
 /// The result of an entry that a batch has refused.
 #[derive(Serialize)]
-struct Refusal<'a> {
+struct RefusedEntry<'a> {
     key: &'a str,
     status: u16,
     code: &'static str,
@@ -206,11 +206,11 @@ fn list<T>(
 }
 
 /// Returns the status that the entry would get as a call of its own.
-fn status(action: Action<'_>, written: &WrittenItem) -> StatusCode {
+fn status(action: EntryAction<'_>, written: &WrittenItem) -> StatusCode {
     match action {
-        Action::Put(_) if !written.existed => StatusCode::CREATED,
-        Action::Put(_) | Action::Patch(_) | Action::Check => StatusCode::OK,
-        Action::Delete => StatusCode::NO_CONTENT,
+        EntryAction::Put(_) if !written.existed => StatusCode::CREATED,
+        EntryAction::Put(_) | EntryAction::Patch(_) | EntryAction::Check => StatusCode::OK,
+        EntryAction::Delete => StatusCode::NO_CONTENT,
     }
 }
 
@@ -221,7 +221,7 @@ fn add_result(
     WrittenItem { item, existed, .. }: &WrittenItem,
     status: Option<StatusCode>,
 ) -> Result<(), Problem> {
-    let has_version = *existed || !matches!(entry.action, Action::Check);
+    let has_version = *existed || !matches!(entry.action, EntryAction::Check);
     let version = has_version.then(|| versions.encode(&item.version)).transpose()?;
     item_json::add_result(out, item, version, status);
     Ok(())
@@ -229,7 +229,7 @@ fn add_result(
 
 fn add_refusal(out: &mut Vec<u8>, entry: &WriteEntry<'_>, problem: &Problem) {
     let row = problem.entry();
-    let refusal = Refusal {
+    let refusal = RefusedEntry {
         key: &entry.key,
         status: row.status.as_u16(),
         code: row.code,

@@ -16,7 +16,7 @@ pub(crate) enum EntityTag<'a> {
 }
 
 /// The elements of one line.
-struct Elements<'a>(&'a str);
+struct HeaderElements<'a>(&'a str);
 
 /// Reads all lines of `name` in order. Fails if one is not ASCII.
 pub(crate) fn read<'a>(
@@ -25,7 +25,7 @@ pub(crate) fn read<'a>(
 ) -> Result<Vec<EntityTag<'a>>, ToStrError> {
     let mut tags = Vec::new();
     for line in headers.get_all(name) {
-        tags.extend(Elements(line.to_str()?).map(EntityTag::parse));
+        tags.extend(HeaderElements(line.to_str()?).map(EntityTag::parse));
     }
     Ok(tags)
 }
@@ -51,7 +51,7 @@ impl<'a> EntityTag<'a> {
     }
 }
 
-impl<'a> Iterator for Elements<'a> {
+impl<'a> Iterator for HeaderElements<'a> {
     type Item = &'a str;
 
     fn next(&mut self) -> Option<&'a str> {

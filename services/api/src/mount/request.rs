@@ -11,7 +11,7 @@ use tombolo_actors::SubmitError;
 use super::{Caller, Refusal};
 use crate::access::Access;
 use crate::access::credential::in_any_form;
-use crate::data::changes::Streams;
+use crate::data::changes::FeedStreams;
 use crate::http::route::{PATH_BYTES_MAX, Rule};
 use crate::problem::{AccessRefusal, Problem};
 use crate::request::ApiRequest;
@@ -22,7 +22,7 @@ use crate::request::context::ApiContext;
 pub struct MountRequest<'a> {
     pub(crate) cx: &'a ApiContext,
     pub(crate) access: &'a Arc<Access>,
-    pub(crate) streams: &'a Streams,
+    pub(crate) streams: &'a FeedStreams,
     pub(crate) inner: ApiRequest<'a>,
     pub(crate) prefix: &'static str,
     /// The refusal of access and its cause, for the metrics and the log.

@@ -18,7 +18,7 @@ pub(crate) enum BadCredential {
 
 /// A limit that a client has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Limit {
+pub(crate) enum ReachedLimit {
     #[error("the token may send {0} requests a second to this region")]
     Requests(u32),
     #[error("the token may send {0} entries a second to this region")]

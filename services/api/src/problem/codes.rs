@@ -7,7 +7,7 @@ use tombolo_actors::{
 use tombolo_replication::request::{ErrorCode as Code, Failure, RequestOutcome};
 use tombolo_storage::backup::BackupTargetError;
 
-use super::{Limit, Problem};
+use super::{Problem, ReachedLimit};
 
 /// The row of a problem's code, with the status and the outcome that this problem has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,7 +112,7 @@ impl Problem {
             Self::ForeignOrigin { .. } | Self::UnlistedOrigin { .. } => Code::ForeignOrigin,
             Self::TlsRequired => Code::TlsRequired,
             Self::Unauthenticated(_) => Code::Unauthenticated,
-            Self::Limited { limit: Limit::Connections(_), .. } => Code::TooManyConnections,
+            Self::Limited { limit: ReachedLimit::Connections(_), .. } => Code::TooManyConnections,
             Self::Limited { .. } => Code::RateLimited,
             Self::TokensOutdated => Code::CatchingUp,
             Self::KeysUnavailable => Code::JwksUnavailable,

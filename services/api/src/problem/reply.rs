@@ -11,7 +11,7 @@ use tombolo_causality::RegionId;
 use tombolo_replication::request::{ErrorCode, Failure};
 
 use super::codes::{ProblemEntry, Retry};
-use super::{BadCredential, Limit, Problem, Shortage, Subject};
+use super::{BadCredential, Problem, ReachedLimit, Shortage, Subject};
 use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
 
 /// The value of `WWW-Authenticate` for a request without a token (RFC 6750).
@@ -83,7 +83,10 @@ impl Problem {
         if let Some((name, value)) = self.header() {
             reply.headers_mut().insert(name, HeaderValue::from_static(value));
         }
-        if matches!(self, Self::TlsRequired | Self::Limited { limit: Limit::Connections(_), .. }) {
+        if matches!(
+            self,
+            Self::TlsRequired | Self::Limited { limit: ReachedLimit::Connections(_), .. }
+        ) {
             reply.head_mut().set_connection_type(ConnectionType::Close);
         }
         match (kind, self) {

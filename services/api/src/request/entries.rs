@@ -11,7 +11,7 @@ use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ENTRIES_MAX, ItemWrite, Ttl};
 
 use crate::problem::{Expected, Problem, Subject};
-use crate::request::body::slices::{Object, Slice};
+use crate::request::body::slices::{JsonSlice, Object};
 use crate::request::{conditions, patch, ttl};
 
 /// The longest body with entries, unless one value needs more.
@@ -28,16 +28,16 @@ const WRITE_MEMBERS: [&str; 9] =
 pub(crate) struct WriteEntry<'a> {
     pub(crate) table: Cow<'a, str>,
     pub(crate) key: Cow<'a, str>,
-    pub(crate) action: Action<'a>,
+    pub(crate) action: EntryAction<'a>,
     pub(crate) condition: Option<Condition>,
     /// `None` if it is invalid, which fails only this entry of a batch.
     ttl: Option<Ttl>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Action<'a> {
-    Put(Slice<'a>),
-    Patch(Slice<'a>),
+pub(crate) enum EntryAction<'a> {
+    Put(JsonSlice<'a>),
+    Patch(JsonSlice<'a>),
     Delete,
     Check,
 }
@@ -64,7 +64,7 @@ fn list<'a, T, const N: usize>(
     body: &'a [u8],
     name: &'static str,
     members: [&str; N],
-    parse: impl Fn([Option<Slice<'a>>; N]) -> Result<T, Problem>,
+    parse: impl Fn([Option<JsonSlice<'a>>; N]) -> Result<T, Problem>,
 ) -> Result<Vec<T>, Problem> {
     let entries = objects(body, name, N)?;
     if entries.len() > ENTRIES_MAX {
@@ -88,7 +88,7 @@ fn objects<'a>(
         return Ok(objects.into_iter().map(Some).collect());
     }
     // Read an unusual body level by level, to name its fault.
-    let list = Slice::whole(body)?.object(1).map(|body| body.members([name])).transpose()?;
+    let list = JsonSlice::whole(body)?.object(1).map(|body| body.members([name])).transpose()?;
     let entries = list.and_then(|[list]| list?.elements(ENTRIES_MAX + 1));
     let entries = entries.ok_or_else(|| bad(format!("the body must be {{\"{name}\":[…]}}")))?;
     Ok(entries.into_iter().map(|entry| entry.object(names)).collect())
@@ -96,26 +96,26 @@ fn objects<'a>(
 
 impl<'a> WriteEntry<'a> {
     fn parse(
-        members: [Option<Slice<'a>>; WRITE_MEMBERS.len()],
+        members: [Option<JsonSlice<'a>>; WRITE_MEMBERS.len()],
         default_ttl: Ttl,
     ) -> Result<Self, Problem> {
         let [table, key, put, patch, delete, check, if_match, if_none_match, ttl] = members;
         let (table, key) = (text("table", table)?, text("key", key)?);
-        let action = match (put, patch, delete.map(Slice::text), check.map(Slice::text)) {
-            (Some(value), None, None, None) => Action::Put(value),
-            (None, Some(patch), None, None) => Action::Patch(patch),
-            (None, None, Some("true"), None) => Action::Delete,
-            (None, None, None, Some("true")) => Action::Check,
+        let action = match (put, patch, delete.map(JsonSlice::text), check.map(JsonSlice::text)) {
+            (Some(value), None, None, None) => EntryAction::Put(value),
+            (None, Some(patch), None, None) => EntryAction::Patch(patch),
+            (None, None, Some("true"), None) => EntryAction::Delete,
+            (None, None, None, Some("true")) => EntryAction::Check,
             _ => {
                 let choices = r#""put":VALUE, "patch":{…}, "delete":true and "check":true"#;
                 return Err(bad(format!("an entry needs exactly one of {choices}")));
             }
         };
-        if ttl.is_some() && matches!(action, Action::Delete | Action::Check) {
+        if ttl.is_some() && matches!(action, EntryAction::Delete | EntryAction::Check) {
             return Err(bad("`ttl_ms` needs `put` or `patch`"));
         }
         let ttl = match (action, ttl) {
-            (Action::Delete | Action::Check, _) => Some(Ttl::Unnamed),
+            (EntryAction::Delete | EntryAction::Check, _) => Some(Ttl::Unnamed),
             (_, None) => Some(default_ttl),
             (_, Some(named)) => {
                 let word = named.string().filter(|word| word == ttl::NONE);
@@ -132,21 +132,21 @@ impl<'a> WriteEntry<'a> {
         data_type: impl FnOnce(&str) -> Option<DataType>,
     ) -> Result<ItemWrite, Problem> {
         let key = Key::new(&self.key)?;
-        let json = |value: Slice<'_>| -> Result<JsonText, Problem> {
+        let json = |value: JsonSlice<'_>| -> Result<JsonText, Problem> {
             if value.text().len() > value_bytes_max {
                 return Err(Problem::ValueTooLarge { bytes_max: value_bytes_max });
             }
             value.json()
         };
         let operation = match self.action {
-            Action::Put(value) => Operation::Put(json(value)?),
-            Action::Patch(operations) => match data_type(&self.table) {
+            EntryAction::Put(value) => Operation::Put(json(value)?),
+            EntryAction::Patch(operations) => match data_type(&self.table) {
                 Some(data_type) => patch::parse(&json(operations)?, data_type)?,
                 // The region refuses the table. The entry keeps its place, so that a repeated batch matches.
                 None => Operation::Patch(json(operations)?),
             },
-            Action::Delete => Operation::Delete,
-            Action::Check => Operation::Check,
+            EntryAction::Delete => Operation::Delete,
+            EntryAction::Check => Operation::Check,
         };
         let table = self.table.as_ref().to_owned();
         let condition = self.condition.clone();
@@ -162,8 +162,8 @@ impl<'a> WriteEntry<'a> {
 }
 
 fn condition(
-    if_match: Option<Slice<'_>>,
-    if_none_match: Option<Slice<'_>>,
+    if_match: Option<JsonSlice<'_>>,
+    if_none_match: Option<JsonSlice<'_>>,
 ) -> Result<Option<Condition>, Problem> {
     match (if_match, if_none_match) {
         (None, None) => Ok(None),
@@ -174,7 +174,7 @@ fn condition(
     }
 }
 
-fn text<'a>(name: &str, member: Option<Slice<'a>>) -> Result<Cow<'a, str>, Problem> {
+fn text<'a>(name: &str, member: Option<JsonSlice<'a>>) -> Result<Cow<'a, str>, Problem> {
     let member = member.ok_or_else(|| bad(format!("`{name}` is missing")))?;
     member.string().ok_or_else(|| bad(format!("`{name}` must be a string")))
 }

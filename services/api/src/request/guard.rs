@@ -39,7 +39,7 @@ pub(crate) struct Guard(OnceCell<Check>);
 
 /// The effect of a request, as far as its method and route tell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub(crate) enum RequestEffect {
     Reads,
     MayWrite,
 }
@@ -62,13 +62,13 @@ impl Guard {
     /// Runs a handler, which admits the request, and guards its answer.
     pub(crate) async fn answer(
         &self,
-        effect: Effect,
+        effect: RequestEffect,
         mut handler: Pin<&mut impl Future<Output = Result<HttpResponse, Problem>>>,
     ) -> Result<HttpResponse, Problem> {
         // A request that never waits has been checked a moment ago.
         let reply = match poll_fn(|task| Poll::Ready(handler.as_mut().poll(task))).await {
             Poll::Ready(reply) => reply?,
-            Poll::Pending if effect == Effect::Reads => self.during(handler).await??,
+            Poll::Pending if effect == RequestEffect::Reads => self.during(handler).await??,
             Poll::Pending => handler.await?,
         };
         Ok(if self.is_watching() { answer::guard(reply, self) } else { reply })

@@ -21,13 +21,13 @@ static SESSION_LOST: HeaderName = HeaderName::from_static("tombolo-session-lost"
 
 /// The decoder and signer of session tokens.
 #[derive(Debug)]
-pub(crate) struct Sessions {
+pub(crate) struct SessionCodec {
     key: SessionKey,
     /// The token of an empty session.
     empty: HeaderValue,
 }
 
-impl Sessions {
+impl SessionCodec {
     pub(crate) fn new(cluster: &ClusterSettings) -> Self {
         let key = SessionKey::derive(cluster.id.as_str(), cluster.session_secret.as_str());
         let empty = encode_session(&key, &Session::new(), VersionVector::new);

@@ -32,7 +32,7 @@ use crate::access::Access;
 use crate::admin::console::ConsoleMount;
 use crate::admin::counts::CountCache;
 use crate::admin::events::{self, EventLog};
-use crate::data::changes::Streams;
+use crate::data::changes::FeedStreams;
 use crate::http::connections::{ClientConnection, Connections};
 use crate::http::reply::{add_accept_patch, set_served_by};
 use crate::http::route::{
@@ -45,9 +45,9 @@ use crate::problem::{Problem, excerpt};
 use crate::request::context::ApiContext;
 use crate::request::forwarding::from_forward_reply;
 use crate::request::guarantees;
-use crate::request::guard::{Effect, Guard};
+use crate::request::guard::{Guard, RequestEffect};
 use crate::request::query::Query;
-use crate::request::sessions::Sessions;
+use crate::request::sessions::SessionCodec;
 use crate::request::{ApiRequest, Source};
 use crate::server::cors::Cors;
 use crate::server::send_budget::SendBudget;
@@ -109,14 +109,14 @@ pub(crate) struct Api(Arc<ApiState>);
 struct ApiState {
     cx: ApiContext,
     access: Arc<Access>,
-    streams: Streams,
+    streams: FeedStreams,
     console: ConsoleMount,
     counts: CountCache,
     events: EventLog,
     series: Series,
     capacity: Capacity,
     send_budget: SendBudget,
-    sessions: Sessions,
+    sessions: SessionCodec,
     requests: Arc<RequestMetrics>,
     cors: Cors,
     mounts: Vec<Box<dyn Mount>>,
@@ -140,13 +140,13 @@ impl Api {
         Self(Arc::new(ApiState {
             console: ConsoleMount::new(settings, admin_connections.limit),
             access,
-            streams: Streams::new(settings),
+            streams: FeedStreams::new(settings),
             counts: CountCache::new(),
             events: EventLog::new(region.name()),
             series: Series::default(),
             capacity: Capacity::new(),
             send_budget: SendBudget::new(settings.http.unsent_bytes_max),
-            sessions: Sessions::new(&settings.cluster),
+            sessions: SessionCodec::new(&settings.cluster),
             requests: Arc::new(
                 RequestMetrics::new()
                     .with_commands(redis.as_ref().and_then(|redis| redis.command_counter()))
@@ -253,7 +253,9 @@ impl Api {
             self.check_caught_up(needs_data && is_read)?;
             if needs_data { self.0.send_budget.admit(result?, is_read) } else { result }
         });
-        guard.answer(if is_read { Effect::Reads } else { Effect::MayWrite }, handler).await
+        guard
+            .answer(if is_read { RequestEffect::Reads } else { RequestEffect::MayWrite }, handler)
+            .await
     }
 
     /// Refuses a request for data during a state transfer.
@@ -291,7 +293,7 @@ impl Api {
         &self.0.console
     }
 
-    pub(crate) fn streams(&self) -> &Streams {
+    pub(crate) fn streams(&self) -> &FeedStreams {
         &self.0.streams
     }
 

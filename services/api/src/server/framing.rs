@@ -19,19 +19,19 @@ const TRAILERS_END: &[u8] = b"\r\n\r\n";
 pub(super) struct Framing {
     /// The number of body bytes before `next`.
     body_left: u64,
-    next: Next,
+    next: NextPart,
     /// The beginning of the current line, if it arrived in parts.
     line: Vec<u8>,
 }
 
 /// The part of a request to which the next bytes belong.
 #[derive(Clone, Copy, Debug)]
-enum Next {
+enum NextPart {
     /// A new request. At most empty lines have arrived.
     Request {
         has_empty_lines: bool,
     },
-    Head(Body),
+    Head(BodyFraming),
     ChunkSize,
     /// Trailers. `matched` bytes of [`TRAILERS_END`] have arrived.
     Trailers {
@@ -43,12 +43,12 @@ enum Next {
 
 /// The body's framing, as the head declares it.
 #[derive(Clone, Copy, Debug)]
-enum Body {
+enum BodyFraming {
     Bytes(u64),
     Chunks,
 }
 
-impl Default for Next {
+impl Default for NextPart {
     fn default() -> Self {
         Self::Request { has_empty_lines: false }
     }
@@ -57,12 +57,12 @@ impl Default for Next {
 impl Framing {
     /// Returns true within a head. It stays true once the position is lost, so the connection times out.
     pub(super) fn is_within_head(&self) -> bool {
-        matches!(self.next, Next::Head(_) | Next::Lost)
+        matches!(self.next, NextPart::Head(_) | NextPart::Lost)
     }
 
     /// Returns true if only empty lines have followed the last request (RFC 9112, section 2.2).
     pub(super) fn is_after_empty_lines(&self) -> bool {
-        matches!(self.next, Next::Request { has_empty_lines: true })
+        matches!(self.next, NextPart::Request { has_empty_lines: true })
     }
 
     /// Moves past `bytes`. Returns whether a head began or ended in them.
@@ -74,27 +74,27 @@ impl Framing {
             bytes = &bytes[skipped..];
             let Some((first, after_first)) = bytes.split_first() else { return has_changed };
             match &mut self.next {
-                Next::Request { has_empty_lines } if matches!(first, b'\r' | b'\n') => {
+                NextPart::Request { has_empty_lines } if matches!(first, b'\r' | b'\n') => {
                     *has_empty_lines = true;
                     bytes = after_first;
                 }
-                Next::Request { .. } => {
-                    self.next = Next::Head(Body::Bytes(0));
+                NextPart::Request { .. } => {
+                    self.next = NextPart::Head(BodyFraming::Bytes(0));
                     has_changed = true;
                 }
-                Next::Trailers { matched } => {
+                NextPart::Trailers { matched } => {
                     *matched = match first {
                         byte if *byte == TRAILERS_END[*matched] => *matched + 1,
                         b'\r' => 1,
                         _ => 0,
                     };
                     if *matched == TRAILERS_END.len() {
-                        self.next = Next::default();
+                        self.next = NextPart::default();
                     }
                     bytes = after_first;
                 }
-                Next::Lost => return has_changed,
-                Next::Head(_) | Next::ChunkSize => {
+                NextPart::Lost => return has_changed,
+                NextPart::Head(_) | NextPart::ChunkSize => {
                     let end = memchr(b'\n', bytes);
                     let (line, rest) = bytes.split_at(end.map_or(bytes.len(), |end| end + 1));
                     bytes = rest;
@@ -121,40 +121,40 @@ impl Framing {
     /// Consumes a finished line, which may be truncated. Returns true if it ended a head.
     fn end_line(&mut self, line: &[u8], is_truncated: bool) -> bool {
         match &mut self.next {
-            Next::Head(body) if !line.is_empty() => {
+            NextPart::Head(body) if !line.is_empty() => {
                 if let Some(length) = value(line, b"content-length") {
-                    *body = Body::Bytes(number(length, 10));
+                    *body = BodyFraming::Bytes(number(length, 10));
                     if is_truncated {
-                        self.next = Next::Lost;
+                        self.next = NextPart::Lost;
                     }
                 } else if value(line, b"transfer-encoding").is_some() {
-                    *body = Body::Chunks;
+                    *body = BodyFraming::Chunks;
                 }
                 false
             }
-            Next::Head(Body::Bytes(length)) => {
+            NextPart::Head(BodyFraming::Bytes(length)) => {
                 self.body_left = *length;
-                self.next = Next::default();
+                self.next = NextPart::default();
                 true
             }
-            Next::Head(Body::Chunks) => {
-                self.next = Next::ChunkSize;
+            NextPart::Head(BodyFraming::Chunks) => {
+                self.next = NextPart::ChunkSize;
                 true
             }
-            Next::ChunkSize => {
+            NextPart::ChunkSize => {
                 let mut parts = line.split(|byte| *byte == b';');
                 let size = number(parts.next().unwrap_or_default(), 16);
                 if is_truncated && parts.next().is_none() {
-                    self.next = Next::Lost;
+                    self.next = NextPart::Lost;
                 } else if size == 0 {
-                    self.next = Next::Trailers { matched: TRAILERS_END.len() / 2 };
+                    self.next = NextPart::Trailers { matched: TRAILERS_END.len() / 2 };
                 } else {
                     // A line end follows the chunk.
                     self.body_left = size.saturating_add(2);
                 }
                 false
             }
-            Next::Request { .. } | Next::Trailers { .. } | Next::Lost => false,
+            NextPart::Request { .. } | NextPart::Trailers { .. } | NextPart::Lost => false,
         }
     }
 }

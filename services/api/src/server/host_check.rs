@@ -13,7 +13,7 @@ use crate::http::connections::ClientConnection;
 use crate::problem::{Problem, excerpt};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Authority<'a> {
+pub(super) struct HostAndPort<'a> {
     host: &'a str,
     port: Option<u16>,
 }
@@ -34,8 +34,8 @@ fn check_at(
 ) -> Result<(), Problem> {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default());
     let host = text(header::HOST).unwrap_or_default();
-    let called = Authority::parse(host);
-    let listener = match called.and_then(Authority::ip) {
+    let called = HostAndPort::parse(host);
+    let listener = match called.and_then(HostAndPort::ip) {
         // A wildcard listener accepts any address, because DNS rebinding needs a name.
         Some(ip) if listener.is_unspecified() => ip,
         _ => listener,
@@ -44,11 +44,11 @@ fn check_at(
     let called = called.ok_or_else(|| Problem::ForeignHost { host: excerpt(host) })?;
     let Some(origin) = text(header::ORIGIN) else { return Ok(()) };
     let page = match origin.split_once("://") {
-        Some(("http", page)) => Authority::parse(page).map(|page| (page.with_port_or(80), 80)),
-        Some(("https", page)) => Authority::parse(page).map(|page| (page.with_port_or(443), 443)),
+        Some(("http", page)) => HostAndPort::parse(page).map(|page| (page.with_port_or(80), 80)),
+        Some(("https", page)) => HostAndPort::parse(page).map(|page| (page.with_port_or(443), 443)),
         _ => None,
     };
-    let is_own = |(page, port): (Authority<'_>, u16)| {
+    let is_own = |(page, port): (HostAndPort<'_>, u16)| {
         let called_port = called.with_port_or(default_port).port;
         if page.is_among(names) {
             page.port == Some(port) || page.port == called_port
@@ -63,7 +63,7 @@ fn check_at(
     }
 }
 
-impl<'a> Authority<'a> {
+impl<'a> HostAndPort<'a> {
     pub(super) fn parse(text: &'a str) -> Option<Self> {
         let host_end = match text.strip_prefix('[') {
             Some(rest) => rest.find(']')? + 2,

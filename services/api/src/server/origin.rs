@@ -8,7 +8,7 @@ use actix_web::http::header::{self, HeaderMap};
 use tombolo_settings::HostName;
 
 use super::cors::Cors;
-use super::host_check::Authority;
+use super::host_check::HostAndPort;
 use crate::problem::{Problem, excerpt};
 
 /// The pages that a listener's settings allow.
@@ -23,12 +23,12 @@ pub(super) enum Listed<'a> {
 /// Refuses a page that may not call a region without tokens.
 pub(super) fn check(headers: &HeaderMap, listed: Listed<'_>) -> Result<(), Problem> {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
-    let called = host.and_then(Authority::parse).and_then(Authority::ip);
+    let called = host.and_then(HostAndPort::parse).and_then(HostAndPort::ip);
     for origin in headers.get_all(header::ORIGIN) {
         let origin = origin.to_str().unwrap_or_default();
         let page = page(origin);
-        let is_called = called.is_some() && page.and_then(Authority::ip) == called;
-        if is_called || page.is_some_and(Authority::is_loopback) {
+        let is_called = called.is_some() && page.and_then(HostAndPort::ip) == called;
+        if is_called || page.is_some_and(HostAndPort::is_loopback) {
             continue;
         }
         match listed {
@@ -45,10 +45,10 @@ pub(super) fn check(headers: &HeaderMap, listed: Listed<'_>) -> Result<(), Probl
 }
 
 /// Returns the host and port of a web page. Other origins, such as `null`, have none.
-fn page(origin: &str) -> Option<Authority<'_>> {
+fn page(origin: &str) -> Option<HostAndPort<'_>> {
     let (scheme, authority) = origin.split_once("://")?;
     let is_web = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
-    Authority::parse(authority).filter(|_| is_web)
+    HostAndPort::parse(authority).filter(|_| is_web)
 }
 
 #[cfg(test)]

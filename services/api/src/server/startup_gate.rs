@@ -19,7 +19,7 @@ use crate::http::route::{ListenerKind, Route};
 use crate::http::unread;
 use crate::problem::Problem;
 use crate::request::query::Query;
-use crate::request::sessions::Sessions;
+use crate::request::sessions::SessionCodec;
 use crate::server::api::{Api, RequestHead};
 use crate::server::cors::Cors;
 use crate::server::node::{NodeGate, RELAY};
@@ -32,7 +32,7 @@ pub(crate) struct StartupGate(Arc<StartupGateState>);
 struct StartupGateState {
     region: RegionId,
     responses: ResponseHeaders,
-    sessions: Sessions,
+    sessions: SessionCodec,
     cors: Cors,
     tls: Tls,
     /// Set once the region runs.
@@ -53,7 +53,7 @@ impl StartupGate {
         Self(Arc::new(StartupGateState {
             region,
             responses: ResponseHeaders::new(region),
-            sessions: Sessions::new(&settings.cluster),
+            sessions: SessionCodec::new(&settings.cluster),
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
             tls: tls.clone(),
             service: OnceLock::new(),

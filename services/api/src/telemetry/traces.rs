@@ -44,12 +44,12 @@ use crate::http::route::{Route, Verb};
 
 #[derive(Debug, Default)]
 pub(crate) struct Tracer {
-    pipeline: Option<Pipeline>,
+    pipeline: Option<TraceExport>,
     tally: Arc<TraceTally>,
 }
 
 #[derive(Debug)]
-struct Pipeline {
+struct TraceExport {
     /// Samples the requests of clients.
     sampling: SdkTracer,
     /// Follows the parent's decision. Sampling a write again would break its trace and its links.
@@ -92,7 +92,7 @@ impl Tracer {
         let following = tracer(Sampler::ParentBased(Box::new(Sampler::AlwaysOn)));
         let replication = Arc::new(ReplicationSpans::new(following.clone(), Arc::clone(&tally)));
         region.set_observer(&(Arc::clone(&replication) as Arc<dyn Observer>));
-        let pipeline = Pipeline {
+        let pipeline = TraceExport {
             sampling: tracer(config.sampler.clone()),
             following,
             continues_traces: config.continues_traces,
@@ -137,7 +137,7 @@ impl Tracer {
         hop: Hop,
         began: Instant,
     ) -> Option<RequestSpan<'_>> {
-        let Pipeline { sampling, following, continues_traces, .. } = self.pipeline.as_ref()?;
+        let TraceExport { sampling, following, continues_traces, .. } = self.pipeline.as_ref()?;
         let is_decided = hop == Hop::Forwarded && propagation::is_decided(headers);
         let has_parent = is_decided || *continues_traces;
         let parent = if has_parent { propagation::extract(headers) } else { Context::new() };

@@ -65,7 +65,7 @@ pub(super) async fn charts(cx: &Context) -> PageResult {
 }
 
 /// A route's row in the table.
-trait RouteRow {
+trait RouteLatencyRow {
     fn name(&self) -> String;
     fn words(&self) -> String;
     fn href(&self, cx: &Context) -> String;
@@ -74,7 +74,7 @@ trait RouteRow {
     fn figures(&self) -> [String; 5];
 }
 
-impl RouteRow for RouteSeriesBody {
+impl RouteLatencyRow for RouteSeriesBody {
     fn name(&self) -> String {
         format!("{} {}", self.method, self.route)
     }

@@ -12,7 +12,7 @@ use tombolo_api::mount::MountRequest;
 use crate::body;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::selection::DocumentSelection;
 use crate::selector::Selector;
 
@@ -30,7 +30,7 @@ struct Posted {
 pub(super) async fn apply(
     all: DocumentSelection,
     db: &CouchDatabase,
-    query: &Query,
+    query: &CouchQuery,
     request: &mut MountRequest<'_>,
 ) -> Result<(DocumentSelection, Option<Selector>), CouchError> {
     let posted = read_body(request).await?;

@@ -22,7 +22,7 @@ use super::page::ChangesPage;
 use super::watcher::{FeedWatch, Watcher};
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::reply::{JSON, Remaining};
 use crate::selection::DocumentSelection;
 
@@ -55,7 +55,7 @@ impl LiveFeed {
     pub(super) fn new(
         db: CouchDatabase,
         selection: DocumentSelection,
-        query: &Query,
+        query: &CouchQuery,
         watcher: &Arc<Watcher>,
     ) -> Result<Self, CouchError> {
         let heartbeat = heartbeat(query)?;
@@ -158,7 +158,7 @@ impl LiveFeed {
 }
 
 /// Returns the interval of heartbeats, if the client wants them.
-fn heartbeat(query: &Query) -> Result<Option<Duration>, CouchError> {
+fn heartbeat(query: &CouchQuery) -> Result<Option<Duration>, CouchError> {
     match query.text("heartbeat") {
         Some("true") => Ok(Some(FEED_SILENCE_MAX)),
         Some("false") => Ok(None),

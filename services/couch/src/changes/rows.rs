@@ -8,7 +8,7 @@ use tombolo_datatypes::{RevisionId, RevisionsState};
 use tombolo_replication::Key;
 
 use crate::error::CouchError;
-use crate::query::Query;
+use crate::query::CouchQuery;
 use crate::render::{self, RenderOptions, StoredRevision};
 use crate::reply::{JsonList, push};
 use crate::selection::SelectionSlice;
@@ -38,7 +38,7 @@ pub(super) struct FeedRows {
 }
 
 impl FeedMode {
-    pub(super) fn of(query: &Query) -> Result<Self, CouchError> {
+    pub(super) fn of(query: &CouchQuery) -> Result<Self, CouchError> {
         match query.text("feed") {
             None | Some("normal") => Ok(Self::Normal),
             Some("longpoll") => Ok(Self::LongPoll),
@@ -52,7 +52,7 @@ impl FeedMode {
 
 impl FeedRows {
     pub(super) fn new(
-        query: &Query,
+        query: &CouchQuery,
         mode: FeedMode,
         codec: SequenceCodec,
         selector: Option<Selector>,

@@ -24,7 +24,7 @@ pub(crate) struct OutboxMessage {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Outbox {
+pub(crate) struct SubscriberOutbox {
     queue: Mutex<UnreadMessages>,
     pub(crate) changed: Notify,
 }
@@ -47,7 +47,7 @@ impl OutboxMessage {
     }
 }
 
-impl Outbox {
+impl SubscriberOutbox {
     pub(super) fn push(&self, message: &Arc<OutboxMessage>, budget: &ClientsBudget) {
         let mut queue = lock(&self.queue);
         let bytes_max = if budget.is_exceeded() { SCARCE_BYTES } else { REDIS_OUTBOX_BYTES_MAX };

@@ -2,7 +2,7 @@
 
 use tombolo_resp::{Bytes, Reply};
 
-use super::Connection;
+use super::RedisConnection;
 use crate::channels::SubscribeBy;
 use crate::error::excerpt;
 
@@ -10,7 +10,7 @@ use crate::error::excerpt;
 pub(super) type CommandResult = Result<Reply, Reply>;
 
 /// Answers the arguments of a command at once.
-pub(super) type PlainHandler = fn(&mut Connection<'_>, &[Bytes]) -> CommandResult;
+pub(super) type PlainHandler = fn(&mut RedisConnection<'_>, &[Bytes]) -> CommandResult;
 
 #[derive(Clone, Copy)]
 pub(super) enum CommandAction {

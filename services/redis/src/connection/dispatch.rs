@@ -3,13 +3,13 @@
 //! So a request is admitted, and then joins the open transaction or the pipeline if it can. Any other request waits for
 //! the pipeline, and then runs alone.
 
-use tombolo_keyspace::{Access, Command, check_arity};
+use tombolo_keyspace::{Command, KeyAccess, check_arity};
 use tombolo_redis_executor::{DATABASES, Invocation, Unit, error_reply};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply};
 
 use super::commands::{self, CommandAction, ConnectionCommand};
-use super::{Closed, Connection};
+use super::{Closed, RedisConnection};
 use crate::error::{excerpt, refused};
 
 /// A request that the connection may make.
@@ -18,7 +18,7 @@ pub(super) enum AdmittedRequest {
     Other(CommandAction, Vec<Bytes>),
 }
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     pub(super) async fn dispatch(&mut self, request: Vec<Bytes>) -> Result<(), Closed> {
         self.server.metrics.commands.inc();
         let name = &request[0];
@@ -54,7 +54,7 @@ impl Connection<'_> {
             )));
         }
         let request = self.with_script(request);
-        if matches!(&request, AdmittedRequest::Data(invocation) if invocation.command.access == Access::Write)
+        if matches!(&request, AdmittedRequest::Data(invocation) if invocation.command.access == KeyAccess::Write)
         {
             self.client.context.grant().check_scope(Scope::Write).map_err(error_reply)?;
         }
@@ -84,7 +84,7 @@ impl Connection<'_> {
             // No other command on data is admitted then.
             return Ok(pong(&invocation));
         }
-        if invocation.command.access == Access::None {
+        if invocation.command.access == KeyAccess::None {
             return Ok(self.client.execute_one(database, Unit::One(invocation)).await);
         }
         let flushed = self.delete_all(&[database], &invocation.request[1..]).await;
@@ -152,7 +152,7 @@ fn pong(invocation: &Invocation) -> Reply {
 }
 
 fn is_pipelined(Invocation { command, request }: &Invocation) -> bool {
-    command.access != Access::None
+    command.access != KeyAccess::None
         && command.name != "flushdb"
         && command.blocking(request).is_none()
 }

@@ -6,7 +6,7 @@ use tombolo_redis_executor::{Invocation, Pipeline, Unit, error_reply, table_of};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
-use super::Connection;
+use super::RedisConnection;
 use super::commands::CommandResult;
 use crate::error::{halfway, syntax};
 
@@ -16,7 +16,7 @@ const NO_CURSOR: &[u8] = b"0";
 /// The keys that are listed and deleted at once.
 const PAGE_KEYS: &[u8] = b"1000";
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     pub(super) async fn delete_all(
         &mut self,
         databases: &[usize],

@@ -4,7 +4,7 @@ use tokio::time::Instant;
 use tombolo_redis_executor::DATABASES;
 use tombolo_resp::{Bytes, Protocol, Reply, parse_integer};
 
-use super::Connection;
+use super::RedisConnection;
 use super::commands::{CommandResult, subcommand, unknown_subcommand};
 use super::information::VERSION;
 use super::subscriptions::Subscriptions;
@@ -29,7 +29,7 @@ fn parse_protocol(version: &[u8]) -> Result<Protocol, Reply> {
     }
 }
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     /// Takes a token as the password of any user. As in REST, a region without tokens does not read it.
     pub(super) async fn auth(&mut self, arguments: &[Bytes]) -> CommandResult {
         let ([token] | [_, token]) = arguments else { return Err(syntax()) };

@@ -1,9 +1,9 @@
 //! `INFO`, `CONFIG GET` and `COMMAND` give the facts that clients and tools ask for.
 
-use tombolo_keyspace::{Access, Command, matches};
+use tombolo_keyspace::{Command, KeyAccess, matches};
 use tombolo_resp::{Bytes, Reply};
 
-use super::Connection;
+use super::RedisConnection;
 use super::commands::{COMMANDS, CommandResult, subcommand, unknown_subcommand};
 
 /// The version of Redis whose replies these are.
@@ -26,11 +26,11 @@ const COMMAND_INFO_FIELDS: usize = 10;
 struct CommandInfo {
     name: &'static str,
     arity: i8,
-    access: Access,
+    access: KeyAccess,
     keys: [i8; 3],
 }
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     pub(super) fn info(&self, asked: &[Bytes]) -> CommandResult {
         let region = &self.server.region;
         let release = env!("CARGO_PKG_VERSION");
@@ -91,7 +91,7 @@ pub(super) fn command(arguments: &[Bytes]) -> CommandResult {
     let others = COMMANDS.iter().map(|command| CommandInfo {
         name: command.name,
         arity: command.arity,
-        access: Access::None,
+        access: KeyAccess::None,
         keys: [0; 3],
     });
     let all: Vec<_> = on_data.chain(others).collect();
@@ -115,9 +115,9 @@ pub(super) fn command(arguments: &[Bytes]) -> CommandResult {
 
 fn describe(&CommandInfo { name, arity, access, keys }: &CommandInfo) -> Reply {
     let flags = match access {
-        Access::None => Vec::new(),
-        Access::Read => vec![Reply::Status("readonly".into())],
-        Access::Write => vec![Reply::Status("write".into())],
+        KeyAccess::None => Vec::new(),
+        KeyAccess::Read => vec![Reply::Status("readonly".into())],
+        KeyAccess::Write => vec![Reply::Status("write".into())],
     };
     let mut parts = vec![Reply::bulk(name), Reply::Integer(arity.into()), Reply::Set(flags)];
     parts.extend(keys.map(|number| Reply::Integer(number.into())));

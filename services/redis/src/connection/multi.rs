@@ -1,10 +1,10 @@
 //! A transaction queues commands until `EXEC`. Those on data then run as one unit, and the others after it.
 
-use tombolo_keyspace::Access;
+use tombolo_keyspace::KeyAccess;
 use tombolo_redis_executor::{Invocation, Unit, WatchedKeys};
 use tombolo_resp::{Bytes, Parser, Reply};
 
-use super::Connection;
+use super::RedisConnection;
 use super::commands::{CommandAction, CommandResult, PlainHandler};
 use super::dispatch::AdmittedRequest;
 use super::handshake::parse_database;
@@ -41,7 +41,7 @@ impl Multi {
         let place = self.invocations.len() + self.others.len();
         match request {
             AdmittedRequest::Data(invocation) => {
-                if invocation.command.access != Access::None
+                if invocation.command.access != KeyAccess::None
                     && *self.database.get_or_insert(self.selected) != self.selected
                 {
                     return Err(Reply::error("ERR a transaction cannot use two databases"));
@@ -66,7 +66,7 @@ impl Multi {
     }
 }
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     /// Answers a request that is not executed. It fails the open transaction.
     pub(super) fn refuse(&mut self, error: Reply) {
         if let Some(multi) = &mut self.multi {

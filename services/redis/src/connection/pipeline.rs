@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use tombolo_redis_executor::{Pipeline, Unit};
 use tombolo_resp::{Parser, Reply};
 
-use super::{Closed, Connection};
+use super::{Closed, RedisConnection};
 
 /// A pipeline takes no more commands once they have this size.
 const PIPELINE_BYTES: usize = 256 << 10;
@@ -39,7 +39,7 @@ impl PendingCommands {
     }
 }
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     /// Executes the pipeline, and waits until the client has room for more replies.
     pub(super) async fn execute_pending(&mut self) -> Result<(), Closed> {
         self.send_known_replies();

@@ -8,7 +8,7 @@ use tombolo_redis_executor::{Invocation, ScriptLimits, error_reply};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
-use super::Connection;
+use super::RedisConnection;
 use super::commands::{CommandAction, CommandResult, subcommand, unknown_subcommand};
 use super::dispatch::AdmittedRequest;
 use super::flush::check_mode;
@@ -18,7 +18,7 @@ pub(super) fn unknown() -> CommandResult {
     Err(Reply::error("NOSCRIPT No matching script. Please use EVAL."))
 }
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     /// Remembers the script of an `EVAL`, and turns an `EVALSHA` of a known one into that.
     pub(super) fn with_script(&self, request: AdmittedRequest) -> AdmittedRequest {
         let (name, source, words) = match &request {

@@ -9,9 +9,9 @@ use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use super::commands::{CommandResult, subcommand, unknown_subcommand};
-use super::{Closed, Connection};
+use super::{Closed, RedisConnection};
 use crate::ServerState;
-use crate::channels::{NamesAndPatterns, Outbox, SubscribeBy};
+use crate::channels::{NamesAndPatterns, SubscribeBy, SubscriberOutbox};
 
 /// The memory of a subscription beside its name.
 const SUBSCRIPTION_BYTES: usize = 160;
@@ -23,7 +23,7 @@ const LISTING_COMPARISONS: usize = 32 << 20;
 pub(super) struct Subscriptions {
     server: Arc<ServerState>,
     subscribed: NamesAndPatterns<BTreeSet<Bytes>>,
-    pub(super) outbox: Arc<Outbox>,
+    pub(super) outbox: Arc<SubscriberOutbox>,
     pub(super) bytes: usize,
 }
 
@@ -82,7 +82,7 @@ impl Drop for Subscriptions {
     }
 }
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     /// Sends as many messages as the client has room for.
     pub(super) fn send_messages(&mut self) -> Result<(), Closed> {
         while !self.stream.is_congested()

@@ -10,7 +10,7 @@ use tombolo_redis_executor::{Invocation, Unit, error_reply, table_of};
 use tombolo_resp::{Bytes, Reply};
 
 use super::commands::CommandResult;
-use super::{Closed, Connection, Wakeup};
+use super::{Closed, RedisConnection, Wakeup};
 use crate::budget::GaugeShare;
 use crate::error::{integer, syntax};
 
@@ -35,7 +35,7 @@ impl WaitArguments {
     }
 }
 
-impl Connection<'_> {
+impl RedisConnection<'_> {
     /// Repeats a pop whenever one of its keys has an element, until it succeeds or its time is up.
     pub(super) async fn block(
         &mut self,

@@ -5,7 +5,7 @@
 
 use tombolo_causality::RegionId;
 
-use super::Node;
+use super::RaftParticipant;
 use super::reconfiguration::MAJORITY_VOTERS_MIN;
 use crate::AgreementError;
 use crate::group::RaftGroup;
@@ -14,7 +14,7 @@ use crate::state::{GroupId, RaftLog, RaftSnapshot, Role, VoterId};
 /// A new group skips this many terms, because departed voters may have used terms that no survivor saw.
 const SKIPPED_TERMS: u64 = 100;
 
-impl Node {
+impl RaftParticipant {
     pub(super) fn bootstrap(&mut self) -> Result<(), AgreementError> {
         let is_founder = self.members().find(|it| !self.is_lost(*it)) == Some(self.own.region);
         if !(is_founder && self.is_defunct() && self.members_have_converged()) {

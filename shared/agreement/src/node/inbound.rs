@@ -5,7 +5,7 @@
 
 use tombolo_causality::RegionId;
 
-use super::Node;
+use super::RaftParticipant;
 use super::peers::PeerNode;
 use crate::AgreementError;
 use crate::group::RaftGroup;
@@ -13,7 +13,7 @@ use crate::limits::REGIONS_MAX;
 use crate::packet::{Message, NodeReport, Packet, PacketOrigin};
 use crate::state::{Proposal, RaftCommand, RaftLog, VoterId};
 
-impl Node {
+impl RaftParticipant {
     /// Handles a valid packet that arrived on the connection with `via`.
     pub fn receive(&mut self, via: RegionId, packet: Packet) -> Result<(), AgreementError> {
         let from = packet.from;

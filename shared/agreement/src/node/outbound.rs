@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use tombolo_causality::RegionId;
 
-use super::Node;
+use super::RaftParticipant;
 use crate::group::RaftGroup;
 use crate::limits::PACKET_MESSAGES_MAX;
 use crate::packet::{NodeReport, Packet};
 
-impl Node {
+impl RaftParticipant {
     pub(super) fn packets(&mut self) -> Vec<(RegionId, Packet)> {
         let report = Some(self.report());
         if report != self.last_report {

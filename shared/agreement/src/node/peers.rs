@@ -2,7 +2,7 @@
 
 use tombolo_causality::RegionId;
 
-use super::Node;
+use super::RaftParticipant;
 use crate::packet::{NodeReport, PacketOrigin};
 use crate::state::VoterId;
 
@@ -15,7 +15,7 @@ pub(super) struct PeerNode {
     pub(super) outdated: Option<u64>,
 }
 
-impl Node {
+impl RaftParticipant {
     /// Records an operator's declaration that `region` is gone for good. A packet from the region cancels it.
     pub fn declare_lost(&mut self, region: RegionId) {
         self.lost.insert(region);

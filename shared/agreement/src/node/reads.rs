@@ -3,7 +3,7 @@
 //! The caller numbers its reads. One round confirms all reads up to a number. Each round has a unique
 //! context, so a late response cannot confirm a later read.
 
-use super::Node;
+use super::RaftParticipant;
 use crate::status::{ConfirmedRead, Leadership};
 
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ impl ReadTracker {
     }
 }
 
-impl Node {
+impl RaftParticipant {
     /// Asks a majority to confirm the leader, for all reads up to number `read`.
     pub fn read(&mut self, read: u64) {
         self.reads.wanted = self.reads.wanted.max(read);

@@ -5,7 +5,7 @@
 
 use tombolo_causality::RegionId;
 
-use super::Node;
+use super::RaftParticipant;
 use crate::AgreementError;
 use crate::group::RaftGroup;
 use crate::limits::REGIONS_MAX;
@@ -19,7 +19,7 @@ enum SeatChange {
     Transfer(VoterId),
 }
 
-impl Node {
+impl RaftParticipant {
     pub(super) fn reconfigure(&mut self) -> Result<(), AgreementError> {
         let leading = self.group.as_ref().filter(|group| group.is_idle_leader());
         match (leading.and_then(|group| self.next_seat_change(group)), &mut self.group) {

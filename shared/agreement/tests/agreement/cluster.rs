@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use tombolo_agreement::{
-    GroupId, Node, NodeStep, Options, Packet, Proposal, RegionFacts, Status, VoterRecord,
+    GroupId, NodeStep, Options, Packet, Proposal, RaftParticipant, RegionFacts, Status, VoterRecord,
 };
 use tombolo_causality::{Dot, Incarnation, Partition, RegionId, ReplicaId, VersionVector};
 
@@ -19,7 +19,7 @@ fn region_index(region: RegionId) -> usize {
 
 #[derive(Default)]
 pub(crate) struct Region {
-    pub(crate) node: Option<Node>,
+    pub(crate) node: Option<RaftParticipant>,
     pub(crate) disk: VoterRecord,
     pub(crate) applied: VersionVector,
     pub(crate) status: Status,
@@ -74,7 +74,8 @@ impl Cluster {
             recovery_term: u32::try_from(nonce).unwrap(),
             is_confirmed: false,
         };
-        self.regions[at].node = Some(Node::new(options, self.regions[at].disk.clone()).unwrap());
+        self.regions[at].node =
+            Some(RaftParticipant::new(options, self.regions[at].disk.clone()).unwrap());
     }
 
     pub(crate) fn kill(&mut self, at: usize) {
@@ -93,7 +94,7 @@ impl Cluster {
     }
 
     /// Feeds an input to a running node and performs the resulting steps.
-    pub(crate) fn with(&mut self, at: usize, input: impl FnOnce(&mut Node)) {
+    pub(crate) fn with(&mut self, at: usize, input: impl FnOnce(&mut RaftParticipant)) {
         let mut facts =
             RegionFacts { connected: self.peers(at).map(name).collect(), ..RegionFacts::default() };
         let region = &mut self.regions[at];
@@ -166,7 +167,7 @@ impl Cluster {
                     self.regions[at].applied.join(&theirs);
                 }
             }
-            self.with(at, Node::tick);
+            self.with(at, RaftParticipant::tick);
         }
     }
 

@@ -33,10 +33,10 @@ pub struct Repair<'a> {
     pub(crate) seen: &'a VersionVector,
     /// Their context.
     pub(crate) other_seen: &'a VersionVector,
-    pub(crate) rule: Rule<'a>,
+    pub(crate) rule: RepairRule<'a>,
 }
 
-pub(crate) enum Rule<'a> {
+pub(crate) enum RepairRule<'a> {
     /// Returns the side that is right about a replica's writes.
     Contents(&'a dyn Fn(&ReplicaId) -> Option<Side>),
     /// Given the side that holds a write which the other has lost, returns the side that is right.
@@ -58,8 +58,8 @@ impl Repair<'_> {
         kept: [Option<&mut CellEntry<T>>; 2],
     ) -> Result<(), Disputed> {
         match self.rule {
-            Rule::Contents(authority) => reconcile_live(ours, theirs, kept, &authority),
-            Rule::Losses(authority) => self.losses(ours, theirs, authority),
+            RepairRule::Contents(authority) => reconcile_live(ours, theirs, kept, &authority),
+            RepairRule::Losses(authority) => self.losses(ours, theirs, authority),
         }
     }
 
@@ -85,10 +85,12 @@ impl Repair<'_> {
         theirs: &mut T,
     ) -> Result<(), Disputed> {
         match self.rule {
-            Rule::Contents(authority) if self.seen.get(replica) == self.other_seen.get(replica) => {
+            RepairRule::Contents(authority)
+                if self.seen.get(replica) == self.other_seen.get(replica) =>
+            {
                 reconcile_value(ours, theirs, || authority(replica))
             }
-            Rule::Contents(_) | Rule::Losses(_) => Ok(()),
+            RepairRule::Contents(_) | RepairRule::Losses(_) => Ok(()),
         }
     }
 

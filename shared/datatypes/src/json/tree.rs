@@ -21,12 +21,12 @@ pub(super) enum JsonNode<'a> {
 
 /// Parses a validated, compact `text`.
 pub(super) fn parse(text: &str) -> JsonNode<'_> {
-    Reader { text, at: 0 }.value(0)
+    TreeReader { text, at: 0 }.value(0)
 }
 
 /// Returns the texts of an array's elements, or `None` if `text` is not an array.
 pub(super) fn elements(text: &str) -> Option<Vec<&str>> {
-    let mut reader = Reader { text, at: 0 };
+    let mut reader = TreeReader { text, at: 0 };
     if !reader.consume(b'[') {
         return None;
     }
@@ -40,12 +40,12 @@ pub(super) fn elements(text: &str) -> Option<Vec<&str>> {
     Some(elements)
 }
 
-struct Reader<'a> {
+struct TreeReader<'a> {
     text: &'a str,
     at: usize,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> TreeReader<'a> {
     fn value(&mut self, depth: usize) -> JsonNode<'a> {
         match self.text.as_bytes().get(self.at) {
             Some(b'{') if depth < JsonText::DEPTH_MAX => self.object(depth),

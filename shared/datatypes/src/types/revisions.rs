@@ -31,7 +31,7 @@ pub use self::blob::Blob;
 pub use self::checkpoint::Checkpoint;
 pub use self::edit::{DraftAttachment, RevisionDraft};
 pub use self::id::RevisionId;
-use self::index::Index;
+use self::index::RevisionIndex;
 pub use self::operate::Revise;
 pub use self::revision::{Attachment, Revision, RevisionBody, RevisionError};
 pub use self::tree::Leaf;
@@ -50,7 +50,7 @@ pub struct RevisionsState {
     live: Live<Option<Checkpoint>>,
     // The boxes keep the items of every other type small.
     cells: Box<CellMap<RevisionWrite>>,
-    index: Box<Index>,
+    index: Box<RevisionIndex>,
 }
 
 /// One change's effect on a revision tree or a checkpoint.
@@ -72,7 +72,7 @@ impl ItemState {
 impl RevisionsState {
     /// Rebuilds a state from its stored cells.
     pub fn from_parts(cells: CellMap<RevisionWrite>, live: Live<Option<Checkpoint>>) -> Self {
-        Self { live, index: Box::new(Index::new(&cells)), cells: Box::new(cells) }
+        Self { live, index: Box::new(RevisionIndex::new(&cells)), cells: Box::new(cells) }
     }
 
     /// Changes the cell at `path`, and the index with it.
@@ -237,7 +237,7 @@ impl Crdt for RevisionsState {
     }
 
     fn reindex(&mut self, _: Option<&Path>) {
-        *self.index = Index::new(&self.cells);
+        *self.index = RevisionIndex::new(&self.cells);
     }
 
     fn footprint(&self) -> Footprint {

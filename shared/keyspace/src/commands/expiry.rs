@@ -4,11 +4,11 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::conditions::UpdateConditions;
 use crate::arguments::{Request, arguments, arguments_and_rest, command_name, flags, integer, is};
-use crate::command::Section;
+use crate::command::CommandSection;
 use crate::fault::{Outcome, invalid_deadline};
 use crate::{Command, Transaction};
 
-const SECTION: Section = Section("Expiry");
+const SECTION: CommandSection = CommandSection("Expiry");
 
 /// The reply of `TTL` for a key without a deadline.
 const NO_DEADLINE: i64 = -1;

@@ -7,11 +7,11 @@ use super::collections::{self, entries, names, values};
 use super::counters::{self, CounterPlace, DECIMALS};
 use super::element_scans::{PAGES, page_of_elements};
 use crate::arguments::{Request, arguments, arguments_and_rest, double, integer, pairs};
-use crate::command::Section;
+use crate::command::CommandSection;
 use crate::fault::{Outcome, ensure};
 use crate::{Command, Transaction};
 
-const SECTION: Section = Section("Hashes");
+const SECTION: CommandSection = CommandSection("Hashes");
 const SORTED: &str =
     "Fields come in byte order; Redis keeps a small hash in the order of insertion.";
 

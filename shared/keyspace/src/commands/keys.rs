@@ -5,11 +5,11 @@ use tombolo_resp::Reply;
 
 use super::scans;
 use crate::arguments::{Request, all_arguments, arguments};
-use crate::command::{KeyArguments, Section};
+use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{NO_KEY, Outcome, ensure};
 use crate::{Command, Transaction};
 
-const SECTION: Section = Section("Keys");
+const SECTION: CommandSection = CommandSection("Keys");
 const COPIES: &str = "It copies the value, so its time grows with the size.";
 
 pub(super) const COMMANDS: &[Command] = &[

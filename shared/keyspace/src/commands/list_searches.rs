@@ -5,7 +5,7 @@ use tombolo_datatypes::redis::position_between;
 use tombolo_resp::{Bytes, Reply};
 
 use crate::Transaction;
-use crate::arguments::End::{self, Back, Front};
+use crate::arguments::ListEnd::{self, Back, Front};
 use crate::arguments::{
     Request, arguments, arguments_and_rest, at_least, integer, is, magnitude, signed_count,
     unlimited_if_zero,
@@ -20,7 +20,7 @@ const ZERO_RANK: &str = "ERR RANK can't be zero: use 1 to start from the first m
 
 struct ListSearch<'a> {
     value: &'a Bytes,
-    from: End,
+    from: ListEnd,
     /// The search ends after this many matches.
     matches: usize,
     /// The search ends after this many elements.
@@ -52,7 +52,7 @@ impl ListSearch<'_> {
 
 pub(super) fn linsert(tx: &mut Transaction, request: &Request) -> Outcome {
     let [key, side, pivot, value] = arguments(request)?;
-    let side = End::parse(side, ["before", "after"])?;
+    let side = ListEnd::parse(side, ["before", "after"])?;
     let mut list = tx.open(key, List)?;
     if list.is_empty() {
         return Ok(Reply::Integer(0));

@@ -7,16 +7,16 @@ use tombolo_resp::{Bytes, Reply};
 use super::collections::{length, values};
 use super::list_searches::{linsert, lpos, lrem};
 use super::pops::Pop;
-use crate::arguments::End::{self, Back, Front};
+use crate::arguments::ListEnd::{self, Back, Front};
 use crate::arguments::{
     Request, arguments, arguments_and_rest, arity_error, integer, pop_count, ranks, timeout_ms,
 };
-use crate::command::{KeyArguments, Section};
+use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{NO_KEY, Outcome, ensure};
 use crate::open_key::OpenKey;
 use crate::{Blocking, Command, Transaction};
 
-const SECTION: Section = Section("Lists");
+const SECTION: CommandSection = CommandSection("Lists");
 
 pub(super) const COMMANDS: &[Command] = &[
     SECTION.write("blmove", 6, move_element).keys(KeyArguments::FirstTwo).waits(wait_to_move),
@@ -52,13 +52,13 @@ pub(super) const COMMANDS: &[Command] = &[
     SECTION.write("rpushx", -3, |tx, request| push_to_existing(tx, request, Back)),
 ];
 
-fn outermost(list: &mut OpenKey, end: End) -> Option<Element> {
+fn outermost(list: &mut OpenKey, end: ListEnd) -> Option<Element> {
     let rank = if end == Front { 0 } else { list.len().saturating_sub(1) };
     list.at(rank)
 }
 
 /// Adds each value at one end, and replies with the new length.
-fn push_values(list: &mut OpenKey, values: &[Bytes], to: End) -> Outcome {
+fn push_values(list: &mut OpenKey, values: &[Bytes], to: ListEnd) -> Outcome {
     let mut edge = outermost(list, to).map(|element| element.name);
     for value in values {
         let position = match to {
@@ -71,12 +71,12 @@ fn push_values(list: &mut OpenKey, values: &[Bytes], to: End) -> Outcome {
     Ok(Reply::count(list.len()))
 }
 
-fn push(tx: &mut Transaction, request: &Request, to: End) -> Outcome {
+fn push(tx: &mut Transaction, request: &Request, to: ListEnd) -> Outcome {
     let ([key], values) = arguments_and_rest(request)?;
     push_values(&mut tx.open(key, List)?, values, to)
 }
 
-fn push_to_existing(tx: &mut Transaction, request: &Request, to: End) -> Outcome {
+fn push_to_existing(tx: &mut Transaction, request: &Request, to: ListEnd) -> Outcome {
     let ([key], values) = arguments_and_rest(request)?;
     let mut list = tx.open(key, List)?;
     if list.is_empty() {
@@ -85,7 +85,7 @@ fn push_to_existing(tx: &mut Transaction, request: &Request, to: End) -> Outcome
     push_values(&mut list, values, to)
 }
 
-fn pop(tx: &mut Transaction, request: &Request, from: End) -> Outcome {
+fn pop(tx: &mut Transaction, request: &Request, from: ListEnd) -> Outcome {
     let ([key], rest) = arguments_and_rest(request)?;
     if rest.len() > 1 {
         return Err(arity_error(request));
@@ -103,8 +103,8 @@ fn pop(tx: &mut Transaction, request: &Request, from: End) -> Outcome {
 struct ListMove<'a> {
     source: &'a Bytes,
     destination: &'a Bytes,
-    from: End,
-    to: End,
+    from: ListEnd,
+    to: ListEnd,
     timeout_ms: Option<u64>,
 }
 
@@ -114,8 +114,8 @@ impl<'a> ListMove<'a> {
         let ([source, destination], mut rest) = arguments_and_rest(request)?;
         let mut parsed = Self { source, destination, from: Back, to: Front, timeout_ms: None };
         if let [from, to, after_ends @ ..] = rest {
-            parsed.from = End::parse(from, End::OF_LISTS)?;
-            parsed.to = End::parse(to, End::OF_LISTS)?;
+            parsed.from = ListEnd::parse(from, ListEnd::OF_LISTS)?;
+            parsed.to = ListEnd::parse(to, ListEnd::OF_LISTS)?;
             rest = after_ends;
         }
         if let [timeout] = rest {

@@ -7,7 +7,7 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::collections::{entries, values};
 use crate::arguments::{
-    End, Request, all_arguments, arguments_and_rest, at_least, is, key_count, timeout_ms,
+    ListEnd, Request, all_arguments, arguments_and_rest, at_least, is, key_count, timeout_ms,
 };
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::{Blocking, Transaction};
@@ -16,7 +16,7 @@ use crate::{Blocking, Transaction};
 pub(super) struct Pop<'a> {
     keys: &'a [Bytes],
     kind: Kind,
-    from: End,
+    from: ListEnd,
     /// Without a count, the reply is flat.
     count: Option<usize>,
     timeout_ms: Option<u64>,
@@ -24,7 +24,7 @@ pub(super) struct Pop<'a> {
 
 impl<'a> Pop<'a> {
     /// Reads a request like `BLPOP`.
-    pub(super) fn one(request: &'a Request, kind: Kind, from: End) -> Outcome<Self> {
+    pub(super) fn one(request: &'a Request, kind: Kind, from: ListEnd) -> Outcome<Self> {
         let (timeout, keys) = all_arguments(request).split_last().ok_or(SYNTAX)?;
         Ok(Self { keys, kind, from, count: None, timeout_ms: timeout_ms(timeout)? })
     }
@@ -47,8 +47,8 @@ impl<'a> Pop<'a> {
         let Some((keys, [end, options @ ..])) = rest.split_at_checked(number_of_keys) else {
             return Err(SYNTAX.into());
         };
-        let ends = if kind == Kind::List { End::OF_LISTS } else { End::OF_SORTED_SETS };
-        let from = End::parse(end, ends)?;
+        let ends = if kind == Kind::List { ListEnd::OF_LISTS } else { ListEnd::OF_SORTED_SETS };
+        let from = ListEnd::parse(end, ends)?;
         let mut count = None;
         for option in options.chunks(2) {
             let [name, number] = option else { return Err(SYNTAX.into()) };

@@ -11,7 +11,7 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::collections::{entries, names};
 use crate::Transaction;
-use crate::arguments::{End, Request, arguments, arguments_and_rest, integer, ranks, word};
+use crate::arguments::{ListEnd, Request, arguments, arguments_and_rest, integer, ranks, word};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::open_key::OpenKey;
 
@@ -75,7 +75,7 @@ fn locate<'a>(
     tx: &'a mut Transaction,
     [key, near, far]: &[Bytes; 3],
     by: By,
-    from: End,
+    from: ListEnd,
 ) -> Outcome<(OpenKey<'a>, Range<usize>)> {
     if by == By::Rank {
         let first = integer(near)?;
@@ -85,7 +85,7 @@ fn locate<'a>(
         let ranks = from.take(0..set.len(), distances.start, distances.len());
         return Ok((set, ranks));
     }
-    let (min, max) = if from == End::Front { (near, far) } else { (far, near) };
+    let (min, max) = if from == ListEnd::Front { (near, far) } else { (far, near) };
     let min = Bound::parse(min, by, Ordering::Greater)?;
     let max = Bound::parse(max, by, Ordering::Less)?;
     let set = tx.open(key, SortedSet)?;
@@ -97,7 +97,7 @@ fn locate<'a>(
 /// The options of a range. A command's name may fix `by` and `from`, and then no option may set them again.
 struct RangeOptions {
     by: Option<By>,
-    from: Option<End>,
+    from: Option<ListEnd>,
     with_scores: bool,
     offset: i64,
     count: i64,
@@ -119,7 +119,7 @@ impl RangeOptions {
                     self.offset = integer(offset)?;
                     self.count = integer(count)?;
                 }
-                Some("rev") if self.from.is_none() => self.from = Some(End::Back),
+                Some("rev") if self.from.is_none() => self.from = Some(ListEnd::Back),
                 Some("byscore") if self.by.is_none() => self.by = Some(By::Score),
                 Some("bylex") if self.by.is_none() => self.by = Some(By::Name),
                 _ => return Err(SYNTAX.into()),
@@ -130,7 +130,7 @@ impl RangeOptions {
 
     fn select(&self, tx: &mut Transaction, key_and_bounds: &[Bytes; 3]) -> Outcome<Vec<Element>> {
         let by = self.by.unwrap_or(By::Rank);
-        let from = self.from.unwrap_or(End::Front);
+        let from = self.from.unwrap_or(ListEnd::Front);
         ensure(
             by != By::Rank || self.count == UNLIMITED,
             "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",
@@ -155,7 +155,7 @@ pub(super) fn zrange(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 /// Runs a command whose name fixes the form and the direction, such as `ZREVRANGEBYSCORE`.
-pub(super) fn read(tx: &mut Transaction, request: &Request, by: By, from: End) -> Outcome {
+pub(super) fn read(tx: &mut Transaction, request: &Request, by: By, from: ListEnd) -> Outcome {
     read_with(tx, request, RangeOptions { by: Some(by), from: Some(from), ..RangeOptions::NONE })
 }
 
@@ -176,11 +176,11 @@ pub(super) fn zrangestore(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 pub(super) fn count(tx: &mut Transaction, request: &Request, by: By) -> Outcome {
-    let (_, ranks) = locate(tx, arguments(request)?, by, End::Front)?;
+    let (_, ranks) = locate(tx, arguments(request)?, by, ListEnd::Front)?;
     Ok(Reply::count(ranks.len()))
 }
 
 pub(super) fn remove(tx: &mut Transaction, request: &Request, by: By) -> Outcome {
-    let (mut set, ranks) = locate(tx, arguments(request)?, by, End::Front)?;
-    Ok(Reply::count(set.drain(ranks, End::Front)?.len()))
+    let (mut set, ranks) = locate(tx, arguments(request)?, by, ListEnd::Front)?;
+    Ok(Reply::count(set.drain(ranks, ListEnd::Front)?.len()))
 }

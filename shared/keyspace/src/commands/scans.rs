@@ -12,7 +12,7 @@ use crate::arguments::{
 };
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::glob::literal_prefix;
-use crate::{Limits, Transaction};
+use crate::{BudgetLimits, Transaction};
 
 const NO_CURSOR: &str = "ERR invalid cursor";
 
@@ -23,7 +23,7 @@ const ROWS_PER_KEY: usize = 100;
 /// `RANDOMKEY` picks among this many keys.
 const RANDOM_KEYS: usize = 1000;
 
-type Visit<'a> = &'a mut dyn FnMut(&Key, &Draft, &mut Limits) -> Outcome<()>;
+type Visit<'a> = &'a mut dyn FnMut(&Key, &Draft, &mut BudgetLimits) -> Outcome<()>;
 
 pub(super) struct ScanOptions<'a> {
     pub(super) pattern: &'a [u8],

@@ -10,11 +10,11 @@ use tombolo_resp::Reply;
 
 use crate::arguments::{Request, arguments_and_rest, integer, is, magnitude};
 use crate::budget::STEP_BYTES;
-use crate::command::Section;
-use crate::fault::{Fault, Outcome, ensure};
-use crate::{Abort, Access, Command, Script, Transaction, check_arity};
+use crate::command::CommandSection;
+use crate::fault::{CommandFault, Outcome, ensure};
+use crate::{Abort, Command, KeyAccess, Script, Transaction, check_arity};
 
-const SECTION: Section = Section("Scripts");
+const SECTION: CommandSection = CommandSection("Scripts");
 const NOT_IN_SCRIPTS: [&str; 8] =
     ["eval", "eval_ro", "blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax"];
 const WRITES_NOTHING: &str = "A script writes nothing if it exceeds its limits, or fails for lack of a library or a command.";
@@ -44,18 +44,18 @@ struct ScriptState {
     /// The message about the first thing that it has lacked, even if it caught that error.
     lacked: OnceCell<String>,
     /// The reason why it was stopped.
-    fault: RefCell<Option<Fault>>,
+    fault: RefCell<Option<CommandFault>>,
 }
 
 fn eval(tx: &mut Transaction, request: &Request) -> Outcome {
-    run_script(tx, request, Access::Write)
+    run_script(tx, request, KeyAccess::Write)
 }
 
 fn eval_ro(tx: &mut Transaction, request: &Request) -> Outcome {
-    run_script(tx, request, Access::Read)
+    run_script(tx, request, KeyAccess::Read)
 }
 
-fn run_script(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
+fn run_script(tx: &mut Transaction, request: &Request, access: KeyAccess) -> Outcome {
     let ([source, count], rest) = arguments_and_rest(request)?;
     let count = integer(count)?;
     ensure(count >= 0, "ERR Number of keys can't be negative")?;
@@ -73,8 +73,8 @@ fn run_script(tx: &mut Transaction, request: &Request, access: Access) -> Outcom
         lack: &|name| script.lack(name),
     });
     let line = match script.fault.take() {
-        Some(Fault::Abort(abort)) => return Err(abort.into()),
-        Some(Fault::Error(line)) => line,
+        Some(CommandFault::Abort(abort)) => return Err(abort.into()),
+        Some(CommandFault::Error(line)) => line,
         None => match (reply?, script.lacked.get()) {
             (Reply::Error(line), Some(_)) if line.contains(IS_LACKING) => line,
             // The script has caught the error, but may have failed for the same cause.
@@ -87,12 +87,12 @@ fn run_script(tx: &mut Transaction, request: &Request, access: Access) -> Outcom
     };
     tx.store.keep_published(published);
     tx.roll_back();
-    Err(Fault::Error(line))
+    Err(CommandFault::Error(line))
 }
 
 impl ScriptState {
     /// Answers `redis.call`, or stops the script.
-    fn call(&self, tx: &mut Transaction, request: &Request, access: Access) -> Option<Reply> {
+    fn call(&self, tx: &mut Transaction, request: &Request, access: KeyAccess) -> Option<Reply> {
         let reply = match callable(request, access) {
             Ok(command) => {
                 if writes(command) {
@@ -135,10 +135,10 @@ fn pay_for(tx: &mut Transaction, reply: Reply) -> Result<Reply, Abort> {
 }
 
 fn writes(command: &Command) -> bool {
-    command.access == Access::Write || command.name == "publish"
+    command.access == KeyAccess::Write || command.name == "publish"
 }
 
-fn callable(request: &Request, access: Access) -> Result<&'static Command, &'static str> {
+fn callable(request: &Request, access: KeyAccess) -> Result<&'static Command, &'static str> {
     let name = request
         .first()
         .ok_or("ERR Please specify at least one argument for this redis lib call")?;
@@ -147,7 +147,7 @@ fn callable(request: &Request, access: Access) -> Result<&'static Command, &'sta
         Err("ERR Wrong number of args calling Redis command from script")
     } else if NOT_IN_SCRIPTS.contains(&command.name) {
         Err("ERR This Redis command is not allowed from script")
-    } else if access == Access::Read && writes(command) {
+    } else if access == KeyAccess::Read && writes(command) {
         Err("ERR Write commands are not allowed from read-only scripts.")
     } else {
         Ok(command)

@@ -3,15 +3,15 @@
 use tombolo_resp::Reply;
 
 use crate::arguments::{Request, all_arguments, arguments, arity_error};
-use crate::command::Section;
+use crate::command::CommandSection;
 use crate::fault::Outcome;
 use crate::{Command, Transaction};
 
 pub(super) const COMMANDS: &[Command] = &[
-    Section("Pub/sub").without_database("publish", 3, publish),
-    Section("Connection").without_database("echo", 2, ping),
-    Section("Connection").without_database("ping", -1, ping),
-    Section("Server")
+    CommandSection("Pub/sub").without_database("publish", 3, publish),
+    CommandSection("Connection").without_database("echo", 2, ping),
+    CommandSection("Connection").without_database("ping", -1, ping),
+    CommandSection("Server")
         .without_database("time", 1, time)
         .differs("It has whole milliseconds, and stands still during a transaction or a script."),
 ];

@@ -12,11 +12,11 @@ use crate::arguments::{
     Request, all_arguments, arguments, arguments_and_rest, at_least, is, key_count, pop_count,
     unlimited_if_zero,
 };
-use crate::command::{KeyArguments, Section};
+use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::{Command, Transaction};
 
-const SECTION: Section = Section("Sets");
+const SECTION: CommandSection = CommandSection("Sets");
 
 pub(super) const COMMANDS: &[Command] = &[
     SECTION

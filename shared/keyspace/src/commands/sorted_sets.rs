@@ -9,13 +9,13 @@ use super::conditions::UpdateConditions;
 use super::element_scans::{PAGES, page_of_elements};
 use super::pops::Pop;
 use super::ranges::{self, By};
-use crate::arguments::End::{self, Back, Front};
+use crate::arguments::ListEnd::{self, Back, Front};
 use crate::arguments::{Request, arguments, arguments_and_rest, double, flags, pop_count};
-use crate::command::{KeyArguments, Section};
+use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::{Command, Transaction};
 
-const SECTION: Section = Section("Sorted sets");
+const SECTION: CommandSection = CommandSection("Sorted sets");
 
 pub(super) const COMMANDS: &[Command] = &[
     SECTION
@@ -147,7 +147,7 @@ fn zincrby(tx: &mut Transaction, request: &Request) -> Outcome {
     ScoreUpdate::parse(request)?.increment(tx)
 }
 
-fn rank(tx: &mut Transaction, request: &Request, from: End) -> Outcome {
+fn rank(tx: &mut Transaction, request: &Request, from: ListEnd) -> Outcome {
     let [key, member] = arguments(request)?;
     let set = tx.open(key, SortedSet)?;
     let Some(stored) = set.get(member) else { return Ok(Reply::Null) };
@@ -156,7 +156,7 @@ fn rank(tx: &mut Transaction, request: &Request, from: End) -> Outcome {
     Ok(Reply::count(if from == Front { rank } else { set.len() - 1 - rank }))
 }
 
-fn pop(tx: &mut Transaction, request: &Request, from: End) -> Outcome {
+fn pop(tx: &mut Transaction, request: &Request, from: ListEnd) -> Outcome {
     let ([key], rest) = arguments_and_rest(request)?;
     let count = pop_count(rest)?;
     let popped = tx.open(key, SortedSet)?.pop(count.unwrap_or(1), from)?;

@@ -9,11 +9,11 @@ use super::set_options::{ExpiryOption, SetCondition, SetOptions};
 use crate::arguments::{
     Request, all_arguments, arguments, arguments_and_rest, integer, magnitude, pairs, ranks,
 };
-use crate::command::{KeyArguments, Section};
+use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{Outcome, ensure};
 use crate::{Command, Transaction};
 
-const SECTION: Section = Section("Strings");
+const SECTION: CommandSection = CommandSection("Strings");
 
 pub(super) const COMMANDS: &[Command] = &[
     SECTION.write("append", 3, append),

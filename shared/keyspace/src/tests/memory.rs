@@ -10,7 +10,7 @@ use tombolo_datatypes::{
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
-use crate::{Abort, Store};
+use crate::{Abort, KeyStore};
 
 #[derive(Default)]
 pub(super) struct Memory {
@@ -54,7 +54,7 @@ impl Memory {
     }
 }
 
-impl Store for Memory {
+impl KeyStore for Memory {
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
         Ok(self.rows.get(key).cloned())
     }

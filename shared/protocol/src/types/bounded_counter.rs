@@ -8,7 +8,7 @@ use tombolo_datatypes::{
     Account, BoundedCounterDelta, BoundedCounterState, CounterId, CounterState, Demand, Stock,
 };
 
-use super::{Format, RowSource};
+use super::{Format, RowOrigin};
 use crate::envelope::{append, collect_exact, decode_exact};
 use crate::live::{decode_live, encode_live};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -100,7 +100,7 @@ impl Format for BoundedCounterState {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        _: RowSource,
+        _: RowOrigin,
     ) -> Result<Self, DecodeError> {
         let (claims, stocks): RowV1 = decode_exact(ROW, bytes)?;
         let id = |dot| replicas.dot(dot).map(CounterId);

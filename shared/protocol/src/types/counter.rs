@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tombolo_datatypes::{CounterDelta, CounterState, Tally};
 
 use self::tallies::{TallyV1, decode_tallies, encode_restarts, encode_tallies};
-use super::{Format, RowSource};
+use super::{Format, RowOrigin};
 use crate::envelope::{append, decode_exact, take};
 use crate::live::{decode_live, encode_live};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -99,7 +99,7 @@ impl Format for CounterState {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        _: RowSource,
+        _: RowOrigin,
     ) -> Result<Self, DecodeError> {
         let (row, rest) = take::<CounterRowV1>(ROW, bytes)?;
         let (of_totals, of_bases) = if rest.is_empty() {

@@ -7,7 +7,7 @@ use tombolo_datatypes::{
     CellDelta, Crdt, DocumentDelta, DocumentState, FieldKind, FieldWrite, JsonText, Path, Step,
 };
 
-use super::{Format, RowSource};
+use super::{Format, RowOrigin};
 use crate::envelope::{append, decode_exact};
 use crate::live::{decode_live, encode_live};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -79,7 +79,7 @@ impl Format for DocumentState {
         let DocumentDeltaV1 { touched, exists } = decode_exact(DELTA, bytes)?;
         let touched = touched.into_iter().map(|(path, replaced, write)| {
             let path = decode_field(path)?;
-            let content = write.map(|write| decode_write(&path, &write, replicas, RowSource::Peer));
+            let content = write.map(|write| decode_write(&path, &write, replicas, RowOrigin::Peer));
             let touch =
                 CellDelta { replaced: replicas.dots(&replaced)?, content: content.transpose()? };
             Ok((path, touch))
@@ -106,14 +106,14 @@ impl Format for DocumentState {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        source: RowSource,
+        source: RowOrigin,
     ) -> Result<Self, DecodeError> {
         let row: DocumentRowV1<'_> = decode_exact(ROW, bytes)?;
         let cells = row.cells.into_iter().map(|(path, cell)| {
             require(ROW, !cell.is_empty())?;
             let path = match source {
-                RowSource::Store => Path::from_checked(path),
-                RowSource::Peer => decode_field(path)?,
+                RowOrigin::Store => Path::from_checked(path),
+                RowOrigin::Peer => decode_field(path)?,
             };
             let cell =
                 decode_live(cell, replicas, |write| decode_write(&path, &write, replicas, source))?;
@@ -156,7 +156,7 @@ fn decode_write(
     path: &Path,
     (kind, seen): &WriteV1<'_>,
     replicas: ReplicaLookup<'_>,
-    source: RowSource,
+    source: RowOrigin,
 ) -> Result<FieldWrite, DecodeError> {
     let step = path.last_step();
     let kind = match *kind {

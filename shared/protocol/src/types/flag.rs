@@ -2,7 +2,7 @@
 
 use tombolo_datatypes::{FlagDelta, FlagState};
 
-use super::{Format, RowSource};
+use super::{Format, RowOrigin};
 use crate::envelope::{append, decode_exact};
 use crate::live::{decode_live, encode_live};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
@@ -30,7 +30,7 @@ impl Format for FlagState {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        _: RowSource,
+        _: RowOrigin,
     ) -> Result<Self, DecodeError> {
         let live: Vec<EntryV1<bool>> = decode_exact(ROW, bytes)?;
         Ok(Self { live: decode_live(live, replicas, Ok)? })

@@ -10,7 +10,7 @@ use tombolo_datatypes::redis::{
 };
 use tombolo_datatypes::{CellDelta, CellMap, Crdt, Path, RedisDelta, RedisState};
 
-use super::{Format, RowSource};
+use super::{Format, RowOrigin};
 use crate::envelope::{append, take};
 use crate::live::{decode_live, encode_live};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -93,7 +93,7 @@ impl Format for RedisState {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        _: RowSource,
+        _: RowOrigin,
     ) -> Result<Self, DecodeError> {
         let (root, mut rest) = take(WHAT, bytes)?;
         let mut cells = Vec::new();

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tombolo_datatypes::{RegisterDelta, RegisterState, Write};
 
-use super::{Format, RowSource, decode_json};
+use super::{Format, RowOrigin, decode_json};
 use crate::envelope::{append, decode_exact};
 use crate::live::{
     decode_entry, decode_live, decode_write_id, encode_entry, encode_live, encode_write_id,
@@ -78,7 +78,7 @@ impl Format for RegisterState {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        source: RowSource,
+        source: RowOrigin,
     ) -> Result<Self, DecodeError> {
         let wire: RegisterRowV1<'_> = decode_exact(ROW, bytes)?;
         let write = |wire: WriteV1<'_>| decode_write(&wire, replicas, source);
@@ -127,7 +127,7 @@ fn write_wire<'a>(
 fn decode_write(
     wire: &WriteV1<'_>,
     replicas: ReplicaLookup<'_>,
-    source: RowSource,
+    source: RowOrigin,
 ) -> Result<Write, DecodeError> {
     let (value, generation) = match *wire {
         WriteV1::Deleted => (None, None),

@@ -12,7 +12,7 @@ use tombolo_datatypes::{
     RevisionWrite, RevisionsDelta, RevisionsState,
 };
 
-use super::{Format, RowSource};
+use super::{Format, RowOrigin};
 use crate::envelope::{append, collect_exact, decode_exact, length, to_usize};
 use crate::live::{decode_live, encode_live};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -88,7 +88,7 @@ impl Format for RevisionsState {
     ) -> Result<RevisionsDelta, DecodeError> {
         let RevisionsDeltaV1 { touched, root } = decode_exact(DELTA, bytes)?;
         let blobs = Blobs::default();
-        let source = RowSource::Peer;
+        let source = RowOrigin::Peer;
         let touched = touched.into_iter().map(|(path, replaced, write)| {
             let path = source.element(path)?;
             let content =
@@ -116,7 +116,7 @@ impl Format for RevisionsState {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        source: RowSource,
+        source: RowOrigin,
     ) -> Result<Self, DecodeError> {
         let RevisionsRowV1 { cells, live } = decode_exact(ROW, bytes)?;
         let blobs = Blobs::default();
@@ -138,7 +138,7 @@ fn encode_root(root: Option<&Checkpoint>) -> RootV1<'_> {
     root.map(|Checkpoint { number, json }| (*number, json.as_str()))
 }
 
-fn decode_root(root: RootV1<'_>, source: RowSource) -> Result<Option<Checkpoint>, DecodeError> {
+fn decode_root(root: RootV1<'_>, source: RowOrigin) -> Result<Option<Checkpoint>, DecodeError> {
     root.map(|(number, json)| Ok(Checkpoint { number, json: source.json(json)? })).transpose()
 }
 
@@ -166,7 +166,7 @@ fn decode_write(
     path: &Path,
     wire: WriteV1<'_>,
     blobs: &Blobs,
-    source: RowSource,
+    source: RowOrigin,
 ) -> Result<RevisionWrite, DecodeError> {
     let malformed = || DecodeError::Malformed { what: WRITE };
     let id = RevisionId::of_path(path).ok_or_else(malformed);
@@ -194,7 +194,7 @@ fn decode_write(
         }
         WriteV1::Released(blob) => RevisionWrite::Released(blobs.decode(&blob, source)?),
     };
-    require(WRITE, matches!(source, RowSource::Store) || write.path() == *path)?;
+    require(WRITE, matches!(source, RowOrigin::Store) || write.path() == *path)?;
     Ok(write)
 }
 
@@ -216,13 +216,13 @@ impl Blobs {
         Ok((*blob.hash(), bytes))
     }
 
-    fn decode(&self, (hash, bytes): &BlobV1<'_>, source: RowSource) -> Result<Blob, DecodeError> {
+    fn decode(&self, (hash, bytes): &BlobV1<'_>, source: RowOrigin) -> Result<Blob, DecodeError> {
         match *bytes {
             BytesV1::Stub(length) => Ok(Blob::stub(*hash, to_usize(length))),
             BytesV1::Inline(bytes) => {
                 let blob = match source {
-                    RowSource::Store => Blob::from_checked(*hash, bytes.into()),
-                    RowSource::Peer => Blob::new(bytes),
+                    RowOrigin::Store => Blob::from_checked(*hash, bytes.into()),
+                    RowOrigin::Peer => Blob::new(bytes),
                 };
                 require(BLOB, blob.hash() == hash && self.is_new(&blob))?;
                 Ok(blob)

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tombolo_datatypes::{ElementDelta, Presence, SetDelta, SetState};
 
-use super::{Format, RowSource, decode_element};
+use super::{Format, RowOrigin, decode_element};
 use crate::envelope::{append, decode_exact};
 use crate::live::{decode_live, encode_live};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -85,7 +85,7 @@ impl Format for SetState {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        source: RowSource,
+        source: RowOrigin,
     ) -> Result<Self, DecodeError> {
         let row: SetRowV1<'_> = decode_exact(ROW, bytes)?;
         let elements = row.elements.into_iter().map(|(element, live)| {

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use tombolo_datatypes::{TextDelta, TextState, TextUpdate, TextWrite, UpdateKind};
 
-use super::{Format, RowSource};
+use super::{Format, RowOrigin};
 use crate::envelope::{append, decode_exact};
 use crate::live::{decode_live, encode_live};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -83,7 +83,7 @@ impl Format for TextState {
     fn decode_row(
         bytes: &[u8],
         replicas: ReplicaLookup<'_>,
-        _: RowSource,
+        _: RowOrigin,
     ) -> Result<Self, DecodeError> {
         let (live, updates): (Vec<EntryV1<bool>>, _) = decode_exact(ROW, bytes)?;
         let write = |is_edit| Ok(if is_edit { TextWrite::Edit } else { TextWrite::Deletion });

@@ -72,11 +72,11 @@ fn only_the_answers_of_all_prove_that_the_cluster_has_too_little() {
     let cut = holders("a", &["c"]);
     assert_eq!(whole.shortage(&stock, 10, &[b, c]), None);
     assert_eq!(whole.shortage(&stock, 11, &[b]), None);
-    assert_eq!(whole.shortage(&stock, 11, &[b, c]), Some(Shortage::BelowFloor));
+    assert_eq!(whole.shortage(&stock, 11, &[b, c]), Some(ShareShortage::BelowFloor));
     assert_eq!(cut.shortage(&stock, 3, &[b]), None);
     assert_eq!(cut.shortage(&stock, 4, &[]), None);
-    assert_eq!(cut.shortage(&stock, 4, &[b]), Some(Shortage::AllowanceExhausted));
-    assert_eq!(cut.shortage(&stock, 11, &[b]), Some(Shortage::AllowanceExhausted));
+    assert_eq!(cut.shortage(&stock, 4, &[b]), Some(ShareShortage::AllowanceExhausted));
+    assert_eq!(cut.shortage(&stock, 11, &[b]), Some(ShareShortage::AllowanceExhausted));
 }
 
 #[test]

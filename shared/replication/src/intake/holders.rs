@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
 #[derive(Debug, Default)]
-pub(super) struct Holders {
+pub(super) struct ChangeHolders {
     /// The last vector that each peer reported.
     visible: BTreeMap<RegionId, VersionVector>,
     /// For each stream and peer, the sequence whose successors the peer's log lacks.
     not_held: BTreeMap<ReplicaId, BTreeMap<RegionId, u64>>,
 }
 
-impl Holders {
+impl ChangeHolders {
     pub(super) fn record_vector(&mut self, peer: RegionId, vector: &VersionVector) {
         self.visible.insert(peer, vector.clone());
     }

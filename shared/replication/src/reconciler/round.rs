@@ -23,13 +23,13 @@ pub(super) struct SuspectItems {
 #[derive(Debug)]
 pub(super) struct RepairRound {
     suspects: SuspectItems,
-    stage: Stage,
+    stage: RoundStage,
     /// The items to recheck, with their verdicts.
     deferred: Vec<(Key, ItemVerdict)>,
 }
 
 #[derive(Debug)]
-enum Stage {
+enum RoundStage {
     /// The next items must be loaded.
     Next,
     Loading,
@@ -47,14 +47,14 @@ pub(super) enum RepairStep {
 
 impl RepairRound {
     pub(super) fn new(suspects: SuspectItems) -> Self {
-        Self { suspects, stage: Stage::Next, deferred: Vec::new() }
+        Self { suspects, stage: RoundStage::Next, deferred: Vec::new() }
     }
 
     pub(super) fn next(&mut self) -> RepairStep {
         match self.stage {
-            Stage::Next if self.suspects.keys.is_empty() => RepairStep::Finished,
-            Stage::Next => {
-                self.stage = Stage::Loading;
+            RoundStage::Next if self.suspects.keys.is_empty() => RepairStep::Finished,
+            RoundStage::Next => {
+                self.stage = RoundStage::Loading;
                 let SuspectItems { table, keys, vector, .. } = &self.suspects;
                 let keys = keys.iter().cloned().collect();
                 RepairStep::Load(Output::Load { table: *table, keys, vector: vector.clone() })
@@ -71,7 +71,7 @@ impl RepairRound {
         horizon: VersionVector,
         items: Vec<ItemCopy>,
     ) -> Result<Output, UnexpectedResponse> {
-        let fit = matches!(self.stage, Stage::Loading)
+        let fit = matches!(self.stage, RoundStage::Loading)
             && (1..=self.suspects.keys.len()).contains(&items.len());
         if !fit {
             return Err(UnexpectedResponse { what: "the list of loaded items" });
@@ -80,7 +80,7 @@ impl RepairRound {
         let items = keys.zip(items).collect();
         let table = self.suspects.table;
         let offer = Offer { request, vector, horizon, table, authority, items };
-        self.stage = Stage::Offered(offer.clone());
+        self.stage = RoundStage::Offered(offer.clone());
         Ok(Output::Offer(offer))
     }
 
@@ -93,7 +93,8 @@ impl RepairRound {
         findings: &mut Findings,
     ) -> Result<Option<Output>, UnexpectedResponse> {
         let unexpected = UnexpectedResponse { what: "a repair response" };
-        let Stage::Offered(offer) = core::mem::replace(&mut self.stage, Stage::Next) else {
+        let RoundStage::Offered(offer) = core::mem::replace(&mut self.stage, RoundStage::Next)
+        else {
             return Err(unexpected);
         };
         let Offered { request, vector, horizon, items } = offered;
@@ -132,14 +133,14 @@ impl RepairRound {
             findings.repaired_items += joined;
             return Ok(None);
         }
-        self.stage = Stage::Joining(joined);
+        self.stage = RoundStage::Joining(joined);
         Ok(Some(Output::Join { table: offer.table, items: joins, vector }))
     }
 
     pub(super) fn joined(&mut self, left_over: u64, findings: &mut Findings) {
-        if let Stage::Joining(differing) = self.stage {
+        if let RoundStage::Joining(differing) = self.stage {
             findings.repaired_items += differing.saturating_sub(left_over);
-            self.stage = Stage::Next;
+            self.stage = RoundStage::Next;
         }
     }
 

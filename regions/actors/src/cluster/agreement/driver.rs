@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval, sleep};
-use tombolo_agreement::{AgreementError, Node, NodeStep, RegionFacts, Status, VoterRecord};
+use tombolo_agreement::{
+    AgreementError, NodeStep, RaftParticipant, RegionFacts, Status, VoterRecord,
+};
 use tombolo_replication::Gate;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
@@ -20,7 +22,7 @@ use crate::host::watch;
 /// The task that owns the agreement's state machine.
 #[derive(Debug)]
 pub(crate) struct AgreementDriver {
-    pub(super) node: Node,
+    pub(super) node: RaftParticipant,
     pub(super) agreement: Arc<AgreementHandle>,
     pub(super) inputs: mpsc::Receiver<AgreementInput>,
     pub(super) publish: watch::Sender<Arc<Status>>,

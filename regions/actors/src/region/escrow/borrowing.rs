@@ -10,7 +10,7 @@ use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_datatypes::Stock;
 use tombolo_protocol::{BorrowRequest, ProbeReply};
 use tombolo_replication::ItemKey;
-use tombolo_replication::escrow::{Holders, Shortage};
+use tombolo_replication::escrow::{Holders, ShareShortage};
 use tombolo_replication::request::Bounds;
 
 use super::lending::ANSWERED;
@@ -55,7 +55,12 @@ impl Region {
                 // A reachable peer that had no time to answer is not silent.
                 let reachable: Vec<_> = holders.reachable().map(|peer| peer.region).collect();
                 let answered = answered.unwrap_or(&reachable);
-                return Err(self.refusal(Shortage::AllowanceExhausted, &stock, &holders, answered));
+                return Err(self.refusal(
+                    ShareShortage::AllowanceExhausted,
+                    &stock,
+                    &holders,
+                    answered,
+                ));
             }
             // A decrement that cannot be covered must not drain the peers.
             waiting.want(if holders.obtainable(&stock) >= amount { amount } else { 0 });
@@ -139,17 +144,17 @@ impl Region {
 
     fn refusal(
         &self,
-        shortage: Shortage,
+        shortage: ShareShortage,
         stock: &Stock,
         holders: &Holders,
         answered: &[RegionId],
     ) -> RequestError {
         let Bounds { floor, shares } = Bounds::new(stock);
         match shortage {
-            Shortage::BelowFloor => {
+            ShareShortage::BelowFloor => {
                 RequestError::BelowFloor { value_and_floor: Some((stock.value(), floor)) }
             }
-            Shortage::AllowanceExhausted => {
+            ShareShortage::AllowanceExhausted => {
                 self.metrics().allowances_exhausted.inc();
                 let silent = holders.peers.keys().filter(|peer| !answered.contains(peer));
                 RequestError::AllowanceExhausted {

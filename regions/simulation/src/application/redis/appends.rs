@@ -23,7 +23,7 @@ use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 use crate::redis_server::SimulatedRedis;
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 /// The connections that send their pipelines at the same moment.
 const BURST_CONNECTIONS: usize = 3;
@@ -201,7 +201,7 @@ impl<'a> Appends<'a> {
     }
 
     /// Compares the final lists with the replies.
-    pub(super) async fn check(&self, survey: &Survey) -> Result<(), Violation> {
+    pub(super) async fn check(&self, survey: &WorldSurvey) -> Result<(), Violation> {
         for (list, pushes) in self.pushes.take() {
             let value =
                 self.application.common_redis_value(list.database(), &list.key(), survey).await?;

@@ -18,7 +18,7 @@ use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 use crate::redis_server::{DISCARD, LONG_DISCARD, strings};
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 /// A client moves the home once in this many commands, on average.
 const COMMANDS_PER_MOVE: u64 = 100;
@@ -149,7 +149,7 @@ impl<'a> Removals<'a> {
     }
 
     /// Compares the final keys with the replies.
-    pub(super) async fn check(&self, survey: &Survey) -> Result<(), Violation> {
+    pub(super) async fn check(&self, survey: &WorldSurvey) -> Result<(), Violation> {
         let application = self.application;
         for key in self.keys() {
             let value =
@@ -167,7 +167,7 @@ impl<'a> Removals<'a> {
         &self,
         key: SharedKey,
         value: &serde_json::Value,
-        survey: &Survey,
+        survey: &WorldSurvey,
     ) -> Result<(), Violation> {
         let KnownNumbers { added, removed, is_miscounted } = &*self.known.borrow();
         let fail = |invariant: Invariant, what: &str| {

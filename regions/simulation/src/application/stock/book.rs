@@ -10,11 +10,11 @@ use super::SEASONAL;
 use crate::application::json;
 use crate::clients::short_key;
 use crate::invariant::{Invariant, Violation};
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 /// What a client asks of one counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Action {
+pub(super) enum StockAction {
     /// Creates it with `stock` units above `floor`.
     Create {
         floor: i64,
@@ -42,14 +42,14 @@ pub(super) struct StockCall {
     /// The next number at the time of the reply.
     pub(super) ended: u64,
     pub(super) key: u64,
-    pub(super) action: Action,
+    pub(super) action: StockAction,
     pub(super) reply: StockOutcome,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Book(Vec<StockCall>);
 
-impl Action {
+impl StockAction {
     pub(super) fn operation(self) -> Operation {
         match self {
             Self::Create { floor, stock } => {
@@ -75,7 +75,7 @@ impl StockOutcome {
 impl StockCall {
     /// Returns the amount of an adjustment, or 0.
     fn amount(&self) -> i64 {
-        if let Action::Adjust(by) = self.action { by } else { 0 }
+        if let StockAction::Adjust(by) = self.action { by } else { 0 }
     }
 
     fn is_refused(&self) -> bool {
@@ -83,7 +83,7 @@ impl StockCall {
     }
 
     /// Returns the number of changes that the members hold of it.
-    fn changes(&self, survey: &Survey) -> usize {
+    fn changes(&self, survey: &WorldSurvey) -> usize {
         survey.applied.get(&(self.number, short_key(&self.key.to_string()))).copied().unwrap_or(0)
     }
 }
@@ -98,7 +98,7 @@ impl Book {
     }
 
     /// Checks the replies about `key`. Writes were acknowledged with `w` copies.
-    pub(super) fn check(&self, key: u64, survey: &Survey, w: usize) -> Result<(), Violation> {
+    pub(super) fn check(&self, key: u64, survey: &WorldSurvey, w: usize) -> Result<(), Violation> {
         if survey.has_partial_streams {
             return Ok(());
         }
@@ -137,7 +137,7 @@ impl Book {
     /// Returns the stock that was created above `floor`.
     fn created(&self, key: u64, floor: i64) -> Result<i64, Violation> {
         let stock = |entry: &StockCall| match entry.action {
-            Action::Create { floor: own, stock } if own == floor && !entry.is_refused() => {
+            StockAction::Create { floor: own, stock } if own == floor && !entry.is_refused() => {
                 Some(stock)
             }
             _ => None,
@@ -167,7 +167,7 @@ impl Book {
     }
 
     /// Checks that the cluster may have had too little during each call that was refused as `below_floor`.
-    fn check_refusals(&self, key: u64, floor: i64, survey: &Survey) -> Result<(), Violation> {
+    fn check_refusals(&self, key: u64, floor: i64, survey: &WorldSurvey) -> Result<(), Violation> {
         let created = self.created(key, floor)?;
         for refused in
             self.of(key).filter(|it| it.reply == StockOutcome::Refused(ErrorCode::BelowFloor))
@@ -196,7 +196,7 @@ impl Book {
         &self,
         key: u64,
         floor: i64,
-        survey: &Survey,
+        survey: &WorldSurvey,
     ) -> Result<RangeInclusive<i64>, Violation> {
         let created = self.created(key, floor)?;
         let is_only_creation = key != SEASONAL && survey.regions_with_losses < 2;
@@ -214,7 +214,7 @@ impl Book {
     }
 
     /// Returns the floor that `key` must have in the end, if a client was told one and nobody deletes it.
-    pub(super) fn lasting_floor(&self, key: u64, survey: &Survey) -> Option<i64> {
+    pub(super) fn lasting_floor(&self, key: u64, survey: &WorldSurvey) -> Option<i64> {
         self.floors(key)
             .first()
             .copied()

@@ -2,14 +2,14 @@
 
 use tombolo_replication::request::{ErrorCode, Guarantees};
 
-use super::book::{Action, StockOutcome};
-use super::{Form, KEYS, STOCK, Shop, value_of};
+use super::book::{StockAction, StockOutcome};
+use super::{CallForm, KEYS, STOCK, Shop, value_of};
 use crate::Random;
 use crate::clients::short_key;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
-use crate::survey::Survey;
+use crate::survey::WorldSurvey;
 
 /// A counter as a region shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ impl Shop<'_> {
         &self,
         key: u64,
         shown: Option<Shown>,
-        survey: &Survey,
+        survey: &WorldSurvey,
     ) -> Result<(), Violation> {
         if survey.has_partial_streams {
             return Ok(());
@@ -89,7 +89,7 @@ impl Shop<'_> {
         &self,
         key: u64,
         shown: Option<Shown>,
-        survey: &Survey,
+        survey: &WorldSurvey,
         region: RegionIndex,
     ) -> Result<(), Violation> {
         let lacking = shown.map_or(0, |shown| shown.left.min(0).unsigned_abs());
@@ -116,8 +116,8 @@ impl Shop<'_> {
         let guarantees = Guarantees { w: Some(1), ..Guarantees::default() };
         while let Some(Shown { left, .. }) = self.read(region, key).await? {
             let wanted = random.pick([left, left / 2]).max(1);
-            let sale = [(key, Action::Adjust(-wanted))];
-            match (self.send(region, Form::Single, &sale, guarantees).await[0], left) {
+            let sale = [(key, StockAction::Adjust(-wanted))];
+            match (self.send(region, CallForm::Single, &sale, guarantees).await[0], left) {
                 (StockOutcome::Done(_), 1..) => {}
                 (StockOutcome::Refused(ErrorCode::BelowFloor), 0) => break,
                 // A counter with many accounts fills a simulated layer by itself.
@@ -134,8 +134,8 @@ impl Shop<'_> {
             }
         }
         self.application.0.record_path(PathKind::SoldOut);
-        let restock = [(key, Action::Adjust(random.pick([1, 2, 50])))];
-        self.send(region, Form::Single, &restock, guarantees).await;
+        let restock = [(key, StockAction::Adjust(random.pick([1, 2, 50])))];
+        self.send(region, CallForm::Single, &restock, guarantees).await;
         Ok(())
     }
 }

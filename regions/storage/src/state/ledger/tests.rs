@@ -194,7 +194,7 @@ fn the_records_of_an_earlier_release_are_indexed_once_at_the_start() {
     region.commit();
     region.install_active();
     for round in 1..=2 {
-        let mut checkpoint = crate::state::Checkpoint::default();
+        let mut checkpoint = crate::state::StateCheckpoint::default();
         region.put(&item(table, "k"), 1);
         region.commit();
         checkpoint.position = (**region.view().position()).clone();

@@ -12,7 +12,7 @@ use crate::StorageError;
 use crate::journal::JournalPosition;
 use crate::layer::Layer;
 use crate::state::requests::{self, RecordKey};
-use crate::state::{Checkpoint, StateSource, StateStore};
+use crate::state::{StateCheckpoint, StateSource, StateStore};
 
 /// The expired records that one commit removes, in addition to two for each new one.
 const SLICE_RECORDS: usize = 16_384;
@@ -90,7 +90,7 @@ fn deadline_s(clock_ms: u64, life_ms: u64) -> u32 {
 /// Indexes the records of a backup, or those that an earlier release has stored. Their lives begin anew.
 pub(crate) fn index_records(
     state: &mut dyn StateStore,
-    checkpoint: &Checkpoint,
+    checkpoint: &StateCheckpoint,
     limits: LedgerLimits,
 ) -> Result<(), StorageError> {
     let mut snapshot = state.snapshot(&checkpoint.catalog)?.0;

@@ -11,7 +11,7 @@ use tombolo_datatypes::ItemState;
 use tombolo_protocol::decode_row;
 
 use super::cache::{CachedRow, ENTRY_BYTES, RowCache};
-use super::{RemoteSnapshot, Section};
+use super::{KeySection, RemoteSnapshot};
 use crate::StorageError;
 use crate::database::pages::{PAGE_BYTES, PAGE_ENTRIES};
 use crate::database::{DatabaseError, DatabaseReader, Selection, Space};
@@ -161,7 +161,7 @@ impl RemoteSnapshot {
         let mut missing = Vec::new();
         for key in keys {
             let Some(row) = self.cached(key) else {
-                missing.push(Section::Items.key(key));
+                missing.push(KeySection::Items.key(key));
                 continue;
             };
             if visit(key, row)?.is_break() {

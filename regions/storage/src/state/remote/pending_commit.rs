@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::encode_row;
 
-use super::Section;
+use super::KeySection;
 use crate::StorageError;
 use crate::database::WriteSet;
 use crate::keys::indexes::{IndexEdit, Indexes};
 use crate::state::builds::Builds;
-use crate::state::edits::{Edits, List};
+use crate::state::edits::{Edits, KeyTable};
 
 pub(super) struct PendingCommit<'a> {
     /// The new value of each key. A removed key has none.
@@ -23,7 +23,7 @@ impl<'a> PendingCommit<'a> {
         Self { entries: BTreeMap::new(), edits: Edits::new(indexes) }
     }
 
-    pub(super) fn set(&mut self, section: Section, key: &[u8], value: Option<Vec<u8>>) {
+    pub(super) fn set(&mut self, section: KeySection, key: &[u8], value: Option<Vec<u8>>) {
         self.entries.insert(section.key(key), value);
     }
 
@@ -34,7 +34,7 @@ impl<'a> PendingCommit<'a> {
         before: Option<&ItemState>,
         after: Option<&ItemState>,
     ) -> Result<(), StorageError> {
-        self.set(Section::Items, key, after.map(encode_row).transpose()?);
+        self.set(KeySection::Items, key, after.map(encode_row).transpose()?);
         self.edits.add_row(key, [before, after]);
         let mut update_list = |list, belongs: fn(&ItemState) -> bool| {
             let is_listed = after.is_some_and(belongs);
@@ -42,8 +42,8 @@ impl<'a> PendingCommit<'a> {
                 self.set(list, key, is_listed.then(Vec::new));
             }
         };
-        update_list(Section::Contested, ItemState::is_contested);
-        update_list(Section::Tentative, |state| state.undo_log().is_some());
+        update_list(KeySection::Contested, ItemState::is_contested);
+        update_list(KeySection::Tentative, |state| state.undo_log().is_some());
         Ok(())
     }
 
@@ -55,11 +55,11 @@ impl<'a> PendingCommit<'a> {
     ) -> Result<(), StorageError> {
         for (id, build) in after.changes(before)? {
             self.set(
-                Section::Garbage,
-                &Section::Indexes.key(&id.0),
+                KeySection::Garbage,
+                &KeySection::Indexes.key(&id.0),
                 build.is_none().then(Vec::new),
             );
-            self.set(Section::Builds, &id.0, build);
+            self.set(KeySection::Builds, &id.0, build);
         }
         Ok(())
     }
@@ -68,8 +68,10 @@ impl<'a> PendingCommit<'a> {
         for (list, entry, edit) in self.edits.take() {
             let value = (edit == IndexEdit::Insert).then(Vec::new);
             match list {
-                List::Deadlines => self.set(Section::Deadlines, &entry, value),
-                List::Index(id) => self.set(Section::Indexes, &[&id.0[..], &entry].concat(), value),
+                KeyTable::Deadlines => self.set(KeySection::Deadlines, &entry, value),
+                KeyTable::Index(id) => {
+                    self.set(KeySection::Indexes, &[&id.0[..], &entry].concat(), value);
+                }
             }
         }
         let mut writes = WriteSet::default();

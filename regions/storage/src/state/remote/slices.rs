@@ -15,7 +15,7 @@ use tombolo_replication::{AgreedHorizon, Catalog};
 
 use super::fetching::decode;
 use super::pending_commit::PendingCommit;
-use super::{RemoteSnapshot, RemoteState, Section};
+use super::{KeySection, RemoteSnapshot, RemoteState};
 use crate::StorageError;
 use crate::database::{Space, pages};
 use crate::keys::byte_range::ByteRange;
@@ -89,7 +89,7 @@ impl RemoteState {
         }
         for (count, entry) in pages::scan(&*self.latest, Space::State, rest).enumerate() {
             let (key, row) = entry?;
-            match key.strip_prefix(&[Section::Items as u8]) {
+            match key.strip_prefix(&[KeySection::Items as u8]) {
                 Some(key) => pending.replace(key, Some(&*decode(&row)?), None)?,
                 None => drop(pending.entries.insert(key.clone(), None)),
             }
@@ -99,7 +99,7 @@ impl RemoteState {
                 return Ok(0);
             }
         }
-        pending.set(Section::Garbage, prefix, None);
+        pending.set(KeySection::Garbage, prefix, None);
         Ok(0)
     }
 
@@ -122,8 +122,8 @@ impl RemoteState {
         let vector = slice.catalog.horizon();
         let expired_ms = slice.catalog.expiry_times().expired_ms;
         if self.passes.expiry.is_none() && self.is_expiry_due(slice.catalog) {
-            let start = Section::Deadlines.key(&0_u64.to_be_bytes());
-            let end = Section::Deadlines.key(&expired_ms.saturating_add(1).to_be_bytes());
+            let start = KeySection::Deadlines.key(&0_u64.to_be_bytes());
+            let end = KeySection::Deadlines.key(&expired_ms.saturating_add(1).to_be_bytes());
             self.passes.expiry = Some(ByteRange::new(start..end, Direction::Ascending));
             self.passes.expiry_horizon = slice.catalog.collected().cloned();
         }
@@ -149,7 +149,7 @@ impl RemoteState {
         let horizon = slice.catalog.horizon();
         let pass = &mut self.passes.tombstones;
         if pass.is_none() && self.passes.tombstone_horizon != *horizon {
-            *pass = Some(Section::Tombstones.all());
+            *pass = Some(KeySection::Tombstones.all());
             self.passes.tombstone_horizon = horizon.clone();
         }
         let entries = next_keys(&self.latest, pass, slice.keys)?;
@@ -164,13 +164,14 @@ impl RemoteState {
                 bytes += after.as_deref().map_or(0, weight);
             }
             if !after.is_some_and(|state| state.may_have_tombstones()) {
-                pending.set(Section::Tombstones, key, None);
+                pending.set(KeySection::Tombstones, key, None);
             }
             unvisited.remove(key);
             Ok(if bytes < slice.bytes { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
         })?;
         if let Some(first) = unvisited.first() {
-            *pass = Some(Section::Tombstones.all().starting_at(Section::Tombstones.key(first)));
+            *pass =
+                Some(KeySection::Tombstones.all().starting_at(KeySection::Tombstones.key(first)));
         }
         Ok(deleted)
     }

@@ -16,7 +16,7 @@ use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Key, TableId};
 
-use super::Section;
+use super::KeySection;
 use super::cache::RowCache;
 use super::fetching::{Fetcher, decode};
 use crate::StorageError;
@@ -28,8 +28,8 @@ use crate::keys::item_bytes::{key_of, table_bytes};
 use crate::keys::merge::Source;
 use crate::state::builds::Builds;
 use crate::state::ledger::{SUMMARY_KEY, StoredLedger};
-use crate::state::source::{Engine, RowVisitor, Scan};
-use crate::state::{Checkpoint, StateSource, deadlines, requests, tentative};
+use crate::state::source::{EngineSnapshot, RowVisitor, Scan};
+use crate::state::{StateCheckpoint, StateSource, deadlines, requests, tentative};
 
 #[derive(Debug)]
 pub(crate) struct RemoteSnapshot {
@@ -64,11 +64,11 @@ impl RemoteSnapshot {
         self.fetcher.cache().revision = revision;
         let removed = writes.removed.iter().map(|key| (key, &[][..]));
         for (key, row) in removed.chain(writes.written.iter().map(|(key, row)| (key, &row[..]))) {
-            if let Some(key) = key.strip_prefix(&[Section::Items as u8]) {
+            if let Some(key) = key.strip_prefix(&[KeySection::Items as u8]) {
                 self.fetcher.cache().insert(key, row.into(), revision);
             }
         }
-        let summary_key = Section::Ledger.key(SUMMARY_KEY);
+        let summary_key = KeySection::Ledger.key(SUMMARY_KEY);
         let ledger = match writes.written.iter().find(|(key, _)| *key == summary_key) {
             Some((_, summary)) => StoredLedger::decode(Some(summary))?,
             None => self.ledger.unchanged(),
@@ -90,7 +90,7 @@ impl RemoteSnapshot {
     }
 
     fn with_stored_ledger(self) -> Result<Self, StorageError> {
-        let found = pages::get(&self, Space::State, &[Section::Ledger.key(SUMMARY_KEY)])?;
+        let found = pages::get(&self, Space::State, &[KeySection::Ledger.key(SUMMARY_KEY)])?;
         let ledger = StoredLedger::decode(found.first().map(|(_, summary)| &summary[..]))?;
         Ok(Self { ledger, ..self })
     }
@@ -112,10 +112,10 @@ impl RemoteSnapshot {
             tentative: OnceLock::new(),
         };
         let builds =
-            bare.entries(Section::Builds.all(), |id, build| Ok((id.to_vec(), build.to_vec())));
+            bare.entries(KeySection::Builds.all(), |id, build| Ok((id.to_vec(), build.to_vec())));
         let builds = Builds::decode(builds)?;
         let earliest_deadline = bare.deadline_from(0)?;
-        let garbage = bare.first_key(&Section::Garbage.all())?;
+        let garbage = bare.first_key(&KeySection::Garbage.all())?;
         Ok(Self { builds, earliest_deadline, garbage, ..bare })
     }
 
@@ -128,11 +128,11 @@ impl RemoteSnapshot {
         self.pin.store(Some(Arc::new(pin)));
     }
 
-    pub(crate) fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
+    pub(crate) fn checkpoint(&self) -> Result<StateCheckpoint, StorageError> {
         let values =
-            self.entries(Section::Meta.all(), |name, value| Ok((name.to_vec(), value.to_vec())));
+            self.entries(KeySection::Meta.all(), |name, value| Ok((name.to_vec(), value.to_vec())));
         let values: BTreeMap<_, _> = values.collect::<Result<_, _>>()?;
-        Checkpoint::read(|name| Ok(values.get(name.as_bytes()).cloned()))
+        StateCheckpoint::read(|name| Ok(values.get(name.as_bytes()).cloned()))
     }
 
     /// Iterates over `range`. `read` gets each key without its section, and the value.
@@ -154,14 +154,14 @@ impl RemoteSnapshot {
     }
 
     fn deadline_from(&self, time_ms: u64) -> Result<Option<u64>, StorageError> {
-        let first =
-            self.first_key(&rest_of(Section::Deadlines, Bound::Included(&time_ms.to_be_bytes())))?;
+        let first = self
+            .first_key(&rest_of(KeySection::Deadlines, Bound::Included(&time_ms.to_be_bytes())))?;
         first.map(|entry| Ok(deadlines::split(&entry)?.0)).transpose()
     }
 }
 
 /// Returns the keys of `section` that begin at `from`.
-fn rest_of(section: Section, from: Bound<&[u8]>) -> ByteRange {
+fn rest_of(section: KeySection, from: Bound<&[u8]>) -> ByteRange {
     section.all().starting_at(match from {
         Bound::Included(key) => section.key(key),
         Bound::Excluded(key) => section.key(&[key, &[0]].concat()),
@@ -191,8 +191,8 @@ impl DatabaseReader for RemoteSnapshot {
 }
 
 impl StateSource for RemoteSnapshot {
-    fn engine(&self) -> Engine<'_> {
-        Engine::Database(self)
+    fn engine(&self) -> EngineSnapshot<'_> {
+        EngineSnapshot::Database(self)
     }
 
     fn builds(&self) -> &Builds {
@@ -216,12 +216,12 @@ impl StateSource for RemoteSnapshot {
     }
 
     fn scan(&self, range: &ByteRange) -> Result<Source<'_, Arc<ItemState>>, StorageError> {
-        let range = range.under(&Section::Items.key(&[]));
+        let range = range.under(&KeySection::Items.key(&[]));
         Ok(self.entries(range, |key, row| Ok((key.into(), decode(row)?))))
     }
 
     fn row_sizes(&self, range: &ByteRange) -> Result<Source<'_, usize>, StorageError> {
-        let range = range.under(&Section::Items.key(&[]));
+        let range = range.under(&KeySection::Items.key(&[]));
         Ok(self.entries(range, |key, row| Ok((key.into(), row.len()))))
     }
 
@@ -231,7 +231,7 @@ impl StateSource for RemoteSnapshot {
     ) -> Result<Scan<'_, LedgerRecord>, StorageError> {
         let after = after.map(requests::key);
         let from = after.as_ref().map_or(Bound::Unbounded, |key| Bound::Excluded(&key[..]));
-        Ok(self.entries(rest_of(Section::Requests, from), |_, record| requests::decode(record)))
+        Ok(self.entries(rest_of(KeySection::Requests, from), |_, record| requests::decode(record)))
     }
 
     fn ledger(&self) -> &StoredLedger {
@@ -240,7 +240,7 @@ impl StateSource for RemoteSnapshot {
 
     fn ledger_rows(&self, keys: &[&[u8]], visit: RowVisitor<'_>) -> Result<(), StorageError> {
         for keys in keys.chunks(pages::PAGE_ENTRIES) {
-            let keys: Vec<_> = keys.iter().map(|key| Section::Ledger.key(key)).collect();
+            let keys: Vec<_> = keys.iter().map(|key| KeySection::Ledger.key(key)).collect();
             let found = pages::get(self, Space::State, &keys)?;
             found.iter().try_for_each(|(key, row)| visit(&key[1..], row))?;
         }
@@ -248,12 +248,12 @@ impl StateSource for RemoteSnapshot {
     }
 
     fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, KeyValue>, StorageError> {
-        let range = range.under(&Section::Ledger.key(&[]));
+        let range = range.under(&KeySection::Ledger.key(&[]));
         Ok(self.entries(range, |key, row| Ok((key.to_vec(), row.to_vec()))))
     }
 
     fn contested(&self, from: Bound<&[u8]>) -> Result<Scan<'_, Box<[u8]>>, StorageError> {
-        Ok(self.entries(rest_of(Section::Contested, from), |key, _| Ok(key.into())))
+        Ok(self.entries(rest_of(KeySection::Contested, from), |key, _| Ok(key.into())))
     }
 
     fn index_entries(
@@ -261,7 +261,7 @@ impl StateSource for RemoteSnapshot {
         index: IndexId,
         range: &ByteRange,
     ) -> Result<Scan<'_, Box<[u8]>>, StorageError> {
-        let range = range.under(&Section::Indexes.key(&index.0));
+        let range = range.under(&KeySection::Indexes.key(&index.0));
         Ok(self.entries(range, |key, _| Ok(key[size_of::<IndexId>()..].into())))
     }
 
@@ -269,7 +269,7 @@ impl StateSource for RemoteSnapshot {
         let keys = if let Some(keys) = self.tentative.get() {
             keys
         } else {
-            let keys = self.entries(Section::Tentative.all(), |key, _| Ok(key.into()));
+            let keys = self.entries(KeySection::Tentative.all(), |key, _| Ok(key.into()));
             let keys = keys.collect::<Result<_, _>>()?;
             self.tentative.get_or_init(|| keys)
         };
@@ -279,7 +279,7 @@ impl StateSource for RemoteSnapshot {
     }
 
     fn void_writes<'a>(&'a self, table: &'a TableId) -> Result<Scan<'a, VoidWrite>, StorageError> {
-        let range = ByteRange::with_prefix(&Section::Void.key(&table_bytes(table)));
+        let range = ByteRange::with_prefix(&KeySection::Void.key(&table_bytes(table)));
         Ok(self.entries(range, |_, write| tentative::decode(write)))
     }
 
@@ -295,11 +295,11 @@ impl StateSource for RemoteSnapshot {
     #[cfg(test)]
     fn count_entries(&self, prefix: &str) -> u64 {
         let section = match prefix {
-            "items" => Section::Items,
-            "deadlines" => Section::Deadlines,
-            "contested" => Section::Contested,
-            "indexes" => Section::Builds,
-            "index-" => Section::Indexes,
+            "items" => KeySection::Items,
+            "deadlines" => KeySection::Deadlines,
+            "contested" => KeySection::Contested,
+            "indexes" => KeySection::Builds,
+            "index-" => KeySection::Indexes,
             other => panic!("no section is named {other}"),
         };
         self.entries(section.all(), |_, _| Ok(())).count() as u64

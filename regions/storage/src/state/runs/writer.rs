@@ -3,7 +3,7 @@
 use core::ops::Bound;
 use std::sync::Arc;
 
-use super::{RUNS, Run};
+use super::{RUNS, SortedRun};
 use crate::StorageError;
 use crate::keys::filter::{Filter, KeyHash};
 use crate::state::StateDatabase;
@@ -12,7 +12,7 @@ use crate::state::StateDatabase;
 #[derive(Debug)]
 pub(in crate::state) struct RunWriter<'a> {
     state: &'a StateDatabase,
-    run: Run,
+    run: SortedRun,
     /// The waiting keys and rows in turn, and the lengths of each pair.
     bytes: Vec<u8>,
     lengths: Vec<(usize, usize)>,
@@ -26,7 +26,7 @@ impl<'a> RunWriter<'a> {
         rows: usize,
     ) -> Result<Self, StorageError> {
         let number = state.runs()?.first().map_or(1, |newest| newest.number + 1);
-        let run = Run::new(number, Filter::with_capacity(rows));
+        let run = SortedRun::new(number, Filter::with_capacity(rows));
         Ok(Self { state, run, bytes: Vec::new(), lengths: Vec::new(), is_empty: true })
     }
 

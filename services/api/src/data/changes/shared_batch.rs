@@ -41,7 +41,7 @@ pub(super) struct SharedEntry {
 }
 
 /// An entry's JSON after its position, on one line.
-pub(super) struct Rendered {
+pub(super) struct RenderedEntry {
     pub(super) json: Bytes,
     /// True if the cache counts its memory.
     pub(super) is_cached: bool,
@@ -78,9 +78,9 @@ impl SharedEntry {
         region: &Region,
         written: WriteId,
         cache: Option<&Arc<Semaphore>>,
-    ) -> Result<Option<Rendered>, Problem> {
+    ) -> Result<Option<RenderedEntry>, Problem> {
         if let Some((json, _)) = self.cached.get() {
-            return Ok(Some(Rendered { json: json.clone(), is_cached: true }));
+            return Ok(Some(RenderedEntry { json: json.clone(), is_cached: true }));
         }
         let Changed { table, item } = &self.changed;
         let found = {
@@ -104,6 +104,6 @@ impl SharedEntry {
         let bytes = u32::try_from(json.len()).unwrap_or(u32::MAX);
         let space = cache.and_then(|cache| Arc::clone(cache).try_acquire_many_owned(bytes).ok());
         let is_cached = space.is_some_and(|space| self.cached.set((json.clone(), space)).is_ok());
-        Ok(Some(Rendered { json, is_cached }))
+        Ok(Some(RenderedEntry { json, is_cached }))
     }
 }

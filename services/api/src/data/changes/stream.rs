@@ -23,9 +23,9 @@ use tombolo_causality::VersionVector;
 use tombolo_protocol::encode_version;
 use tombolo_replication::feed::{FeedFilter, Since};
 
-use super::shared_batch::{Rendered, SharedBatch};
-use super::tail::{BATCH_ENTRIES, Next, TailReader};
-use super::{Streams, entry_json};
+use super::shared_batch::{RenderedEntry, SharedBatch};
+use super::tail::{BATCH_ENTRIES, NextChanges, TailReader};
+use super::{FeedStreams, entry_json};
 use crate::problem::Problem;
 use crate::request::guard::set_farewell;
 
@@ -70,7 +70,7 @@ impl EventStream {
     pub(super) fn new(
         region: Region,
         Subscription { filter, first, permit }: Subscription,
-        streams: &Streams,
+        streams: &FeedStreams,
     ) -> Result<Self, Problem> {
         let mut checks = interval_at(Instant::now() + CHECK_INTERVAL, CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -127,11 +127,11 @@ impl EventStream {
             }
             let next = self.tail.recent.borrow_and_update().after(&self.position);
             match next {
-                Next::Shared(batch) => self.sending = Some(Sending::new(batch, true)),
+                NextChanges::Shared(batch) => self.sending = Some(Sending::new(batch, true)),
                 _ if !self.chunk.is_empty() => break,
                 _ if self.sent_at.elapsed() >= KEEP_ALIVE_INTERVAL => self.add_keep_alive()?,
-                Next::Nothing => self.wait().await?,
-                Next::Journal => {
+                NextChanges::Nothing => self.wait().await?,
+                NextChanges::Journal => {
                     self.check()?;
                     let since = Since::After(self.position.clone());
                     let batch = self.region.read_feed(since, &self.filter, BATCH_ENTRIES).await?;
@@ -197,8 +197,8 @@ impl EventStream {
         Ok(())
     }
 
-    fn add_event(&mut self, position: &str, rendered: Rendered) -> Result<(), Problem> {
-        let Rendered { json, is_cached } = rendered;
+    fn add_event(&mut self, position: &str, rendered: RenderedEntry) -> Result<(), Problem> {
+        let RenderedEntry { json, is_cached } = rendered;
         self.chunk.reserve(2 * position.len() + json.len().min(CHUNK_BYTES) + 32);
         for part in ["id: ", position, "\ndata: "] {
             self.chunk.extend_from_slice(part.as_bytes());

@@ -28,7 +28,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The handle that starts the task.
 #[derive(Debug, Default)]
-pub(super) struct Tail(Mutex<Weak<watch::Receiver<Recent>>>);
+pub(super) struct FeedTail(Mutex<Weak<watch::Receiver<Recent>>>);
 
 /// One stream's access to the tail. The task ends with the last one.
 pub(super) struct TailReader {
@@ -50,7 +50,7 @@ pub(super) struct Recent {
 }
 
 /// The source of a stream's next changes.
-pub(super) enum Next {
+pub(super) enum NextChanges {
     Shared(Arc<SharedBatch>),
     /// The tail has nothing new.
     Nothing,
@@ -58,7 +58,7 @@ pub(super) enum Next {
     Journal,
 }
 
-impl Tail {
+impl FeedTail {
     /// Joins the tail, and starts its task if this is the only stream.
     pub(super) fn join(&self, region: &Region) -> TailReader {
         let mut slot = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -82,12 +82,14 @@ impl Tail {
 
 impl Recent {
     /// Finds the changes after `position`.
-    pub(super) fn after(&self, position: &VersionVector) -> Next {
+    pub(super) fn after(&self, position: &VersionVector) -> NextChanges {
         let unseen = self.batches.partition_point(|batch| position.descends(&batch.next));
         match self.batches.get(unseen) {
-            Some(batch) if position.descends(&batch.start) => Next::Shared(Arc::clone(batch)),
-            None if position.descends(&self.end) => Next::Nothing,
-            _ => Next::Journal,
+            Some(batch) if position.descends(&batch.start) => {
+                NextChanges::Shared(Arc::clone(batch))
+            }
+            None if position.descends(&self.end) => NextChanges::Nothing,
+            _ => NextChanges::Journal,
         }
     }
 

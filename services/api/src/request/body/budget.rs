@@ -33,14 +33,14 @@ const ELEMENT_BYTES: usize = 512;
 /// The memory that requests may hold together.
 #[derive(Debug)]
 pub(crate) struct BodyBudget {
-    arriving: Pool,
+    arriving: MemoryPool,
     /// The half of `arriving` that long uploads may hold. They can take minutes.
-    uploading: Pool,
-    decoded: Pool,
+    uploading: MemoryPool,
+    decoded: MemoryPool,
 }
 
 #[derive(Debug)]
-struct Pool {
+struct MemoryPool {
     bytes_max: usize,
     room: Arc<Semaphore>,
     refused: IntCounter,
@@ -49,9 +49,9 @@ struct Pool {
 impl BodyBudget {
     pub(crate) fn new(shares: MemoryShares, refused: &IntCounter) -> Self {
         Self {
-            arriving: Pool::new(shares.arriving_bytes, refused),
-            uploading: Pool::new(shares.arriving_bytes / 2, refused),
-            decoded: Pool::new(shares.decoded_bytes, refused),
+            arriving: MemoryPool::new(shares.arriving_bytes, refused),
+            uploading: MemoryPool::new(shares.arriving_bytes / 2, refused),
+            decoded: MemoryPool::new(shares.decoded_bytes, refused),
         }
     }
 
@@ -98,7 +98,7 @@ impl BodyBudget {
     }
 }
 
-impl Pool {
+impl MemoryPool {
     fn new(bytes_max: usize, refused: &IntCounter) -> Self {
         let bytes_max = bytes_max.min(Semaphore::MAX_PERMITS);
         Self { bytes_max, room: Arc::new(Semaphore::new(bytes_max)), refused: refused.clone() }
@@ -143,9 +143,9 @@ mod tests {
     async fn a_large_body_waits_for_room_and_is_then_refused() {
         let refused = IntCounter::new("refused", "Refusals.").unwrap();
         let budget = BodyBudget {
-            arriving: Pool::new(1 << 20, &refused),
-            uploading: Pool::new(1 << 19, &refused),
-            decoded: Pool::new(100_000, &refused),
+            arriving: MemoryPool::new(1 << 20, &refused),
+            uploading: MemoryPool::new(1 << 19, &refused),
+            decoded: MemoryPool::new(100_000, &refused),
         };
         let limits =
             BodyLimits { bytes_max: 100_000, timeout: Duration::from_secs(10), is_upload: false };

@@ -15,9 +15,9 @@ use tombolo_datatypes::{JsonError, JsonFault, JsonText};
 use super::encoding::{BYTE_ORDER_MARK, parse_json};
 use crate::problem::{Problem, excerpt};
 
-/// A value that follows the grammar of JSON. [`Slice::json`] applies the stricter rules of stored values.
+/// A value that follows the grammar of JSON. [`JsonSlice::json`] applies the stricter rules of stored values.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Slice<'a> {
+pub(crate) struct JsonSlice<'a> {
     text: &'a str,
     /// Its position in the body, in bytes.
     offset: usize,
@@ -30,7 +30,7 @@ struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 /// The first members of an object.
 pub(crate) struct Object<'a> {
     /// A slice that contains the object.
-    within: Slice<'a>,
+    within: JsonSlice<'a>,
     members: Members<'a>,
 }
 
@@ -47,7 +47,7 @@ struct FirstElements<S>(usize, S);
 /// A visitor of an object that has only the member of this name, which the seed reads.
 struct OnlyMember<S>(&'static str, S);
 
-impl<'a> Slice<'a> {
+impl<'a> JsonSlice<'a> {
     /// Checks the grammar of a whole body.
     pub(crate) fn whole(body: &'a [u8]) -> Result<Self, Problem> {
         let text = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
@@ -105,7 +105,7 @@ impl<'a> Object<'a> {
         max: usize,
         names: usize,
     ) -> Option<Vec<Self>> {
-        let within = Slice { text: str::from_utf8(body).ok()?, offset: 0 };
+        let within = JsonSlice { text: str::from_utf8(body).ok()?, offset: 0 };
         let mut json = Deserializer::from_str(within.text);
         let list = json
             .deserialize_map(OnlyMember(name, FirstElements(max, FirstMembers::beyond(names))))
@@ -118,7 +118,7 @@ impl<'a> Object<'a> {
     pub(crate) fn members<const N: usize>(
         self,
         names: [&str; N],
-    ) -> Result<[Option<Slice<'a>>; N], Problem> {
+    ) -> Result<[Option<JsonSlice<'a>>; N], Problem> {
         let mut found = [None; N];
         for (Text(name), value) in self.members {
             let at = names.iter().position(|known| *known == name);

@@ -31,7 +31,7 @@ fn streaming(chunks: impl Stream<Item = Bytes> + 'static) -> HttpResponse {
 
 /// Returns the pieces of `reply` as its client gets them. `None` breaks it off.
 async fn pieces(guard: &Guard, reply: HttpResponse) -> impl Stream<Item = Option<Bytes>> + use<> {
-    let reply = guard.answer(Effect::Reads, pin!(ready(Ok(reply)))).await.unwrap();
+    let reply = guard.answer(RequestEffect::Reads, pin!(ready(Ok(reply)))).await.unwrap();
     let mut body = reply.into_body();
     stream::poll_fn(move |task| Pin::new(&mut body).poll_next(task)).map(Result::ok)
 }
@@ -96,9 +96,9 @@ async fn an_idle_stream_ends_at_the_next_check() {
 #[tokio::test(start_paused = true)]
 async fn a_read_that_has_waited_is_refused_and_a_write_is_answered() {
     for (effect, is_endless, expected) in [
-        (Effect::Reads, false, Err("unauthenticated")),
-        (Effect::Reads, true, Err("unauthenticated")),
-        (Effect::MayWrite, false, Ok(200)),
+        (RequestEffect::Reads, false, Err("unauthenticated")),
+        (RequestEffect::Reads, true, Err("unauthenticated")),
+        (RequestEffect::MayWrite, false, Ok(200)),
     ] {
         let (guard, is_revoked) = watching();
         let handler = pin!(async {

@@ -15,7 +15,7 @@ use crate::http::route::{ListenerKind, Verb};
 use crate::http::unread;
 use crate::mount::{Admission, Mount, MountRequest, Socket};
 use crate::problem::{AccessRefusal, Problem};
-use crate::request::guard::{Effect, Guard};
+use crate::request::guard::{Guard, RequestEffect};
 
 /// The methods that a page may use below a mount.
 const METHODS: &str = "GET, HEAD, POST, PUT, DELETE";
@@ -64,7 +64,8 @@ impl Api {
         let answered = if let Some(preflight) = preflight {
             Ok(preflight)
         } else {
-            let effect = if head.method.is_safe() { Effect::Reads } else { Effect::MayWrite };
+            let effect =
+                if head.method.is_safe() { RequestEffect::Reads } else { RequestEffect::MayWrite };
             guard.answer(effect, pin!(self.call_mount(mount, &mut request))).await
         };
         let mut reply = answered.unwrap_or_else(|problem| mount.refuse(request.refuse(problem)));

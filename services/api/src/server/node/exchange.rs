@@ -35,13 +35,13 @@ thread_local! {
 pub(super) struct Exchange {
     head: ResponseHead,
     codec: ClientCodec,
-    receiver: Receiver,
+    receiver: AnswerReceiver,
     writer: WriteHalf<Socket>,
     /// False if the holder has answered before the request's end.
     is_sent: bool,
 }
 
-struct Receiver {
+struct AnswerReceiver {
     reader: ReadHalf<Socket>,
     buffer: BytesMut,
     holder: u64,
@@ -49,7 +49,7 @@ struct Receiver {
 }
 
 struct ResponseBody {
-    receiver: Receiver,
+    receiver: AnswerReceiver,
     codec: ClientPayloadCodec,
     /// The bytes that `Content-Length` still promises.
     left: Option<u64>,
@@ -74,7 +74,7 @@ impl Exchange {
         let (reader, mut writer) = split(socket);
         let mut encoded = BytesMut::new();
         codec.encode(Message::Item((RequestHeadType::Owned(head), size)), &mut encoded)?;
-        let mut receiver = Receiver { reader, buffer: BytesMut::new(), holder, open };
+        let mut receiver = AnswerReceiver { reader, buffer: BytesMut::new(), holder, open };
         let mut is_sent = false;
         let head = {
             let mut response = pin!(receiver.next(&mut codec));
@@ -138,7 +138,7 @@ impl Exchange {
     }
 }
 
-impl Receiver {
+impl AnswerReceiver {
     async fn next<D: Decoder<Error: ToString>>(&mut self, codec: &mut D) -> io::Result<D::Item> {
         loop {
             if let Some(item) =

@@ -3,7 +3,7 @@
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
-use tombolo_resp::{DecodeError, Reply, encode_request};
+use tombolo_resp::{Reply, ReplyDecodeError, encode_request};
 use tombolo_settings::Settings;
 
 use super::{LocalRegion, WAIT_TIMEOUT, free_address};
@@ -80,7 +80,7 @@ impl RespClient {
                     self.unread = rest.to_vec();
                     return Ok(reply);
                 }
-                Err(error) => assert_eq!(error, DecodeError::Incomplete),
+                Err(error) => assert_eq!(error, ReplyDecodeError::Incomplete),
             }
             match self.stream.read(&mut chunk)? {
                 0 => return Err(io::ErrorKind::UnexpectedEof.into()),

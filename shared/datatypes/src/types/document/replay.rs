@@ -12,7 +12,7 @@ impl DocumentDelta {
         let mut increments = BTreeMap::new();
         let mut unset = Vec::new();
         let mut elements: [BTreeMap<String, Vec<&str>>; 2] = Default::default();
-        let mut merge = Merge::default();
+        let mut merge = PatchNode::default();
         let mut set = Vec::new();
         for (path, kind) in self.writes() {
             let parent = || path.parent().map(|it| it.pointer()).unwrap_or_default();
@@ -65,12 +65,12 @@ impl DocumentDelta {
 
 /// A merge patch: a value, or else an object.
 #[derive(Default)]
-struct Merge<'a> {
+struct PatchNode<'a> {
     value: Option<&'a JsonText>,
-    members: BTreeMap<String, Merge<'a>>,
+    members: BTreeMap<String, PatchNode<'a>>,
 }
 
-impl<'a> Merge<'a> {
+impl<'a> PatchNode<'a> {
     fn insert(&mut self, path: &Path, value: Option<&'a JsonText>) {
         path.names()
             .fold(self, |merge, name| merge.members.entry(name.into()).or_default())

@@ -16,7 +16,7 @@ enum Rank {
 
 /// An index derives from the bodies and links of a tree. Tombstones have no part in it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Index {
+pub(super) struct RevisionIndex {
     /// Each parent with each of its children.
     links: OrderedMap<(RevisionId, RevisionId)>,
     /// The earliest write of each body. The last entry is the winner.
@@ -27,7 +27,7 @@ pub(super) struct Index {
     blob_bytes: usize,
 }
 
-impl Index {
+impl RevisionIndex {
     pub(super) fn new(cells: &CellMap<RevisionWrite>) -> Self {
         // Each read of a stored row builds an index, and most cells are links. So those are added at once.
         let mut links = Vec::new();

@@ -5,7 +5,7 @@ use core::sync::atomic::Ordering;
 use tombolo_actors::Region;
 use tombolo_actors::metrics::Page;
 use tombolo_settings::Listener;
-use tombolo_tls::{Refusal, Tls};
+use tombolo_tls::{Tls, TlsRefusal};
 
 use crate::problem::AccessRefusal;
 use crate::telemetry::metrics::{DROPPED_LOG_LINES, RequestMetrics};
@@ -75,7 +75,7 @@ pub(crate) fn report_process(tls: &Tls, page: &mut Page) {
         "Connections refused by listener and reason: plain_text, timeout, expired, untrusted, wrong_name or protocol.",
     );
     for listener in Listener::ALL {
-        for refusal in Refusal::ALL {
+        for refusal in TlsRefusal::ALL {
             let labels = [("listener", listener.name()), ("reason", refusal.name())];
             refusals.value(&labels, tls.refusals(listener, refusal));
         }
