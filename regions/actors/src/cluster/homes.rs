@@ -1,7 +1,7 @@
 //! Each region watches the homes of all leader-follower tables and plays its part in their reigns.
 //!
 //! ```text
-//! catalog ─▶ leadership event ─▶ observers: log, metrics, others
+//! catalog ─▶ leadership event ─▶ log and metrics
 //!                     └─▶ this region's duty: take over │ serve │ follow
 //! ```
 //!
@@ -22,8 +22,8 @@ mod stranded;
 mod takeover;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use tokio::task::JoinHandle;
@@ -34,7 +34,6 @@ use tombolo_replication::{LeaderFollower, Reconfiguration, TableDefinition, Tabl
 use tombolo_storage::journal::JournalReader;
 
 pub use self::calls::HomeReport;
-pub use self::events::{LeadershipEvent, LeadershipObserver};
 pub use self::moves::MovePreview;
 pub use self::stranded::StrandedWrite;
 use crate::cluster::replicas::Replicas;
@@ -56,7 +55,6 @@ pub struct Homes {
     replicas: Arc<Replicas>,
     tables: TableCalls,
     journal: JournalReader,
-    observers: Mutex<Vec<Weak<dyn LeadershipObserver>>>,
     /// This region trusts its catalog until then, in monotonic ms.
     trusted_until_ms: AtomicU64,
     /// The last time that a serving home could not agree with a majority, in monotonic ms.
@@ -101,13 +99,10 @@ impl Drop for TaskGuard {
 
 impl Homes {
     pub(crate) fn new(replicas: Arc<Replicas>, tables: TableCalls, journal: JournalReader) -> Self {
-        let metrics: Weak<dyn LeadershipObserver> =
-            Arc::<crate::status::metrics::RegionMetrics>::downgrade(&tables.metrics);
         Self {
             replicas,
             tables,
             journal,
-            observers: Mutex::new(vec![metrics]),
             trusted_until_ms: AtomicU64::new(0),
             isolated_ms: AtomicU64::new(0),
         }
