@@ -334,6 +334,7 @@ impl LeaderActor {
             self.yield_thread(ctx);
         } else if !self.flush_scheduled {
             self.flush_scheduled = true;
+            // actix polls this future once it has emptied the mailbox.
             ctx.spawn(fut::ready(()).map(|(), actor: &mut Self, ctx| {
                 actor.flush_scheduled = false;
                 actor.flush(ctx);

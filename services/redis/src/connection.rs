@@ -159,6 +159,7 @@ impl RedisConnection<'_> {
         }
     }
 
+    /// Buffers a reply. The socket gets it when the connection next waits or pauses.
     fn send(&mut self, reply: &Reply) {
         if let Reply::Error(line) = reply {
             self.server.metrics.errors.inc();

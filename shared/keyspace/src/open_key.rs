@@ -1,5 +1,5 @@
 //! A command that forgets to pay for its work could hold up the leader. So commands use a key through an [`OpenKey`],
-//! which pays for each read and write from the transaction's budget.
+//! which pays from the transaction's budget for the bytes that it writes and the ranges that it copies.
 
 use core::ops::{Deref, Range};
 

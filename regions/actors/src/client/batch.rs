@@ -9,7 +9,7 @@
 //! ```
 //!
 //! The parts go through the [pipeline](super::pipeline) at the same time. All entries of a table take the same route, so
-//! those on one key apply in order.
+//! those on one key apply in order. Some data types have parts of their own, which may go [key by key](by_key).
 
 #![expect(clippy::result_large_err, reason = "an entry's failure is no larger than its item")]
 

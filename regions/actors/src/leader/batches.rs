@@ -1,4 +1,4 @@
-//! The leader decides all entries of a batch in one step, so that they share a sync.
+//! The leader decides all entries of a batch in one step, so that they share a sync unless the group fills first.
 //!
 //! It refuses the whole message, or takes all its tables. After that, a failure concerns only the entries that are
 //! left.
@@ -111,11 +111,12 @@ impl LeaderActor {
             }
             send_reply(reply, result.map(|()| tables));
         });
-        self.count_batch_time(staged - dequeued, ctx);
+        self.flush_if_slow(staged - dequeued, ctx);
     }
 
-    /// Closes the group if its batches and procedures have taken too long.
-    pub(super) fn count_batch_time(&mut self, time: Duration, ctx: &mut Context<Self>) {
+    /// Adds `time` to that of the group's batches and procedures. If they have taken too long, it commits the
+    /// group and [yields](super::continuation).
+    pub(super) fn flush_if_slow(&mut self, time: Duration, ctx: &mut Context<Self>) {
         self.group_batch_time += time;
         if self.group_batch_time > SYNC_TIMES_PER_GROUP * self.journal.last_sync {
             self.flush(ctx);

@@ -123,7 +123,7 @@ impl LeaderActor {
         result
     }
 
-    /// Stages a change that a later answer waits for, and returns its items.
+    /// Stages a change, and returns its items. It sends no reply: a later answer waits for the same sync or the next.
     pub(super) fn stage_ahead(
         &mut self,
         decided: Decided,

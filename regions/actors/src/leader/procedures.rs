@@ -126,7 +126,7 @@ impl LeaderActor {
             }
             send_reply(reply, result.map(|()| (output, last)));
         });
-        self.count_batch_time(staged - dequeued, ctx);
+        self.flush_if_slow(staged - dequeued, ctx);
     }
 }
 

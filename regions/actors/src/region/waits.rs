@@ -1,4 +1,4 @@
-//! Requests wait here until this region is fresh enough, or enough regions hold their write.
+//! Requests wait here until this region is fresh enough, its state file keeps up, or enough regions hold their write.
 //!
 //! Published views and acknowledgements wake them. Requests over the configured limit are refused before
 //! anything is done.

@@ -43,7 +43,7 @@ struct Sent<'a> {
 }
 
 impl ApiRequest<'_> {
-    /// Returns the request's client. `body` is the part of the request that has been read.
+    /// Returns the request's client. `body` is what it forwards to a region that needs the request as HTTP.
     pub(crate) fn client<'c>(&'c mut self, cx: &'c ApiContext, body: &'c [u8]) -> Client<'c> {
         let sent = Sent {
             method: self.method,
