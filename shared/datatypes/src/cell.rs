@@ -36,21 +36,27 @@ pub enum Effect<'a> {
     Part,
 }
 
-/// The content of a write to a cell.
+/// The content of a write to a cell. The defaults serve a write that can neither lose nor remove.
 pub trait Content: Clone + Eq + 'static {
     /// True if such a write can lose a conflict, and so be settled.
     const CAN_LOSE: bool;
     /// True if a removal is such a write, which stays as a tombstone.
     const CAN_REMOVE: bool;
 
-    /// Returns the effect of the write to `path`.
-    fn effect<'a>(&'a self, path: Option<&'a Path>) -> Effect<'a>;
+    /// Returns the effect of the write to a path.
+    fn effect<'a>(&'a self, _path: Option<&'a Path>) -> Effect<'a> {
+        Effect::Part
+    }
 
     /// Returns the write's side.
-    fn side(&self) -> Presence;
+    fn side(&self) -> Presence {
+        Presence::Added
+    }
 
-    /// Returns an operation that makes the write to `path` again, or `None` if it cannot lose.
-    fn operation(&self, path: Option<&Path>) -> Option<Operation>;
+    /// Returns an operation that makes the write to a path again, or `None` if it cannot lose.
+    fn operation(&self, _path: Option<&Path>) -> Option<Operation> {
+        None
+    }
 
     /// Returns the approximate memory of the write's entry.
     fn memory_bytes(&self) -> usize;
@@ -80,18 +86,6 @@ pub trait Content: Clone + Eq + 'static {
 impl Content for () {
     const CAN_LOSE: bool = false;
     const CAN_REMOVE: bool = false;
-
-    fn effect<'a>(&'a self, _: Option<&'a Path>) -> Effect<'a> {
-        Effect::Part
-    }
-
-    fn side(&self) -> Presence {
-        Presence::Added
-    }
-
-    fn operation(&self, _: Option<&Path>) -> Option<Operation> {
-        None
-    }
 
     fn memory_bytes(&self) -> usize {
         0

@@ -19,9 +19,9 @@ pub use self::bounds::Bounds;
 pub use self::operate::Transfer;
 pub use self::stock::{Account, Demand, Stock};
 use crate::{
-    Basis, CellDeltas, CellMap, Content, CounterState, Crdt, Delta, DeltaHeader, Disputed, Effect,
-    Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path,
-    Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
+    Basis, CellDeltas, CellMap, Content, CounterState, Crdt, Delta, DeltaHeader, Disputed,
+    Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Presence,
+    Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 /// The change that created a counter. It names the counter through any rewrite of its claim.
@@ -92,18 +92,6 @@ impl BoundedCounterState {
 impl Content for CounterId {
     const CAN_LOSE: bool = false;
     const CAN_REMOVE: bool = false;
-
-    fn effect<'a>(&'a self, _: Option<&'a Path>) -> Effect<'a> {
-        Effect::Part
-    }
-
-    fn side(&self) -> Presence {
-        Presence::Added
-    }
-
-    fn operation(&self, _: Option<&Path>) -> Option<Operation> {
-        None
-    }
 
     fn memory_bytes(&self) -> usize {
         0

@@ -4,9 +4,7 @@
 //! visible value. The latest write wins, and a deleted checkpoint is collected.
 
 use super::{RevisionError, RevisionsDelta, RevisionsState};
-use crate::{
-    Content, DataType, Effect, ItemLimits, JsonText, Operation, OperationError, Path, Presence,
-};
+use crate::{Content, DataType, ItemLimits, JsonText, OperationError};
 
 /// It separates a user's key prefix from the checkpoint's id.
 const MARKER: &str = "\0_local/";
@@ -69,18 +67,6 @@ impl RevisionsState {
 impl Content for Option<Checkpoint> {
     const CAN_LOSE: bool = false;
     const CAN_REMOVE: bool = false;
-
-    fn effect<'a>(&'a self, _: Option<&'a Path>) -> Effect<'a> {
-        Effect::Part
-    }
-
-    fn side(&self) -> Presence {
-        Presence::Added
-    }
-
-    fn operation(&self, _: Option<&Path>) -> Option<Operation> {
-        None
-    }
 
     fn memory_bytes(&self) -> usize {
         // The first chunks of the cells and of the index.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::ordered_map::OrderedMap;
-use crate::{CellEntry, Content, Effect, Live, Operation, Path, Presence};
+use crate::{CellEntry, Content, Live};
 
 /// The size of an update's dot, stamp and length in a row.
 const ENTRY_BYTES: usize = 24;
@@ -49,18 +49,6 @@ impl TextUpdate {
 impl Content for TextUpdate {
     const CAN_LOSE: bool = false;
     const CAN_REMOVE: bool = false;
-
-    fn effect<'a>(&'a self, _: Option<&'a Path>) -> Effect<'a> {
-        Effect::Part
-    }
-
-    fn side(&self) -> Presence {
-        Presence::Added
-    }
-
-    fn operation(&self, _: Option<&Path>) -> Option<Operation> {
-        None
-    }
 
     fn memory_bytes(&self) -> usize {
         ENTRY_MEMORY_BYTES + self.bytes.len()
