@@ -21,7 +21,7 @@ use crate::report::{BenchReport, GoalThreshold, Percentiles, ReportTable};
 const CLIENTS: usize = 64;
 /// Items that the clients of one region write.
 const OWN_KEYS: u32 = 10_000;
-/// The first client number, above those of any [`load::Load`].
+/// The first client number, above those of any [`load::BenchLoad`].
 const FIRST_CLIENT: u32 = 5_000;
 /// The factor by which p99 may grow during the drain.
 const GROWTH_MAX: f64 = 2.0;

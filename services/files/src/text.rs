@@ -16,7 +16,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// The capacity for decoded text: a decoder writes at most three bytes for each that it reads.
 const DECODED_BYTES: usize = 3 * CHUNK_BYTES + 16;
 
-/// A reader that decodes to UTF-8. An error about the text itself holds a [`LocatedFault`](crate::FileError).
+/// A reader that decodes to UTF-8. An error about the text itself holds a [`LocatedFault`](crate::LocatedFault).
 pub struct DecodingReader<R> {
     source: R,
     decoder: Decoder,
