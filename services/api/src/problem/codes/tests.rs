@@ -3,6 +3,7 @@
 use tombolo_actors::{RequestError, RouteError, Shortfall, SubmitError, TableError};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::OperationError;
+use tombolo_protocol::EncodeError;
 use tombolo_replication::leader::WriteRefusal;
 
 use super::*;
@@ -173,5 +174,23 @@ fn every_code_has_its_own_name_and_a_status_that_fits() {
         assert_eq!(Code::named(name), code);
         assert_eq!(code.is_unavailable(), status == 503, "{name}");
         assert!(status != 503 || retry == Retry::Later, "{name}");
+    }
+}
+
+/// No test of the contract provokes these.
+#[test]
+fn rare_problems_have_their_codes() {
+    let cases: [(Problem, &str); 8] = [
+        (Problem::BadTokenRequest { detail: String::new() }, "bad_token_request"),
+        (TokenError::TooMany.into(), "too_many_tokens"),
+        (SubmitError::Refused(WriteRefusal::TooManyTables).into(), "too_many_tables"),
+        (SubmitError::Refused(WriteRefusal::TooManyMembers).into(), "too_many_members"),
+        (SubmitError::Refused(WriteRefusal::LastMember).into(), "last_member"),
+        (SubmitError::ClockAhead.into(), "clock_ahead"),
+        (SubmitError::Unreadable { detail: String::new() }.into(), "storage_unreadable"),
+        (Problem::Version(EncodeError::Compression), "version_unwritable"),
+    ];
+    for (problem, code) in cases {
+        assert_eq!(problem.entry().code, code);
     }
 }
