@@ -24,7 +24,7 @@ use crate::executor::Executor;
 use crate::pipeline::Pipeline;
 use crate::unit::Unit;
 
-/// What a client needs from the server that has accepted it. An ordinary read or write needs none of it.
+/// The server that has accepted a client. An ordinary read or write needs none of it.
 pub trait Frontend {
     /// Defines a database's table, for its first write.
     fn define_table(&self, name: &str) -> impl Future<Output = Result<(), Reply>>;

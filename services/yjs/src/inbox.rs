@@ -22,7 +22,7 @@ const EVENT_BYTES: usize = 128;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct EditorId(pub(crate) u64);
 
-/// What an editor's grant allows.
+/// The rights that an editor's grant gives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EditorRole {
     Reader,

@@ -1,4 +1,4 @@
-//! Whoever holds a [`Region`] can read every item, for example by `region.view()`. So Redis, `/couch` and `/yjs` hold
+//! The holder of a [`Region`] can read every item, for example by `region.view()`. So Redis, `/couch` and `/yjs` hold
 //! a [`RestrictedRegion`], which reaches items only through a [`Client`] or a [`CheckedView`].
 //!
 //! Work for no single client has three narrow forms:

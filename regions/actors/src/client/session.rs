@@ -40,7 +40,7 @@ pub(super) struct Freshness<'a> {
     pub(super) needs_version: bool,
 }
 
-/// What a write does with the version in its condition.
+/// A write's use of the version in its condition.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum VersionUse {
     /// Among siblings, it replaces the values that the version covers.

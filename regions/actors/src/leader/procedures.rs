@@ -24,7 +24,7 @@ use crate::status::metrics::WriteTimes;
 
 /// Code that runs in the leader.
 pub trait Procedure: Send + 'static {
-    /// What it returns to its client.
+    /// The result for its client.
     type Output: Send + 'static;
 
     /// Returns the keys whose rows are worth reading ahead.

@@ -44,7 +44,7 @@ enum AppendedList {
     Watched,
 }
 
-/// What a client knows of its push.
+/// A client's knowledge of its push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PushOutcome {
     /// The number has this position, from 1.

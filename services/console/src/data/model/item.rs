@@ -56,7 +56,7 @@ impl Labelled for ConflictSideBody<Json> {
     }
 }
 
-/// What pages show of an item.
+/// An item as pages show it.
 pub(in crate::data) trait ItemExt {
     /// The amount by which a bounded counter is below its floor, if it is.
     fn deficit(&self) -> Option<u64>;
@@ -126,7 +126,7 @@ pub(in crate::data) fn summary(write: &HistoryWriteBody<Json>, table: &Table) ->
     }
 }
 
-/// What pages show of a conflict.
+/// A conflict as pages show it.
 pub(in crate::data) trait ConflictExt {
     fn difference(&self, rows: usize) -> ValueDifference;
     fn element(&self) -> Option<String>;
