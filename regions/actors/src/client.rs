@@ -39,6 +39,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
+use tombolo_memory::{Account, MemoryBudget};
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::{Principal, Scope};
 use tombolo_replication::leader::{Condition, WriteRefusal};
@@ -87,6 +88,7 @@ pub struct ClientContext {
     pub times: Option<WriteTimes>,
     /// The time of the last call's view, if a home has answered it.
     view_expiry_ms: Option<u64>,
+    account: Option<Account>,
 }
 
 impl ClientContext {
@@ -102,7 +104,18 @@ impl ClientContext {
             served_by: None,
             times: None,
             view_expiry_ms: None,
+            account: None,
         }
+    }
+
+    /// Returns the account on which all of this client's memory is reserved.
+    pub fn account(&mut self, budget: &MemoryBudget) -> Account {
+        self.account.get_or_insert_with(|| budget.account()).clone()
+    }
+
+    /// Reserves this client's memory on `account` from now on.
+    pub fn set_account(&mut self, account: Account) {
+        self.account = Some(account);
     }
 
     /// Returns the time up to which deadlines have passed for the last read in `region`, in ms since 1970.

@@ -9,6 +9,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use tombolo_causality::RegionId;
+use tombolo_memory::NoMemory;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_storage::database::DatabaseError;
 use tombolo_storage::disk::DiskOpenError;
@@ -295,6 +296,12 @@ pub enum MemberError {
     /// The command was refused or failed.
     #[error(transparent)]
     Submit(#[from] SubmitError),
+}
+
+impl From<NoMemory> for SubmitError {
+    fn from(_: NoMemory) -> Self {
+        Self::Overloaded
+    }
 }
 
 impl From<Exhausted> for SubmitError {

@@ -29,6 +29,7 @@ use actix::{Handler, Message};
 use futures_util::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
+use tombolo_memory::MemoryBudget;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{TableCommand, WriteCommand};
 use tombolo_replication::{Key, TableId};
@@ -218,6 +219,11 @@ impl Region {
     /// The region's metrics.
     pub fn metrics(&self) -> &RegionMetrics {
         &self.0.metrics
+    }
+
+    /// The memory budget of the region's requests.
+    pub fn memory(&self) -> &MemoryBudget {
+        &self.0.memory
     }
 
     /// A reader of the retained journal.

@@ -16,10 +16,16 @@ const BASE_BYTES: usize = 64 << 20;
 const BYTES_PER_CONNECTION: usize = 384 << 10;
 /// The usual size of a busy connection's buffers.
 const CONNECTION_BUFFER_BYTES: usize = 64 << 10;
+/// The most memory for the buffers of Redis clients, however much the region has.
+const REDIS_CLIENTS_BYTES_MAX: usize = 1 << 30;
+/// The most memory for rooms, however much the region has.
+const ROOMS_BYTES_MAX: usize = 1 << 30;
 
 /// The shares of the bound that have no setting. Each only lowers its consumer's own limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MemoryShares {
+    /// For the requests of all protocols together.
+    pub budget_bytes: usize,
     /// For the bodies of requests while they arrive.
     pub arriving_bytes: usize,
     /// For decoded requests until they are answered.
@@ -28,6 +34,8 @@ pub struct MemoryShares {
     pub cache_bytes: usize,
     /// For the buffers of all Redis clients.
     pub redis_bytes: usize,
+    /// For the rooms of all editors.
+    pub rooms_bytes: usize,
     /// The pages of one kind that are read at once.
     pub pages: usize,
     /// The threads that answer applications, unless `http.workers` is set.
@@ -58,10 +66,12 @@ impl Settings {
     pub fn memory_shares(&self) -> MemoryShares {
         let bound = self.bound();
         MemoryShares {
+            budget_bytes: bound / 4,
             arriving_bytes: bound / 32,
             decoded_bytes: bound / 16,
             cache_bytes: bound / 64,
-            redis_bytes: bound / 12,
+            redis_bytes: (bound / 12).min(REDIS_CLIENTS_BYTES_MAX),
+            rooms_bytes: (bound / 8).min(ROOMS_BYTES_MAX),
             pages: (bound / (256 << 20)).max(1),
             workers: if self.has_ample_memory() { usize::MAX } else { bound.div_ceil(64 << 20) },
         }

@@ -8,6 +8,7 @@ mod verification;
 
 use std::sync::Arc;
 
+use tombolo_memory::MemoryBudget;
 use tombolo_protocol::{RegionPosition, encode_position};
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::leader::Applier;
@@ -55,6 +56,8 @@ pub struct StoreOptions {
     pub has_state_thread: bool,
     /// The limits of the idempotency ledger.
     pub requests: LedgerLimits,
+    /// The budget that is charged for memory beyond the caches.
+    pub memory: MemoryBudget,
 }
 
 /// An open store, split into parts for different threads.
@@ -85,6 +88,8 @@ pub struct Store {
     /// False if the disk was too full for the run marker. New writes must then wait until
     /// [`mark_running`](crate::mark_running) succeeds.
     pub is_marked: bool,
+    /// The memory budget of the options.
+    pub memory: MemoryBudget,
 }
 
 /// The action that replay takes when the overlay is full.
@@ -198,6 +203,7 @@ impl Store {
             was_suspect,
             was_integrity_checked,
             is_marked,
+            memory: options.memory.clone(),
         })
     }
 }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use tombolo_causality::{HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{DataType, ItemState, JsonText, Operation};
+use tombolo_memory::MemoryBudget;
 use tombolo_protocol::seal;
 use tombolo_replication::idempotency::{IdempotentRequest, LedgerLimits, LedgerRecord};
 use tombolo_replication::leader::{Applier, ItemCommand, Leader, MemberDecision, WriteCommand};
@@ -60,6 +61,7 @@ pub(crate) fn store_options(journal: JournalOptions, overlay: OverlayOptions) ->
         overlay,
         cache_bytes: 1 << 20,
         runs_max: RUNS,
+        memory: MemoryBudget::unlimited(),
         has_state_thread: false,
         requests,
     }

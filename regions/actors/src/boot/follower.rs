@@ -75,6 +75,7 @@ pub(crate) fn parts(
         membership_status: &membership_status,
         views: &views,
         metrics: &metrics,
+        memory: follower.memory().clone(),
         transfer: &transfer,
         observer_slot: &observer_slot,
         agreement: &AgreementHandle::new(&settings, voter, &links, &disk)?.0,
@@ -93,6 +94,7 @@ pub(crate) fn parts(
     let tokens = Arc::new(Tokens::new(&settings, &links, &file, false));
     tokens.replace(&file);
     Ok(RegionParts {
+        memory: wiring.memory,
         escrow: wiring.escrow,
         expired_conflicts: watch::channel(Arc::default()).1,
         text_status: wiring.text_status,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
+use tombolo_memory::MemoryBudget;
 use tombolo_replication::leader::ExpiredConflicts;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
@@ -50,6 +51,7 @@ pub(crate) struct RegionParts {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) journal: JournalReader,
     pub(crate) metrics: Arc<RegionMetrics>,
+    pub(crate) memory: MemoryBudget,
     pub(crate) leader: Addr<LeaderActor>,
     pub(crate) links: Arc<Links>,
     pub(crate) membership: Arc<MembershipView>,

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+use tombolo_memory::MemoryBudget;
 use tombolo_replication::access::Scope;
 use tombolo_replication::feed::FeedBatch;
 use tombolo_replication::{ItemKey, Key, Membership, Reign, TableId};
@@ -122,6 +123,10 @@ impl RestrictedRegion {
 
     pub fn replica(&self) -> ReplicaId {
         self.0.replica()
+    }
+
+    pub fn memory(&self) -> &MemoryBudget {
+        self.0.memory()
     }
 
     pub fn settings(&self) -> &Settings {

@@ -1,6 +1,7 @@
 //! Startup and the offline commands share these functions to open a data directory.
 
 use tombolo_causality::Incarnation;
+use tombolo_memory::{MemoryBudget, Purpose};
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_settings::Settings;
 use tombolo_storage::journal::JournalOptions;
@@ -42,7 +43,18 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
                 .unwrap_or(u64::MAX),
             bytes_max: settings.requests.idempotency_bytes_max,
         },
+        memory: memory_budget(settings),
     })
+}
+
+fn memory_budget(settings: &Settings) -> MemoryBudget {
+    let shares = settings.memory_shares();
+    MemoryBudget::new(shares.budget_bytes)
+        .with_cap(Purpose::Arriving, shares.arriving_bytes)
+        .with_cap(Purpose::Uploading, shares.arriving_bytes / 2)
+        .with_cap(Purpose::Unsent, settings.http.unsent_bytes_max)
+        .with_cap(Purpose::RedisBuffers, shares.redis_bytes)
+        .with_cap(Purpose::Rooms, shares.rooms_bytes)
 }
 
 pub(crate) fn new_incarnation() -> Result<Incarnation, StartError> {

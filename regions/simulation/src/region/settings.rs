@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use tombolo_actors::memory::MemoryBudget;
 use tombolo_causality::RegionId;
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_settings::MemberSettings;
@@ -86,6 +87,7 @@ pub(crate) fn store_options(env: &mut WorldEnv) -> StoreOptions {
         },
         cache_bytes: 1 << 16,
         runs_max: RUNS,
+        memory: MemoryBudget::unlimited(),
         has_state_thread: false,
         requests: LedgerLimits::default(),
     }

@@ -10,6 +10,7 @@
 
 use std::{env, panic, sync::Arc};
 
+use tombolo_actors::memory::MemoryBudget;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_simulation::{
     Random,
@@ -179,6 +180,7 @@ fn options(random: &mut Random) -> StoreOptions {
         // The cache also bounds a slice of an index build.
         cache_bytes: [1 << 10, 1 << 16][usize::try_from(random.below(2)).unwrap()],
         runs_max: [2, 4, 16][usize::try_from(random.below(3)).unwrap()],
+        memory: MemoryBudget::unlimited(),
         has_state_thread: false,
         requests: tombolo_replication::idempotency::LedgerLimits::default(),
     }

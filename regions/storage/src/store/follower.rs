@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use tombolo_memory::MemoryBudget;
 
 use super::read_ahead;
 use super::replay::Replay;
@@ -91,6 +92,11 @@ impl Follower {
     /// Returns the cell in which views are published.
     pub fn views(&self) -> Arc<ArcSwap<View>> {
         self.replay.overlay.views()
+    }
+
+    /// Returns the memory budget of the options.
+    pub fn memory(&self) -> &MemoryBudget {
+        &self.options.memory
     }
 
     /// Returns a reader of the journal.

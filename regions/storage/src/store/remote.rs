@@ -45,6 +45,7 @@ impl Store {
             was_suspect: false,
             was_integrity_checked: false,
             is_marked: true,
+            memory: options.memory.clone(),
         })
     }
 }

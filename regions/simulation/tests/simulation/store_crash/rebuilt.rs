@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tombolo_actors::memory::MemoryBudget;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::encode_position;
 use tombolo_replication::ItemKey;
@@ -33,6 +34,7 @@ pub(crate) fn digests_agree(view: &View, model: &StoreModel) -> Result<(), Failu
         },
         cache_bytes: 1 << 16,
         runs_max: 0,
+        memory: MemoryBudget::unlimited(),
         has_state_thread: false,
         requests: LedgerLimits::default(),
     };

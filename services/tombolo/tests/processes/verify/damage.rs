@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use tombolo_actors::memory::MemoryBudget;
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{CellEntry, ItemState, JsonText, Live, RegisterState, TypeState};
 use tombolo_replication::idempotency::LedgerLimits;
@@ -81,6 +82,7 @@ fn change(directory: &Path, stage: impl FnOnce(&mut Store)) {
         },
         cache_bytes: 1 << 20,
         runs_max: 0,
+        memory: MemoryBudget::unlimited(),
         has_state_thread: false,
         requests: LedgerLimits::default(),
     };

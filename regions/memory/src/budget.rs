@@ -1,0 +1,78 @@
+//! All threads of a region share one budget. A process with several regions has one for each.
+
+use core::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use crate::admission::{AccountId, Admission};
+use crate::{Account, Purpose, Reservation};
+
+/// The memory that a region's requests may hold together. Cloning shares it.
+#[derive(Clone, Debug)]
+pub struct MemoryBudget(Arc<SharedBudget>);
+
+#[derive(Debug)]
+struct SharedBudget {
+    admission: Mutex<Admission>,
+    accounts: AtomicU64,
+}
+
+/// The use of a budget, or of one purpose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Usage {
+    /// The reserved memory. One large request can take it beyond the limit.
+    pub bytes: usize,
+    /// The limit.
+    pub bytes_max: usize,
+}
+
+impl MemoryBudget {
+    /// Creates a budget of `bytes_max` in total.
+    pub fn new(bytes_max: usize) -> Self {
+        let admission = Mutex::new(Admission::new(bytes_max));
+        Self(Arc::new(SharedBudget { admission, accounts: AtomicU64::new(0) }))
+    }
+
+    /// Creates a budget that only counts.
+    pub fn unlimited() -> Self {
+        Self::new(usize::MAX)
+    }
+
+    /// Limits one purpose, so that slow or idle clients leave memory to the others.
+    #[must_use]
+    pub fn with_cap(self, purpose: Purpose, bytes: usize) -> Self {
+        self.lock().set_cap(purpose, bytes);
+        self
+    }
+
+    /// Opens the account of one request, connection or room. It takes no lock.
+    pub fn account(&self) -> Account {
+        let id = AccountId(self.0.accounts.fetch_add(1, Ordering::Relaxed));
+        Account { budget: self.clone(), id }
+    }
+
+    /// Counts memory that the region must hold, even beyond the total.
+    pub fn charge(&self, bytes: usize) -> Reservation {
+        let mut reservation = self.account().empty(Purpose::Retained);
+        reservation.set(bytes);
+        reservation
+    }
+
+    /// Returns the use of `purpose`, with its cap or else the total as the limit.
+    pub fn usage(&self, purpose: Purpose) -> Usage {
+        self.lock().usage(purpose)
+    }
+
+    /// Returns the use of all purposes together.
+    pub fn total(&self) -> Usage {
+        self.lock().total()
+    }
+
+    /// Returns true if a request waits for memory.
+    pub fn has_waiters(&self) -> bool {
+        self.lock().has_waiters()
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Admission> {
+        self.0.admission.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

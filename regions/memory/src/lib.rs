@@ -1,0 +1,50 @@
+//! Requests that each stay within their limits can exhaust a region's memory together: forty replies of 30 MB do.
+//!
+//! So all protocols reserve memory from one [`MemoryBudget`] before they take it. A request has one [`Account`],
+//! which holds a [`Reservation`] for each [`Purpose`]. The budget only counts, and allocates nothing for its callers.
+
+mod admission;
+mod budget;
+mod reservation;
+#[cfg(test)]
+mod tests;
+
+use core::time::Duration;
+
+pub use self::budget::{MemoryBudget, Usage};
+pub use self::reservation::{Account, NoMemory, Reservation};
+
+/// Memory up to this size counts as part of its connection. Callers do not reserve it, so they take no lock.
+pub const SMALL_BYTES: usize = 32 << 10;
+
+/// The longest wait for the memory of a running request.
+const WORK_WAIT_MAX: Duration = Duration::from_secs(10);
+/// The longest wait for a buffer. Other clients decide when one becomes free.
+const BUFFER_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// What memory is reserved for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// What a running request becomes. It ends without its client, so others can wait for it.
+    Work,
+    /// The bodies of HTTP requests while they arrive.
+    Arriving,
+    /// The long bodies that may take minutes to arrive.
+    Uploading,
+    /// The HTTP answers that clients have not read.
+    Unsent,
+    /// The commands, replies and messages in the buffers of Redis clients.
+    RedisBuffers,
+    /// The rooms of editors. A room may stay for days, so only the cap limits it, and it never runs alone.
+    Rooms,
+    /// Memory that the region must hold, such as a peer's change. It leaves less to the other purposes.
+    Retained,
+}
+
+impl Purpose {
+    const COUNT: usize = Self::Retained as usize + 1;
+
+    fn wait_max(self) -> Duration {
+        if self == Self::Work { WORK_WAIT_MAX } else { BUFFER_WAIT_MAX }
+    }
+}

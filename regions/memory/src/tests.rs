@@ -1,0 +1,101 @@
+//! The budget is fair, bounded and free of circular waits.
+
+use core::pin::Pin;
+use core::task::{Context, Waker};
+
+use tokio::time::Instant;
+
+use super::*;
+use crate::Purpose::{Arriving, RedisBuffers, Rooms, Unsent, Work};
+
+/// Accounts of up to 100 bytes are light, and share a further 800.
+const TOTAL: usize = 6_400;
+
+fn take(budget: &MemoryBudget, purpose: Purpose, bytes: usize) -> Option<Reservation> {
+    budget.account().try_reserve(purpose, bytes).ok()
+}
+
+/// Polls `future` once, and asserts that it waits.
+fn waiting<F: Future>(future: F) -> Pin<Box<F>> {
+    let mut future = Box::pin(future);
+    assert!(future.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+    future
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_waits_for_memory_and_is_then_refused() {
+    let budget = MemoryBudget::new(TOTAL);
+    let _first = take(&budget, Work, 6_000).unwrap();
+    for (purpose, wait) in [(Work, WORK_WAIT_MAX), (Arriving, BUFFER_WAIT_MAX)] {
+        let began = Instant::now();
+        assert!(budget.account().reserve(purpose, 1_000).await.is_err());
+        assert_eq!(began.elapsed(), wait);
+    }
+    assert!(take(&budget, Work, 400).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_beyond_the_total_runs_alone_and_only_light_ones_pass_it() {
+    let budget = MemoryBudget::new(TOTAL);
+    let first = take(&budget, Work, 1_000).unwrap();
+    let account = budget.account();
+    let large = waiting(account.reserve(Work, 2 * TOTAL));
+    assert!(take(&budget, RedisBuffers, 101).is_none());
+    drop(first);
+    let _large = large.await.unwrap();
+    assert!(account.try_reserve(Unsent, TOTAL).is_ok());
+    assert!(take(&budget, RedisBuffers, 101).is_none());
+    let light: Vec<_> = (0..20).filter_map(|_| take(&budget, Work, 100)).collect();
+    assert_eq!(light.len(), 8);
+}
+
+#[tokio::test(start_paused = true)]
+async fn holders_that_all_grow_take_turns() {
+    for purpose in [Work, RedisBuffers] {
+        let budget = MemoryBudget::new(TOTAL).with_cap(RedisBuffers, 6_000);
+        let mut first = take(&budget, purpose, 3_000).unwrap();
+        let mut second = take(&budget, purpose, 3_000).unwrap();
+        let first = waiting(async move { first.resize(7_000).await });
+        let second = async move { second.resize(7_000).await };
+        assert_eq!(tokio::join!(first, second), (Ok(()), Ok(())));
+        assert_eq!(budget.total().bytes, 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelled_wait_holds_nothing_even_if_it_was_granted() {
+    let budget = MemoryBudget::new(TOTAL);
+    let first = take(&budget, Work, TOTAL).unwrap();
+    let account = budget.account();
+    drop(waiting(account.reserve(Work, 2_000)));
+    let granted = waiting(account.reserve(Work, 1_000));
+    drop(first);
+    assert_eq!(budget.total().bytes, 1_000);
+    drop(granted);
+    assert_eq!(budget.total().bytes, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_cap_holds_up_only_its_own_purpose() {
+    let budget = MemoryBudget::new(TOTAL).with_cap(Unsent, 1_000).with_cap(Rooms, 1_000);
+    let _slow = take(&budget, Unsent, 2_000).unwrap();
+    let account = budget.account();
+    let _next = waiting(account.reserve(Unsent, 500));
+    let mut answer = take(&budget, Work, 500).unwrap();
+    assert_eq!(answer.try_convert(Unsent), Err(NoMemory));
+    answer.convert(Unsent);
+    assert_eq!(budget.usage(Unsent), Usage { bytes: 2_500, bytes_max: 1_000 });
+    assert!(take(&budget, Unsent, 100).is_some());
+    assert!(take(&budget, Rooms, 1_001).is_none());
+    assert!(take(&budget, Rooms, 1_000).is_some());
+}
+
+#[test]
+fn charges_beyond_the_total_leave_room_for_one_request_at_a_time() {
+    let budget = MemoryBudget::new(TOTAL);
+    let _charge = budget.charge(2 * TOTAL);
+    let first = take(&budget, Work, 500).unwrap();
+    assert!(take(&budget, Work, 500).is_none());
+    drop(first);
+    assert!(take(&budget, Work, 500).is_some());
+}
