@@ -1,7 +1,8 @@
 //! `region.memory_bytes_max` is divided among a region's caches, buffers and queues.
 //!
-//! A share only lowers a default, and never a value that was given. Nothing here asks the operating system:
-//! the binary passes in the available memory, and settings without a bound keep every default.
+//! A share lowers a default, and never a value that was given. Only that of large items also raises one. Nothing here
+//! asks the operating system: the binary passes in the available memory,
+//! and settings without a bound keep every default.
 
 use super::region::MEMORY;
 use super::{Origin, Settings, SettingsError};
@@ -20,6 +21,7 @@ const CONNECTION_BUFFER_BYTES: usize = 64 << 10;
 const REDIS_CLIENTS_BYTES_MAX: usize = 1 << 30;
 /// The most memory for rooms, however much the region has.
 const ROOMS_BYTES_MAX: usize = 1 << 30;
+const COLLECTIONS: &str = "overlay.collections_bytes_max";
 
 /// The shares of the bound that have no setting. Each only lowers its consumer's own limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,6 +89,10 @@ impl Settings {
             self.region.memory_bytes_max = (available / 4 * 3).max(MEMORY_BYTES_MIN);
             origins.0.insert(MEMORY.key, Origin::Derived);
         }
+        if self.region.memory_bytes_max > AMPLE_BYTES && !origins.0.contains_key(COLLECTIONS) {
+            self.overlay.collections_bytes_max = self.collections_share();
+            origins.0.insert(COLLECTIONS, Origin::Derived);
+        }
         let mut total_bytes = 0;
         let mut excessive = Vec::new();
         for MemoryConsumer { key, value, share, weight } in self.consumers() {
@@ -117,7 +123,15 @@ impl Settings {
         }
     }
 
-    fn consumers(&mut self) -> [MemoryConsumer<'_>; 8] {
+    /// Returns the share of large items. It rises from an eighth at 256 MiB to a quarter at [`AMPLE_BYTES`].
+    fn collections_share(&self) -> usize {
+        let bound = self.bound();
+        let withheld = AMPLE_BYTES.saturating_sub(bound) / 120;
+        (bound / 4).saturating_sub(withheld).max(bound / 8).min(1 << 40)
+    }
+
+    fn consumers(&mut self) -> [MemoryConsumer<'_>; 9] {
+        let collections = self.collections_share();
         let bound = self.bound();
         let Self { changes, http, overlay, replication, requests, state, .. } = self;
         let connections = bound.saturating_sub(BASE_BYTES) / BYTES_PER_CONNECTION;
@@ -128,6 +142,7 @@ impl Settings {
             ("state.cache_bytes", &mut state.cache_bytes, bound / 32, 2),
             ("overlay.seal_bytes", &mut overlay.seal_bytes, bound / 64, layers),
             ("overlay.recent_bytes_max", &mut overlay.recent_bytes_max, bound / 32, 1),
+            (COLLECTIONS, &mut overlay.collections_bytes_max, collections, 1),
             ("requests.idempotency_bytes_max", &mut requests.idempotency_bytes_max, bound / 8, 1),
             ("replication.held_back_bytes_max", &mut replication.held_back_bytes_max, held_back, 1),
             ("http.unsent_bytes_max", &mut http.unsent_bytes_max, bound / 16, 1),

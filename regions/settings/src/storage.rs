@@ -133,8 +133,10 @@ section! {
         /// for each buffer that was not flushed.
         "replay_bytes" replay_bytes: usize [Bytes] = 64 << 20, range(64 << 10, 4 << 30);
         /// The memory for caching recently written items, so that the next write to one needs no search.
-        /// A set takes about 200 bytes per element, plus its text.
         "recent_bytes_max" recent_bytes_max: usize [Bytes] = 64 << 20, range(0, 1 << 40);
+        /// The memory for the large items in use, such as Redis collections, sets and documents. The default
+        /// follows `region.memory_bytes_max`: an eighth of 256 MiB, and a quarter from 4 GiB on.
+        "collections_bytes_max" collections_bytes_max: usize [Bytes] = 1 << 30, range(0, 1 << 40);
     }
 }
 

@@ -39,6 +39,15 @@ pub struct OverlayOptions {
     pub replay_bytes: usize,
     /// The memory limit for the cache of recently written items.
     pub recent_bytes_max: usize,
+    /// The memory limit for the cache of large items.
+    pub collections_bytes_max: usize,
+    /// The most bytes of leaves in one page of a large item. The sizes from which items are large are multiples of it.
+    pub page_bytes: usize,
+}
+
+impl OverlayOptions {
+    /// The usual [`Self::page_bytes`]. Such a page fits 4 KiB of the state file, with its key and its replicas.
+    pub const PAGE_BYTES: usize = 3_840;
 }
 
 /// The configuration of a store.

@@ -33,6 +33,8 @@ pub(crate) const NEVER_SEALS: OverlayOptions = OverlayOptions {
     sealed_layers_max: 1,
     replay_bytes: usize::MAX / 4,
     recent_bytes_max: 1 << 20,
+    collections_bytes_max: 64 << 20,
+    page_bytes: OverlayOptions::PAGE_BYTES,
 };
 
 pub(crate) const SEALS_EACH_GROUP: OverlayOptions =

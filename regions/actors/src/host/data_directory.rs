@@ -34,6 +34,8 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
             sealed_layers_max: settings.overlay.sealed_layers_max,
             replay_bytes: settings.overlay.replay_bytes,
             recent_bytes_max: settings.overlay.recent_bytes_max,
+            collections_bytes_max: settings.overlay.collections_bytes_max,
+            page_bytes: OverlayOptions::PAGE_BYTES,
         },
         cache_bytes: settings.state.cache_bytes,
         runs_max: settings.state.runs_max,

@@ -84,6 +84,8 @@ pub(crate) fn store_options(env: &mut WorldEnv) -> StoreOptions {
             sealed_layers_max: tuning.sealed_layers_max,
             replay_bytes: tuning.replay_bytes,
             recent_bytes_max: tuning.seal_bytes,
+            collections_bytes_max: 1 << 20,
+            page_bytes: OverlayOptions::PAGE_BYTES,
         },
         cache_bytes: 1 << 16,
         runs_max: RUNS,

@@ -176,6 +176,8 @@ fn options(random: &mut Random) -> StoreOptions {
             sealed_layers_max,
             replay_bytes: [2_000, 1 << 20][usize::try_from(random.below(2)).unwrap()],
             recent_bytes_max: [0, 2_000, 1 << 20][usize::try_from(random.below(3)).unwrap()],
+            collections_bytes_max: 1 << 20,
+            page_bytes: OverlayOptions::PAGE_BYTES,
         },
         // The cache also bounds a slice of an index build.
         cache_bytes: [1 << 10, 1 << 16][usize::try_from(random.below(2)).unwrap()],

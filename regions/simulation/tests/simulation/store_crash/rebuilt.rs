@@ -31,6 +31,8 @@ pub(crate) fn digests_agree(view: &View, model: &StoreModel) -> Result<(), Failu
             sealed_layers_max: 1,
             replay_bytes: usize::MAX,
             recent_bytes_max: 0,
+            collections_bytes_max: 1 << 20,
+            page_bytes: OverlayOptions::PAGE_BYTES,
         },
         cache_bytes: 1 << 16,
         runs_max: 0,

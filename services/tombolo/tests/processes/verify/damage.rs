@@ -79,6 +79,8 @@ fn change(directory: &Path, stage: impl FnOnce(&mut Store)) {
             sealed_layers_max: 2,
             replay_bytes: 1 << 30,
             recent_bytes_max: 1 << 20,
+            collections_bytes_max: 1 << 20,
+            page_bytes: OverlayOptions::PAGE_BYTES,
         },
         cache_bytes: 1 << 20,
         runs_max: 0,
