@@ -19,6 +19,7 @@ mod folds;
 mod forwarding;
 mod home;
 mod local_documents;
+mod memory;
 mod pipeline;
 mod read;
 mod reads;
@@ -39,7 +40,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
-use tombolo_memory::{Account, MemoryBudget};
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::{Principal, Scope};
 use tombolo_replication::leader::{Condition, WriteRefusal};
@@ -56,6 +56,7 @@ use self::call::{ClientCall, Served};
 pub use self::changes::Subscription;
 pub use self::commands::{Commands, Executed};
 pub use self::local_documents::LocalDocuments;
+use self::memory::ClientMemory;
 pub use self::rehearsal::{Rehearsal, Rehearsed};
 pub use self::restricted::{ChangedKeys, RestrictedRegion};
 use self::session::VersionUse;
@@ -64,7 +65,7 @@ use crate::error::{RequestError, SubmitError};
 use crate::host::reads::read_item;
 use crate::peers::forwarding::ForwardRequest;
 use crate::region::Region;
-use crate::rendering::Rendering;
+use crate::rendering::{Rendering, render, rendering_bytes};
 use crate::status::metrics::WriteTimes;
 
 /// A client's state. A response reports it, even after a failure.
@@ -88,7 +89,7 @@ pub struct ClientContext {
     pub times: Option<WriteTimes>,
     /// The time of the last call's view, if a home has answered it.
     view_expiry_ms: Option<u64>,
-    account: Option<Account>,
+    memory: ClientMemory,
 }
 
 impl ClientContext {
@@ -104,18 +105,8 @@ impl ClientContext {
             served_by: None,
             times: None,
             view_expiry_ms: None,
-            account: None,
+            memory: ClientMemory::default(),
         }
-    }
-
-    /// Returns the account on which all of this client's memory is reserved.
-    pub fn account(&mut self, budget: &MemoryBudget) -> Account {
-        self.account.get_or_insert_with(|| budget.account()).clone()
-    }
-
-    /// Reserves this client's memory on `account` from now on.
-    pub fn set_account(&mut self, account: Account) {
-        self.account = Some(account);
     }
 
     /// Returns the time up to which deadlines have passed for the last read in `region`, in ms since 1970.
@@ -165,6 +156,17 @@ impl<'a> Client<'a> {
         condition: Option<&Condition>,
         guarantees: Guarantees,
     ) -> Result<Found, RequestError> {
+        self.metered(0, async |client| client.try_get(table, key, condition, guarantees).await)
+            .await
+    }
+
+    async fn try_get(
+        &mut self,
+        table: &str,
+        key: &Key,
+        condition: Option<&Condition>,
+        guarantees: Guarantees,
+    ) -> Result<Found, RequestError> {
         self.grant()?.check(Scope::Read, table, key.as_str())?;
         let typed = || ItemRequest::Get {
             table: table.to_owned(),
@@ -194,7 +196,10 @@ impl<'a> Client<'a> {
         self.context.session.record_read(state.context());
         let view_expiry_ms = self.context.view_expiry_ms;
         let now_ms = view_expiry_ms.unwrap_or_else(|| self.region.expiry_ms_for(&state));
-        let mut item = Item::at(id, &state, table.shape.resolver, now_ms);
+        let resolver = table.shape.resolver;
+        let bytes = rendering_bytes(&state);
+        let build = move || (Item::at(id, &state, resolver, now_ms), state);
+        let (mut item, state) = render(bytes, || self.meter(), build).await?;
         if let Some(Condition::Versions(versions)) = condition
             && item.value.is_some()
         {
@@ -210,7 +215,7 @@ impl<'a> Client<'a> {
         if let Some(rendering) = Rendering::of(view.catalog(), table, &item, &state) {
             // A view would keep old state from being freed during the wait.
             drop(view);
-            self.region.resolve(&mut item, &rendering).await?;
+            self.region.resolve(&mut item, &rendering, &self.account()).await?;
         }
         Ok(Found { item, applied })
     }

@@ -304,6 +304,12 @@ impl From<NoMemory> for SubmitError {
     }
 }
 
+impl From<NoMemory> for RequestError {
+    fn from(error: NoMemory) -> Self {
+        Self::Submit(error.into())
+    }
+}
+
 impl From<Exhausted> for SubmitError {
     fn from(exhausted: Exhausted) -> Self {
         match exhausted {

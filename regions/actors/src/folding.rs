@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use tombolo_datatypes::JsonText;
+use tombolo_memory::{Account, Meter};
 use tombolo_replication::Digest;
 use tombolo_resolvers::{Engine, FoldError, Input, SourceError, Watchdog};
 
@@ -62,7 +63,12 @@ impl Folding {
     }
 
     /// Returns the function's result, and notes a failure. Concurrent readers share one run.
-    pub(crate) async fn fold(&self, fold: &Fold, bytes_max: usize) -> Result<Folded, SubmitError> {
+    pub(crate) async fn fold(
+        &self,
+        fold: &Fold,
+        bytes_max: usize,
+        meter: Meter,
+    ) -> Result<Folded, SubmitError> {
         let id = fold.id();
         let mut slot = self.cache.slot(&id).lock_owned().await;
         if let Some(folded) = &*slot {
@@ -75,7 +81,7 @@ impl Folding {
         let failures = Arc::clone(&self.failures);
         let fold = fold.clone();
         let metrics = self.metrics.clone();
-        let run = self.pool.run(lane, move |engine, watchdog| {
+        let run = self.pool.run(lane, meter, move |engine, watchdog| {
             let began = clock::instant();
             let folded = engine.fold(&fold.function.source, &fold.writes, bytes_max, watchdog);
             metrics.runs.observe((clock::instant() - began).as_secs_f64());
@@ -95,6 +101,21 @@ pub(crate) async fn in_time<T, E: From<SubmitError>>(
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, E> {
     timeout(FOLD_WAIT_MAX, work).await.map_err(|_| SubmitError::Overloaded)?
+}
+
+/// Makes one call of a function. It waits for memory outside `call`, whose lane and cache slot others may need.
+pub(crate) async fn with_memory<T, F: Future<Output = Result<T, SubmitError>>>(
+    account: &Account,
+    call: impl Fn(Meter) -> F,
+) -> Result<T, SubmitError> {
+    let meter = account.meter();
+    in_time(async {
+        match call(meter.clone()).await {
+            Err(_) if meter.make_room(0).await? => call(meter).await,
+            result => result,
+        }
+    })
+    .await
 }
 
 /// The engine of a region that is handed none.
@@ -122,6 +143,7 @@ impl Engine for NoEngine {
 #[cfg(test)]
 mod tests {
     use tombolo_causality::Dot;
+    use tombolo_memory::MemoryBudget;
     use tombolo_replication::{Function, FunctionName, ItemKey, Key, TableId, TableName};
 
     use super::*;
@@ -140,7 +162,8 @@ mod tests {
         folding.pool.watchdog = || true;
         let error = FoldError(NO_ENGINE.to_owned());
         for _ in 0..2 {
-            assert_eq!(folding.fold(&fold, 1).await.unwrap(), Err(error.clone()));
+            let meter = MemoryBudget::unlimited().account().meter();
+            assert_eq!(folding.fold(&fold, 1, meter).await.unwrap(), Err(error.clone()));
         }
         let listed = folding.failures.list(|_| Ok::<_, ()>(Some(fold.clone())));
         assert_eq!((&listed[0].error, listed[0].count), (&error, 2));

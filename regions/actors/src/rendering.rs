@@ -1,12 +1,38 @@
-//! Some items get their value only after they are read from a view.
+//! The value of a large set takes long to build, and some items get theirs only after they are read from a view.
 
 use std::sync::Arc;
 
 use tombolo_datatypes::ItemState;
+use tombolo_memory::Meter;
 use tombolo_replication::request::Item;
 use tombolo_replication::{Catalog, TableDefinition};
 
+use crate::error::SubmitError;
 use crate::folding::Fold;
+use crate::host::permits::run_blocking;
+
+/// A value that takes up to this much memory is built on the worker, which builds only one at a time.
+const INLINE_BYTES: usize = 256 << 10;
+
+/// Returns the memory to reserve before the value of `state` is built, or 0 if that is quick and small.
+pub fn rendering_bytes(state: &ItemState) -> usize {
+    let bytes = 3 * state.footprint().bytes;
+    if bytes > INLINE_BYTES { bytes } else { 0 }
+}
+
+/// Runs `build`, which needs these [`rendering_bytes`]. A large value is reserved, and built on a blocking thread.
+pub async fn render<T: Send + 'static>(
+    bytes: usize,
+    meter: impl FnOnce() -> Meter,
+    build: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, SubmitError> {
+    if bytes == 0 {
+        return Ok(build());
+    }
+    let meter = meter();
+    meter.fit(bytes)?;
+    Box::pin(run_blocking(meter, build)).await
+}
 
 /// The work that an item's value still needs.
 #[derive(Clone, Debug)]

@@ -19,6 +19,10 @@ use self::sandbox::{CallFault, Sandbox};
 pub struct QuickJs;
 
 impl Engine for QuickJs {
+    fn call_bytes(&self) -> usize {
+        meter::HEAP_BYTES_MAX
+    }
+
     fn check(&self, source: &str, watchdog: Watchdog) -> Result<(), SourceError> {
         syntax::check(source)?;
         Ok(Sandbox::run(watchdog, |sandbox| sandbox.load(source).map(drop))?)

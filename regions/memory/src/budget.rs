@@ -25,6 +25,12 @@ pub struct Usage {
     pub bytes_max: usize,
 }
 
+impl Default for MemoryBudget {
+    fn default() -> Self {
+        Self::unlimited()
+    }
+}
+
 impl MemoryBudget {
     /// Creates a budget of `bytes_max` in total.
     pub fn new(bytes_max: usize) -> Self {
@@ -52,9 +58,7 @@ impl MemoryBudget {
 
     /// Counts memory that the region must hold, even beyond the total.
     pub fn charge(&self, bytes: usize) -> Reservation {
-        let mut reservation = self.account().empty(Purpose::Retained);
-        reservation.set(bytes);
-        reservation
+        self.account().charge(bytes)
     }
 
     /// Returns the use of `purpose`, with its cap or else the total as the limit.

@@ -5,6 +5,7 @@
 
 mod admission;
 mod budget;
+mod meter;
 mod reservation;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ mod tests;
 use core::time::Duration;
 
 pub use self::budget::{MemoryBudget, Usage};
+pub use self::meter::Meter;
 pub use self::reservation::{Account, NoMemory, Reservation};
 
 /// Memory up to this size counts as part of its connection. Callers do not reserve it, so they take no lock.
@@ -31,6 +33,8 @@ pub enum Purpose {
     Arriving,
     /// The long bodies that may take minutes to arrive.
     Uploading,
+    /// The buffers of connections whose bodies wait for their turn to arrive.
+    Queued,
     /// The HTTP answers that clients have not read.
     Unsent,
     /// The commands, replies and messages in the buffers of Redis clients.

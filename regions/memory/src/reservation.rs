@@ -8,7 +8,7 @@ use core::time::Duration;
 use tokio::time::timeout;
 
 use crate::admission::{AccountId, Demand, Ticket};
-use crate::{MemoryBudget, Purpose};
+use crate::{MemoryBudget, Meter, Purpose};
 
 /// The budget has no room for a reservation. A later attempt can succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -42,6 +42,18 @@ impl Account {
     /// Returns a reservation of nothing. It takes no lock.
     pub fn empty(&self, purpose: Purpose) -> Reservation {
         Reservation { account: self.clone(), purpose, bytes: 0 }
+    }
+
+    /// Returns a meter for work of unknown size.
+    pub fn meter(&self) -> Meter {
+        Meter::new(self.empty(Purpose::Work))
+    }
+
+    /// Counts memory that exists already, even beyond the total.
+    pub fn charge(&self, bytes: usize) -> Reservation {
+        let mut reservation = self.empty(Purpose::Retained);
+        reservation.set(bytes);
+        reservation
     }
 
     /// Reserves `bytes` without waiting.

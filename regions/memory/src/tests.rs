@@ -99,3 +99,18 @@ fn charges_beyond_the_total_leave_room_for_one_request_at_a_time() {
     drop(first);
     assert!(take(&budget, Work, 500).is_some());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_attempt_holds_nothing_while_it_waits_for_the_next() {
+    let budget = MemoryBudget::new(4 << 20);
+    let other = take(&budget, Work, 2 << 20).unwrap();
+    let meter = budget.account().meter();
+    let attempt = || (0..3).try_for_each(|_| meter.add(1 << 20));
+    assert_eq!(attempt(), Err(NoMemory));
+    let room = waiting(meter.make_room(0));
+    assert_eq!(budget.total().bytes, other.bytes());
+    drop(other);
+    assert_eq!(room.await, Ok(true));
+    assert_eq!(attempt(), Ok(()));
+    assert_eq!(meter.make_room(0).await, Ok(false));
+}

@@ -8,5 +8,6 @@ pub(crate) mod history;
 pub(crate) mod indexes;
 pub(crate) mod item_json;
 pub(crate) mod items;
+mod metered;
 pub(crate) mod scan;
 pub(crate) mod tables;

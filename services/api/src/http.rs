@@ -2,6 +2,7 @@
 
 pub(crate) mod connections;
 pub(crate) mod entity_tags;
+pub(crate) mod long_body;
 pub(crate) mod percent;
 pub(crate) mod reply;
 pub(crate) mod route;

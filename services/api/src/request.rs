@@ -27,7 +27,7 @@ use actix_web::http::header::HeaderMap;
 use actix_web::http::uri::PathAndQuery;
 use actix_web::http::{Method, Uri};
 use actix_web::web::Bytes;
-use tokio::sync::OwnedSemaphorePermit;
+use tombolo_actors::memory::Reservation;
 use tombolo_actors::{ClientContext, Guarantees};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::idempotency::RequestIdentity;
@@ -41,7 +41,7 @@ use self::query::Query;
 use crate::http::connections::{ClientConnection, Relayed};
 use crate::http::percent::{Plus, decode};
 use crate::http::route::{ListenerKind, MatchedPath, Property, Route, Variable};
-use crate::problem::{Expected, Problem, Subject};
+use crate::problem::{Expected, Problem, Shortage, Subject};
 use crate::telemetry::traces::RequestSpan;
 
 /// The sender of a request.
@@ -65,8 +65,8 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) payload: Payload,
     /// It watches the credential once a client's request is admitted.
     pub(crate) guard: &'a Guard,
-    /// The body's part of the memory for requests, once it is read.
-    pub(crate) reservation: Option<OwnedSemaphorePermit>,
+    /// The memory of a mount's body. The context holds that of any other, but a mount's streams copy the context.
+    pub(crate) reservation: Option<Reservation>,
     /// The session, and the guarantees that the response reports.
     pub(crate) context: ClientContext,
     /// The token that a forwarded request carries in place of several.
@@ -193,9 +193,17 @@ impl<'a> ApiRequest<'a> {
         cx: &ApiContext,
         limits: BodyLimits,
     ) -> Result<Bytes, Problem> {
-        let read = pin!(cx.body_budget.read(self.headers, &mut self.payload, limits));
-        let (body, reservation) = self.guard.during(read).await??;
-        self.reservation = reservation;
+        let account = || self.context.account(cx.region.memory());
+        let read = body::read_reserved(self.headers, &mut self.payload, limits, account);
+        let (body, reservation) = self.guard.during(pin!(read)).await?.inspect_err(|problem| {
+            if Shortage::of_code(problem.entry().code).is_some() {
+                cx.region.metrics().refused_bodies.inc();
+            }
+        })?;
+        match reservation {
+            Some(reservation) if self.path.is_some() => self.context.hold_request(reservation),
+            reservation => self.reservation = reservation,
+        }
         Ok(body)
     }
 

@@ -10,9 +10,10 @@ mod http2;
 mod listener;
 mod node;
 mod origin;
+pub(crate) mod paced;
 mod redis;
-pub(crate) mod send_budget;
 pub(crate) mod startup_gate;
+mod unsent;
 
 use core::time::Duration;
 use std::io;

@@ -13,6 +13,11 @@ pub type Watchdog = fn() -> bool;
 ///
 /// A call may block, and may need 2 MiB of stack.
 pub trait Engine: Debug + Send + Sync {
+    /// Returns the most memory that one call takes.
+    fn call_bytes(&self) -> usize {
+        0
+    }
+
     /// Checks that `source` defines a function that can be run.
     fn check(&self, source: &str, watchdog: Watchdog) -> Result<(), SourceError>;
 

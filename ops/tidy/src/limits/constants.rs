@@ -6,9 +6,10 @@ use crate::Tree;
 use crate::code::{code, is_word, line_of, without_tests};
 
 /// The product's folders. Limits of tools, tests and the simulation are not listed.
-const PRODUCT: [&str; 10] = [
+const PRODUCT: [&str; 11] = [
     "shared/",
     "regions/settings/",
+    "regions/memory/",
     "regions/tls/",
     "regions/functions/",
     "regions/text/",

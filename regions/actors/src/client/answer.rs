@@ -4,6 +4,7 @@
 //! new session back.
 
 use tombolo_causality::Session;
+use tombolo_memory::{MemoryBudget, NoMemory, Purpose, Reservation, SMALL_BYTES};
 use tombolo_protocol::{ForwardedRequest, ForwardedResponse, ItemRequest, ItemResponse};
 use tombolo_replication::SpanContext;
 use tombolo_replication::read_router::Hop;
@@ -17,6 +18,8 @@ use crate::status::metrics::WriteTimes;
 
 /// The status of a result or a final refusal.
 const DONE: u16 = 200;
+/// A request of short elements takes this many times its length once it is decoded.
+const DECODED_FACTOR: usize = 12;
 
 /// The reply to a forwarded request, and what an observer learns of it.
 #[derive(Debug)]
@@ -38,7 +41,15 @@ impl Answered {
 impl Client<'_> {
     /// Answers the `body` of a [`ForwardedRequest`]. A write carries `span` instead of the sender's.
     pub async fn answer(region: &Region, body: &[u8], span: Option<SpanContext>) -> Answered {
+        let Ok(reservation) = reserve_decoded(region.memory(), body.len()).await else {
+            region.metrics().refused_bodies.inc();
+            return Answered::unexecuted(ForwardReply::without_content(NOT_DONE));
+        };
         Self::answer_by(body, async |context, request| {
+            if let Some(reservation) = reservation {
+                context.set_account(reservation.account().clone());
+                context.hold_request(reservation);
+            }
             Client::new(region, context).execute(request, span).await
         })
         .await
@@ -124,4 +135,19 @@ impl Client<'_> {
             }
         }
     }
+}
+
+/// Reserves the memory of a request of this length. While it waits, its body counts as queued.
+async fn reserve_decoded(
+    budget: &MemoryBudget,
+    length: usize,
+) -> Result<Option<Reservation>, NoMemory> {
+    let bytes = DECODED_FACTOR * length;
+    if bytes <= SMALL_BYTES {
+        return Ok(None);
+    }
+    let account = budget.account();
+    let mut body = account.charge(length);
+    body.try_convert(Purpose::Queued)?;
+    account.reserve(Purpose::Work, bytes).await.map(Some)
 }

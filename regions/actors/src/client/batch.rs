@@ -167,6 +167,8 @@ impl Client<'_> {
         options: &WriteOptions,
         deadline: Instant,
     ) -> Vec<Result<PartOutcome, RequestError>> {
+        // The copies must share one account.
+        self.account();
         let mut contexts = vec![self.context.clone(); parts.len()];
         let written = zip(parts, &mut contexts).map(|(part, context)| {
             let client = Client { region: self.region, context, http: self.http.clone() };
@@ -210,7 +212,7 @@ impl Client<'_> {
         match call.write_entries(writes, options, deadline).await? {
             Routing::Here(mut results) => {
                 TypeSteps::default().finish(self.region, results.iter_mut().flatten()).await;
-                resolve_written(self.region, results.iter_mut().flatten()).await;
+                resolve_written(self.region, self.context, results.iter_mut().flatten()).await;
                 Ok(PartOutcome::Done(results))
             }
             Routing::Elsewhere(reply) => self.receive_results(reply, writes.len()),

@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout};
 use tombolo_replication::request::{Item, ItemValue, WrittenItem};
 use tombolo_resolvers::Input;
 
+use super::{Client, ClientContext};
 use crate::error::SubmitError;
 use crate::folding::Fold;
 use crate::region::Region;
@@ -40,7 +41,7 @@ impl Renderings {
     /// The first `required` items are left out only beyond `bytes_max`. The others also end a full or slow page.
     pub(super) async fn resolve(
         self,
-        region: &Region,
+        client: &mut Client<'_>,
         items: impl Iterator<Item = (usize, &mut Item)>,
         required: usize,
         bytes_max: usize,
@@ -48,18 +49,23 @@ impl Renderings {
         if self.0.is_empty() {
             return Ok(None);
         }
+        let region = client.region;
+        let meter = client.meter();
+        let account = &meter.account();
         let until = Instant::now() + FOLDING_TIME_MAX;
         let mut bytes = 0;
         for (index, item) in items {
             let is_required = index < required;
             if let Some(rendering) = self.0.get(&index) {
                 if is_required {
-                    region.resolve(item, rendering).await?;
-                } else if Instant::now() >= until || region.resolve(item, rendering).await.is_err()
+                    region.resolve(item, rendering, account).await?;
+                } else if Instant::now() >= until
+                    || region.resolve(item, rendering, account).await.is_err()
                 {
                     // The next page begins with this item, and reports the error if it persists.
                     return Ok(Some(index));
                 }
+                meter.add(item.value.as_ref().map_or(0, ItemValue::bytes))?;
             }
             bytes += item.value.as_ref().map_or(0, ItemValue::bytes);
             let limit = if is_required { bytes_max } else { FOLDED_BYTES_MAX };
@@ -74,6 +80,7 @@ impl Renderings {
 /// Resolves the values in the response to a write. The write is made, so items that cannot wait keep their siblings.
 pub(super) async fn resolve_written(
     region: &Region,
+    context: &mut ClientContext,
     items: impl Iterator<Item = &mut WrittenItem>,
 ) {
     let mut needed = Vec::new();
@@ -85,10 +92,11 @@ pub(super) async fn resolve_written(
     if needed.is_empty() {
         return;
     }
+    let account = context.account(region.memory());
     let resolved = Box::pin(timeout(WRITTEN_WAIT_MAX, async {
         let mut bytes = 0;
         for (rendering, item) in needed {
-            region.resolve(item, &rendering).await?;
+            region.resolve(item, &rendering, &account).await?;
             bytes += item.value.as_ref().map_or(0, ItemValue::bytes);
             if bytes > FOLDED_BYTES_MAX {
                 break;

@@ -85,6 +85,7 @@ impl ClientCall<'_> {
             Some(Impairment::DiskStalled) if is_write => return Ok(ForwardOutcome::Unreachable),
             _ => {}
         }
+        self.context.memory.await_peer(request.body.len());
         match self.region.forward(peer, request).await {
             Ok(reply) if reply.status == MISDIRECTED => Ok(ForwardOutcome::Misdirected),
             Ok(reply) if reply.status == NOT_DONE && reply.body.is_empty() => {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_causality::VersionVector;
+use tombolo_memory::Meter;
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::Scope;
 use tombolo_replication::leader::WriteRefusal;
@@ -23,7 +24,7 @@ use super::{Client, check_entry_count, find_table};
 use crate::error::{RequestError, SubmitError};
 use crate::folding::in_time;
 use crate::host::permits::run_blocking;
-use crate::rendering::Rendering;
+use crate::rendering::{Rendering, rendering_bytes};
 
 /// The most bytes of values that one read returns, unless it has only one value.
 const READ_BYTES_MAX: usize = 16 << 20;
@@ -56,6 +57,15 @@ impl Client<'_> {
         reads: &[(String, Key)],
         guarantees: Guarantees,
     ) -> Result<Vec<Item>, RequestError> {
+        self.metered(READ_BYTES_MAX, async |client| client.try_read_many(reads, guarantees).await)
+            .await
+    }
+
+    async fn try_read_many(
+        &mut self,
+        reads: &[(String, Key)],
+        guarantees: Guarantees,
+    ) -> Result<Vec<Item>, RequestError> {
         check_entry_count(reads.len())?;
         let grant = self.grant()?;
         for (index, (table, key)) in reads.iter().enumerate() {
@@ -76,15 +86,12 @@ impl Client<'_> {
         let permit = self.region.0.scan_permits.acquire().await?;
         let reads = reads.to_vec();
         let now_ms = self.context.expiry_ms(self.region);
+        let meter = self.meter();
         let StoredItems { mut items, renderings, changes } =
-            run_blocking(permit, move || read_items(&view, reads, now_ms)).await??;
+            run_blocking(permit, move || read_items(&view, reads, now_ms, &meter)).await??;
         self.context.session.record_read(&changes);
-        let resolved = renderings.resolve(
-            self.region,
-            items.iter_mut().enumerate(),
-            usize::MAX,
-            READ_BYTES_MAX,
-        );
+        let resolved =
+            renderings.resolve(self, items.iter_mut().enumerate(), usize::MAX, READ_BYTES_MAX);
         if let Some(index) = in_time(resolved).await? {
             return Err(RequestError::ReadTooLarge { bytes_max: READ_BYTES_MAX }.at_entry(index));
         }
@@ -189,6 +196,7 @@ fn read_items(
     view: &View,
     reads: Vec<(String, Key)>,
     now_ms: u64,
+    meter: &Meter,
 ) -> Result<StoredItems, RequestError> {
     let mut items = Vec::with_capacity(reads.len());
     let mut changes = VersionVector::new();
@@ -207,6 +215,7 @@ fn read_items(
             continue;
         };
         changes.join(state.context());
+        meter.fit(rendering_bytes(&state))?;
         let item = Item::at(id, &state, table.shape.resolver, now_ms);
         let rendering = Rendering::of(view.catalog(), table, &item, &state);
         let added = item.value.as_ref().map_or(0, ItemValue::bytes)
@@ -214,6 +223,7 @@ fn read_items(
         if bytes > 0 && added > 0 && bytes + added > READ_BYTES_MAX {
             return Err(RequestError::ReadTooLarge { bytes_max: READ_BYTES_MAX }.at_entry(index));
         }
+        meter.add(added)?;
         bytes += added;
         renderings.add(index, rendering);
         items.push(item);

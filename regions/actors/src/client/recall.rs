@@ -45,7 +45,7 @@ impl ClientCall<'_> {
         let deadline = Instant::now() + self.guarantees.timeout;
         let held = Box::pin(self.await_copies(answer.dot, copies, deadline)).await;
         let holders = held.map_err(|shortfall| self.still_unconfirmed(shortfall))?;
-        self.written(ConfirmedWrite { answer, holders }, Returns::Value).map(Some)
+        self.written(ConfirmedWrite { answer, holders }, Returns::Value).await.map(Some)
     }
 
     /// Waits until a write of `epoch` is no longer tentative.

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use tokio::time::Instant;
+use tombolo_memory::{Account, Purpose};
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{Digest, ItemKey, Key, TableDefinition};
@@ -14,7 +15,7 @@ use tombolo_storage::{ContestedItem, View};
 use super::folds::{FOLDED_BYTES_MAX, FOLDING_TIME_MAX};
 use super::{Client, find_table};
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{FunctionQueue, in_time};
+use crate::folding::{FunctionQueue, with_memory};
 use crate::host::permits::run_blocking;
 use crate::region::Region;
 use crate::rendering::Rendering;
@@ -62,6 +63,11 @@ impl Client<'_> {
     ) -> Result<Rehearsal, RequestError> {
         self.grant()?.check(Scope::Administer, table, "")?;
         let region = self.region;
+        let account = self.account();
+        // A page holds the writes, and the values before and after.
+        self.context
+            .memory
+            .hold_result(account.reserve(Purpose::Work, 3 * FOLDED_BYTES_MAX).await?);
         let permit = self.region.0.scan_permits.acquire().await?;
         let view = region.view();
         let now_ms = region.expiry_ms();
@@ -84,7 +90,7 @@ impl Client<'_> {
             {
                 return Ok(Rehearsal { next: Some(last.key.clone()), items });
             }
-            let item = item.rehearse(region, Arc::clone(source)).await?;
+            let item = item.rehearse(region, source, &account).await?;
             let values = item.now.iter().chain(item.would_be.iter().flatten());
             bytes += values.map(ItemValue::bytes).sum::<usize>();
             items.push(item);
@@ -130,21 +136,29 @@ fn find_contested(
 }
 
 impl Contested {
-    async fn rehearse(self, region: &Region, source: Arc<str>) -> Result<Rehearsed, SubmitError> {
+    async fn rehearse(
+        self,
+        region: &Region,
+        source: &Arc<str>,
+        account: &Account,
+    ) -> Result<Rehearsed, SubmitError> {
         let Self { mut now, rendering, unresolved, writes } = self;
         if let Some(rendering) = rendering {
-            region.resolve(&mut now, &rendering).await?;
+            region.resolve(&mut now, &rendering, account).await?;
         }
         let lane = FunctionQueue { table: None, source: Digest::of_row(source.as_bytes()) };
         let latest = writes.last().map(|write| write.written);
         let bytes_max = region.settings().http.value_bytes_max;
-        let folded =
-            region.0.folding.pool.run(lane, move |engine, watchdog| {
+        let folded = with_memory(account, |meter| {
+            let source = Arc::clone(source);
+            let writes = writes.clone();
+            region.0.folding.pool.run(lane, meter, move |engine, watchdog| {
                 engine.fold(&source, &writes, bytes_max, watchdog)
-            });
+            })
+        });
         let would_be = match unresolved {
             None => Ok(None),
-            Some(siblings) => in_time(folded).await?.map(|value| match (value, latest) {
+            Some(siblings) => folded.await?.map(|value| match (value, latest) {
                 (Some(value), Some(written)) => Some(ItemValue::Json(value, written)),
                 _ => Some(siblings),
             }),

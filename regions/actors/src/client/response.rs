@@ -2,16 +2,21 @@
 //!
 //! The client turns those into versions and values. It shows values only to a principal that may read.
 
+use tombolo_memory::Purpose;
+use tombolo_replication::ItemKey;
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::{Returns, Written, WrittenItem};
 
 use super::call::{ClientCall, ConfirmedWrite};
-use crate::error::RequestError;
+use crate::error::{RequestError, SubmitError};
+use crate::host;
+use crate::host::reads::read_item;
 use crate::leader::AnsweredItems;
+use crate::rendering::rendering_bytes;
 
 impl ClientCall<'_> {
     /// Builds the response to one change.
-    pub(super) fn written(
+    pub(super) async fn written(
         &mut self,
         confirmed: ConfirmedWrite,
         returns: Returns,
@@ -22,8 +27,57 @@ impl ClientCall<'_> {
         if is_repeated && holders.is_none() {
             holders = Some(self.region.holders(&answer.dot));
         }
-        let items = self.respond(answer.items, returns)?;
+        let bytes = match &answer.items {
+            _ if returns == Returns::Version => 0,
+            AnsweredItems::Decided(items) => {
+                let returned = items.iter().filter(|item| item.returns_value);
+                returned.map(|item| rendering_bytes(&item.state)).sum()
+            }
+            AnsweredItems::Repeated(ids, _) => Box::pin(self.current_bytes(ids)).await?,
+        };
+        let items = match bytes {
+            0 => self.respond(answer.items, returns)?,
+            _ => Box::pin(self.respond_in_background(answer.items, bytes)).await?,
+        };
         Ok(Written { dot: Some(answer.dot), items, holders, is_repeated })
+    }
+
+    /// Returns the memory that the present values of `ids` need.
+    async fn current_bytes(&self, ids: &[ItemKey]) -> Result<usize, RequestError> {
+        let mut bytes = 0;
+        for id in ids {
+            bytes +=
+                read_item(&self.region.view(), id).await?.as_deref().map_or(0, rendering_bytes);
+        }
+        Ok(bytes)
+    }
+
+    /// Builds large values, which need `bytes`, on a blocking thread.
+    async fn respond_in_background(
+        &mut self,
+        items: AnsweredItems,
+        bytes: usize,
+    ) -> Result<Vec<WrittenItem>, RequestError> {
+        let account = self.context.account(self.region.memory());
+        // The write is made, so it is answered even if the wait fails.
+        let reserved = account.reserve(Purpose::Work, bytes).await;
+        self.context.memory.hold_result(reserved.unwrap_or_else(|_| account.charge(bytes)));
+        let region = self.region.clone();
+        let guarantees = self.guarantees;
+        let mut context = self.context.clone();
+        let built = host::blocking(move || {
+            let mut call = ClientCall {
+                region: &region,
+                context: &mut context,
+                guarantees,
+                typed: None,
+                http: None,
+            };
+            (call.respond(items, Returns::Value), context.session)
+        });
+        let (items, session) = built.await.map_err(|_| SubmitError::Unknown)?;
+        self.context.session = session;
+        items
     }
 
     /// Builds the response for each item.

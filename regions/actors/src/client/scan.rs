@@ -14,6 +14,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
+use tombolo_memory::{Meter, NoMemory};
 use tombolo_protocol::{
     IndexQuery, ItemRequest, ItemResponse, Page, ScanCursor, ScanOrder, ScanRange,
 };
@@ -28,7 +29,7 @@ use super::folds::Renderings;
 use super::{Client, find_table};
 use crate::error::{IndexError, RequestError};
 use crate::host::permits::run_blocking;
-use crate::rendering::Rendering;
+use crate::rendering::{Rendering, rendering_bytes};
 
 /// The largest page, unless its first item alone is larger.
 const PAGE_BYTES_MAX: usize = 4 << 20;
@@ -44,6 +45,16 @@ const ITEM_BYTES: usize = 256;
 impl Client<'_> {
     /// Reads one page of the items in `range`.
     pub async fn scan(
+        &mut self,
+        table: &str,
+        range: &ScanRange,
+        guarantees: Guarantees,
+    ) -> Result<Page, RequestError> {
+        self.metered(PAGE_BYTES_MAX, async |client| client.try_scan(table, range, guarantees).await)
+            .await
+    }
+
+    async fn try_scan(
         &mut self,
         table: &str,
         range: &ScanRange,
@@ -78,12 +89,14 @@ impl Client<'_> {
         let order = ScanOrder { direction, ..ScanOrder::by_key(table.id) };
         let is_short =
             range.index.is_none() && range.limit <= SHORT_PAGE_ITEMS && !view.is_remote();
+        let meter = self.meter();
         let read = move |budget_bytes| {
             PageReader {
                 view: &view,
                 table: &table,
                 range: &range,
                 granted: &granted,
+                meter: &meter,
                 now_ms,
                 items: Vec::with_capacity(range.limit.min(SHORT_PAGE_ITEMS)),
                 renderings: Renderings::default(),
@@ -106,7 +119,7 @@ impl Client<'_> {
             }
         };
         let items = page.items.iter_mut().enumerate();
-        if let Some(end) = renderings.resolve(self.region, items, 1, usize::MAX).await? {
+        if let Some(end) = renderings.resolve(self, items, 1, usize::MAX).await? {
             // A table with a function has no index, so the page is in key order.
             page.items.truncate(end);
             let last = page.items.last().map(|item| item.id.key.as_str().as_bytes());
@@ -154,6 +167,7 @@ struct PageReader<'a> {
     range: &'a ScanRange,
     /// The keys that the client may learn of.
     granted: &'a KeyRange,
+    meter: &'a Meter,
     now_ms: u64,
     items: Vec<Item>,
     renderings: Renderings,
@@ -201,7 +215,7 @@ impl PageReader<'_> {
             let (key, state) = row?;
             self.budget_bytes =
                 self.budget_bytes.saturating_sub(ITEM_BYTES + state.footprint().bytes);
-            if nth == ROWS_MAX || self.budget_bytes == 0 || !self.try_add(key.clone(), &state) {
+            if nth == ROWS_MAX || self.budget_bytes == 0 || !self.try_add(key.clone(), &state)? {
                 return Ok(last.map(|last| match direction {
                     Direction::Ascending => ScanCursor::between(&order.table, &last, &key),
                     Direction::Descending => ScanCursor::after(&order, last.as_str().as_bytes()),
@@ -240,36 +254,41 @@ impl PageReader<'_> {
         let index = Some(search.index().id());
         let order = ScanOrder { table, index, direction: search.direction() };
         let rows = self.view.search(table, search, self.granted, position(self.range, &order)?)?;
-        let add = |key, state: &ItemState| !keys.contains(&key) || self.try_add(key, state);
+        let add = |key, state: &ItemState| Ok(!keys.contains(&key) || self.try_add(key, state)?);
         let last = search::examine(rows, Instant::now() + search::SKIPPING_MAX, add)?;
         Ok(last.map(|last| ScanCursor::after(&order, &last)))
     }
 
     /// Adds an item unless it is deleted or has expired. Returns false if the page has no room for it.
-    fn try_add(&mut self, key: Key, state: &ItemState) -> bool {
+    fn try_add(&mut self, key: Key, state: &ItemState) -> Result<bool, NoMemory> {
         let kind = self.table.shape.resolver;
         if !kind.resolver().exists_at(state, self.now_ms) {
-            return true;
+            return Ok(true);
         }
         if self.items.len() >= self.range.limit.max(1) {
-            return false;
+            return Ok(false);
         }
         let id = ItemKey { table: self.table.id, key };
         let item = match self.range.returns {
-            Returns::Value => Item::at(id, state, kind, self.now_ms),
+            Returns::Value => {
+                self.meter.fit(rendering_bytes(state))?;
+                Item::at(id, state, kind, self.now_ms)
+            }
             Returns::Version => Item::without_value(id, state, kind),
         };
         let rendering = Rendering::of(self.view.catalog(), self.table, &item, state);
-        self.bytes += ITEM_BYTES
+        let added = ITEM_BYTES
             + rendering.as_ref().map_or(0, Rendering::bytes)
             + item.id.key.as_str().len()
             + item.value.as_ref().map_or(0, ItemValue::bytes);
+        self.bytes += added;
         let has_room = self.items.is_empty() || self.bytes <= PAGE_BYTES_MAX;
         if has_room {
+            self.meter.add(added)?;
             self.renderings.add(self.items.len(), rendering);
             self.items.push(item);
         }
-        has_room
+        Ok(has_room)
     }
 }
 

@@ -87,13 +87,13 @@ impl<'a> ClientCall<'a> {
                 Box::pin(self.require_records()).await?;
             }
             match self.send_change(writes, options, &mut steps).await? {
-                Routing::Here(confirmed) => break self.written(confirmed, options.returns)?,
+                Routing::Here(confirmed) => break self.written(confirmed, options.returns).await?,
                 Routing::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
                 Routing::Rerouted => {}
             }
         };
         steps.finish(self.region, written.items.iter_mut()).await;
-        resolve_written(self.region, written.items.iter_mut()).await;
+        resolve_written(self.region, self.context, written.items.iter_mut()).await;
         Ok(Served::Here(written))
     }
 

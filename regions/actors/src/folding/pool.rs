@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::{Semaphore, oneshot};
+use tombolo_memory::Meter;
 use tombolo_replication::Digest;
 use tombolo_replication::TableId;
 use tombolo_resolvers::{Engine, Watchdog};
@@ -54,9 +55,12 @@ impl FunctionPool {
     }
 
     /// Runs `work` in its turn. Once it has begun, it runs on even if the caller leaves.
+    ///
+    /// Only a running call reserves memory. It fails if `meter` has no room then.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         lane: FunctionQueue,
+        meter: Meter,
         work: impl FnOnce(&dyn Engine, Watchdog) -> T + Send + 'static,
     ) -> Result<T, SubmitError> {
         if host::is_simulated() {
@@ -64,6 +68,7 @@ impl FunctionPool {
         }
         let turn = self.enter(lane)?.acquire_owned().await;
         let thread = Arc::clone(&self.threads).acquire_owned().await;
+        meter.fit(self.engine.call_bytes())?;
         let engine = Arc::clone(&self.engine);
         let (done, result) = oneshot::channel();
         let watchdog = self.watchdog;
@@ -71,8 +76,10 @@ impl FunctionPool {
         let spawned = builder.stack_size(THREAD_STACK_BYTES).spawn(move || {
             let _permits = (turn, thread);
             host::lower_priority("a custom resolver");
+            let output = work(&*engine, watchdog);
+            drop(meter);
             // The caller may have left.
-            drop(done.send(work(&*engine, watchdog)));
+            drop(done.send(output));
         });
         if let Err(error) = spawned {
             tracing::warn!(%error, "cannot start a thread for a custom resolver");
@@ -102,9 +109,14 @@ fn is_overdue() -> bool {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt as _;
+    use tombolo_memory::MemoryBudget;
 
     use super::*;
     use crate::folding::{NoEngine, in_time};
+
+    fn meter() -> Meter {
+        MemoryBudget::unlimited().account().meter()
+    }
 
     fn lane(nth: u8) -> FunctionQueue {
         FunctionQueue { table: None, source: Digest([nth; 16]) }
@@ -118,13 +130,16 @@ mod tests {
         let mut calls = Vec::new();
         for _ in 0..LANE_CALLS_MAX {
             let gate = Arc::clone(&gate);
-            let call = pool.run(lane(1), move |_, _| drop(gate.blocking_read()));
+            let call = pool.run(lane(1), meter(), move |_, _| drop(gate.blocking_read()));
             let mut call = Box::pin(tokio::task::unconstrained(call));
             assert!((&mut call).now_or_never().is_none());
             calls.push(call);
         }
-        assert!(matches!(pool.run(lane(1), |_, _| ()).await, Err(SubmitError::Overloaded)));
-        assert_eq!(pool.run(lane(2), |_, _| 7).await.unwrap(), 7);
+        assert!(matches!(
+            pool.run(lane(1), meter(), |_, _| ()).await,
+            Err(SubmitError::Overloaded)
+        ));
+        assert_eq!(pool.run(lane(2), meter(), |_, _| 7).await.unwrap(), 7);
         drop(closed);
         for call in calls {
             call.await.unwrap();
@@ -136,7 +151,7 @@ mod tests {
         let pool = FunctionPool::new(Arc::new(NoEngine));
         let _all = pool.threads.acquire_many(FOLD_THREADS_MAX.try_into().unwrap()).await;
         assert!(matches!(
-            in_time(pool.run(lane(1), |_, _| ())).await,
+            in_time(pool.run(lane(1), meter(), |_, _| ())).await,
             Err(SubmitError::Overloaded)
         ));
     }

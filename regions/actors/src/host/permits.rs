@@ -43,9 +43,9 @@ impl ReadPermits {
     }
 }
 
-/// Runs `work` on a blocking thread. The permit is held until it ends, even if the client leaves.
+/// Runs `work` on a blocking thread. The permit or reservation is held until it ends, even if the client leaves.
 pub async fn run_blocking<T: Send + 'static>(
-    permit: OwnedSemaphorePermit,
+    permit: impl Send + 'static,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, SubmitError> {
     let done = super::blocking(move || {

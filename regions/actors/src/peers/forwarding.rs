@@ -12,6 +12,7 @@ use core::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 
 use tombolo_causality::RegionId;
+use tombolo_memory::MemoryBudget;
 use tombolo_protocol::{BorrowRequest, ForwardedRequest, Probe, TokenRequest};
 use tombolo_settings::Settings;
 
@@ -67,9 +68,15 @@ pub(crate) struct ForwardHandlers {
     borrowing: Arc<OnceLock<Arc<dyn ForwardHandler>>>,
     /// Each client's request holds a weak reference until it is answered.
     running: Arc<()>,
+    /// The budget that counts the answers until they are sent.
+    memory: MemoryBudget,
 }
 
 impl ForwardHandlers {
+    pub(crate) fn new(memory: MemoryBudget) -> Self {
+        Self { memory, ..Self::default() }
+    }
+
     /// Sets the handler of client requests. Only the first call has an effect.
     pub(crate) fn set_request_handler(&self, handler: &Arc<dyn ForwardHandler>) {
         self.requests.get_or_init(|| Arc::downgrade(handler));

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::OwnedSemaphorePermit;
 use tombolo_causality::VersionVector;
+use tombolo_datatypes::ItemState;
 use tombolo_replication::ItemKey;
 use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, Since};
 use tombolo_replication::read_router::Hop;
@@ -142,14 +143,15 @@ impl Region {
         &self,
         view: &View,
         id: &ItemKey,
+        state: Option<&ItemState>,
         expiry_ms: Option<u64>,
-    ) -> Result<Option<(Item, Option<Rendering>)>, RequestError> {
-        let Some(table) = view.catalog().by_id(&id.table) else { return Ok(None) };
-        let Some(state) = view.get(id)? else { return Ok(Some((Item::absent(id.clone()), None))) };
-        let now_ms = expiry_ms.unwrap_or_else(|| self.expiry_ms_for(&state));
-        let item = Item::at(id.clone(), &state, table.shape.resolver, now_ms);
-        let fold = Rendering::of(view.catalog(), table, &item, &state);
-        Ok(Some((item, fold)))
+    ) -> Option<(Item, Option<Rendering>)> {
+        let table = view.catalog().by_id(&id.table)?;
+        let Some(state) = state else { return Some((Item::absent(id.clone()), None)) };
+        let now_ms = expiry_ms.unwrap_or_else(|| self.expiry_ms_for(state));
+        let item = Item::at(id.clone(), state, table.shape.resolver, now_ms);
+        let fold = Rendering::of(view.catalog(), table, &item, state);
+        Some((item, fold))
     }
 
     /// Waits until this region has a change outside `position`. Cancel safe.

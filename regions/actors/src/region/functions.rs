@@ -1,12 +1,13 @@
 //! These calls run the functions of custom resolvers. They check no grant.
 
+use tombolo_memory::Account;
 use tombolo_replication::Digest;
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_resolvers::SourceError;
 
 use super::Region;
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Fold, FoldMetrics, Folded, FunctionQueue, ResolverFailure, in_time};
+use crate::folding::{Fold, FoldMetrics, Folded, FunctionQueue, ResolverFailure, with_memory};
 use crate::rendering::Rendering;
 
 impl Region {
@@ -16,24 +17,33 @@ impl Region {
         source: &str,
     ) -> Result<Result<(), SourceError>, SubmitError> {
         let lane = FunctionQueue { table: None, source: Digest::of_row(source.as_bytes()) };
-        let source = source.to_owned();
-        in_time(
-            self.0.folding.pool.run(lane, move |engine, watchdog| engine.check(&source, watchdog)),
-        )
+        with_memory(&self.memory().account(), |meter| {
+            let source = source.to_owned();
+            self.0
+                .folding
+                .pool
+                .run(lane, meter, move |engine, watchdog| engine.check(&source, watchdog))
+        })
         .await
     }
 
     /// Returns the result of `fold`, or `overloaded` if it takes too long to get one.
-    pub async fn fold(&self, fold: &Fold) -> Result<Folded, SubmitError> {
-        in_time(self.0.folding.fold(fold, self.settings().http.value_bytes_max)).await
+    pub async fn fold(&self, fold: &Fold, account: &Account) -> Result<Folded, SubmitError> {
+        let bytes_max = self.settings().http.value_bytes_max;
+        with_memory(account, |meter| self.0.folding.fold(fold, bytes_max, meter)).await
     }
 
     /// Gives `item` its value. If a function has no result, the item keeps its siblings.
-    pub async fn resolve(&self, item: &mut Item, rendering: &Rendering) -> Result<(), SubmitError> {
+    pub async fn resolve(
+        &self,
+        item: &mut Item,
+        rendering: &Rendering,
+        account: &Account,
+    ) -> Result<(), SubmitError> {
         // The futures are boxed, so that the reads that need neither do not carry them.
         match (rendering, &mut item.value) {
             (Rendering::Fold(fold), value) => {
-                *value = fold.value(Box::pin(self.fold(fold)).await?).or(value.take());
+                *value = fold.value(Box::pin(self.fold(fold, account)).await?).or(value.take());
             }
             (Rendering::Text(state), Some(ItemValue::Json(value, _))) => {
                 let read = self.read_text(&item.id, state);
@@ -47,9 +57,11 @@ impl Region {
     /// Lists the items whose function has failed for a reader, and would fail again.
     pub fn resolver_failures(&self) -> Vec<ResolverFailure> {
         let view = self.view();
-        self.0.folding.failures.list(|id| match self.feed_item(&view, id, None)? {
-            Some((_, Some(Rendering::Fold(fold)))) => Ok(Some(fold)),
-            _ => Ok::<_, RequestError>(None),
+        self.0.folding.failures.list(|id| {
+            match self.feed_item(&view, id, view.get(id)?.as_deref(), None) {
+                Some((_, Some(Rendering::Fold(fold)))) => Ok(Some(fold)),
+                _ => Ok::<_, RequestError>(None),
+            }
         })
     }
 

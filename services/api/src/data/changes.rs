@@ -5,21 +5,20 @@ mod shared_batch;
 mod stream;
 mod tail;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::HttpResponse;
 use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tombolo_actors::{Client, SubmitError};
 use tombolo_protocol::{DecodeError, decode_version, encode_version};
 use tombolo_replication::feed::{FeedPage, FeedQuery, Since};
-use tombolo_settings::Settings;
 
 use self::stream::EventStream;
 use self::tail::FeedTail;
 use super::scan;
+use crate::http::long_body::JsonBody;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -27,23 +26,13 @@ use crate::request::context::ApiContext;
 pub(crate) const EVENT_STREAM: &str = "text/event-stream";
 
 /// The state that a region's streams share.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct FeedStreams {
     tail: FeedTail,
-    /// The bytes of large entries that single streams hold.
-    unsent: Arc<Semaphore>,
     is_stopping: watch::Sender<bool>,
 }
 
 impl FeedStreams {
-    pub(crate) fn new(settings: &Settings) -> Self {
-        Self {
-            tail: FeedTail::default(),
-            unsent: Arc::new(Semaphore::new(settings.http.unsent_bytes_max)),
-            is_stopping: watch::Sender::new(false),
-        }
-    }
-
     /// Returns a flag that [`Self::stop`] sets.
     pub(crate) fn stop_signal(&self) -> watch::Receiver<bool> {
         self.is_stopping.subscribe()
@@ -80,7 +69,7 @@ pub(crate) async fn get(
             return Err(SubmitError::Stopping.into());
         }
     };
-    Ok(cx.responses.json(StatusCode::OK, page_json(cx, &page)?))
+    Ok(cx.responses.items(StatusCode::OK, page_json(cx, &page)?))
 }
 
 fn accepts_events(headers: &HeaderMap) -> bool {
@@ -113,8 +102,9 @@ fn since(text: &str) -> Result<Since, DecodeError> {
     if text == "now" { Ok(Since::Now) } else { decode_version(text).map(Since::After) }
 }
 
-fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<Vec<u8>, Problem> {
-    let mut body = b"{\"changes\":[".to_vec();
+fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<JsonBody, Problem> {
+    let mut body = JsonBody::default();
+    body.extend_from_slice(b"{\"changes\":[");
     for (nth, entry) in page.entries.iter().enumerate() {
         if nth > 0 {
             body.push(b',');

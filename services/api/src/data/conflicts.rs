@@ -21,6 +21,7 @@ pub(crate) use self::page::records;
 use self::page::{ConflictQuery, FoundConflict};
 pub(crate) use self::record::{conflict_body, raw};
 pub(crate) use self::settlement::settle;
+use crate::data::metered;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -37,6 +38,10 @@ pub(crate) async fn list(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
+    metered::answer(request, async |request| try_list(cx, request).await).await
+}
+
+async fn try_list(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<HttpResponse, Problem> {
     let query = request.query();
     let guarantees = request.read_guarantees(cx)?;
     let name = query.non_empty("table")?.filter(|_| guarantees.consistency.is_some());
@@ -47,10 +52,15 @@ pub(crate) async fn list(
     request.context.session.record_read(view.vector());
     let expiry_ms = request.context.expiry_ms(&cx.region);
     let selection = page_query(&view, query, request.context.grant(), expiry_ms)?;
-    let page = run_blocking(permit, move || page::page(&view, &selection)).await??;
-    let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
-    let conflicts = page.found.iter().map(FoundConflict::record).collect();
-    Ok(cx.responses.serialize(StatusCode::OK, &ConflictsBody { conflicts, next }))
+    let meter = request.context.meter(cx.region.memory());
+    let read = move || -> Result<_, Problem> {
+        let page = page::page(&view, &selection)?;
+        meter.add(page.bytes)?;
+        let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
+        let conflicts = page.found.iter().map(FoundConflict::record).collect();
+        Ok(metered::serialize(&ConflictsBody { conflicts, next }, &meter)?)
+    };
+    Ok(cx.responses.json(StatusCode::OK, run_blocking(permit, read).await??))
 }
 
 fn page_query(

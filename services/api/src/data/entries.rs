@@ -7,7 +7,9 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::web::Bytes;
 use serde::Serialize;
+use tokio::task::yield_now;
 use tombolo_actors::{Client, Guarantees, RequestError};
+use tombolo_datatypes::Operation;
 use tombolo_protocol::encode_version;
 use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, WrittenItem};
 
@@ -15,12 +17,13 @@ use crate::access::Access;
 use crate::data::form::Form;
 use crate::data::item_json::VersionTexts;
 use crate::data::{item_json, items};
+use crate::http::long_body::JsonBody;
 use crate::http::reply::with_region_scope;
 use crate::problem::{Expected, Problem, Shortage, Subject};
-use crate::request::body::{BodyLimits, Media};
+use crate::request::body::{BodyLimits, Media, TURN_BYTES, parse_aside};
 use crate::request::context::ApiContext;
 use crate::request::entries::{self, EntryAction, WriteEntry};
-use crate::request::{ApiRequest, conditions, ttl};
+use crate::request::{ApiRequest, conditions, patch, ttl};
 
 /// The usual size of an entry's result.
 const RESULT_BYTES: usize = 128;
@@ -64,7 +67,7 @@ pub(crate) async fn transact(
     let body = list("results", zip(&entries, &written.items), |out, (entry, item)| {
         add_result(out, &mut versions, entry, item, None)
     })?;
-    let reply = items::acknowledge(cx, request, &written, cx.responses.json(StatusCode::OK, body));
+    let reply = items::acknowledge(cx, request, &written, cx.responses.items(StatusCode::OK, body));
     let is_conditional = entries.iter().any(|entry| entry.condition.is_some());
     Ok(if is_conditional { with_region_scope(reply) } else { reply })
 }
@@ -99,7 +102,7 @@ pub(crate) async fn batch(
             Ok(())
         }
     })?;
-    let mut reply = cx.responses.json(StatusCode::OK, body);
+    let mut reply = cx.responses.items(StatusCode::OK, body);
     Shortage::mark(&mut reply, shortage);
     Ok(reply)
 }
@@ -127,7 +130,7 @@ pub(crate) async fn read(
         }
         Ok(())
     })?;
-    Ok(cx.responses.json(StatusCode::OK, body))
+    Ok(cx.responses.items(StatusCode::OK, body))
 }
 
 async fn read_body(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<Bytes, Problem> {
@@ -160,25 +163,52 @@ async fn prepare(
     entries: &[WriteEntry<'_>],
     guarantees: Guarantees,
 ) -> Result<Vec<Result<ItemWrite, Problem>>, Problem> {
-    let attempt = |client: &Client<'_>| {
+    let attempt = async |client: &Client<'_>| {
         let mut fits = true;
-        let writes = entries.iter().map(|entry| {
-            let write = entry.to_write(cx.body_limits.bytes_max, |table| {
-                let data_type = client.table(table).ok().map(|table| table.shape.data_type);
-                fits &= data_type.is_some();
-                data_type
-            });
+        let mut writes = Vec::with_capacity(entries.len());
+        let mut parsed_bytes = 0;
+        for entry in entries {
+            let write = to_write(cx, client, entry, &mut fits).await;
             fits &= !matches!(write, Err(Problem::WrongOperation { .. }));
-            write
-        });
-        (writes.collect::<Vec<_>>(), fits)
+            writes.push(write);
+            parsed_bytes += entry.value_bytes();
+            if parsed_bytes > TURN_BYTES {
+                parsed_bytes = 0;
+                yield_now().await;
+            }
+        }
+        (writes, fits)
     };
-    if let (writes, true) = attempt(client) {
+    if let (writes, true) = attempt(client).await {
         return Ok(writes);
     }
     // A table's definition may be among the changes that are still on their way.
     Box::pin(client.catch_up(None, None, guarantees)).await?;
-    Ok(attempt(client).0)
+    Ok(attempt(client).await.0)
+}
+
+/// Turns one entry into a write. Clears `has_table` if it patches an unknown table.
+async fn to_write(
+    cx: &ApiContext,
+    client: &Client<'_>,
+    entry: &WriteEntry<'_>,
+    has_table: &mut bool,
+) -> Result<ItemWrite, Problem> {
+    let bytes = entry.value_bytes();
+    let mut data_type = None;
+    let mut write = entry.to_write(cx.body_limits.bytes_max, |table| {
+        data_type = client.table(table).ok().map(|table| table.shape.data_type);
+        *has_table &= data_type.is_some();
+        // Without its type, a long patch stays a text.
+        data_type.take_if(|_| bytes <= TURN_BYTES)
+    })?;
+    if let (Some(data_type), Operation::Patch(text)) = (data_type, &write.operation) {
+        let text = text.clone();
+        write.operation =
+            parse_aside(bytes, client.request_memory(), move || patch::parse(&text, data_type))
+                .await?;
+    }
+    Ok(write)
 }
 
 /// Names the item of the entry that `error` is about.
@@ -195,10 +225,11 @@ fn locate<'a>(error: RequestError, subject: impl FnOnce(usize) -> Option<Subject
 fn list<T>(
     name: &str,
     elements: impl IntoIterator<Item = T>,
-    add: impl FnMut(&mut Vec<u8>, T) -> Result<(), Problem>,
-) -> Result<Vec<u8>, Problem> {
+    add: impl FnMut(&mut JsonBody, T) -> Result<(), Problem>,
+) -> Result<JsonBody, Problem> {
     let elements = elements.into_iter();
-    let mut out = Vec::with_capacity(RESULT_BYTES * elements.size_hint().1.unwrap_or_default());
+    let mut out =
+        JsonBody::with_capacity(RESULT_BYTES * elements.size_hint().1.unwrap_or_default());
     out.extend_from_slice(format!("{{\"{name}\":").as_bytes());
     item_json::add_list(&mut out, elements, add)?;
     out.push(b'}');
@@ -215,7 +246,7 @@ fn status(action: EntryAction<'_>, written: &WrittenItem) -> StatusCode {
 }
 
 fn add_result(
-    out: &mut Vec<u8>,
+    out: &mut JsonBody,
     versions: &mut VersionTexts,
     entry: &WriteEntry<'_>,
     WrittenItem { item, existed, .. }: &WrittenItem,
@@ -227,7 +258,7 @@ fn add_result(
     Ok(())
 }
 
-fn add_refusal(out: &mut Vec<u8>, entry: &WriteEntry<'_>, problem: &Problem) {
+fn add_refusal(out: &mut JsonBody, entry: &WriteEntry<'_>, problem: &Problem) {
     let row = problem.entry();
     let refusal = RefusedEntry {
         key: &entry.key,
@@ -239,5 +270,5 @@ fn add_refusal(out: &mut Vec<u8>, entry: &WriteEntry<'_>, problem: &Problem) {
         shares: problem.shares(),
     };
     // Writing to memory cannot fail.
-    drop(serde_json::to_writer(out, &refusal));
+    drop(serde_json::to_writer(&mut **out, &refusal));
 }

@@ -1,10 +1,13 @@
 //! This handler explains an item's value by its writes and conflicts.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde_json::value::RawValue;
+use tombolo_actors::host::permits::run_blocking;
+use tombolo_actors::memory::Meter;
 use tombolo_actors::{Fold, Folded};
 use tombolo_bodies::conflicts::{
     HistoryBody, HistoryWriteBody, ReplacedWriteBody, ResolutionBody, StoredTextBody,
@@ -13,12 +16,13 @@ use tombolo_datatypes::{ItemState, Outcome};
 use tombolo_protocol::encode_version;
 use tombolo_replication::request::{Bounds, Item};
 use tombolo_replication::{
-    ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, WriteEffect, conflicts,
-    history,
+    ConflictId, ConflictRecord, HistoryWrite, ItemKey, Key, RecordedWrite, TableDefinition,
+    WriteEffect, conflicts, history,
 };
 
 use crate::data::conflicts::{conflict_body, raw};
 use crate::data::form::Form;
+use crate::data::metered;
 use crate::http::reply::with_etag;
 use crate::http::rfc3339;
 use crate::problem::Problem;
@@ -34,6 +38,10 @@ pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
+    metered::answer(request, async |request| try_get(cx, request).await).await
+}
+
+async fn try_get(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<HttpResponse, Problem> {
     let key = request.key()?;
     let guarantees = request.read_guarantees(cx)?;
     let name = request.name()?;
@@ -52,17 +60,35 @@ pub(crate) async fn get(
     let fold = view.catalog().function_of(table).and_then(|_| {
         Fold::of(view.catalog(), table, &Item::at(item.clone(), &state, resolver, now_ms), &state)
     });
+    let table = Arc::clone(table);
+    drop(view);
+    let meter = request.context.meter(cx.region.memory());
+    meter.add(state.footprint().bytes)?;
     let folded = match fold {
-        Some(fold) => Some((cx.region.fold(&fold).await?, fold)),
+        Some(fold) => Some((cx.region.fold(&fold, &meter.account()).await?, fold)),
         None => None,
     };
-    let writes = history(&state, resolver, WRITES_MAX);
-    let mut records = conflicts(&table.id, &item.key, &state, resolver);
+    let version = encode_version(state.context())?;
+    let permit = cx.conflict_page_permits.acquire().await?;
+    let write = move || history_json(&table, &item.key, &state, folded.as_ref(), &meter);
+    let json = run_blocking(permit, write).await??;
+    Ok(with_etag(cx.responses.json(StatusCode::OK, json), &version))
+}
+
+fn history_json(
+    table: &TableDefinition,
+    key: &Key,
+    state: &ItemState,
+    folded: Option<&(Folded, Fold)>,
+    meter: &Meter,
+) -> Result<Vec<u8>, Problem> {
+    let resolver = table.shape.resolver;
+    let writes = history(state, resolver, WRITES_MAX);
+    let mut records = conflicts(&table.id, key, state, resolver);
     records.truncate(WRITES_MAX);
     let form = Form::of(table);
-    let key = item.key.as_str();
-    let version = encode_version(state.context())?;
-    let replaced = replaced(&state, &records);
+    let key = key.as_str();
+    let replaced = replaced(state, &records);
     let replaced = replaced.iter().map(|(id, write)| ReplacedWriteBody {
         conflict: id.to_string(),
         value: write.value.as_ref().and_then(raw),
@@ -74,9 +100,9 @@ pub(crate) async fn get(
     let body = HistoryBody {
         key: key.to_owned(),
         key_base64: form.key_base64(key),
-        version: version.clone(),
+        version: encode_version(state.context())?,
         writes: writes.iter().map(|write| write_body(write, form)).collect(),
-        totals: totals(&state),
+        totals: totals(state),
         floor: bounds.as_ref().map(|it| it.floor),
         shares: bounds.map(|bounds| {
             bounds.shares.iter().map(|(region, share)| (region.to_string(), *share)).collect()
@@ -86,9 +112,9 @@ pub(crate) async fn get(
         stored: state
             .text()
             .map(|it| StoredTextBody { updates: it.updates.count(), bytes: it.updates.bytes() }),
-        resolution: folded.as_ref().map(|(folded, fold)| resolution_body(fold, folded)),
+        resolution: folded.map(|(folded, fold)| resolution_body(fold, folded)),
     };
-    Ok(with_etag(cx.responses.serialize(StatusCode::OK, &body), &version))
+    Ok(metered::serialize(&body, meter)?)
 }
 
 fn resolution_body<'a>(fold: &Fold, folded: &'a Folded) -> ResolutionBody<&'a RawValue> {

@@ -1,4 +1,4 @@
-//! This module writes items as JSON. It copies values as they were sent, without parsing them.
+//! This module writes items as JSON. It passes values on as they were sent, without parsing them.
 
 use actix_web::http::StatusCode;
 use tombolo_causality::VersionVector;
@@ -7,6 +7,7 @@ use tombolo_replication::request::{Bounds, Item, ItemValue};
 use tombolo_resolvers::WriteId;
 
 use super::form::Form;
+use crate::http::long_body::JsonBody;
 use crate::http::rfc3339;
 use crate::problem::Problem;
 
@@ -31,14 +32,15 @@ impl VersionTexts {
 
 /// Writes `{"key":…,"value":…,"version":…,"written_at":…,"written_in":…}` for a read. `"siblings":[…]` may
 /// replace the value, and a bounded counter adds `floor` and `shares`.
-pub(crate) fn read(item: &Item, form: Form, version: &str) -> Vec<u8> {
-    let mut out = Vec::with_capacity(capacity(item));
+pub(crate) fn read(item: &Item, form: Form, version: &str) -> JsonBody {
+    let mut out = JsonBody::with_capacity(capacity(item));
     add_read(&mut out, item, form, version);
     out
 }
 
 /// Appends what [`read`] returns.
-pub(crate) fn add_read(out: &mut Vec<u8>, item: &Item, form: Form, version: &str) {
+pub(crate) fn add_read(out: &mut JsonBody, item: &Item, form: Form, version: &str) {
+    out.push(b'{');
     if let Some(latest) = begin(out, item, form, version) {
         add_written(out, latest);
     }
@@ -46,20 +48,27 @@ pub(crate) fn add_read(out: &mut Vec<u8>, item: &Item, form: Form, version: &str
 }
 
 /// Writes `{"key":…,"value":…,"version":…}` for a write. The value is there only if the response returns it.
-pub(crate) fn written(item: &Item, form: Form, version: &str) -> Vec<u8> {
-    let mut out = Vec::with_capacity(capacity(item));
-    begin(&mut out, item, form, version);
-    end(&mut out, item);
+pub(crate) fn written(item: &Item, form: Form, version: &str) -> JsonBody {
+    let mut out = JsonBody::with_capacity(capacity(item));
+    out.push(b'{');
+    finish_written(&mut out, item, form, version);
     out
+}
+
+/// Appends the members of [`written`] to an open object, and closes it.
+pub(crate) fn finish_written(out: &mut JsonBody, item: &Item, form: Form, version: &str) {
+    begin(out, item, form, version);
+    end(out, item);
 }
 
 /// Appends the result of an entry: what [`written`] returns, with a status in a batch.
 pub(crate) fn add_result(
-    out: &mut Vec<u8>,
+    out: &mut JsonBody,
     item: &Item,
     version: Option<&str>,
     status: Option<StatusCode>,
 ) {
+    out.push(b'{');
     add_key(out, item);
     if let Some(status) = status {
         out.extend_from_slice(b",\"status\":");
@@ -74,9 +83,9 @@ pub(crate) fn add_result(
 
 /// Appends an array, and lets `add` write each element.
 pub(crate) fn add_list<T>(
-    out: &mut Vec<u8>,
+    out: &mut JsonBody,
     elements: impl IntoIterator<Item = T>,
-    mut add: impl FnMut(&mut Vec<u8>, T) -> Result<(), Problem>,
+    mut add: impl FnMut(&mut JsonBody, T) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     out.push(b'[');
     for (nth, element) in elements.into_iter().enumerate() {
@@ -94,8 +103,8 @@ pub(crate) fn capacity(item: &Item) -> usize {
     item.id.key.as_str().len() + item.value.as_ref().map_or(0, ItemValue::bytes) + OVERHEAD_BYTES
 }
 
-/// Opens the object with key, value and version. Returns the latest write that the value shows.
-fn begin(out: &mut Vec<u8>, item: &Item, form: Form, version: &str) -> Option<WriteId> {
+/// Adds key, value and version. Returns the latest write that the value shows.
+fn begin(out: &mut JsonBody, item: &Item, form: Form, version: &str) -> Option<WriteId> {
     add_key(out, item);
     if let Some(key) = form.key_base64(item.id.key.as_str()) {
         add_text(out, "key_base64", key.as_bytes());
@@ -103,13 +112,13 @@ fn begin(out: &mut Vec<u8>, item: &Item, form: Form, version: &str) -> Option<Wr
     add_content(out, item, form, version)
 }
 
-fn add_key(out: &mut Vec<u8>, item: &Item) {
-    out.extend_from_slice(b"{\"key\":");
+fn add_key(out: &mut JsonBody, item: &Item) {
+    out.extend_from_slice(b"\"key\":");
     // Writing to memory cannot fail.
-    drop(serde_json::to_writer(&mut *out, item.id.key.as_str()));
+    drop(serde_json::to_writer(&mut **out, item.id.key.as_str()));
 }
 
-fn add_content(out: &mut Vec<u8>, item: &Item, form: Form, version: &str) -> Option<WriteId> {
+fn add_content(out: &mut JsonBody, item: &Item, form: Form, version: &str) -> Option<WriteId> {
     let latest = item.value.as_ref().and_then(|value| add_value(out, value, form));
     if let (Some(_), Some(bounds)) = (&item.value, &item.bounds) {
         add_bounds(out, bounds);
@@ -119,7 +128,7 @@ fn add_content(out: &mut Vec<u8>, item: &Item, form: Form, version: &str) -> Opt
 }
 
 /// Closes the object, adding `expires_at` and `conflicts` if the item has them.
-fn end(out: &mut Vec<u8>, item: &Item) {
+fn end(out: &mut JsonBody, item: &Item) {
     if let Some(deadline_ms) = item.expires_at_ms {
         add_text(out, "expires_at", &rfc3339::format(deadline_ms));
     }
@@ -129,17 +138,17 @@ fn end(out: &mut Vec<u8>, item: &Item) {
     out.push(b'}');
 }
 
-fn add_value(out: &mut Vec<u8>, value: &ItemValue, form: Form) -> Option<WriteId> {
+fn add_value(out: &mut JsonBody, value: &ItemValue, form: Form) -> Option<WriteId> {
     match value {
         ItemValue::Json(text, written) if form == Form::Typed => {
-            let members = text.as_str().strip_prefix('{')?.strip_suffix('}')?;
+            text.as_str().strip_prefix('{')?.strip_suffix('}')?;
             out.push(b',');
-            out.extend_from_slice(members.as_bytes());
+            out.add_part(text, 1..text.as_str().len() - 1);
             Some(*written)
         }
         ItemValue::Json(text, written) => {
             out.extend_from_slice(b",\"value\":");
-            out.extend_from_slice(text.as_str().as_bytes());
+            out.add_value(text);
             Some(*written)
         }
         ItemValue::Clamped(nearest, written) => {
@@ -151,7 +160,7 @@ fn add_value(out: &mut Vec<u8>, value: &ItemValue, form: Form) -> Option<WriteId
             for (at, (text, written)) in values.iter().enumerate() {
                 let before: &[u8] = if at > 0 { b",{\"value\":" } else { b"{\"value\":" };
                 out.extend_from_slice(before);
-                out.extend_from_slice(text.as_str().as_bytes());
+                out.add_value(text);
                 add_written(out, *written);
                 out.push(b'}');
             }
@@ -161,7 +170,7 @@ fn add_value(out: &mut Vec<u8>, value: &ItemValue, form: Form) -> Option<WriteId
     }
 }
 
-fn add_bounds(out: &mut Vec<u8>, Bounds { floor, shares }: &Bounds) {
+fn add_bounds(out: &mut JsonBody, Bounds { floor, shares }: &Bounds) {
     // A region's name needs no escapes.
     let shares = shares.iter().map(|(region, share)| format!("\"{region}\":{share}"));
     let shares = shares.collect::<Vec<_>>().join(",");
@@ -169,13 +178,13 @@ fn add_bounds(out: &mut Vec<u8>, Bounds { floor, shares }: &Bounds) {
 }
 
 /// Adds the time and the region of a write.
-fn add_written(out: &mut Vec<u8>, written: WriteId) {
+fn add_written(out: &mut JsonBody, written: WriteId) {
     add_text(out, "written_at", &rfc3339::format(written.stamp.millis()));
     add_text(out, "written_in", written.dot.replica.region.as_str().as_bytes());
 }
 
 /// Adds a member whose text needs no escapes.
-fn add_text(out: &mut Vec<u8>, name: &str, text: &[u8]) {
+fn add_text(out: &mut JsonBody, name: &str, text: &[u8]) {
     for part in [b",\"", name.as_bytes(), b"\":\"", text, b"\""] {
         out.extend_from_slice(part);
     }
@@ -202,8 +211,8 @@ mod tests {
         Item { value, ..Item::absent(id) }
     }
 
-    fn text(bytes: Vec<u8>) -> String {
-        String::from_utf8(bytes).unwrap()
+    fn text(body: JsonBody) -> String {
+        String::from_utf8(body.into_vec()).unwrap()
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::data::form::Form;
 use crate::data::item_json;
 use crate::http::reply::{set_acks, set_current_value, set_minimal, with_etag, with_region_scope};
 use crate::problem::Problem;
-use crate::request::body::{Media, parse_json};
+use crate::request::body::{Media, parse_aside, parse_json};
 use crate::request::context::ApiContext;
 use crate::request::{ApiRequest, conditions, patch, preferences, ttl};
 
@@ -42,7 +42,7 @@ pub(crate) async fn get(
         cx.responses.not_modified()
     } else {
         let form = Form::of_item(&cx.region, &item);
-        cx.responses.json(StatusCode::OK, item_json::read(&item, form, &version))
+        cx.responses.items(StatusCode::OK, item_json::read(&item, form, &version))
     };
     let reply = with_etag(reply, &version);
     Ok(if is_cached || condition.is_some() { with_region_scope(reply) } else { reply })
@@ -68,13 +68,13 @@ pub(crate) async fn write(
     let operation = match (method, &sent) {
         (&Method::PUT, Some(value)) => Operation::Put(value.clone()),
         (&Method::PATCH, Some(text)) => {
-            if let Ok(operation) = parse_patch(&client, &table, headers, text) {
+            if let Ok(operation) = parse_patch(&client, &table, headers, text).await {
                 operation
             } else {
                 // The table's definition may be among the changes that are still on their way.
                 let version = condition.as_ref().and_then(Condition::named);
                 Box::pin(client.catch_up(Some(&table), version.as_ref(), guarantees)).await?;
-                parse_patch(&client, &table, headers, text)?
+                parse_patch(&client, &table, headers, text).await?
             }
         }
         _ => Operation::Delete,
@@ -100,24 +100,28 @@ async fn read_body(
         (_, Media::Json)
         | (&Method::PUT, Media::Undeclared)
         | (&Method::PATCH, Media::MergePatch) => {
-            parse_json(&request.body(cx, cx.body_limits).await?).map(Some)
+            let body = request.body(cx, cx.body_limits).await?;
+            let memory = request.context.request_memory();
+            parse_aside(body.len(), memory, move || parse_json(&body)).await.map(Some)
         }
         _ => Err(Media::refused()),
     }
 }
 
-fn parse_patch(
+async fn parse_patch(
     client: &Client<'_>,
     table: &str,
     headers: &HeaderMap,
     text: &JsonText,
 ) -> Result<Operation, Problem> {
     let data_type = client.table(table)?.shape.data_type;
-    if Media::declared(headers) == Media::MergePatch {
-        patch::parse_merge(text, data_type)
+    let parse = if Media::declared(headers) == Media::MergePatch {
+        patch::parse_merge
     } else {
-        patch::parse(text, data_type)
-    }
+        patch::parse
+    };
+    let text = text.clone();
+    parse_aside(text.as_str().len(), client.request_memory(), move || parse(&text, data_type)).await
 }
 
 fn reply(
@@ -133,7 +137,7 @@ fn reply(
             if method == Method::PUT && !existed { StatusCode::CREATED } else { StatusCode::OK };
         let version = encode_version(&item.version)?;
         let body = item_json::written(item, Form::of_item(&cx.region, item), &version);
-        with_etag(cx.responses.json(status, body), &version)
+        with_etag(cx.responses.items(status, body), &version)
     };
     if returns == Returns::Version && item.value.is_none() {
         set_minimal(&mut reply);

@@ -11,6 +11,7 @@ use tombolo_replication::request::Returns;
 
 use crate::data::form::Form;
 use crate::data::item_json;
+use crate::http::long_body::JsonBody;
 use crate::http::percent::{Plus, decode};
 use crate::problem::Problem;
 use crate::request::ApiRequest;
@@ -49,7 +50,7 @@ async fn answer(
     let Page { items, next, position } =
         request.client(cx, &[]).scan(&name, range, guarantees).await?;
 
-    let mut body = Vec::with_capacity(items.iter().map(item_json::capacity).sum());
+    let mut body = JsonBody::with_capacity(items.iter().map(item_json::capacity).sum());
     body.extend_from_slice(b"{\"items\":");
     item_json::add_list(&mut body, &items, |out, item| {
         let form = Form::of_item(&cx.region, item);
@@ -60,7 +61,7 @@ async fn answer(
     let next = next.map_or_else(|| "null".to_owned(), |next| format!("\"{next}\""));
     let position = encode_version(&position)?;
     body.extend_from_slice(format!(",\"next\":{next},\"position\":\"{position}\"}}").as_bytes());
-    Ok(cx.responses.json(StatusCode::OK, body))
+    Ok(cx.responses.items(StatusCode::OK, body))
 }
 
 fn key_range(query: Query<'_>) -> Result<ScanRange, Problem> {

@@ -10,6 +10,8 @@ use actix_web::web::Bytes;
 use serde::Serialize;
 use tombolo_causality::RegionId;
 
+use super::long_body::{JsonBody, LongBody};
+
 /// The region that received the request.
 static REGION: HeaderName = HeaderName::from_static("tombolo-region");
 static SERVED_BY: HeaderName = HeaderName::from_static("tombolo-served-by");
@@ -55,6 +57,14 @@ impl ResponseHeaders {
 
     pub(crate) fn json(&self, status: StatusCode, body: Vec<u8>) -> HttpResponse {
         self.reply(status, HeaderValue::from_static("application/json"), body)
+    }
+
+    /// Answers with JSON that may share the values of items.
+    pub(crate) fn items(&self, status: StatusCode, body: JsonBody) -> HttpResponse {
+        let Some(held) = body.held_bytes() else { return self.json(status, body.into_vec()) };
+        let mut reply = self.json(status, Vec::new()).set_body(LongBody::from(body).boxed());
+        reply.extensions_mut().insert(held);
+        reply
     }
 
     /// Serializes `body` into a response. The hot paths write their JSON directly.

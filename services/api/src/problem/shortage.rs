@@ -3,7 +3,11 @@
 //! So a response carries its shortage as a mark, and the server counts the marks of all protocols in one place.
 
 use actix_web::HttpResponse;
+use tombolo_actors::SubmitError;
+use tombolo_actors::memory::NoMemory;
 use tombolo_replication::request::ErrorCode;
+
+use super::Problem;
 
 /// The cause of a refusal for lack of room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,5 +42,11 @@ impl Shortage {
     /// Returns its position in [`Self::CODES`].
     pub(crate) fn index(self) -> usize {
         self.0
+    }
+}
+
+impl From<NoMemory> for Problem {
+    fn from(error: NoMemory) -> Self {
+        SubmitError::from(error).into()
     }
 }

@@ -15,7 +15,7 @@ use actix_web::http::header::{self, HeaderMap};
 use actix_web::web::{Bytes, BytesMut};
 use tokio::time::{Instant, sleep_until};
 
-pub(crate) use self::budget::BodyBudget;
+pub(crate) use self::budget::{TURN_BYTES, parse_aside, read_reserved};
 pub(crate) use self::encoding::parse_json;
 use crate::problem::Problem;
 
@@ -84,18 +84,31 @@ pub(crate) async fn read(
     payload: &mut Payload,
     limits: BodyLimits,
 ) -> Result<Bytes, Problem> {
+    read_with(headers, payload, limits, async |_| Ok(0)).await
+}
+
+/// Works like [`read`]. Before a chunk is kept, `reserve` gets the length with it, and returns the capacity to allocate.
+async fn read_with(
+    headers: &HeaderMap,
+    payload: &mut Payload,
+    limits: BodyLimits,
+    reserve: impl AsyncFnMut(usize) -> Result<usize, Problem>,
+) -> Result<Bytes, Problem> {
     let encoding = headers.get(header::CONTENT_ENCODING);
     if encoding.is_some_and(|encoding| !encoding.as_bytes().eq_ignore_ascii_case(b"identity")) {
         return Err(Problem::ContentEncoding);
     }
     declared_length(headers, limits)?;
-    let body = collect_chunks(payload, limits).await?;
+    let body = collect_chunks(payload, limits, reserve).await?;
     *payload = Payload::None;
     Ok(body)
 }
 
-/// Collects the chunks. Memory grows with the bytes received, never with the declared length.
-async fn collect_chunks(payload: &mut Payload, limits: BodyLimits) -> Result<Bytes, Problem> {
+async fn collect_chunks(
+    payload: &mut Payload,
+    limits: BodyLimits,
+    mut reserve: impl AsyncFnMut(usize) -> Result<usize, Problem>,
+) -> Result<Bytes, Problem> {
     let BodyLimits { bytes_max, timeout, is_upload } = limits;
     let began = Instant::now();
     let mut deadline = pin!(sleep_until(began + timeout));
@@ -123,6 +136,7 @@ async fn collect_chunks(payload: &mut Payload, limits: BodyLimits) -> Result<Byt
         if length > bytes_max {
             return Err(Problem::TooLarge { bytes_max });
         }
+        let capacity = reserve(length).await?;
         if is_upload {
             let earned = Duration::from_secs((length / UPLOAD_BYTES_PER_S_MIN) as u64);
             deadline.as_mut().reset(Instant::now().min(began + earned) + timeout);
@@ -131,6 +145,7 @@ async fn collect_chunks(payload: &mut Payload, limits: BodyLimits) -> Result<Byt
             // Nearly every body arrives at once and is then not copied.
             first = chunk;
         } else {
+            rest.reserve(capacity.saturating_sub(rest.len()));
             rest.extend_from_slice(&core::mem::take(&mut first));
             rest.extend_from_slice(&chunk);
         }

@@ -9,7 +9,7 @@ use tombolo_causality::RegionId;
 
 use crate::http::connections::Connections;
 use crate::http::reply::ResponseHeaders;
-use crate::request::body::{BodyBudget, BodyLimits};
+use crate::request::body::BodyLimits;
 use crate::request::guarantees::WaitLimits;
 use crate::telemetry::traces::Tracer;
 
@@ -21,7 +21,6 @@ pub(crate) struct ApiContext {
     pub(crate) nodes: Option<Arc<Nodes>>,
     pub(crate) responses: ResponseHeaders,
     pub(crate) body_limits: BodyLimits,
-    pub(crate) body_budget: BodyBudget,
     pub(crate) wait_limits: WaitLimits,
     /// The connections of the API listener and of the admin listener.
     pub(crate) connections: [Arc<Connections>; 2],
@@ -48,7 +47,6 @@ impl ApiContext {
                 timeout: http.body_timeout,
                 is_upload: false,
             },
-            body_budget: BodyBudget::new(shares, &region.metrics().refused_bodies),
             wait_limits: WaitLimits { wait_max: http.wait_max, timeout_max: http.timeout_max },
             connections,
             nodes,

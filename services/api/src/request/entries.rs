@@ -154,6 +154,14 @@ impl<'a> WriteEntry<'a> {
         Ok(ItemWrite { table, key, operation, condition, ttl })
     }
 
+    /// Returns the length of the value or the patch.
+    pub(crate) fn value_bytes(&self) -> usize {
+        match self.action {
+            EntryAction::Put(json) | EntryAction::Patch(json) => json.text().len(),
+            EntryAction::Delete | EntryAction::Check => 0,
+        }
+    }
+
     /// Returns the item for an error's detail.
     pub(crate) fn subject(&self) -> Subject<'_> {
         let expected = Expected::by(self.condition.as_ref());

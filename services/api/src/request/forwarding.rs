@@ -136,7 +136,7 @@ pub(crate) async fn to_forward_reply(reply: HttpResponse) -> ForwardReply {
     };
     let headers = head.headers().iter().filter_map(text).collect();
     match actix_web::body::to_bytes(body).await {
-        Ok(body) => ForwardReply { status: head.status().as_u16(), headers, body: body.to_vec() },
+        Ok(body) => ForwardReply { status: head.status().as_u16(), headers, body: body.into() },
         Err(_) => ForwardReply { status: 503, headers: Vec::new(), body: Vec::new() },
     }
 }

@@ -50,7 +50,7 @@ use crate::request::query::Query;
 use crate::request::sessions::SessionCodec;
 use crate::request::{ApiRequest, Source};
 use crate::server::cors::Cors;
-use crate::server::send_budget::SendBudget;
+use crate::server::unsent;
 use crate::telemetry::capacity::Capacity;
 use crate::telemetry::metrics::RequestMetrics;
 use crate::telemetry::series::Series;
@@ -115,7 +115,6 @@ struct ApiState {
     events: EventLog,
     series: Series,
     capacity: Capacity,
-    send_budget: SendBudget,
     sessions: SessionCodec,
     requests: Arc<RequestMetrics>,
     cors: Cors,
@@ -140,12 +139,11 @@ impl Api {
         Self(Arc::new(ApiState {
             console: ConsoleMount::new(settings, admin_connections.limit),
             access,
-            streams: FeedStreams::new(settings),
+            streams: FeedStreams::default(),
             counts: CountCache::new(),
             events: EventLog::new(region.name()),
             series: Series::default(),
             capacity: Capacity::new(),
-            send_budget: SendBudget::new(settings.http.unsent_bytes_max),
             sessions: SessionCodec::new(&settings.cluster),
             requests: Arc::new(
                 RequestMetrics::new()
@@ -251,7 +249,9 @@ impl Api {
             };
             // A state transfer may have begun during the read, which then saw a partial state.
             self.check_caught_up(needs_data && is_read)?;
-            if needs_data { self.0.send_budget.admit(result?, is_read) } else { result }
+            let account = || request.context.account(self.cx().region.memory());
+            // An operator's answer is counted too, but never refused.
+            unsent::admit(result?, is_read && needs_data, account)
         });
         guard
             .answer(if is_read { RequestEffect::Reads } else { RequestEffect::MayWrite }, handler)

@@ -4,7 +4,6 @@
 //! and does not announce a stop.
 
 mod heads;
-mod paced;
 
 use core::future::poll_fn;
 use core::pin::pin;
@@ -20,12 +19,13 @@ use futures_util::stream::{self, FuturesUnordered, StreamExt as _};
 use h2::server::{Builder, SendResponse};
 use h2::{Reason, RecvStream};
 use tokio::time::{Instant, sleep, timeout};
+use tombolo_actors::memory::SMALL_BYTES;
 use tombolo_tls::TlsStream;
 
 use self::heads::Received;
-use self::paced::Paced;
 use super::api::RequestHead;
 use super::listener::HEAD_TIMEOUT;
+use super::paced::Paced;
 use super::startup_gate::StartupGate;
 use crate::http::connections::ClientConnection;
 
@@ -62,6 +62,7 @@ pub(super) async fn serve(
     let mut builder = Builder::new();
     builder.max_concurrent_streams(STREAMS_MAX).max_header_list_size(HEAD_BYTES_MAX);
     builder.initial_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
+    builder.max_send_buffer_size(SMALL_BYTES);
     builder.data_frame_budget(SHORT_FRAMES_MAX * (FRAME_OVERHEAD_BYTES - 1));
     let Ok(Ok(mut server)) = timeout(HEAD_TIMEOUT, builder.handshake(Paced::new(stream))).await
     else {

@@ -28,6 +28,7 @@ use tombolo_tls::{Accepted, HandshakeError};
 
 use super::api::RequestHead;
 use super::client::{ClientStream, Timeouts, Upgraded};
+use super::paced::Paced;
 use super::startup_gate::StartupGate;
 use super::{http2, redis};
 use crate::http::connections::{ClientConnection, Connections};
@@ -43,7 +44,7 @@ const LINGER: Duration = Duration::from_secs(5);
 /// The time for running requests at shutdown.
 const STOP_TIMEOUT_S: u64 = 10;
 
-type Http1Stream = ClientStream<Socket, Rc<ClientConnection>>;
+type Http1Stream = ClientStream<Paced<Socket>, Rc<ClientConnection>>;
 
 /// Returns the server of one listener. Its workers also serve `redis`, within the same connection limit.
 pub(super) fn server(
@@ -148,7 +149,9 @@ pub(super) fn server(
                     gate.tls().record(kind.into(), from, &HandshakeError::PlainText);
                 }
                 let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
-                http1.call((ClientStream::new(stream, timeouts, connection), from)).await
+                http1
+                    .call((ClientStream::new(Paced::new(stream), timeouts, connection), from))
+                    .await
             }
         })
     };

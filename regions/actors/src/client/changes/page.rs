@@ -3,7 +3,10 @@
 //! So a page takes items from a view until it is full. It ends between two changes, and never shows part of a
 //! transaction.
 
+use std::sync::Arc;
+
 use tombolo_causality::VersionVector;
+use tombolo_memory::Meter;
 use tombolo_replication::feed::{Changed, FeedBatch, FeedEntry};
 use tombolo_replication::request::ItemValue;
 use tombolo_storage::View;
@@ -13,7 +16,7 @@ use crate::client::folds::Renderings;
 use crate::error::RequestError;
 use crate::host::permits::run_blocking;
 use crate::region::Region;
-use crate::rendering::Rendering;
+use crate::rendering::{Rendering, rendering_bytes};
 
 /// The largest page, unless its first change alone is larger.
 const FEED_PAGE_BYTES_MAX: usize = 4 << 20;
@@ -35,14 +38,23 @@ impl Client<'_> {
         if batch.changes.is_empty() {
             return Ok(LoadedPage { entries: Vec::new(), next: batch.next });
         }
+        let batch = Arc::new(batch);
+        self.metered(FEED_PAGE_BYTES_MAX, async |client| {
+            client.try_load_page(Arc::clone(&batch)).await
+        })
+        .await
+    }
+
+    async fn try_load_page(&mut self, batch: Arc<FeedBatch>) -> Result<LoadedPage, RequestError> {
+        let meter = self.meter();
         let region = self.region.clone();
         let permit = region.0.feed.read_permits.acquire().await?;
         let view = region.feed_view()?;
         self.context.session.record_read(view.vector());
         let expiry_ms = self.context.view_expiry_ms;
-        let read = move || LoadedPage::read(&region, &view, expiry_ms, batch);
+        let read = move || LoadedPage::read(&region, &view, expiry_ms, &batch, &meter);
         let (page, renderings) = run_blocking(permit, read).await??;
-        page.resolve(self.region, renderings).await
+        page.resolve(self, renderings).await
     }
 }
 
@@ -52,7 +64,8 @@ impl LoadedPage {
         region: &Region,
         view: &View,
         expiry_ms: Option<u64>,
-        batch: FeedBatch,
+        batch: &FeedBatch,
+        meter: &Meter,
     ) -> Result<(Self, Renderings), RequestError> {
         let all_changed = batch.changes.iter().flat_map(|change| &change.changed);
         let ids = all_changed.filter_map(|changed| changed.item.as_ref());
@@ -62,13 +75,18 @@ impl LoadedPage {
         let mut entries = Vec::new();
         let mut renderings = Renderings::default();
         let mut bytes = 0;
-        for change in batch.changes {
+        for change in &batch.changes {
             let change_start = entries.len();
             let after = change.after();
-            for Changed { table, item: id } in change.changed {
+            for Changed { table, item: id } in change.changed.iter().cloned() {
+                let bytes_before = bytes;
                 let mut item = None;
                 if let Some(id) = id {
-                    let Some((found, rendering)) = region.feed_item(view, &id, expiry_ms)? else {
+                    let state = view.get(&id)?;
+                    meter.fit(state.as_deref().map_or(0, rendering_bytes))?;
+                    let Some((found, rendering)) =
+                        region.feed_item(view, &id, state.as_deref(), expiry_ms)
+                    else {
                         // The table is dropped, and a later entry says so.
                         continue;
                     };
@@ -81,11 +99,12 @@ impl LoadedPage {
                 bytes += ENTRY_BYTES;
                 if change_start > 0 && bytes > FEED_PAGE_BYTES_MAX {
                     entries.truncate(change_start);
-                    return Ok((Self { entries, next: change.before }, renderings));
+                    return Ok((Self { entries, next: change.before.clone() }, renderings));
                 }
                 if bytes > FEED_CHANGE_BYTES_MAX {
                     return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
                 }
+                meter.add(bytes - bytes_before)?;
                 let position = change.before.clone();
                 entries.push(FeedEntry { position, table, written: change.written, item });
             }
@@ -93,11 +112,15 @@ impl LoadedPage {
                 last.position = after;
             }
         }
-        Ok((Self { entries, next: batch.next }, renderings))
+        Ok((Self { entries, next: batch.next.clone() }, renderings))
     }
 
     /// Gives the items their values, and leaves out the changes that then no longer fit.
-    async fn resolve(self, region: &Region, renderings: Renderings) -> Result<Self, RequestError> {
+    async fn resolve(
+        self,
+        client: &mut Client<'_>,
+        renderings: Renderings,
+    ) -> Result<Self, RequestError> {
         let Self { mut entries, next } = self;
         let in_first_change =
             entries.iter().take_while(|entry| entry.written == entries[0].written).count();
@@ -105,7 +128,7 @@ impl LoadedPage {
             .iter_mut()
             .enumerate()
             .filter_map(|(index, entry)| Some((index, entry.item.as_mut()?)));
-        let resolved = renderings.resolve(region, items, in_first_change, FEED_CHANGE_BYTES_MAX);
+        let resolved = renderings.resolve(client, items, in_first_change, FEED_CHANGE_BYTES_MAX);
         let Some(end) = resolved.await? else { return Ok(Self { entries, next }) };
         let cut_change = entries[end].written;
         let Some(last) = entries[..end].iter().rposition(|entry| entry.written != cut_change)

@@ -8,6 +8,7 @@ use core::time::Duration;
 
 use tokio::time::Instant;
 use tombolo_datatypes::ItemState;
+use tombolo_memory::NoMemory;
 use tombolo_replication::Key;
 use tombolo_storage::{IndexRow, StorageError};
 
@@ -25,7 +26,7 @@ const SKIPS_PER_READING: usize = 1 << 16;
 pub(super) fn examine(
     rows: impl Iterator<Item = Result<Option<IndexRow>, StorageError>>,
     deadline: Instant,
-    mut add: impl FnMut(Key, &ItemState) -> bool,
+    mut add: impl FnMut(Key, &ItemState) -> Result<bool, NoMemory>,
 ) -> Result<Option<Box<[u8]>>, RequestError> {
     let mut last = None;
     let mut examined_bytes = 0;
@@ -42,7 +43,7 @@ pub(super) fn examine(
             return Ok(last);
         }
         if let Some((key, state)) = item
-            && !add(key, &state)
+            && !add(key, &state)?
         {
             return Ok(last);
         }
@@ -66,7 +67,7 @@ mod tests {
     ) -> Result<Option<Box<[u8]>>, RequestError> {
         let row = |entry: &[u8]| Some(IndexRow { entry: entry.into(), item: None, cost_bytes: 1 });
         let rows = repeat_n(row(b"own"), own).chain(repeat_n(None, foreign)).chain([row(b"end")]);
-        examine(rows.map(Ok), Instant::now() + time, |_, _| true)
+        examine(rows.map(Ok), Instant::now() + time, |_, _| Ok(true))
     }
 
     #[test]

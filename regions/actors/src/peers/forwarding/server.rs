@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
+use tombolo_memory::{MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_protocol::{Forward, Forwarded, ForwardedRequest, Frame, RefusalCode};
 
 use super::client::{IDLE_MAX, wait_for_silence};
@@ -36,7 +37,7 @@ pub(crate) struct ForwardServer {
     pub(crate) silence_max: Duration,
 }
 
-type QueuedReply = (Forwarded, OwnedSemaphorePermit);
+type QueuedReply = (Forwarded, OwnedSemaphorePermit, Option<Reservation>);
 
 impl ForwardServer {
     /// Serves a peer that has been welcomed, until the connection ends.
@@ -125,7 +126,7 @@ impl ForwardServer {
                     headers: Vec::new(),
                     body: Vec::new(),
                 };
-                if to_writer.send((answer, permit)).await.is_err() {
+                if to_writer.send((answer, permit, None)).await.is_err() {
                     return ConnectionError::Stopped;
                 }
                 continue;
@@ -159,20 +160,22 @@ impl ForwardServer {
         self.thread.call(move || {
             spawn_isolated(async move {
                 let Forward { request, method, target, headers, body, .. } = forward;
-                let oversize_status = if is_safe(&method) { NOT_DONE } else { UNKNOWN };
+                let is_read = is_safe(&method);
+                let oversize_status = if is_read { NOT_DONE } else { UNKNOWN };
                 let incoming = ForwardRequest { method, target, headers, body, timeout: wait };
                 let answered =
                     async { Some(handlers.get(&incoming)?.answer(from, incoming).await) };
                 // After the timeout no answer is sent. Work that has begun is not undone.
                 if let Ok(reply) = timeout(wait, answered).await {
-                    let reply = match reply {
+                    let mut reply = match reply {
                         Some(reply) if reply.body.len() <= bytes_max => reply,
                         Some(_) => ForwardReply::without_content(oversize_status),
                         None => ForwardReply::without_content(NOT_DONE),
                     };
+                    let unsent = reserve_unsent(&handlers.memory, &mut reply, is_read);
                     let ForwardReply { status, headers, body } = reply;
                     let answer = Forwarded { request, status, headers, body };
-                    to_writer.send((answer, permit)).await.ok();
+                    to_writer.send((answer, permit, unsent)).await.ok();
                 }
                 drop(running);
             });
@@ -184,7 +187,7 @@ impl ForwardServer {
         writer: &mut FrameWriter,
         answered: &mut mpsc::Receiver<QueuedReply>,
     ) -> ConnectionError {
-        while let Some((answer, _permit)) = answered.recv().await {
+        while let Some((answer, _permit, _unsent)) = answered.recv().await {
             match writer.write(&Frame::Forwarded(answer)).await {
                 Ok(bytes) => self.link.traffic().bytes_sent += bytes,
                 Err(error) => return error,
@@ -192,6 +195,25 @@ impl ForwardServer {
         }
         ConnectionError::Stopped
     }
+}
+
+/// Counts a long reply until it is sent. If too many wait, a read's reply becomes a refusal.
+fn reserve_unsent(
+    budget: &MemoryBudget,
+    reply: &mut ForwardReply,
+    is_read: bool,
+) -> Option<Reservation> {
+    if reply.body.len() <= SMALL_BYTES {
+        return None;
+    }
+    let mut unsent = budget.charge(reply.body.len());
+    if !is_read {
+        unsent.convert(Purpose::Unsent);
+    } else if unsent.try_convert(Purpose::Unsent).is_err() {
+        *reply = ForwardReply::without_content(NOT_DONE);
+        return None;
+    }
+    Some(unsent)
 }
 
 /// Returns true if the method has no side effects, so that another peer may be tried.

@@ -10,6 +10,7 @@ use tombolo_replication::request::Item;
 
 use crate::data::form::Form;
 use crate::data::item_json;
+use crate::http::long_body::JsonBody;
 use crate::http::rfc3339;
 use crate::problem::Problem;
 
@@ -22,7 +23,7 @@ pub(super) fn begin(out: &mut Vec<u8>, position: &str) {
 
 /// Adds the other members and closes the object. An entry without an item reports a dropped table.
 pub(super) fn finish(
-    out: &mut Vec<u8>,
+    out: &mut JsonBody,
     region: &Region,
     table: &TableName,
     written: WriteId,
@@ -39,8 +40,11 @@ pub(super) fn finish(
         return Ok(());
     };
     out.extend_from_slice(if item.value.is_some() { b"\"," } else { b"\",\"deleted\":true," });
-    let object =
-        item_json::written(item, Form::of_item(region, item), &encode_version(&item.version)?);
-    out.extend_from_slice(object.strip_prefix(b"{").unwrap_or(&object));
+    item_json::finish_written(
+        out,
+        item,
+        Form::of_item(region, item),
+        &encode_version(&item.version)?,
+    );
     Ok(())
 }

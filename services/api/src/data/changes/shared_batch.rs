@@ -7,14 +7,16 @@ use std::sync::{Arc, OnceLock};
 
 use actix_web::web::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tombolo_actors::Region;
-use tombolo_actors::host::reads::fetch_items;
+use tombolo_actors::host::reads::read_item;
+use tombolo_actors::memory::{Meter, Purpose, Reservation, SMALL_BYTES};
+use tombolo_actors::{Region, render, rendering_bytes};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::WriteId;
 use tombolo_protocol::encode_version;
 use tombolo_replication::feed::{Changed, FeedBatch, FeedChange};
 
 use super::entry_json;
+use crate::http::long_body::JsonBody;
 use crate::problem::Problem;
 
 #[derive(Debug)]
@@ -43,8 +45,8 @@ pub(super) struct SharedEntry {
 /// An entry's JSON after its position, on one line.
 pub(super) struct RenderedEntry {
     pub(super) json: Bytes,
-    /// True if the cache counts its memory.
-    pub(super) is_cached: bool,
+    /// The memory of a large entry that only this stream holds.
+    _reservation: Option<Reservation>,
 }
 
 impl SharedBatch {
@@ -79,31 +81,71 @@ impl SharedEntry {
         written: WriteId,
         cache: Option<&Arc<Semaphore>>,
     ) -> Result<Option<RenderedEntry>, Problem> {
-        if let Some((json, _)) = self.cached.get() {
-            return Ok(Some(RenderedEntry { json: json.clone(), is_cached: true }));
-        }
-        let Changed { table, item } = &self.changed;
-        let found = {
-            let view = region.feed_view()?;
-            fetch_items(&view, item).await?;
-            item.as_ref().map(|id| region.feed_item(&view, id, None)).transpose()?
-        };
-        let item = match found {
-            Some(None) => return Ok(None),
-            Some(Some((mut item, Some(fold)))) => {
-                region.resolve(&mut item, &fold).await?;
-                Some(item)
+        let meter = OnceLock::new();
+        let shared_meter = || meter.get_or_init(|| region.memory().account().meter()).clone();
+        let json = loop {
+            if let Some((json, _)) = self.cached.get() {
+                return Ok(Some(RenderedEntry { json: json.clone(), _reservation: None }));
             }
-            found => found.flatten().map(|(item, _)| item),
+            match self.json(region, written, &shared_meter).await {
+                Ok(Some(json)) => break json,
+                Ok(None) => return Ok(None),
+                Err(_) if shared_meter().make_room(0).await? => {}
+                Err(problem) => return Err(problem),
+            }
         };
-        let mut json = Vec::new();
-        entry_json::finish(&mut json, region, table, written, item.as_ref())?;
-        // A line break would end the event. In JSON it occurs only between tokens.
-        json.retain(|byte| !matches!(byte, b'\n' | b'\r'));
-        let json = Bytes::from(json.into_boxed_slice());
         let bytes = u32::try_from(json.len()).unwrap_or(u32::MAX);
         let space = cache.and_then(|cache| Arc::clone(cache).try_acquire_many_owned(bytes).ok());
-        let is_cached = space.is_some_and(|space| self.cached.set((json.clone(), space)).is_ok());
-        Ok(Some(RenderedEntry { json, is_cached }))
+        if let Some(space) = space {
+            // Another stream may have been faster, and then its entry is taken.
+            self.cached.get_or_init(|| (json.clone(), space));
+        }
+        if let Some((json, _)) = self.cached.get() {
+            return Ok(Some(RenderedEntry { json: json.clone(), _reservation: None }));
+        }
+        let mut reservation = None;
+        if json.len() > SMALL_BYTES {
+            reservation
+                .insert(shared_meter().account().charge(json.len()))
+                .try_convert(Purpose::Unsent)?;
+        }
+        Ok(Some(RenderedEntry { json, _reservation: reservation }))
     }
+
+    /// Makes one attempt to build the entry's JSON.
+    async fn json(
+        &self,
+        region: &Region,
+        written: WriteId,
+        meter: &impl Fn() -> Meter,
+    ) -> Result<Option<Bytes>, Problem> {
+        let Changed { table, item: id } = self.changed.clone();
+        let mut item = None;
+        if let Some(id) = id {
+            let view = region.feed_view()?;
+            let state = read_item(&view, &id).await?;
+            let bytes = state.as_deref().map_or(0, rendering_bytes);
+            let reader = region.clone();
+            let read = move || reader.feed_item(&view, &id, state.as_deref(), None);
+            let Some((mut found, rendering)) = render(bytes, meter, read).await? else {
+                return Ok(None);
+            };
+            if let Some(rendering) = rendering {
+                region.resolve(&mut found, &rendering, &meter().account()).await?;
+            }
+            item = Some(found);
+        }
+        let mut json = JsonBody::default();
+        entry_json::finish(&mut json, region, &table, written, item.as_ref())?;
+        // The copy doubles the memory of the values.
+        let bytes = json.held_bytes().map_or(0, |held| 2 * held.0);
+        Ok(Some(render(bytes, meter, || on_one_line(json)).await?))
+    }
+}
+
+/// Removes the line breaks, which would end the event. In JSON they occur only between tokens.
+fn on_one_line(json: JsonBody) -> Bytes {
+    let mut json = json.into_vec();
+    json.retain(|byte| !matches!(byte, b'\n' | b'\r'));
+    json.into_boxed_slice().into()
 }

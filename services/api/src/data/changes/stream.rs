@@ -15,7 +15,7 @@ use actix_web::HttpResponse;
 use actix_web::body::{BodyStream, BoxBody};
 use actix_web::web::Bytes;
 use futures_util::stream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tombolo_actors::{ConsumerPermit, Region, SubmitError, Subscription, find_table};
@@ -44,9 +44,8 @@ pub(super) struct EventStream {
     position: VersionVector,
     sending: Option<Sending>,
     /// The rest of a large entry, which precedes `chunk`.
-    large: Option<LargeEntry>,
+    large: Option<RenderedEntry>,
     chunk: Vec<u8>,
-    unsent: Arc<Semaphore>,
     sent_at: Instant,
     checks: Interval,
     is_stopping: watch::Receiver<bool>,
@@ -59,11 +58,6 @@ struct Sending {
     is_shared: bool,
     change: usize,
     entry: usize,
-}
-
-struct LargeEntry {
-    rest: Bytes,
-    _reservation: Option<OwnedSemaphorePermit>,
 }
 
 impl EventStream {
@@ -82,7 +76,6 @@ impl EventStream {
             sending: Some(Sending::new(SharedBatch::new(first)?, false)),
             large: None,
             chunk: Vec::new(),
-            unsent: Arc::clone(&streams.unsent),
             sent_at: Instant::now(),
             checks,
             is_stopping: streams.stop_signal(),
@@ -109,7 +102,7 @@ impl EventStream {
 
     /// Waits for the next bytes. It fails only between two events.
     async fn next_chunk(&mut self) -> Result<Bytes, Problem> {
-        if let Some(LargeEntry { rest, .. }) = &mut self.large {
+        if let Some(RenderedEntry { json: rest, .. }) = &mut self.large {
             if !rest.is_empty() {
                 return Ok(rest.split_to(rest.len().min(CHUNK_BYTES)));
             }
@@ -185,7 +178,7 @@ impl EventStream {
             let position = if wanted.next().is_some() { &change.before } else { &change.after };
             let cache = Some(&self.tail.cache).filter(|_| sending.is_shared);
             if let Some(rendered) = entry.render(&self.region, change.written, cache).await? {
-                self.add_event(position, rendered)?;
+                self.add_event(position, rendered);
             }
             sending.entry = nth + 1;
             if self.chunk.len() >= CHUNK_BYTES || self.large.is_some() {
@@ -197,29 +190,20 @@ impl EventStream {
         Ok(())
     }
 
-    fn add_event(&mut self, position: &str, rendered: RenderedEntry) -> Result<(), Problem> {
-        let RenderedEntry { json, is_cached } = rendered;
+    fn add_event(&mut self, position: &str, rendered: RenderedEntry) {
+        let json = &rendered.json;
         self.chunk.reserve(2 * position.len() + json.len().min(CHUNK_BYTES) + 32);
         for part in ["id: ", position, "\ndata: "] {
             self.chunk.extend_from_slice(part.as_bytes());
         }
         entry_json::begin(&mut self.chunk, position);
         if json.len() <= CHUNK_BYTES {
-            self.chunk.extend_from_slice(&json);
+            self.chunk.extend_from_slice(json);
             self.chunk.extend_from_slice(b"\n\n");
         } else {
-            let reservation = (!is_cached).then(|| self.reserve(json.len())).transpose()?;
-            self.large = Some(LargeEntry { rest: json, _reservation: reservation });
+            self.large = Some(rendered);
         }
         self.region.metrics().feed_entries.inc();
-        Ok(())
-    }
-
-    /// Counts the memory of an entry that only this stream holds.
-    fn reserve(&self, bytes: usize) -> Result<OwnedSemaphorePermit, SubmitError> {
-        let bytes = bytes.min(self.region.settings().http.unsent_bytes_max);
-        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-        Arc::clone(&self.unsent).try_acquire_many_owned(bytes).map_err(|_| SubmitError::Overloaded)
     }
 
     /// Adds a comment with the position, which also advances past the changes that the filter leaves out.

@@ -44,7 +44,7 @@ pub(super) struct ConflictPage {
     pub(super) found: Vec<FoundConflict>,
     /// The cursor of the next page, or `None` at the end.
     pub(super) next: Option<ConflictCursor>,
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 pub(super) fn page(view: &View, query: &ConflictQuery) -> Result<ConflictPage, StorageError> {

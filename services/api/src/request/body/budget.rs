@@ -1,129 +1,94 @@
-//! The body budget bounds the memory of requests, from their first byte to their answer.
+//! A body takes memory while it arrives, and many times its length once it is parsed.
 //!
-//! A body reserves its length before it is read, and its decoded size before it is parsed. The two come from
-//! separate pools, so no requests wait for each other in a circle. One that exceeds a pool runs alone.
-
-use core::time::Duration;
-use std::sync::Arc;
+//! So it reserves its length before it is read, and its decoded size before it is parsed. The second reservation
+//! waits for no client, so other requests can wait for it.
 
 use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::web::Bytes;
-use prometheus::IntCounter;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
-use tombolo_actors::SubmitError;
-use tombolo_settings::MemoryShares;
+use tombolo_actors::host::permits::run_blocking;
+use tombolo_actors::memory::{Account, Meter, NoMemory, Purpose, Reservation};
 
 use super::{BodyLimits, declared_length};
 use crate::problem::Problem;
-use crate::telemetry::capacity::{Fills, Resource};
 
 /// A body up to this size counts as part of its connection.
 const SMALL_BODY_BYTES: usize = 2 << 10;
 /// An upload up to this size arrives in about the time of any other body.
 const SHORT_UPLOAD_BYTES: usize = 256 << 10;
-/// The longest wait for room in a pool.
-const ROOM_WAIT_MAX: Duration = Duration::from_secs(2);
+/// actix-http reads this much of a body that nobody has asked for yet.
+const READ_AHEAD_BYTES: usize = 192 << 10;
+/// A worker parses this much text before its other connections get their turn.
+pub(crate) const TURN_BYTES: usize = 64 << 10;
 /// A value is held as the body, the item, the change and the answer.
 const COPIES: usize = 4;
 /// The memory of a document's field or a set's element, beside its text.
 const ELEMENT_BYTES: usize = 512;
 
-/// The memory that requests may hold together.
-#[derive(Debug)]
-pub(crate) struct BodyBudget {
-    arriving: MemoryPool,
-    /// The half of `arriving` that long uploads may hold. They can take minutes.
-    uploading: MemoryPool,
-    decoded: MemoryPool,
-}
-
-#[derive(Debug)]
-struct MemoryPool {
-    bytes_max: usize,
-    room: Arc<Semaphore>,
-    refused: IntCounter,
-}
-
-impl BodyBudget {
-    pub(crate) fn new(shares: MemoryShares, refused: &IntCounter) -> Self {
-        Self {
-            arriving: MemoryPool::new(shares.arriving_bytes, refused),
-            uploading: MemoryPool::new(shares.arriving_bytes / 2, refused),
-            decoded: MemoryPool::new(shares.decoded_bytes, refused),
-        }
-    }
-
-    pub(crate) fn resources(&self) -> [Resource; 2] {
-        [
-            self.arriving.resource("arriving_bodies", "the bodies that are arriving"),
-            self.decoded.resource("decoded_requests", "the memory of running requests"),
-        ]
-    }
-
-    /// Reads the whole body once there is room. The caller keeps the reservation until it has answered.
-    pub(crate) async fn read(
-        &self,
-        headers: &HeaderMap,
-        payload: &mut Payload,
-        limits: BodyLimits,
-    ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), Problem> {
-        let length = declared_length(headers, limits)?.unwrap_or(limits.bytes_max);
-        let _arriving = match payload {
-            _ if length <= SMALL_BODY_BYTES => None,
-            Payload::None => None,
-            Payload::H1 { .. } => Some(self.admit(length, limits, ROOM_WAIT_MAX).await?),
-            // An unread stream of HTTP/2 would fill the window that it shares with those that have room.
-            Payload::Stream { .. } => Some(self.admit(length, limits, Duration::ZERO).await?),
+/// Reads the whole body once there is room. The caller keeps the reservation until it has answered.
+pub(crate) async fn read_reserved(
+    headers: &HeaderMap,
+    payload: &mut Payload,
+    limits: BodyLimits,
+    mut account: impl FnMut() -> Account,
+) -> Result<(Bytes, Option<Reservation>), Problem> {
+    let declared = declared_length(headers, limits)?;
+    // An unread stream of HTTP/2 would fill the window that it shares with those that have room.
+    let may_wait = matches!(payload, Payload::H1 { .. });
+    let mut arriving = None;
+    // A body without a declared length may be short, so it reserves the limit only once it has proved long.
+    let reserve = async |received: usize| {
+        let length = match declared {
+            Some(length) => length,
+            None if received <= SMALL_BODY_BYTES => 0,
+            None if received <= SHORT_UPLOAD_BYTES => SHORT_UPLOAD_BYTES.min(limits.bytes_max),
+            None => limits.bytes_max,
         };
-        let body = super::read(headers, payload, limits).await?;
-        if body.len() <= SMALL_BODY_BYTES {
-            return Ok((body, None));
+        if length > arriving.as_ref().map_or(SMALL_BODY_BYTES, Reservation::bytes) {
+            arriving = Some(Box::pin(reserve_arriving(account(), may_wait, length, limits)).await?);
         }
-        let reservation = self.decoded.reserve(decoded_bytes(&body), ROOM_WAIT_MAX).await?;
-        Ok((body, Some(reservation)))
-    }
-
-    async fn admit(
-        &self,
-        length: usize,
-        limits: BodyLimits,
-        wait: Duration,
-    ) -> Result<(OwnedSemaphorePermit, Option<OwnedSemaphorePermit>), Problem> {
-        let is_long = limits.is_upload && length > SHORT_UPLOAD_BYTES;
-        let upload = if is_long { Some(self.uploading.reserve(length, wait).await?) } else { None };
-        let bytes = upload.as_ref().map_or(length, OwnedSemaphorePermit::num_permits);
-        Ok((self.arriving.reserve(bytes, wait).await?, upload))
+        Ok(length)
+    };
+    let body = super::read_with(headers, payload, limits, reserve).await?;
+    match arriving {
+        Some(arriving) if body.len() > SMALL_BODY_BYTES => {
+            let reservation = Box::pin(reserve_decoded(arriving, body.clone())).await?;
+            Ok((body, Some(reservation)))
+        }
+        _ => Ok((body, None)),
     }
 }
 
-impl MemoryPool {
-    fn new(bytes_max: usize, refused: &IntCounter) -> Self {
-        let bytes_max = bytes_max.min(Semaphore::MAX_PERMITS);
-        Self { bytes_max, room: Arc::new(Semaphore::new(bytes_max)), refused: refused.clone() }
-    }
+/// Runs `parse` on a text of `length`. A long one is parsed on a blocking thread, which keeps `memory` reserved.
+pub(crate) async fn parse_aside<T: Send + 'static>(
+    length: usize,
+    memory: Option<Meter>,
+    parse: impl FnOnce() -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
+    if length <= TURN_BYTES { parse() } else { Box::pin(run_blocking(memory, parse)).await? }
+}
 
-    fn resource(&self, name: &'static str, description: &'static str) -> Resource {
-        let remedy = "Send fewer large requests at once, or give the region more memory.";
-        Resource::bytes(name, description, remedy)
-            .set_by("region.memory_bytes_max")
-            .fills(Fills::InBursts)
-            .at(self.bytes_max - self.room.available_permits(), self.bytes_max)
+async fn reserve_arriving(
+    account: Account,
+    may_wait: bool,
+    length: usize,
+    limits: BodyLimits,
+) -> Result<Reservation, NoMemory> {
+    let is_long = limits.is_upload && length > SHORT_UPLOAD_BYTES;
+    let purpose = if is_long { Purpose::Uploading } else { Purpose::Arriving };
+    let reserved = account.try_reserve(purpose, length);
+    if reserved.is_ok() || !may_wait {
+        return reserved;
     }
+    let mut buffer = account.charge(length.min(READ_AHEAD_BYTES));
+    buffer.try_convert(Purpose::Queued)?;
+    account.reserve(purpose, length).await
+}
 
-    async fn reserve(&self, bytes: usize, wait: Duration) -> Result<OwnedSemaphorePermit, Problem> {
-        let bytes = u32::try_from(bytes.min(self.bytes_max)).unwrap_or(u32::MAX);
-        if let Ok(reservation) = Arc::clone(&self.room).try_acquire_many_owned(bytes) {
-            return Ok(reservation);
-        }
-        let waited =
-            Box::pin(timeout(wait, Arc::clone(&self.room).acquire_many_owned(bytes))).await;
-        waited.ok().and_then(Result::ok).ok_or_else(|| {
-            self.refused.inc();
-            SubmitError::Overloaded.into()
-        })
-    }
+async fn reserve_decoded(mut arriving: Reservation, body: Bytes) -> Result<Reservation, Problem> {
+    arriving.set(body.len());
+    let bytes = parse_aside(body.len(), None, move || Ok(decoded_bytes(&body))).await?;
+    Ok(arriving.account().reserve(Purpose::Work, bytes).await?)
 }
 
 /// Estimates the memory of a decoded body. Punctuation within strings only raises the estimate.
@@ -137,36 +102,44 @@ fn decoded_bytes(json: &[u8]) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use core::time::Duration;
+
+    use futures_util::FutureExt as _;
+    use tombolo_actors::memory::MemoryBudget;
+
     use super::*;
 
-    #[actix_rt::test]
+    const LIMITS: BodyLimits =
+        BodyLimits { bytes_max: 3_000, timeout: Duration::from_secs(10), is_upload: false };
+
+    #[tokio::test(start_paused = true)]
     async fn a_large_body_waits_for_room_and_is_then_refused() {
-        let refused = IntCounter::new("refused", "Refusals.").unwrap();
-        let budget = BodyBudget {
-            arriving: MemoryPool::new(1 << 20, &refused),
-            uploading: MemoryPool::new(1 << 19, &refused),
-            decoded: MemoryPool::new(100_000, &refused),
-        };
-        let limits =
-            BodyLimits { bytes_max: 100_000, timeout: Duration::from_secs(10), is_upload: false };
+        let budget = MemoryBudget::new(200_000);
         let read = async |byte: u8, length: usize| {
             let mut payload = Payload::from(vec![byte; length]);
-            budget.read(&HeaderMap::new(), &mut payload, limits).await
+            read_reserved(&HeaderMap::new(), &mut payload, LIMITS, || budget.account()).await
         };
-        // Its many elements exceed the pool, so it runs alone.
+        // Its many elements exceed the budget, so it runs alone.
         let first = read(b',', 3_000).await.unwrap();
         assert_eq!(read(b'x', 3_000).await.unwrap_err().entry().code, "overloaded");
         assert!(read(b'x', SMALL_BODY_BYTES).await.is_ok());
 
         let (second, ()) = tokio::join!(read(b'x', 3_000), async { drop(first) });
-        assert_eq!(second.unwrap().1.unwrap().num_permits(), 12_000);
-        assert_eq!(refused.get(), 1);
+        assert_eq!(second.unwrap().1.unwrap().bytes(), 12_000);
+    }
 
-        // Long uploads leave room for other bodies.
-        let upload =
-            |length| budget.admit(length, BodyLimits { is_upload: true, ..limits }, Duration::ZERO);
+    #[tokio::test(start_paused = true)]
+    async fn long_uploads_leave_room_for_other_bodies_and_only_a_few_wait() {
+        let budget = MemoryBudget::unlimited()
+            .with_cap(Purpose::Uploading, 1 << 19)
+            .with_cap(Purpose::Queued, READ_AHEAD_BYTES);
+        let limits = BodyLimits { is_upload: true, ..LIMITS };
+        let upload = |length| reserve_arriving(budget.account(), true, length, limits);
         let _first = upload(8 << 20).await.unwrap();
-        assert!(upload(SHORT_UPLOAD_BYTES + 1).await.is_err());
+        let mut second = Box::pin(upload(SHORT_UPLOAD_BYTES + 1));
+        assert!((&mut second).now_or_never().is_none());
+        assert!(upload(8 << 20).now_or_never().unwrap().is_err());
+        assert!(second.await.is_err());
         assert!(upload(SHORT_UPLOAD_BYTES).await.is_ok());
     }
 }

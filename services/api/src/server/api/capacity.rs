@@ -2,10 +2,11 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
+use tombolo_actors::memory::{MemoryBudget, Purpose};
 use tombolo_actors::metrics::Page;
 
 use super::{Api, ApiState};
-use crate::telemetry::capacity::{CapacityReport, Resource};
+use crate::telemetry::capacity::{CapacityReport, Fills, Resource};
 use crate::telemetry::metrics::{self, catalog};
 
 impl Api {
@@ -63,7 +64,7 @@ impl Api {
     }
 
     fn resources(&self) -> Vec<Resource> {
-        let ApiState { cx, send_budget, mounts, redis, .. } = &*self.0;
+        let ApiState { cx, mounts, redis, .. } = &*self.0;
         let [api, admin] = &cx.connections;
         let mut resources = vec![
             Resource::count(
@@ -79,11 +80,34 @@ impl Api {
                 "Close unused consoles, or repair the tool that leaks connections.",
             )
             .at(admin.count(), admin.limit),
-            send_budget.resource(),
         ];
-        resources.extend(cx.body_budget.resources());
+        resources.extend(memory_resources(cx.region.memory()));
         resources.extend(mounts.iter().flat_map(|mount| mount.resources()));
         resources.extend(redis.iter().flat_map(|redis| redis.resources()));
         resources
     }
+}
+
+fn memory_resources(budget: &MemoryBudget) -> [Resource; 3] {
+    let unsent = budget.usage(Purpose::Unsent);
+    let arriving = budget.usage(Purpose::Arriving);
+    let uploading = budget.usage(Purpose::Uploading);
+    let total = budget.total();
+    let remedy = "Send fewer large requests at once, or give the region more memory.";
+    [
+        Resource::bytes(
+            "unsent_answers",
+            "the long answers that clients have not read",
+            "Find the slow clients, or raise http.unsent_bytes_max.",
+        )
+        .set_by("http.unsent_bytes_max")
+        .at(unsent.bytes, unsent.bytes_max),
+        Resource::bytes("arriving_bodies", "the bodies that are arriving", remedy)
+            .set_by("region.memory_bytes_max")
+            .at(arriving.bytes + uploading.bytes, arriving.bytes_max),
+        Resource::bytes("decoded_requests", "the memory of running requests", remedy)
+            .set_by("region.memory_bytes_max")
+            .at(total.bytes, total.bytes_max),
+    ]
+    .map(|resource| resource.fills(Fills::InBursts))
 }

@@ -1,4 +1,4 @@
-//! Requests for another protocol go to its mount. They get the headers, metrics, guard and send budget of REST.
+//! Requests for another protocol go to its mount. They get the headers, metrics, guard and memory budget of REST.
 
 use core::cell::RefCell;
 use core::net::SocketAddr;
@@ -16,6 +16,7 @@ use crate::http::unread;
 use crate::mount::{Admission, Mount, MountRequest, Socket};
 use crate::problem::{AccessRefusal, Problem};
 use crate::request::guard::{Guard, RequestEffect};
+use crate::server::unsent;
 
 /// The methods that a page may use below a mount.
 const METHODS: &str = "GET, HEAD, POST, PUT, DELETE";
@@ -92,18 +93,21 @@ impl Api {
         mount: &dyn Mount,
         request: &mut MountRequest<'_>,
     ) -> Result<HttpResponse, Problem> {
-        let ApiState { cx, access, cors, send_budget, .. } = &*self.0;
+        let ApiState { cx, access, cors, .. } = &*self.0;
         if access.is_on {
             // A browser opens a socket or posts a form for any site, without a preflight.
             cors.check_own_or_listed(request.headers())?;
         }
         self.check_origin(&request.inner)?;
+        // The copies of the context must share one account.
+        let account = request.inner.context.account(cx.region.memory());
         let reply = mount.answer(request).await;
         // A read may be a POST, so the status tells whether the request has written.
         let is_read = reply.status() == StatusCode::OK;
         if is_read && request.method() == Method::POST {
             request.inner.guard.check()?;
         }
-        Ok(send_budget.admit(reply, is_read).unwrap_or_else(|problem| problem.reply(&cx.responses)))
+        Ok(unsent::admit(reply, is_read, || account)
+            .unwrap_or_else(|problem| problem.reply(&cx.responses)))
     }
 }

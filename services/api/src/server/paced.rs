@@ -2,6 +2,7 @@
 //!
 //! h2 reads for as long as the socket has bytes, and closes a connection on which too many short frames wait.
 //! Without pauses, a fast client that writes its body line by line would reach that limit.
+//! actix-http reads likewise, and each connection would keep the large buffer that one long body has filled.
 
 use core::pin::Pin;
 use core::task::{Context, Poll};
@@ -38,6 +39,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for Paced<S> {
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.socket).poll_read(task, buffer);
         self.read_bytes += buffer.filled().len() - before;
+        if polled.is_pending() {
+            self.read_bytes = 0;
+        }
         polled
     }
 }

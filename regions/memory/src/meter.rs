@@ -1,0 +1,87 @@
+//! A page of items learns its size only while it is read, on a thread that must not wait for memory.
+//!
+//! So the reader asks a meter before each item. If the budget has no room, the attempt fails and frees what it has.
+//! Its caller then waits for the missing memory, and makes another attempt.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use crate::{Account, NoMemory, Purpose, Reservation};
+
+/// A meter grows in steps of this size. The first step needs no reservation.
+const STEP_BYTES: usize = 128 << 10;
+
+/// A reservation that grows with its work. Clones share it, and it ends with the last of them.
+#[derive(Clone, Debug)]
+pub struct Meter(Arc<Mutex<MeterState>>);
+
+#[derive(Debug)]
+struct MeterState {
+    reservation: Reservation,
+    used_bytes: usize,
+    /// The size that the budget has refused to this attempt.
+    refused_bytes: Option<usize>,
+}
+
+impl Meter {
+    /// Creates a meter that begins with `reservation`.
+    pub fn new(reservation: Reservation) -> Self {
+        Self(Arc::new(Mutex::new(MeterState { reservation, used_bytes: 0, refused_bytes: None })))
+    }
+
+    /// Returns the owner of the reservation.
+    pub fn account(&self) -> Account {
+        self.lock().reservation.account().clone()
+    }
+
+    /// Reserves room for `bytes` that are freed again before the next call.
+    pub fn fit(&self, bytes: usize) -> Result<(), NoMemory> {
+        self.lock().fit(bytes)
+    }
+
+    /// Reserves `bytes` that stay until the attempt ends.
+    pub fn add(&self, bytes: usize) -> Result<(), NoMemory> {
+        let mut state = self.lock();
+        state.fit(bytes)?;
+        state.used_bytes += bytes;
+        Ok(())
+    }
+
+    /// Waits for the memory that the last attempt has lacked, and at least for `expected_bytes`.
+    ///
+    /// Returns false if it has lacked none. The reservation doubles each time, so there are few attempts.
+    pub async fn make_room(&self, expected_bytes: usize) -> Result<bool, NoMemory> {
+        let bytes = {
+            let mut state = self.lock();
+            let Some(refused_bytes) = state.refused_bytes.take() else { return Ok(false) };
+            let doubled_bytes = 2 * state.reservation.bytes();
+            state.used_bytes = 0;
+            state.reservation.set(0);
+            refused_bytes.max(doubled_bytes).max(expected_bytes)
+        };
+        let reservation = self.account().reserve(Purpose::Work, bytes).await?;
+        self.lock().reservation = reservation;
+        Ok(true)
+    }
+
+    /// Shrinks the reservation to `bytes` at most, and gives it another purpose.
+    pub fn reduce(&self, purpose: Purpose, bytes: usize) {
+        let reservation = &mut self.lock().reservation;
+        reservation.set(bytes.min(reservation.bytes()));
+        reservation.convert(purpose);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, MeterState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl MeterState {
+    fn fit(&mut self, bytes: usize) -> Result<(), NoMemory> {
+        let needed = self.used_bytes + bytes;
+        if needed <= self.reservation.bytes().max(STEP_BYTES) {
+            return Ok(());
+        }
+        let needed = needed.next_multiple_of(STEP_BYTES);
+        self.reservation.try_resize(needed).inspect_err(|_| self.refused_bytes = Some(needed))
+    }
+}
