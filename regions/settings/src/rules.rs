@@ -21,6 +21,8 @@ impl Settings {
             value_bytes_max: http.value_bytes_max,
             item_bytes_max,
             change_bytes_max: room.min(3 * item_bytes_max).max(change_bytes_min),
+            room_bytes: usize::MAX,
+            memory_bytes_max: self.overlay.collections_bytes_max,
             siblings_max: items.siblings_max,
             conflicts_max: items.conflicts_max,
             conflict_bytes_max: items.conflict_bytes_max,

@@ -58,8 +58,10 @@ pub trait Content: Clone + Eq + 'static {
         None
     }
 
-    /// Returns the approximate memory of the write's entry.
-    fn memory_bytes(&self) -> usize;
+    /// Returns the memory of the allocations that the content holds.
+    fn heap_bytes(&self) -> usize {
+        0
+    }
 
     /// Returns the length of the JSON that the write holds.
     fn json_bytes(&self) -> usize {
@@ -86,10 +88,6 @@ pub trait Content: Clone + Eq + 'static {
 impl Content for () {
     const CAN_LOSE: bool = false;
     const CAN_REMOVE: bool = false;
-
-    fn memory_bytes(&self) -> usize {
-        0
-    }
 }
 
 /// A live write of any data type.

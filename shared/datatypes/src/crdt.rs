@@ -13,8 +13,8 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::{
     Basis, CellConflict, CellDeltas, CellEntry, CellMap, Content, Delta, DeltaHeader, Disputed,
-    Footprint, ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
-    Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
+    Footprint, ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Portion,
+    Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 /// Defines the three enums over data types, and `dispatch!`. `$d` is a dollar sign for the inner macro.
@@ -146,6 +146,8 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     const IS_READ_BY_LEAF: bool = false;
     /// False if the item exists only while it has leaves, whatever its root cell holds.
     const ROOT_KEEPS_ALIVE: bool = true;
+    /// True if its own size limit counts the tombstones of its leaves.
+    const LIMITS_TOMBSTONES: bool = false;
 
     /// Returns the root cell and the leaves.
     fn cells(&self) -> (&Live<Self::Root>, Option<&CellMap<Self::Leaf>>);
@@ -210,15 +212,17 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         false
     }
 
-    /// Updates what the state derives from its leaves, after a change at `path` or anywhere through
-    /// [`Self::cells_mut`].
-    fn reindex(&mut self, _path: Option<&Path>) {}
+    /// Updates what the state derives from its leaves, after a change through [`Self::cells_mut`]. If only one leaf
+    /// has `changed`, it gets its path and the earlier leaves.
+    fn reindex(&mut self, _changed: Option<(&Path, &CellMap<Self::Leaf>)>) {}
 
     /// Drops the leaves that hold only tombstones within `horizon`, unless `theirs` holds one of them.
-    fn collect(&mut self, horizon: &VersionVector, theirs: Option<&Self>) {
+    fn collect(&mut self, horizon: &VersionVector, portion: Portion<'_>, theirs: Option<&Self>) {
         let theirs = theirs.and_then(|theirs| theirs.cells().1);
         if let (_, Some(leaves)) = self.cells_mut() {
-            leaves.collect(horizon, |path, cell| theirs.is_some_and(|it| it.holds_any(path, cell)));
+            leaves.collect(horizon, portion, &|path, cell| {
+                theirs.is_some_and(|theirs| theirs.holds_any(path, cell))
+            });
         }
     }
 

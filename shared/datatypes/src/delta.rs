@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 
 use crate::{
-    CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, Fields, Outcome, Path,
-    Presence, Reset, Tally, WriteId,
+    CellDelta, CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, Fields, Outcome,
+    Path, Presence, Reset, Tally, WriteId,
 };
 
 /// The largest encoded size of a replaced dot.
@@ -98,6 +98,19 @@ impl Delta {
         })
     }
 
+    /// Returns the number of leaves that the delta touches.
+    pub fn leaf_count(&self) -> usize {
+        dispatch!(&self.body, DeltaBody::<T>(body) => T::delta_writes(body).1.map_or(0, BTreeMap::len))
+    }
+
+    /// Returns the leaves that the delta touches or decides about.
+    pub(crate) fn paths(&self) -> Vec<&Path> {
+        let decided = self.decisions.as_ref().and_then(|decisions| decisions.element.as_ref());
+        dispatch!(&self.body, DeltaBody::<T>(body) => {
+            T::delta_writes(body).1.into_iter().flat_map(BTreeMap::keys).chain(decided).collect()
+        })
+    }
+
     /// Settles the write `dot` instead of replacing it. One delta's decisions must share their `path`.
     pub fn settle(&mut self, path: Option<&Path>, dot: Dot, outcome: Outcome) {
         let replaced = match path {
@@ -186,7 +199,7 @@ impl Delta {
             root.map_or(0, Content::json_bytes) + leaves.map_or(0, leaf_bytes) + T::extra_delta_bytes(body)
         });
         let decisions = self.decisions.as_deref().map_or(0, |decisions| {
-            let path = decisions.element.as_ref().map_or(0, Path::bytes);
+            let path = decisions.element.as_ref().map_or(0, Path::text_bytes);
             path + (DOT_BYTES + 1) * decisions.outcomes.len()
         });
         let deadline = self.deadline.as_ref().map_or(0, |it| DOT_BYTES * (1 + it.seen.len()));
@@ -201,12 +214,14 @@ impl Delta {
 
 /// Estimates the encoded size of a change's effect on leaves from above.
 pub(crate) fn leaf_bytes<T: Content>(leaves: &CellDeltas<T>) -> usize {
-    let bytes = leaves.iter().map(|(path, leaf)| {
-        path.bytes()
-            + leaf.content.as_ref().map_or(0, Content::json_bytes)
-            + DOT_BYTES * leaf.replaced.len()
-    });
-    bytes.sum()
+    leaves.iter().map(|(path, leaf)| path.bytes() + leaf.bytes()).sum()
+}
+
+impl<T: Content> CellDelta<T> {
+    /// Estimates its encoded size from above, without its path.
+    pub(crate) fn bytes(&self) -> usize {
+        self.content.as_ref().map_or(0, Content::json_bytes) + DOT_BYTES * self.replaced.len()
+    }
 }
 
 /// The resolver's view of the item on which an operation builds.

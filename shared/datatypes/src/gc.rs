@@ -8,6 +8,9 @@
 //! Running it before or after a join changes no read or decision. So each region may collect at any time
 //! before it joins or decides.
 //!
+//! A million tombstones may fall due at once, when a member returns. A tombstone bears only on writes to its own leaf
+//! and beneath it. So a write need only collect [those](ItemState::collect_touched), and any portion of the others.
+//!
 //! Registers with generations are exempt, and the caller passes no horizon for them. A region that had
 //! collected the deletion that opened a generation would write as if it never happened. Other regions could
 //! not tell such a write from an older one.
@@ -24,25 +27,64 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-use crate::{Content, Crdt, Horizon, ItemState};
+use crate::{Content, Crdt, Delta, Horizon, ItemState, Portion};
+
+/// The removed leaves that a write collects, beside as many as it touches.
+const LEAVES_PER_WRITE: usize = 128;
 
 impl ItemState {
+    /// Collects enough for a decision, in bounded time. A delta may name tombstones that other regions have collected.
+    pub fn collect_for_decision(&mut self, horizon: Horizon<'_>) {
+        self.collect_portion(horizon, LEAVES_PER_WRITE);
+    }
+
+    /// Collects enough for the join of `delta`, in time that grows only with the delta. Repeated calls drop leaves
+    /// faster than the deltas add them.
+    pub fn collect_for(&mut self, delta: &Delta, horizon: Horizon<'_>) {
+        self.collect_portion(horizon, LEAVES_PER_WRITE + delta.leaf_count());
+        self.collect_touched(&horizon, delta);
+    }
+
     /// Collects the tombstones within `horizon`, or the item if it has expired. Returns true if the item survives.
     pub fn collect_tombstones<'h>(&mut self, horizon: impl Into<Horizon<'h>>) -> bool {
-        let horizon = horizon.into();
-        let has_expired = horizon.has_expired(self);
-        if horizon.is_empty() || !has_expired && !self.may_have_tombstones() {
-            return true;
-        }
-        // Every change that touched the item must lie within the horizon.
-        let is_gone = has_expired
-            || dispatch!(&mut self.value, TypeState(state) => collect(state, &horizon))
-                && horizon.descends(&self.context);
-        if is_gone {
+        self.collect_portion(horizon.into(), usize::MAX)
+    }
+
+    /// Does [`Self::collect_tombstones`], but drops at most `leaves_max` leaves of an item that survives.
+    pub fn collect_portion(&mut self, horizon: Horizon<'_>, leaves_max: usize) -> bool {
+        if self.is_gone(horizon) {
             // The deletion may still be undone.
             *self = Self { undo: self.undo.take(), ..Self::new(self.data_type()) };
+            return self.undo.is_some();
         }
-        !is_gone || self.undo.is_some()
+        if self.has_due_leaves(&horizon) {
+            let portion = Portion::UpTo(leaves_max);
+            dispatch!(&mut self.value, TypeState(state) => state.collect(&horizon, portion, None));
+        }
+        true
+    }
+
+    /// Collects the leaves within `horizon` that bear on `delta`. After [`Self::collect_portion`], this must precede
+    /// the join, because the author may have collected them.
+    pub fn collect_touched(&mut self, horizon: &VersionVector, delta: &Delta) {
+        if self.has_due_leaves(horizon) {
+            let portion = Portion::Touched(&delta.paths());
+            dispatch!(&mut self.value, TypeState(state) => state.collect(horizon, portion, None));
+        }
+    }
+
+    /// True if the latest change of some removed leaf lies within `horizon`.
+    pub fn has_due_leaves(&self, horizon: &VersionVector) -> bool {
+        dispatch!(&self.value, TypeState(state) => {
+            state.cells().1.is_some_and(|leaves| leaves.due_count(horizon) > 0)
+        })
+    }
+
+    /// True if collection drops the whole item. Every change that touched it must lie within the horizon.
+    fn is_gone(&self, horizon: Horizon<'_>) -> bool {
+        let is_deleted = || dispatch!(&self.value, TypeState(state) => is_deleted(state, &horizon));
+        !horizon.is_empty()
+            && (horizon.has_expired(self) || is_deleted() && horizon.descends(&self.context))
     }
 
     /// Collects before a join with `other`, which may have collected less.
@@ -68,7 +110,7 @@ impl ItemState {
 
     /// Returns the state without the tombstones within `horizon`, or `None` if nothing survives.
     pub fn without_tombstones(self: Arc<Self>, horizon: Horizon<'_>) -> Option<Arc<Self>> {
-        if !self.may_have_tombstones() && !horizon.has_expired(&self) {
+        if !self.is_gone(horizon) && !self.has_due_leaves(&horizon) {
             return Some(self);
         }
         let mut state = Arc::unwrap_or_clone(self);
@@ -93,12 +135,12 @@ impl ItemState {
     }
 }
 
-/// Collects the leaves within `horizon`. Returns true if only tombstones in effect remain, all in the root.
-fn collect<T: Crdt>(state: &mut T, horizon: &VersionVector) -> bool {
-    state.collect(horizon, None);
+/// True if the root holds only tombstones in effect, and all leaves are removed within `horizon`.
+fn is_deleted<T: Crdt>(state: &T, horizon: &VersionVector) -> bool {
     let (root, leaves) = state.cells();
     let mut root = root.all().chain(state.kept()).filter(|_| T::ROOT_KEEPS_ALIVE);
-    leaves.is_none_or(crate::CellMap::is_empty)
+    leaves
+        .is_none_or(|leaves| leaves.present_len() == 0 && leaves.due_count(horizon) == leaves.len())
         && root.all(|it| it.value.is_removal() && it.is_in_effect())
 }
 
@@ -119,7 +161,7 @@ fn collect_unshared<T: Crdt>(
     let shares_tombstones = leaves.shares_tombstones(their_leaves);
     ours.reindex(None);
     if shares_tombstones {
-        ours.collect(horizon, Some(theirs));
+        ours.collect(horizon, Portion::UpTo(usize::MAX), Some(theirs));
     }
     shares_tombstones
 }

@@ -101,6 +101,11 @@ impl JsonText {
         &self.0
     }
 
+    /// Returns the memory of the text's allocation.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        crate::memory::shared(self.0.len())
+    }
+
     /// Compares by kind (null < boolean < number < string < array < object), then by value: a total order.
     ///
     /// Equivalent texts such as 1 and 1.0 are ordered by their bytes, so only identical texts are equal.

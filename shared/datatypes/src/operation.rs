@@ -1,5 +1,7 @@
 //! This module defines the operations on an item, their limits and their errors.
 
+mod estimate;
+
 use tombolo_causality::Dot;
 
 use crate::{DataType, Element, JsonText, Outcome, PatchError, Path};
@@ -70,6 +72,10 @@ pub struct ItemLimits {
     /// The largest change to such an item. A change lists every element that it removes, and a set must stay
     /// deletable and replaceable after concurrent adds have oversized it.
     pub change_bytes_max: usize,
+    /// The room that earlier items have left in the change. A delta that passes it is not built to its end.
+    pub room_bytes: usize,
+    /// The memory up to which an item grows; see [`ItemState::limit_growth`](crate::ItemState::limit_growth).
+    pub memory_bytes_max: usize,
     /// The most siblings.
     pub siblings_max: usize,
     /// The most lost writes per item. The next write drops the oldest excess, settled ones before open ones.
@@ -88,6 +94,12 @@ impl ItemLimits {
     /// The first protocol that carries large items between regions.
     pub const LARGE_ITEMS_PROTOCOL_MIN: u8 = 4;
 
+    /// Refuses a delta that has reached `bytes`, if it cannot fit its change.
+    pub(crate) fn check_delta(&self, bytes: usize) -> Result<(), OperationError> {
+        let bytes_max = self.change_bytes_max.min(self.room_bytes);
+        if bytes > bytes_max { Err(OperationError::TooLarge { bytes_max }) } else { Ok(()) }
+    }
+
     /// Returns the limits for a cluster with older members, where an item is no larger than a value.
     #[must_use]
     pub fn without_large_items(self) -> Self {
@@ -102,6 +114,8 @@ impl Default for ItemLimits {
             value_bytes_max: 1 << 20,
             item_bytes_max: Self::ITEM_BYTES_DEFAULT,
             change_bytes_max: 2 * Self::ITEM_BYTES_DEFAULT,
+            room_bytes: usize::MAX,
+            memory_bytes_max: usize::MAX,
             siblings_max: 100,
             conflicts_max: 100,
             conflict_bytes_max: 4 << 20,
@@ -183,6 +197,19 @@ pub enum OperationError {
         "the item would exceed {bytes_max} bytes; remove elements, or raise items.item_bytes_max"
     )]
     ItemTooLarge {
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// The item would outgrow the memory that the region has for it.
+    #[error(
+        "the item would take {bytes} bytes of memory, and overlay.collections_bytes_max is {bytes_max}; {}",
+        crate::growth::remedy(*removed_bytes)
+    )]
+    OutOfRoom {
+        /// Its memory after the write.
+        bytes: usize,
+        /// The part of its tombstones, which wait for the collection horizon.
+        removed_bytes: usize,
         /// The limit.
         bytes_max: usize,
     },

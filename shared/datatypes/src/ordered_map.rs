@@ -6,6 +6,8 @@ use core::fmt;
 use core::ops::Range;
 use std::sync::Arc;
 
+use crate::memory;
+
 /// The most entries or children of a node.
 const FANOUT: usize = 16;
 
@@ -39,6 +41,11 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
             }
             return map;
         }
+        Self::from_sorted(entries)
+    }
+
+    /// Builds a map from entries whose keys ascend.
+    pub(crate) fn from_sorted(entries: Vec<(K, V)>) -> Self {
         let mut level = TreeNode::level(entries, TreeNode::Leaf);
         while level.len() > 1 {
             level = TreeNode::level(level, TreeNode::branch);
@@ -48,6 +55,14 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
 
     pub(crate) fn len(&self) -> usize {
         self.0.as_deref().map_or(0, TreeNode::len)
+    }
+
+    /// Estimates the memory of the nodes. They are half full after ascending insertions, and have no spare room.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let nodes = self.len().div_ceil(FANOUT / 2 - 1);
+        let node_bytes = memory::shared(size_of::<TreeNode<K, V>>()) + size_of::<usize>();
+        // The allocator rounds up by a sixteenth on average.
+        nodes * node_bytes + self.len() * size_of::<(K, V)>() * 17 / 16
     }
 
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
@@ -197,7 +212,13 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
         match self {
             Self::Leaf(entries) => match (find(entries, &key), value) {
                 (Ok(at), Some(value)) => Some(core::mem::replace(&mut entries[at], (key, value)).1),
-                (Ok(at), None) => Some(entries.remove(at).1),
+                (Ok(at), None) => {
+                    let (_, before) = entries.remove(at);
+                    if 2 * entries.len() < entries.capacity() && !entries.is_empty() {
+                        entries.shrink_to_fit();
+                    }
+                    Some(before)
+                }
                 (Err(at), Some(value)) => {
                     entries.reserve_exact(1);
                     entries.insert(at, (key, value));
@@ -228,7 +249,10 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
 
     fn append(&mut self, upper: Self) {
         match (self, upper) {
-            (Self::Leaf(entries), Self::Leaf(mut more)) => entries.append(&mut more),
+            (Self::Leaf(entries), Self::Leaf(mut more)) => {
+                entries.reserve_exact(more.len());
+                entries.append(&mut more);
+            }
             (
                 Self::Branch { len, children, .. },
                 Self::Branch { len: added, children: mut more, .. },
@@ -244,7 +268,11 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
     fn split(&mut self) -> Option<Arc<Self>> {
         let half = Some(self.width()).filter(|width| *width > FANOUT)? / 2;
         Some(Arc::new(match self {
-            Self::Leaf(entries) => Self::Leaf(entries.split_off(half)),
+            Self::Leaf(entries) => {
+                let upper = entries.split_off(half);
+                entries.shrink_to_fit();
+                Self::Leaf(upper)
+            }
             Self::Branch { len, children, .. } => {
                 let upper = Self::branch(children.split_off(half));
                 *len -= upper.len();
@@ -290,7 +318,8 @@ impl<K, V> Default for OrderedMap<K, V> {
 
 impl<K: Ord + Clone, V: Clone + PartialEq> PartialEq for OrderedMap<K, V> {
     fn eq(&self, other: &Self) -> bool {
-        self.len() == other.len() && self.iter().eq(other.iter())
+        let is_shared = self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr);
+        is_shared || self.len() == other.len() && self.iter().eq(other.iter())
     }
 }
 

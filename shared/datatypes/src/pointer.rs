@@ -56,13 +56,16 @@ impl Pointer {
 
     /// Returns the names of the members on the way to the field.
     pub fn segments(&self) -> impl Iterator<Item = Cow<'_, str>> {
-        self.0.split('/').skip(1).map(|it| {
-            if it.contains('~') {
-                it.replace("~1", "/").replace("~0", "~").into()
-            } else {
-                it.into()
-            }
-        })
+        self.0.split('/').skip(1).map(Self::unescape)
+    }
+
+    /// Returns the name that one segment of a pointer's text stands for.
+    pub(crate) fn unescape(segment: &str) -> Cow<'_, str> {
+        if segment.contains('~') {
+            segment.replace("~1", "/").replace("~0", "~").into()
+        } else {
+            segment.into()
+        }
     }
 }
 

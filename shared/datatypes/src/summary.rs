@@ -2,7 +2,7 @@
 
 use tombolo_causality::HybridTimestamp;
 
-use crate::{CellEntry, CellMap, Content, Crdt, ItemState};
+use crate::{CellEntry, CellMap, Content, Crdt, ItemState, memory};
 
 /// The memory that one write is assumed to copy from the leaves: a chunk and the way to it.
 const COPIED_BYTES: usize = 2 << 10;
@@ -19,9 +19,22 @@ pub struct Footprint {
 impl Footprint {
     /// Measures the cells of `state` and its kept write.
     pub(crate) fn of_cells<T: Crdt>(state: &T) -> Self {
-        let leaves = state.cells().1.map_or(0, CellMap::memory_bytes);
-        let root: usize = root_writes(state).map(|entry| entry.value.memory_bytes()).sum();
-        Self { bytes: root, shared_bytes: 0 }.with_shared(leaves)
+        let (root, leaves) = state.cells();
+        let kept = state
+            .kept()
+            .map_or(0, |kept| memory::allocated(size_of_val(kept)) + kept.value.heap_bytes());
+        let own = Self { bytes: root.memory_bytes() + kept, shared_bytes: 0 };
+        own.with_shared(leaves.map_or(0, CellMap::memory_bytes))
+    }
+
+    /// Adds memory that each clone copies.
+    pub(crate) fn with_own(self, bytes: usize) -> Self {
+        Self { bytes: self.bytes + bytes, ..self }
+    }
+
+    /// Adds the allocation of a box around `content`.
+    pub(crate) fn with_box<T>(self, content: &T) -> Self {
+        self.with_own(memory::allocated(size_of_val(content)))
     }
 
     /// Adds a map of this size that shares structure.
@@ -32,7 +45,7 @@ impl Footprint {
 }
 
 impl ItemState {
-    /// Returns the memory of the state, without its undo log.
+    /// Returns the memory of the state, without its context and its undo log.
     pub fn footprint(&self) -> Footprint {
         dispatch!(&self.value, TypeState(state) => state.footprint())
     }

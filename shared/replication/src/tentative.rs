@@ -159,7 +159,7 @@ pub(crate) fn join(
         rejoin(resolver, &mut base, &write, &horizon);
     }
     // A tentative write may have extended the deadline of the base.
-    base.collect_tombstones(if writes.is_empty() { horizon } else { horizon.vector.into() });
+    base.collect_for(delta, if writes.is_empty() { horizon } else { horizon.vector.into() });
     if let Some(TentativeItem { increment, .. }) = tentative {
         writes.push(Arc::new(TentativeWrite { written, delta: delta.clone(), increment }));
         // A state transfer can bring a later epoch's write before the log brings this one.
@@ -220,7 +220,7 @@ fn rejoin(
     write: &TentativeWrite,
     horizon: &VersionVector,
 ) -> bool {
-    let hid_writes = state.has_hiding_tombstones();
+    let hid_writes = state.may_release_tombstones(&write.delta);
     let is_new = resolver.join(state, write.written, &write.delta);
     if hid_writes {
         state.collect_tombstones(horizon);

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
-use crate::{ConflictDecision, Content, DeltaHeader, Outcome, Path, Presence, StoredDecision};
+use crate::{
+    ConflictDecision, Content, DeltaHeader, Outcome, Path, Presence, StoredDecision, memory,
+};
 
 /// A write's stamp and dot. It sorts by stamp, then by dot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -170,6 +172,11 @@ impl<T> Live<T> {
         }
     }
 
+    /// Frees the room of removed entries.
+    pub(crate) fn shrink(&mut self) {
+        self.0.shrink_to_fit();
+    }
+
     /// Adds a live entry.
     pub fn insert(&mut self, entry: CellEntry<T>) {
         let key = entry.written();
@@ -204,7 +211,39 @@ impl<T: Content> Live<T> {
 
     /// True if the cell is contested or holds a decision. No other cell can have a conflict.
     pub(crate) fn is_marked(&self) -> bool {
-        self.is_contested() || self.0.iter().any(|entry| entry.settled.is_some())
+        self.is_contested() || self.has_decisions()
+    }
+
+    pub(crate) fn has_decisions(&self) -> bool {
+        self.0.iter().any(|entry| entry.settled.is_some())
+    }
+
+    /// True if the cell holds only tombstones and no conflict. A covered tombstone counts, because it takes effect
+    /// again once nothing covers it.
+    pub(crate) fn is_removed(&self) -> bool {
+        let is_collectable = |outcome| matches!(outcome, Outcome::Open | Outcome::Covered);
+        self.0.iter().all(|entry| entry.value.is_removal() && is_collectable(entry.outcome()))
+    }
+
+    /// True if `vector` covers all entries and their decisions.
+    pub(crate) fn is_within(&self, vector: &VersionVector) -> bool {
+        self.write_ids().all(|written| vector.contains(&written.dot))
+    }
+
+    /// Counts the open writes that disagree with the winner.
+    pub(crate) fn loser_count(&self, wins: Presence) -> usize {
+        let Some(winner) = self.winner(wins) else { return 0 };
+        let open = self.outcomes().filter(|(_, outcome)| *outcome == Outcome::Open);
+        open.filter(|(entry, _)| !entry.value.agrees_with(&winner.value)).count()
+    }
+
+    /// Returns the memory of the entries.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let held = self.0.iter().map(|entry| {
+            let decision = entry.settled.as_deref().map_or(0, size_of_val);
+            entry.value.heap_bytes() + memory::allocated(decision)
+        });
+        memory::allocated(size_of_val(&*self.0)) + held.sum::<usize>()
     }
 
     /// Consumes the leading `decisions` that match these entries in order.
@@ -240,6 +279,7 @@ impl<T: Content> Live<T> {
             None => !other_seen.contains(&entry.dot),
         });
         let new = other.all().filter(|entry| !seen.contains(&entry.dot));
+        self.0.reserve_exact(new.clone().count());
         self.0.extend(new.cloned());
         self.0.sort_by_cached_key(CellEntry::written);
     }

@@ -2,10 +2,13 @@
 //!
 //! Clones share their structure, and a change copies only the way to its cell. Every change also updates the
 //! totals and the indexes, so nothing on the way of a write walks the map. Only joins, repairs and reads do.
+//!
+//! A cell that holds only tombstones is *removed*. Such cells lie in a tree of their own, so readers never meet them.
 
 #[cfg(test)]
 mod tests;
 mod tombstones;
+mod totals;
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -15,11 +18,13 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
+pub use self::tombstones::Portion;
+use self::totals::Totals;
 use crate::ordered_map::OrderedMap;
 use crate::{CellEntry, Content, DeltaHeader, Live, Path, Presence, StoredDecision};
 
-/// The memory overhead of a cell, besides its path and its entries.
-const CELL_BYTES: usize = 128;
+/// A change with more cells builds a new map at once, and not cell by cell.
+const BULK_CELLS_MIN: usize = 4;
 
 /// One change's effect on one cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,15 +47,16 @@ impl<T> Default for CellDelta<T> {
 /// The cells of an item by path. Every cell has at least one live write.
 #[derive(Clone)]
 pub struct CellMap<T> {
+    /// The cells that are not removed.
     cells: OrderedMap<Path, Arc<Live<T>>>,
+    removed: OrderedMap<Path, Arc<Live<T>>>,
+    /// The removed cells by their latest change.
+    removals: OrderedMap<(Dot, Path)>,
     /// The cells that are contested or hold a decision.
     marked: OrderedMap<Path>,
-    /// The cells that hold only tombstones, by their latest change.
-    removed: OrderedMap<(Dot, Path)>,
-    contested: usize,
-    memory_bytes: usize,
-    /// The [`Path::bytes`] and the values of the cells that have an add in effect.
-    added_bytes: usize,
+    /// The cells that hold a decision.
+    decided: OrderedMap<Path>,
+    totals: Totals,
     /// The largest stamp since the whole map was last walked.
     latest_stamp: Option<HybridTimestamp>,
 }
@@ -58,6 +64,11 @@ pub struct CellMap<T> {
 impl<T: Content> CellMap<T> {
     /// Returns the number of cells.
     pub fn len(&self) -> usize {
+        self.cells.len() + self.removed.len()
+    }
+
+    /// Returns the number of cells that are not removed.
+    pub(crate) fn present_len(&self) -> usize {
         self.cells.len()
     }
 
@@ -68,11 +79,16 @@ impl<T: Content> CellMap<T> {
 
     /// Returns the cell at `path`.
     pub fn get(&self, path: &Path) -> Option<&Live<T>> {
-        self.cells.get(path).map(|cell| &**cell)
+        self.find(path).map(|cell| &**cell)
     }
 
     /// Returns all cells in the order of their paths.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&Path, &Live<T>)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&Path, &Live<T>)> {
+        merged(self.cells.iter(), self.removed.iter())
+    }
+
+    /// Returns the cells that are not removed, in order.
+    pub(crate) fn present(&self) -> impl Iterator<Item = (&Path, &Live<T>)> {
         self.cells.iter().map(|(path, cell)| (path, &**cell))
     }
 
@@ -81,16 +97,24 @@ impl<T: Content> CellMap<T> {
         &self,
         is_before: impl Fn(&Path) -> bool,
     ) -> impl Iterator<Item = (&Path, &Live<T>)> {
+        merged(self.cells.seek(&is_before), self.removed.seek(&is_before))
+    }
+
+    /// Does [`Self::seek`] among the cells that are not removed.
+    pub(crate) fn seek_present(
+        &self,
+        is_before: impl Fn(&Path) -> bool,
+    ) -> impl Iterator<Item = (&Path, &Live<T>)> {
         self.cells.seek(&is_before).map(|(path, cell)| (path, &**cell))
     }
 
-    /// Returns the cells for which `is_same` holds. They must sort next to `path`, as the spellings of a number do.
+    /// Returns the present cells for which `is_same` holds. They must sort next to `path`, as spellings do.
     pub(crate) fn around(
         &self,
         path: &Path,
         is_same: impl Fn(&Path) -> bool + Copy,
     ) -> impl Iterator<Item = (&Path, &Live<T>)> {
-        let cells = self.seek(move |other| other < path && !is_same(other));
+        let cells = self.seek_present(move |other| other < path && !is_same(other));
         cells.take_while(move |(other, _)| is_same(other))
     }
 
@@ -99,20 +123,25 @@ impl<T: Content> CellMap<T> {
         self.marked.keys().filter_map(|path| Some((path, self.get(path)?)))
     }
 
+    /// Returns the cells that hold a decision, in order.
+    pub(crate) fn decided(&self) -> impl Iterator<Item = (&Path, &Live<T>)> {
+        self.decided.keys().filter_map(|path| Some((path, self.get(path)?)))
+    }
+
     /// Returns the [`Path::bytes`] and the values of the cells in which an add wins.
     pub(crate) fn present_bytes(&self, wins: Presence) -> usize {
-        let lost = self
-            .marked()
-            .filter(|(_, cell)| cell.is_present(Presence::Added) && !cell.is_present(wins));
-        self.added_bytes - lost.map(|(path, _)| path.bytes()).sum::<usize>()
+        self.totals.present_bytes[wins as usize]
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.memory_bytes
+        let trees = self.cells.memory_bytes() + self.removed.memory_bytes();
+        let indexes =
+            self.removals.memory_bytes() + self.marked.memory_bytes() + self.decided.memory_bytes();
+        self.totals.memory_bytes + trees + indexes
     }
 
     pub(crate) fn is_contested(&self) -> bool {
-        self.contested > 0
+        self.totals.contested > 0
     }
 
     pub(crate) fn has_tombstones(&self) -> bool {
@@ -125,18 +154,27 @@ impl<T: Content> CellMap<T> {
 
     /// Applies one change's effect.
     pub(crate) fn apply(&mut self, header: &DeltaHeader<'_>, deltas: &CellDeltas<T>) {
+        let write = |cell: &mut Live<T>, delta: &CellDelta<T>| {
+            cell.write(&DeltaHeader { ctx: &delta.replaced, ..*header }, delta.content.clone());
+        };
+        if self.is_empty() && deltas.len() > BULK_CELLS_MIN {
+            return self.fill(&mut deltas.iter().map(|(path, delta)| {
+                let mut cell = Live::default();
+                write(&mut cell, delta);
+                (path.clone(), cell)
+            }));
+        }
         for (path, delta) in deltas {
-            self.update(path, |cell| {
-                cell.write(&DeltaHeader { ctx: &delta.replaced, ..*header }, delta.content.clone());
-            });
+            self.update(path, |cell| write(cell, delta));
         }
     }
 
     /// Changes the cell at `path`. A missing cell is empty, and an empty one is removed.
     pub(crate) fn update<R>(&mut self, path: &Path, change: impl FnOnce(&mut Live<T>) -> R) -> R {
-        let mut cell = self.get(path).cloned().unwrap_or_default();
+        let before = self.find(path).cloned();
+        let mut cell = before.as_deref().cloned().unwrap_or_default();
         let result = change(&mut cell);
-        self.put(path, cell);
+        self.replace(path, before.as_deref(), cell);
         result
     }
 
@@ -209,18 +247,57 @@ impl<T: Content> CellMap<T> {
         }
     }
 
+    fn find(&self, path: &Path) -> Option<&Arc<Live<T>>> {
+        self.cells.get(path).or_else(|| self.removed.get(path))
+    }
+
     fn put(&mut self, path: &Path, cell: Live<T>) {
-        let has_writes = cell.all().len() > 0;
-        let cell = has_writes.then(|| Arc::new(cell));
-        let before = match &cell {
-            Some(cell) => self.cells.insert(path.clone(), Arc::clone(cell)),
-            None => self.cells.remove(path),
-        };
+        let before = self.find(path).cloned();
+        self.replace(path, before.as_deref(), cell);
+    }
+
+    /// Puts `cell` in the place of `before`, the map's cell at `path`.
+    fn replace(&mut self, path: &Path, before: Option<&Live<T>>, mut cell: Live<T>) {
         if let Some(before) = before {
-            self.unindex(path, &before);
+            self.unindex(path, before);
+            if let Some(dot) = tombstones::removed_by(before) {
+                self.removed.remove(path);
+                self.removals.remove(&(dot, path.clone()));
+            } else if cell.is_removed() {
+                self.cells.remove(path);
+            }
         }
-        if let Some(cell) = cell {
-            self.index(path, &cell);
+        if cell.all().len() == 0 {
+            return;
+        }
+        cell.shrink();
+        self.index(path, &cell);
+        if let Some(dot) = tombstones::removed_by(&cell) {
+            self.removed.insert(path.clone(), Arc::new(cell));
+            self.removals.add((dot, path.clone()));
+        } else {
+            self.cells.insert(path.clone(), Arc::new(cell));
+        }
+    }
+
+    /// Fills an empty map. It takes linear time as far as the paths ascend.
+    fn fill(&mut self, cells: &mut dyn Iterator<Item = (Path, Live<T>)>) {
+        let mut present: Vec<(Path, _)> = Vec::with_capacity(cells.size_hint().0);
+        let mut removed = Vec::new();
+        let mut unordered = Vec::new();
+        for (path, cell) in cells.filter(|(_, cell)| cell.all().len() > 0) {
+            if present.last().into_iter().chain(removed.last()).any(|(last, _)| *last >= path) {
+                unordered.push((path, cell));
+                continue;
+            }
+            self.index(&path, &cell);
+            let tree = if cell.is_removed() { &mut removed } else { &mut present };
+            tree.push((path, Arc::new(cell)));
+        }
+        self.cells = OrderedMap::from_sorted(present);
+        self.set_removed(removed);
+        for (path, cell) in unordered {
+            self.put(&path, cell);
         }
     }
 
@@ -228,27 +305,22 @@ impl<T: Content> CellMap<T> {
         if cell.is_marked() {
             self.marked.add(path.clone());
         }
-        if let Some(dot) = tombstones::removed_by(cell) {
-            self.removed.add((dot, path.clone()));
+        if cell.has_decisions() {
+            self.decided.add(path.clone());
         }
-        let [contested, memory_bytes, added_bytes] = totals(path, cell);
-        self.contested += contested;
-        self.memory_bytes += memory_bytes;
-        self.added_bytes += added_bytes;
-        self.latest_stamp = self.latest_stamp.max(cell.write_ids().map(|it| it.stamp).max());
+        self.totals.add(&Totals::of(path, cell));
+        let stamps = cell.write_ids().map(|written| written.stamp);
+        self.latest_stamp = self.latest_stamp.max(stamps.max());
     }
 
     fn unindex(&mut self, path: &Path, cell: &Live<T>) {
         if cell.is_marked() {
             self.marked.remove(path);
         }
-        if let Some(dot) = tombstones::removed_by(cell) {
-            self.removed.remove(&(dot, path.clone()));
+        if cell.has_decisions() {
+            self.decided.remove(path);
         }
-        let [contested, memory_bytes, added_bytes] = totals(path, cell);
-        self.contested -= contested;
-        self.memory_bytes -= memory_bytes;
-        self.added_bytes -= added_bytes;
+        self.totals.subtract(&Totals::of(path, cell));
     }
 
     /// Forgets the stamps of dropped writes. One that a repair has corrected may lie far in the future.
@@ -258,15 +330,18 @@ impl<T: Content> CellMap<T> {
     }
 }
 
-/// Returns a cell's part of `contested`, `memory_bytes` and `added_bytes`.
-fn totals<T: Content>(path: &Path, cell: &Live<T>) -> [usize; 3] {
-    let entries: usize = cell.all().map(|entry| entry.value.memory_bytes()).sum();
-    let values: usize = cell.iter().map(|entry| entry.value.json_bytes()).sum();
-    [
-        usize::from(cell.is_contested()),
-        CELL_BYTES + path.text().as_str().len() + entries,
-        if cell.is_present(Presence::Added) { path.bytes() + values } else { 0 },
-    ]
+/// Merges the cells of two trees in the order of their paths.
+fn merged<'a, T: 'a, I>(present: I, removed: I) -> impl Iterator<Item = (&'a Path, &'a Live<T>)>
+where
+    I: Iterator<Item = &'a (Path, Arc<Live<T>>)>,
+{
+    let mut present = present.peekable();
+    let mut removed = removed.peekable();
+    core::iter::from_fn(move || {
+        let earlier =
+            removed.next_if(|(path, _)| present.peek().is_none_or(|(next, _)| path < next));
+        earlier.or_else(|| present.next()).map(|(path, cell)| (path, &**cell))
+    })
 }
 
 impl<T: Content> Default for CellMap<T> {
@@ -275,9 +350,9 @@ impl<T: Content> Default for CellMap<T> {
             cells: OrderedMap::default(),
             marked: OrderedMap::default(),
             removed: OrderedMap::default(),
-            contested: 0,
-            memory_bytes: 0,
-            added_bytes: 0,
+            removals: OrderedMap::default(),
+            decided: OrderedMap::default(),
+            totals: Totals::default(),
             latest_stamp: None,
         }
     }
@@ -286,20 +361,15 @@ impl<T: Content> Default for CellMap<T> {
 /// Skips empty cells. Takes linear time if the paths ascend.
 impl<T: Content> FromIterator<(Path, Live<T>)> for CellMap<T> {
     fn from_iter<I: IntoIterator<Item = (Path, Live<T>)>>(cells: I) -> Self {
-        let cells = cells.into_iter().filter(|(_, cell)| cell.all().len() > 0);
-        let cells =
-            OrderedMap::from_entries(cells.map(|(path, cell)| (path, Arc::new(cell))).collect());
-        let mut map = Self { cells: cells.clone(), ..Self::default() };
-        for (path, cell) in cells.iter() {
-            map.index(path, cell);
-        }
+        let mut map = Self::default();
+        map.fill(&mut cells.into_iter());
         map
     }
 }
 
 impl<T: Content> PartialEq for CellMap<T> {
     fn eq(&self, other: &Self) -> bool {
-        self.len() == other.len() && self.iter().eq(other.iter())
+        self.removed == other.removed && self.cells == other.cells
     }
 }
 

@@ -13,6 +13,9 @@ use crate::JsonText;
 pub struct Path(pub(crate) JsonText);
 
 impl Path {
+    /// The size that counts for a cell beside its path and its values.
+    pub(crate) const OVERHEAD_BYTES: usize = 24;
+
     /// Wraps a stored path's text: the inverse of [`Self::text`].
     pub fn from_checked(text: &str) -> Self {
         Self(JsonText::from_checked(text))
@@ -35,10 +38,12 @@ impl Path {
 
     /// Estimates the encoded size of the path and its cell from above, in a delta and in a row.
     pub(crate) fn bytes(&self) -> usize {
-        const OVERHEAD_BYTES: usize = 24;
-        // The path of a Redis key is encoded without its JSON.
-        const REDIS_OVERHEAD_BYTES: usize = 14;
-        self.0.as_str().len() + if self.is_redis() { REDIS_OVERHEAD_BYTES } else { OVERHEAD_BYTES }
+        if self.is_redis() { self.redis_bytes() } else { self.text_bytes() }
+    }
+
+    /// Does [`Self::bytes`] for a path that is encoded as its text, as in a decision.
+    pub(crate) fn text_bytes(&self) -> usize {
+        self.0.as_str().len() + Self::OVERHEAD_BYTES
     }
 }
 

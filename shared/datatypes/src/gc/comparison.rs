@@ -59,7 +59,7 @@ impl ItemState {
         let is_covered = |written: WriteId| version.contains(&written.dot);
         // The root cell shows nearly every later write, and a large item has many leaves.
         dispatch!(&self.value, TypeState(state) => state.cells().0.write_ids().all(is_covered))
-            && self.write_ids().into_iter().all(is_covered)
+            && (version.descends(&self.context) || self.write_ids().into_iter().all(is_covered))
     }
 }
 

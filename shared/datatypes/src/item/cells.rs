@@ -27,6 +27,15 @@ impl ItemState {
         dispatch!(&self.value, TypeState(state) => marked_cells(state))
     }
 
+    fn decided_cells(&self) -> Vec<PlacedCell<'_>> {
+        dispatch!(&self.value, TypeState(state) => {
+            let (root, leaves) = state.cells();
+            let root = root.has_decisions().then_some((None, root as &dyn Cell));
+            let leaves = leaves.into_iter().flat_map(CellMap::decided);
+            root.into_iter().chain(leaves.map(|(path, cell)| (Some(path), cell as &dyn Cell))).collect()
+        })
+    }
+
     /// Returns the first `max` writes in effect: those of the leaves if the data type has leaves, in order. A
     /// revision tree gives its winner and its conflicts.
     pub fn writes(&self, max: usize) -> Vec<CellWrite<'_>> {
@@ -49,12 +58,12 @@ impl ItemState {
 
     /// Returns the decisions about live writes, by path and then earliest first.
     pub fn decisions(&self) -> Vec<DecidedWrite<'_>> {
-        self.marked_cells().into_iter().flat_map(|(path, cell)| cell.decisions(path)).collect()
+        self.decided_cells().into_iter().flat_map(|(path, cell)| cell.decisions(path)).collect()
     }
 
     /// Returns all restored writes, each with its restoring write.
     pub fn restorations(&self) -> Vec<Restoration<'_>> {
-        self.marked_cells().into_iter().flat_map(|(path, cell)| cell.restorations(path)).collect()
+        self.decided_cells().into_iter().flat_map(|(path, cell)| cell.restorations(path)).collect()
     }
 
     /// Returns the outcome of the write `dot` in the item or at a path, or `None` if it does not exist.
@@ -84,9 +93,11 @@ impl ItemState {
     pub fn settle(&mut self, path: Option<&Path>, dot: &Dot, settled: ConflictDecision) -> bool {
         dispatch!(&mut self.value, TypeState(state) => match (path, state.cells_mut()) {
             (None, (root, _)) => root.settle(dot, settled),
-            (Some(path), (_, leaves)) => {
-                let exists = leaves.is_some_and(|it| it.update(path, |cell| cell.settle(dot, settled)));
-                state.reindex(Some(path));
+            (Some(_), (_, None)) => false,
+            (Some(path), (_, Some(leaves))) => {
+                let before = leaves.clone();
+                let exists = leaves.update(path, |cell| cell.settle(dot, settled));
+                state.reindex(Some((path, &before)));
                 exists
             }
         })

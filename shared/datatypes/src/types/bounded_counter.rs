@@ -21,7 +21,7 @@ pub use self::stock::{Account, Demand, Stock};
 use crate::{
     Basis, CellDeltas, CellMap, Content, CounterState, Crdt, Delta, DeltaHeader, Disputed,
     Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Presence,
-    Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
+    Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId, memory,
 };
 
 /// The change that created a counter. It names the counter through any rewrite of its claim.
@@ -92,10 +92,6 @@ impl BoundedCounterState {
 impl Content for CounterId {
     const CAN_LOSE: bool = false;
     const CAN_REMOVE: bool = false;
-
-    fn memory_bytes(&self) -> usize {
-        0
-    }
 
     /// A claim that loses was never acknowledged, so it is no conflict.
     fn agrees_with(&self, _: &Self) -> bool {
@@ -201,8 +197,11 @@ impl Crdt for BoundedCounterState {
     }
 
     fn footprint(&self) -> Footprint {
-        let accounts = self.stocks.values().map(|stock| 1 + stock.accounts.len());
-        Footprint { bytes: 1_024 * accounts.sum::<usize>(), shared_bytes: 0 }
+        let stocks = self.stocks.values().map(|stock| {
+            let posted = stock.accounts.values().map(|account| memory::of_btree(&account.posted));
+            memory::of_btree(&stock.accounts) + posted.sum::<usize>()
+        });
+        Footprint::of_cells(self).with_own(memory::of_btree(&self.stocks) + stocks.sum::<usize>())
     }
 
     fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {

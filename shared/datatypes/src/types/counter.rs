@@ -18,7 +18,7 @@ pub use self::tally::Tally;
 use crate::{
     Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, Footprint,
     ItemLimits, Live, Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair,
-    VisibleValue, WriteId,
+    VisibleValue, WriteId, memory,
 };
 
 /// A counter's totals and reset bases per replica, and the changes that keep it alive.
@@ -171,7 +171,8 @@ impl Crdt for CounterState {
     }
 
     fn footprint(&self) -> Footprint {
-        Footprint { bytes: 128 * (self.totals.len() + self.bases.len()), shared_bytes: 0 }
+        Footprint::of_cells(self)
+            .with_own(memory::of_btree(&self.totals) + memory::of_btree(&self.bases))
     }
 
     fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {

@@ -27,9 +27,9 @@ pub use self::read::VisibleField;
 pub use self::write::{FieldKind, FieldWrite};
 use crate::ordered_map::OrderedMap;
 use crate::{
-    Basis, CellConflict, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, ItemLimits,
-    ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
-    Renaming, Tally, VisibleValue, WriteId,
+    Basis, CellConflict, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, Footprint,
+    ItemLimits, ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError, Path,
+    Portion, Presence, Renaming, Tally, VisibleValue, WriteId,
 };
 
 /// The patch that changes no field.
@@ -47,7 +47,7 @@ pub struct DocumentState {
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 struct Tree {
     cells: CellMap<FieldWrite>,
-    /// The cells that hold a hidden write. It is a function of `cells`.
+    /// The cells that hold a hidden write and are not removed. It is a function of `cells`.
     hidden: OrderedMap<Path>,
 }
 
@@ -112,7 +112,7 @@ impl Crdt for DocumentState {
     fn parse_patch(patch: &Patch<'_>) -> Result<Operation, PatchError> {
         let text = JsonText::parse(crate::json::object(patch).as_bytes());
         let text = text.map_err(|error| PatchError::Json(error.fault))?;
-        edit::FieldEdit::parse(text.as_str())?;
+        edit::Edits::parse(text.as_str())?.members().check()?;
         Ok(Operation::Patch(text))
     }
 
@@ -158,7 +158,7 @@ impl Crdt for DocumentState {
     }
 
     fn digest(&self, part: &mut dyn FnMut(&[u8])) {
-        for (path, cell) in self.tree.cells.iter() {
+        for (path, cell) in self.tree.cells.present() {
             for entry in cell.iter().filter(|entry| !entry.value.is_removal()) {
                 part(path.text().as_str().as_bytes());
                 entry.written().digest(part);
@@ -171,17 +171,21 @@ impl Crdt for DocumentState {
         Some(self.conflicts())
     }
 
+    fn footprint(&self) -> Footprint {
+        Footprint::of_cells(self).with_box(&*self.tree).with_shared(self.tree.hidden.memory_bytes())
+    }
+
     fn hides_writes(&self) -> bool {
         self.tree.hidden.len() > 0
     }
 
-    fn reindex(&mut self, path: Option<&Path>) {
-        self.tree
-            .reindex(&path.map_or_else(Path::document, |it| it.deleted().unwrap_or(it.clone())));
+    fn reindex(&mut self, changed: Option<(&Path, &CellMap<FieldWrite>)>) {
+        let field = changed.map(|(path, _)| path.deleted().unwrap_or_else(|| path.clone()));
+        self.tree.reindex(&field.unwrap_or_else(Path::document));
     }
 
-    fn collect(&mut self, horizon: &VersionVector, theirs: Option<&Self>) {
-        self.tree.collect(horizon, theirs.map(|theirs| &theirs.tree.cells));
+    fn collect(&mut self, horizon: &VersionVector, portion: Portion<'_>, theirs: Option<&Self>) {
+        self.tree.collect(horizon, portion, theirs.map(|theirs| &theirs.tree.cells));
     }
 
     fn references_only(delta: &DocumentDelta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {

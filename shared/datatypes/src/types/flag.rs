@@ -36,10 +36,6 @@ impl Content for bool {
     fn operation(&self, _: Option<&Path>) -> Option<Operation> {
         Some(Operation::Switch(*self))
     }
-
-    fn memory_bytes(&self) -> usize {
-        64
-    }
 }
 
 impl Crdt for FlagState {

@@ -33,9 +33,9 @@ pub use self::text::{key_bytes, key_prefix, key_text};
 pub use self::value::Value;
 pub use self::write::{Action, ElementWrite, KeyWrite, Kind};
 use crate::{
-    Basis, CellConflict, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, ItemLimits,
-    ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
-    Renaming, TableFeature, Tally, VisibleValue, WriteId,
+    Basis, CellConflict, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Footprint,
+    ItemLimits, ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError, Path,
+    Presence, Renaming, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 type Bytes = Arc<[u8]>;
@@ -206,12 +206,19 @@ impl Crdt for RedisState {
         Some(self.conflicts())
     }
 
+    fn footprint(&self) -> Footprint {
+        self.elements.added_to(Footprint::of_cells(self))
+    }
+
     fn hides_writes(&self) -> bool {
         self.may_have_lost()
     }
 
-    fn reindex(&mut self, _: Option<&Path>) {
-        self.elements = BoxedElements::new(core::mem::take(&mut self.elements.cells));
+    fn reindex(&mut self, changed: Option<(&Path, &CellMap<ElementWrite>)>) {
+        match changed {
+            Some((path, before)) => self.elements.update(path, before),
+            None => self.elements = BoxedElements::new(core::mem::take(&mut self.elements.cells)),
+        }
     }
 
     fn extra_delta_bytes(_: &RedisDelta) -> usize {

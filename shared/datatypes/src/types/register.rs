@@ -9,7 +9,7 @@ use tombolo_causality::{Dot, ReplicaId};
 use crate::{
     Basis, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed,
     Effect, ItemLimits, ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError,
-    Path, Presence, Renaming, Repair, Tally, VisibleValue, WriteId,
+    Path, Presence, Renaming, Repair, Tally, VisibleValue, WriteId, memory,
 };
 
 /// The content of one register write.
@@ -97,8 +97,9 @@ impl Content for Write {
         Some(self.value.clone().map_or(Operation::Delete, Operation::Put))
     }
 
-    fn memory_bytes(&self) -> usize {
-        self.value.as_ref().map_or(0, |value| value.as_str().len() + 96)
+    fn heap_bytes(&self) -> usize {
+        let generation = memory::allocated(self.generation.as_deref().map_or(0, size_of_val));
+        self.value.as_ref().map_or(0, JsonText::memory_bytes) + generation
     }
 
     fn json_bytes(&self) -> usize {

@@ -127,6 +127,7 @@ impl Crdt for RevisionsState {
     const PROTOCOL_MIN: u8 = 4;
     const VALUES: &'static str = "an object";
     const OPERATIONS: &'static [&'static str] = &[];
+    const LIMITS_TOMBSTONES: bool = true;
     const IS_SYNCED: bool = true;
     const UNSUPPORTED: &'static [TableFeature] =
         &[TableFeature::Home, TableFeature::Quorum, TableFeature::Expiry];
@@ -208,7 +209,7 @@ impl Crdt for RevisionsState {
                 part(json.as_str().as_bytes());
             }
         }
-        for (path, cell) in self.cells.iter() {
+        for (path, cell) in self.cells.present() {
             for entry in cell.iter().filter(|entry| !entry.value.is_removal()) {
                 part(path.text().as_str().as_bytes());
                 entry.written().digest(part);
@@ -236,12 +237,15 @@ impl Crdt for RevisionsState {
         self.conflict_count() > 0
     }
 
-    fn reindex(&mut self, _: Option<&Path>) {
+    fn reindex(&mut self, _: Option<(&Path, &CellMap<RevisionWrite>)>) {
         *self.index = RevisionIndex::new(&self.cells);
     }
 
     fn footprint(&self) -> Footprint {
-        let Footprint { bytes, shared_bytes } = Footprint::of_cells(self);
+        let Footprint { bytes, shared_bytes } = Footprint::of_cells(self)
+            .with_shared(self.index.memory_bytes())
+            .with_box(&*self.cells)
+            .with_box(&*self.index);
         let blobs = self.index.blob_bytes();
         Footprint { bytes: bytes + blobs, shared_bytes: shared_bytes + blobs }
     }

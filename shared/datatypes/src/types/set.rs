@@ -19,8 +19,9 @@ pub use self::element::Element;
 pub(super) use self::operate::scalars;
 pub use self::spelling::VisibleSet;
 use crate::{
-    Basis, CellDelta, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, Effect, ItemLimits,
-    Live, Operation, OperationError, Patch, PatchError, Path, Presence, VisibleValue, WriteId,
+    Basis, CellDelta, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, Effect, Footprint,
+    ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Presence, VisibleValue,
+    WriteId,
 };
 
 /// A set's live adds and removals, and the changes that keep it alive.
@@ -48,7 +49,8 @@ impl SetState {
     /// Returns the elements that are present under `wins` if the set exists, in order and in every spelling. A
     /// deleted set can have some if a settlement was undone concurrently.
     fn added(&self, wins: Presence) -> impl Iterator<Item = &Element> {
-        self.elements.iter().filter(move |(_, live)| live.is_present(wins)).map(|(it, _)| it)
+        let added = self.elements.present().filter(move |(_, live)| live.is_present(wins));
+        added.map(|(element, _)| element)
     }
 }
 
@@ -72,10 +74,6 @@ impl Content for Presence {
             Self::Added => Operation::Elements { added: element, removed: Vec::new() },
             Self::Removed => Operation::Elements { added: Vec::new(), removed: element },
         })
-    }
-
-    fn memory_bytes(&self) -> usize {
-        64
     }
 }
 
@@ -120,7 +118,7 @@ impl Crdt for SetState {
         basis: Basis,
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
-        let delta = self.delta_of(&operation, &basis)?;
+        let delta = self.delta_of(&operation, &basis, limits)?;
         self.check_size(&delta, basis.wins, limits)?;
         Ok(Delta::new(basis.ctx, delta.into()))
     }
@@ -151,9 +149,13 @@ impl Crdt for SetState {
         Some((VisibleValue::Set(VisibleSet { state: self, wins }), latest))
     }
 
+    fn footprint(&self) -> Footprint {
+        Footprint::of_cells(self).with_box(&*self.elements)
+    }
+
     fn digest(&self, part: &mut dyn FnMut(&[u8])) {
         self.live.iter().for_each(|entry| entry.written().digest(part));
-        for (element, live) in self.elements.iter() {
+        for (element, live) in self.elements.present() {
             if live.is_present(Presence::Added) {
                 part(element.text().as_str().as_bytes());
                 let adds = live.iter().filter(|entry| entry.value == Presence::Added);

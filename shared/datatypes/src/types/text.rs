@@ -120,10 +120,6 @@ impl Content for TextWrite {
         None
     }
 
-    fn memory_bytes(&self) -> usize {
-        64
-    }
-
     fn agrees_with(&self, _: &Self) -> bool {
         true
     }

@@ -209,11 +209,11 @@ impl Applier {
         }
         let horizon = self.catalog.horizon_in(table);
         let present = state(&item).map_err(ApplyError::State)?;
-        let present = present.and_then(|present| present.without_tombstones(horizon));
         let mut next = match present {
             Some(present) => Arc::unwrap_or_clone(present),
             None => ItemState::new(shape.data_type),
         };
+        next.collect_for(delta, horizon);
         let widened = delta.superseding_collected(&next, &horizon);
         let resolver = shape.resolver.resolver();
         let delta = widened.as_ref().unwrap_or(delta);

@@ -41,7 +41,7 @@ impl Leader {
         let resolver = shape.resolver.resolver();
         let mut state = state.map_or_else(|| ItemState::new(data_type), ItemState::clone);
         let horizon = self.catalog().horizon_in(&item.table);
-        state.collect_tombstones(horizon);
+        state.collect_for_decision(horizon);
         let now_ms = self.catalog().expiry_ms(command.clock_ms);
         let existed = resolver.exists_at(&state, now_ms);
         let settlement = match &operation {
@@ -92,6 +92,10 @@ impl Leader {
         }
         if delta.longest_dot_list() > Delta::REPLACED_MAX {
             return Err(OperationError::TooManyReplaced { max: Delta::REPLACED_MAX }.into());
+        }
+        state.limit_growth(self.replica, &mut delta, resolver.winning_side(), &horizon, &limits)?;
+        if state.has_due_leaves(&horizon) {
+            state.collect_for(&delta, horizon);
         }
         let resolver = shape.resolver;
         Ok(Prepared { item, state, delta, resolver, existed, is_put, returns_value, settlement })

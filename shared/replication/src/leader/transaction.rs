@@ -95,7 +95,7 @@ impl Leader {
         let catalog = self.catalog();
         let shape = &catalog.by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?.shape;
         let mut state = state.map_or_else(|| ItemState::new(shape.data_type), ItemState::clone);
-        state.collect_tombstones(catalog.horizon_in(&item.table));
+        state.collect_for_decision(catalog.horizon_in(&item.table));
         let resolver = shape.resolver;
         let existed = resolver.resolver().exists_at(&state, catalog.expiry_ms(clock_ms));
         let state = Arc::new(state);

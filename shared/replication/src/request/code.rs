@@ -149,6 +149,7 @@ impl From<&OperationError> for ErrorCode {
             | E::Revision(_)
             | E::Patch(_) => Self::WrongValue,
             E::ItemTooLarge { .. }
+            | E::OutOfRoom { .. }
             | E::PartTooLarge { .. }
             | E::TextTooLarge { .. }
             | E::TooLarge { .. }

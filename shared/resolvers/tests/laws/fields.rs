@@ -197,10 +197,12 @@ fn a_document_is_no_larger_than_the_item_limit_and_stays_deletable() {
     let touched = |text| delta_of(&state, text, &limits);
     assert_eq!(touched(r#"{"merge":{"f0000":2}}"#), Ok(1));
     let too_large = OperationError::ItemTooLarge { bytes_max: item_bytes_max };
-    assert_eq!(touched(r#"{"merge":{"f0000":22}}"#), Err(too_large));
+    assert_eq!(touched(r#"{"merge":{"f0000":22}}"#), Err(too_large.clone()));
     assert_eq!((touched(&put), touched("DELETE")), (Ok(0), Ok(10_002)));
     let repeated = format!(r#"{{"merge":{{"{}":{}}}}}"#, "n".repeat(1_000), &put[4..]);
-    assert_eq!(touched(&repeated), Err(OperationError::TooLarge { bytes_max: 2 * item_bytes_max }));
+    assert_eq!(touched(&repeated), Err(too_large));
+    let removals = repeated.replace(":1", ":null");
+    assert_eq!(touched(&removals), Err(OperationError::TooLarge { bytes_max: 2 * item_bytes_max }));
 }
 
 #[test]

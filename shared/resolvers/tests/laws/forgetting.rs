@@ -8,6 +8,9 @@ use tombolo_resolvers::{ResolverKind, VisibleItem};
 use crate::every_pair;
 use crate::history::{Change, HorizonChange, all_changes, join, run_with_gc, steps_with_gc};
 
+const HAVE_LEAVES: [DataType; 4] =
+    [DataType::Set, DataType::Document, DataType::Redis, DataType::Revisions];
+
 /// Joins `changes` in causal order. `picks` chooses the order and the moments of collection.
 pub(crate) fn deliver(
     (data_type, kind): (DataType, ResolverKind),
@@ -75,6 +78,28 @@ proptest! {
             prop_assert_eq!(resolver.all_conflicts(&one), resolver.all_conflicts(&other), "{}", kind);
             let horizon = latest_horizon(&horizons);
             prop_assert_eq!(one.normalized(&horizon), other.normalized(&horizon), "{}", kind);
+        }
+    }
+
+    #[test]
+    fn a_write_need_only_collect_what_it_touches(steps in steps_with_gc(), portion in 0..2_usize) {
+        for (data_type, kind) in every_pair().filter(|(data_type, _)| HAVE_LEAVES.contains(data_type)) {
+            let resolver = kind.resolver();
+            for region in run_with_gc(data_type, kind, &steps).0 {
+                let mut eager = ItemState::new(data_type);
+                let mut lazy = eager.clone();
+                let mut horizon = VersionVector::new();
+                for change in &region.log {
+                    horizon.join(&change.horizon);
+                    join(kind, &mut eager, change, &horizon);
+                    lazy.collect_portion((&horizon).into(), portion);
+                    lazy.collect_touched(&horizon, &change.delta);
+                    resolver.join(&mut lazy, change.written, &change.delta);
+                }
+                prop_assert_eq!(resolver.all_conflicts(&lazy), resolver.all_conflicts(&eager));
+                prop_assert_eq!(lazy.collect_tombstones(&horizon), eager.collect_tombstones(&horizon));
+                prop_assert_eq!(lazy, eager, "{}", kind);
+            }
         }
     }
 

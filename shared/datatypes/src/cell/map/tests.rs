@@ -66,7 +66,7 @@ proptest! {
                 Step::Collect(behind) => {
                     let upto = |n: u64| (replica(n), seq.saturating_sub(n * behind).max(1));
                     let horizon: VersionVector = [upto(1), upto(2)].into_iter().collect();
-                    map.collect(&horizon, |_, _| false);
+                    map.collect(&horizon, Portion::UpTo(usize::MAX), &|_, _| false);
                     plain.retain(|_, cell| {
                         tombstones::removed_by(cell).is_none()
                             || !cell.write_ids().all(|written| horizon.contains(&written.dot))
@@ -79,7 +79,9 @@ proptest! {
             }
         }
         for (map, plain) in versions.into_iter().chain([(map, plain)]) {
-            prop_assert!(map.iter().eq(&plain) && map.iter().rev().eq(plain.iter().rev()));
+            prop_assert!(map.iter().eq(&plain));
+            prop_assert!(map.present().eq(plain.iter().filter(|(_, cell)| !cell.is_removed())));
+            prop_assert!(map.decided().eq(plain.iter().filter(|(_, cell)| cell.has_decisions())));
             prop_assert!(map.seek(|it| *it < path(7)).eq(plain.range(path(7)..)));
             prop_assert!(map.marked().eq(plain.iter().filter(|(_, cell)| cell.is_marked())));
             for wins in [Presence::Added, Presence::Removed] {
@@ -89,8 +91,8 @@ proptest! {
             }
             let rebuilt: CellMap<_> = plain.into_iter().collect();
             prop_assert!(map.latest_stamp >= rebuilt.latest_stamp);
-            prop_assert_eq!(map.memory_bytes, rebuilt.memory_bytes);
-            prop_assert_eq!(map.contested, rebuilt.contested);
+            prop_assert_eq!(map.totals, rebuilt.totals);
+            prop_assert_eq!(map.removals, rebuilt.removals);
             prop_assert_eq!(map.removed, rebuilt.removed);
         }
     }

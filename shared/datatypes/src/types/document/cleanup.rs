@@ -3,14 +3,16 @@
 //! A tombstone stays while it hides a write. Once it is collected, new writes do not list it. Every region
 //! has collected it before it applies them, because it has the horizon and the removals that the author had.
 
+use std::collections::BTreeSet;
+
 use tombolo_causality::{Dot, VersionVector};
 
 use super::field::Field;
 use super::{FieldWrite, Tree};
-use crate::{CellMap, Crdt, Delta, DeltaBody, ItemState, Live, Outcome, Path};
+use crate::{CellMap, Crdt, Delta, DeltaBody, ItemState, Live, Outcome, Path, Portion};
 
 /// The size of the cells that one delta cleans besides those that it touches. The next delta continues.
-const CLEANED_BYTES: usize = 16 << 10;
+pub(super) const CLEANED_BYTES: usize = 16 << 10;
 
 impl ItemState {
     /// Extends `delta` to replace the hidden writes that are no conflicts, and what an undone restore created.
@@ -24,13 +26,17 @@ impl ItemState {
                 needless.extend(touch.replaced.iter().flat_map(|dot| tree.created_for(path, *dot)));
             }
         }
+        // The author's write would keep a hidden removal in its cell from being collected.
+        for path in body.touched.keys().filter(|path| tree.hides_in(path)) {
+            needless.extend(tree.field(path).needless());
+        }
         let mut bytes = 0;
         for path in tree.hidden.keys() {
-            // The author's write would keep a hidden removal in its cell from being collected.
-            if bytes < CLEANED_BYTES || body.touched.contains_key(path) {
-                let found = tree.field(path).needless();
-                bytes += found.iter().map(|(path, _)| path.bytes()).sum::<usize>();
-                needless.extend(found);
+            let found = tree.field(path).needless();
+            bytes += found.iter().map(|(path, _)| path.bytes()).sum::<usize>();
+            needless.extend(found);
+            if bytes >= CLEANED_BYTES {
+                break;
             }
         }
         for (path, dot) in needless {
@@ -47,9 +53,12 @@ impl ItemState {
         }
     }
 
-    /// True if the item may have a tombstone that stays only while it hides a write.
-    pub fn has_hiding_tombstones(&self) -> bool {
-        self.document().is_some_and(Crdt::hides_writes)
+    /// True if `delta` may remove the last write that a tombstone hides. Collection can then drop the tombstone.
+    pub fn may_release_tombstones(&self, delta: &Delta) -> bool {
+        self.document().is_some_and(|document| {
+            document.hides_writes()
+                || delta.paths().into_iter().any(|path| document.tree.hides_in(path))
+        })
     }
 }
 
@@ -88,30 +97,52 @@ impl Tree {
     pub(super) fn collect(
         &mut self,
         horizon: &VersionVector,
+        portion: Portion<'_>,
         theirs: Option<&CellMap<FieldWrite>>,
     ) {
-        let is_shared = |path: &Path, cell: &_| theirs.is_some_and(|it| it.holds_any(path, cell));
-        self.cells.collect(horizon, |path, cell| path.is_deletions() || is_shared(path, cell));
-        for path in self.hidden.clone().keys() {
-            if self.cells.get(path).is_none() {
-                self.hidden.remove(path);
-            }
-        }
         let before = self.clone();
-        self.cells.collect(horizon, |path, cell| {
-            is_shared(path, cell) || path.deleted().is_some_and(|it| before.hides_any(&it, cell))
-        });
+        let is_shared =
+            |path: &Path, cell: &_| theirs.is_some_and(|theirs| theirs.holds_any(path, cell));
+        let stays = |path: &Path, cell: &Live<_>| !cell.is_within(horizon) || is_shared(path, cell);
+        let is_retained = |path: &Path, cell: &Live<_>| {
+            is_shared(path, cell)
+                || path.deleted().is_some_and(|field| before.hides_any(&field, cell, &stays))
+        };
+        self.cells.collect(horizon, portion, &is_retained);
+        if let Portion::Touched(paths) = portion {
+            let mut above = BTreeSet::from([Path::document().deletions()]);
+            above.extend(
+                paths.iter().flat_map(|path| path.descent()).map(|field| field.deletions()),
+            );
+            self.cells.collect(horizon, Portion::Touched(&Vec::from_iter(&above)), &is_retained);
+        }
     }
 
-    /// True if a write at or beneath `path` has not seen all its `deletions`.
-    fn hides_any(&self, path: &Path, deletions: &Live<FieldWrite>) -> bool {
+    /// True if the cell at `path` holds a hidden write, even if the cell is removed.
+    fn hides_in(&self, path: &Path) -> bool {
+        if path.is_deletions() || !self.cells.is_removed(path) {
+            return self.hidden.get(path).is_some();
+        }
+        let field = self.field(path);
+        field.entries().any(|entry| field.hides(entry))
+    }
+
+    /// True if a hidden write at or beneath `path` has not seen all its `deletions`. A removed cell counts only if
+    /// it `stays`.
+    fn hides_any(
+        &self,
+        path: &Path,
+        deletions: &Live<FieldWrite>,
+        stays: &dyn Fn(&Path, &Live<FieldWrite>) -> bool,
+    ) -> bool {
         let deletions = deletions.dots(|_| true);
-        self.hidden_within(path).any(|other| {
-            let mut entries = self.cells.get(other).into_iter().flat_map(Live::all);
-            entries.any(|entry| {
-                (other != path || entry.value.kind.needs_deletion())
-                    && !entry.has_seen_all(&deletions)
-            })
+        let hidden =
+            self.hidden_within(path).filter_map(|other| Some((other, self.cells.get(other)?)));
+        let removed = self.removed_within(path).filter(|(other, cell)| stays(other, cell));
+        hidden.chain(removed).any(|(other, cell)| {
+            let mut covered =
+                cell.all().filter(|entry| other != path || entry.value.kind.needs_deletion());
+            covered.any(|entry| !entry.has_seen_all(&deletions)) && self.hides_in(other)
         })
     }
 }

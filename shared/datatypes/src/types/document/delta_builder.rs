@@ -1,15 +1,17 @@
 //! A builder gathers the writes of one operation on a document, and decides what each replaces.
 
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId};
 
+use super::cleanup::CLEANED_BYTES;
 use super::field::Field;
 use super::write::sorted;
 use super::{DocumentDelta, FieldKind, FieldWrite, Step, Tree};
-use crate::delta::leaf_bytes;
 use crate::{
-    Basis, CellDeltas, Content, DeltaHeader, ItemLimits, OperationError, Path, Presence, Settlement,
+    Basis, CellDelta, CellDeltas, Content, DeltaHeader, ItemLimits, OperationError, Path, Presence,
+    Settlement,
 };
 
 /// The delta of an operation while it is computed.
@@ -21,6 +23,10 @@ pub(super) struct DeltaBuilder<'a> {
     touched: CellDeltas<FieldWrite>,
     /// The size of all paths visited. A long name repeats in every path beneath it.
     visited_bytes: usize,
+    /// The size of `touched`.
+    delta_bytes: usize,
+    /// The size of the values written. The resulting document is no smaller.
+    written_bytes: usize,
 }
 
 /// A cell that the builder may write.
@@ -40,7 +46,16 @@ impl<'a> DeltaBuilder<'a> {
         basis: &'a Basis,
         limits: &'a ItemLimits,
     ) -> Self {
-        Self { tree, author, basis, limits, touched: CellDeltas::new(), visited_bytes: 0 }
+        Self {
+            tree,
+            author,
+            basis,
+            limits,
+            touched: CellDeltas::new(),
+            visited_bytes: 0,
+            delta_bytes: 0,
+            written_bytes: 0,
+        }
     }
 
     pub(super) fn top(&self) -> Target<'a> {
@@ -53,6 +68,7 @@ impl<'a> DeltaBuilder<'a> {
         of: &Target<'a>,
         path: Path,
     ) -> Result<Target<'a>, OperationError> {
+        self.check_size()?;
         self.visited_bytes += path.bytes();
         if self.visited_bytes > self.limits.change_bytes_max {
             return Err(OperationError::TooLarge { bytes_max: self.limits.change_bytes_max });
@@ -108,15 +124,37 @@ impl<'a> DeltaBuilder<'a> {
     pub(super) fn write_over(&mut self, target: &Target<'a>, kind: FieldKind, replaced: Vec<Dot>) {
         let seen =
             if kind.needs_deletion() { self.enter(target).seen } else { Arc::clone(&target.seen) };
-        self.touch(&target.field.path, replaced, Some(FieldWrite { kind, seen }));
+        let write = FieldWrite { kind, seen };
+        if !write.is_removal() {
+            self.written_bytes += target.field.path.bytes() + write.json_bytes();
+        }
+        self.touch(&target.field.path, replaced, Some(write));
     }
 
     fn touch(&mut self, path: &Path, replaced: Vec<Dot>, content: Option<FieldWrite>) {
-        let touch = self.touched.entry(path.clone()).or_default();
+        let touch = match self.touched.entry(path.clone()) {
+            Entry::Vacant(entry) => {
+                self.delta_bytes += path.bytes();
+                entry.insert(CellDelta::default())
+            }
+            Entry::Occupied(entry) => entry.into_mut(),
+        };
+        self.delta_bytes -= touch.bytes();
+        touch.replaced.reserve_exact(replaced.len());
         touch.replaced.extend(replaced);
         touch.replaced.sort_unstable();
         touch.replaced.dedup();
         touch.content = content;
+        self.delta_bytes += touch.bytes();
+    }
+
+    /// Stops the building once the delta is too large, or its values alone are.
+    fn check_size(&self) -> Result<(), OperationError> {
+        let bytes_max = self.limits.item_bytes_max;
+        if self.written_bytes > bytes_max.max(self.tree.cells.present_bytes(Presence::Added)) {
+            return Err(OperationError::ItemTooLarge { bytes_max });
+        }
+        self.limits.check_delta(self.delta_bytes)
     }
 
     /// Replaces the losing writes within the client's version, in all fields.
@@ -133,19 +171,20 @@ impl<'a> DeltaBuilder<'a> {
     }
 
     /// Replaces all writes at and beneath `path`, lost ones too, and leaves a tombstone.
-    pub(super) fn delete(&mut self, path: &Path) {
-        let mut removal_bytes = 0;
-        for (path, cell) in self.tree.subtree(path) {
-            // No limit counts removals, so an excess of them is left to collection.
-            if cell.all().all(|entry| entry.value.is_removal()) {
-                removal_bytes += path.bytes();
-                if removal_bytes > self.limits.value_bytes_max {
-                    continue;
-                }
-            }
+    pub(super) fn delete(&mut self, path: &Path) -> Result<(), OperationError> {
+        let tree = self.tree;
+        let mut removed_bytes = 0;
+        // There may be any number of removed cells, so most are left to collection.
+        let removed = tree.removed_within(path).take_while(|(path, _)| {
+            removed_bytes += path.bytes();
+            removed_bytes <= CLEANED_BYTES.min(self.limits.value_bytes_max)
+        });
+        for (path, cell) in tree.subtree(path).chain(removed) {
             self.touch(path, cell.all().map(|entry| entry.dot).collect(), None);
+            self.check_size()?;
         }
         self.leave_tombstone(path);
+        Ok(())
     }
 
     fn leave_tombstone(&mut self, path: &Path) {
@@ -155,11 +194,11 @@ impl<'a> DeltaBuilder<'a> {
     }
 
     /// Deletes the document, and returns it as if it had never existed.
-    pub(super) fn renew(&mut self) -> Target<'a> {
-        self.delete(&Path::document());
+    pub(super) fn renew(&mut self) -> Result<Target<'a>, OperationError> {
+        self.delete(&Path::document())?;
         let mut top = Target { is_new: true, ..self.top() };
         top.field.winner = None;
-        top
+        Ok(top)
     }
 
     /// Makes a lost write again, and creates the containers above it.
@@ -192,18 +231,15 @@ impl<'a> DeltaBuilder<'a> {
 
     /// Checks the sizes of the delta and of the resulting document. A write that adds nothing always fits.
     pub(super) fn finish(self, exists: bool) -> Result<DocumentDelta, OperationError> {
-        let ItemLimits { item_bytes_max, change_bytes_max, .. } = *self.limits;
+        self.check_size()?;
+        let item_bytes_max = self.limits.item_bytes_max;
         let before = self.tree.cells.present_bytes(Presence::Added);
-        let bytes = leaf_bytes(&self.touched);
-        if before + bytes > item_bytes_max {
+        if self.written_bytes > 0 && before + self.delta_bytes > item_bytes_max {
             let mut after = self.tree.cells.clone();
             after.apply(&DeltaHeader::latest(self.author), &self.touched);
             if after.present_bytes(Presence::Added) > before.max(item_bytes_max) {
                 return Err(OperationError::ItemTooLarge { bytes_max: item_bytes_max });
             }
-        }
-        if bytes > change_bytes_max {
-            return Err(OperationError::TooLarge { bytes_max: change_bytes_max });
         }
         Ok(DocumentDelta { touched: self.touched, exists })
     }

@@ -2,53 +2,56 @@
 //!
 //! They apply together, so no two may name one field, or a field and another within it. Only `add` and
 //! `remove` may share a set.
+//!
+//! Each slash of a pointer is a node of the tree, so a short patch can have a million. The tree is therefore never
+//! built whole: a walk expands one object at a time.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::operate::named;
 use crate::json::{members, object, parts, string};
 use crate::types::counter::parse_integer;
 use crate::types::set::scalars;
-use crate::{Element, JsonText, PatchError, Pointer};
+use crate::{Element, JsonText, OperationError, PatchError, Path, Pointer};
+
+/// The operations of a patch.
+pub(super) struct Edits<'a> {
+    merge: &'a str,
+    /// The operations that name their field by a pointer.
+    by_pointer: Vec<(Pointer, FieldEdit<'a>)>,
+}
 
 /// The change of one field.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum FieldEdit<'a> {
     /// The field takes this value.
     Put(&'a str),
     Unset,
     Increment(i64),
     Elements {
-        added: BTreeSet<Element>,
-        removed: BTreeSet<Element>,
+        added: Vec<Element>,
+        removed: Vec<Element>,
     },
-    /// Members change. A merge makes the field an object, whatever it was.
-    Members {
-        members: BTreeMap<String, FieldEdit<'a>>,
-        is_merge: bool,
-    },
+    Members(Members<'a>),
 }
 
-/// An edit does not fit a member of a register's value.
-pub(super) struct Misfit<'a> {
-    /// The names on the way from the register to the member.
-    pub(super) names: Vec<&'a str>,
-    /// The rest of a message that begins with the member.
-    pub(super) cause: &'static str,
+/// The changes beneath one field.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Members<'a> {
+    /// An object to merge. It makes the field an object, whatever it was.
+    merge: Option<&'a str>,
+    /// The operations that point beneath the field, each after the rest of its pointer.
+    by_pointer: Vec<(&'a str, &'a (Pointer, FieldEdit<'a>))>,
 }
 
-impl<'a> Misfit<'a> {
-    fn within(mut self, name: &'a str) -> Self {
-        self.names.insert(0, name);
-        self
-    }
-}
-
-impl<'a> FieldEdit<'a> {
+impl<'a> Edits<'a> {
     /// Parses an object of operations.
     pub(super) fn parse(patch: &'a str) -> Result<Self, PatchError> {
         let mut operations: BTreeMap<_, _> = operand_members("patch", patch)?.collect();
         let merge = operations.remove("merge").unwrap_or("{}");
-        let mut edit = Self::merge(operand_members("merge", merge).map(|_| merge)?);
+        let merge = operand_members("merge", merge).map(|_| merge)?;
+        let mut by_pointer = Vec::new();
         let mut sets: BTreeMap<Pointer, [BTreeSet<Element>; 2]> = BTreeMap::new();
         for (at, operation) in ["add", "remove"].into_iter().enumerate() {
             let operand = operations.remove(operation).unwrap_or("{}");
@@ -64,57 +67,97 @@ impl<'a> FieldEdit<'a> {
             if let Some(both) = added.iter().find(|it| it.find_same(&removed).is_some()) {
                 return Err(PatchError::AddedAndRemoved { element: both.clone() }.at(&pointer));
             }
-            edit.insert(&pointer, Self::Elements { added, removed })?;
+            by_pointer.push((
+                pointer,
+                FieldEdit::Elements {
+                    added: Vec::from_iter(added),
+                    removed: Vec::from_iter(removed),
+                },
+            ));
         }
         for (name, by) in
             operand_members("increment", operations.remove("increment").unwrap_or("{}"))?
         {
             let pointer = Pointer::parse_field(&name)?;
             let by = parse_integer("increment", by).map_err(|error| error.at(&pointer))?;
-            edit.insert(&pointer, Self::Increment(by))?;
+            by_pointer.push((pointer, FieldEdit::Increment(by)));
         }
         for (name, value) in operand_members("set", operations.remove("set").unwrap_or("{}"))? {
             let pointer = Pointer::parse_field(&name)?;
             if pointer.segments().count() + depth(value) > JsonText::DEPTH_MAX {
                 return Err(PatchError::TooDeep.at(&pointer));
             }
-            edit.insert(&pointer, Self::Put(value))?;
+            by_pointer.push((pointer, FieldEdit::Put(value)));
         }
         let unset = operations.remove("unset").unwrap_or("[]");
         let wrong = || PatchError::operand("unset", "an array of JSON pointers", unset);
         for name in parts(unset.strip_prefix('[').ok_or_else(wrong)?) {
-            edit.insert(&Pointer::parse_field(&string(name).ok_or_else(wrong)?)?, Self::Unset)?;
+            by_pointer
+                .push((Pointer::parse_field(&string(name).ok_or_else(wrong)?)?, FieldEdit::Unset));
         }
         match operations.into_keys().next() {
             Some(name) => Err(PatchError::operand("patch", "a document's operations", &name)),
-            None => Ok(edit),
+            None => Ok(Self { merge, by_pointer }),
         }
     }
 
+    /// Returns the changes beneath the document.
+    pub(super) fn members(&self) -> Members<'_> {
+        let by_pointer =
+            self.by_pointer.iter().map(|operation| (&operation.0.as_str()[1..], operation));
+        Members { merge: Some(self.merge), by_pointer: by_pointer.collect() }
+    }
+}
+
+impl<'a> Members<'a> {
+    pub(super) fn is_merge(&self) -> bool {
+        self.merge.is_some()
+    }
+
+    /// Returns the edit of each member, unless two operations overlap in one.
+    pub(super) fn expand(self) -> Result<BTreeMap<Cow<'a, str>, FieldEdit<'a>>, PatchError> {
+        let merged = self.merge.and_then(members).into_iter().flatten();
+        let mut edits: BTreeMap<_, _> =
+            merged.map(|(name, value)| (name, FieldEdit::merge(value))).collect();
+        for (rest, operation @ (pointer, edit)) in self.by_pointer {
+            let overlap = || PatchError::Overlap.at(pointer);
+            if let Some((name, rest)) = rest.split_once('/') {
+                let member = edits
+                    .entry(Pointer::unescape(name))
+                    .or_insert(FieldEdit::Members(Self::default()));
+                let FieldEdit::Members(beneath) = member else { return Err(overlap()) };
+                beneath.by_pointer.push((rest, operation));
+            } else if edits.insert(Pointer::unescape(rest), edit.clone()).is_some() {
+                return Err(overlap());
+            }
+        }
+        Ok(edits)
+    }
+
+    /// Checks that no two operations overlap, at any depth.
+    pub(super) fn check(self) -> Result<(), PatchError> {
+        if self.by_pointer.is_empty() || self.by_pointer.len() == 1 && !self.is_merge() {
+            return Ok(());
+        }
+        for edit in self.expand()?.into_values() {
+            if let FieldEdit::Members(beneath) = edit {
+                beneath.check()?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<'a> FieldEdit<'a> {
     /// Converts a merge patch (RFC 7396).
     fn merge(patch: &'a str) -> Self {
-        match members(patch) {
-            Some(members) => {
-                let members = members.map(|(name, value)| (name.into_owned(), Self::merge(value)));
-                Self::Members { members: members.collect(), is_merge: true }
+        match patch {
+            "null" => Self::Unset,
+            _ if patch.starts_with('{') => {
+                Self::Members(Members { merge: Some(patch), by_pointer: Vec::new() })
             }
-            None if patch == "null" => Self::Unset,
-            None => Self::Put(patch),
+            _ => Self::Put(patch),
         }
-    }
-
-    /// Adds the edit of the field at `pointer`, unless another overlaps it.
-    pub(super) fn insert(&mut self, pointer: &Pointer, new: Self) -> Result<(), PatchError> {
-        let overlap = || PatchError::Overlap.at(pointer);
-        let mut edit = self;
-        let mut is_new = false;
-        for name in pointer.segments() {
-            let Self::Members { members, .. } = edit else { return Err(overlap()) };
-            is_new = !members.contains_key(&*name);
-            let nothing = || Self::Members { members: BTreeMap::new(), is_merge: false };
-            edit = members.entry(name.into_owned()).or_insert_with(nothing);
-        }
-        is_new.then(|| *edit = new).ok_or_else(overlap)
     }
 
     /// True if the edit creates its field. A removal from a missing field changes nothing.
@@ -123,33 +166,41 @@ impl<'a> FieldEdit<'a> {
             Self::Put(_) | Self::Increment(_) => true,
             Self::Unset => false,
             Self::Elements { added, removed } => !added.is_empty() || removed.is_empty(),
-            Self::Members { members, is_merge } => *is_merge || members.values().any(Self::creates),
+            Self::Members(members) => {
+                members.is_merge() || members.by_pointer.iter().any(|(_, (_, edit))| edit.creates())
+            }
         }
     }
 
-    /// Applies the edit to the text of a register.
-    pub(super) fn apply_to(&self, text: Option<&str>) -> Result<Option<String>, Misfit<'_>> {
+    /// Applies the edit to the text of a register, or of a member within it. `path` gives the place for a message.
+    pub(super) fn apply_to(
+        self,
+        text: Option<&str>,
+        path: &dyn Fn() -> Path,
+    ) -> Result<Option<String>, OperationError> {
+        let wrong = |cause| OperationError::WrongField { pointer: named(&path()), cause };
+        let creates = self.creates();
         match self {
-            Self::Put(value) => Ok(Some((*value).to_owned())),
+            Self::Put(value) => Ok(Some(value.to_owned())),
             Self::Unset => Ok(None),
             Self::Increment(_) | Self::Elements { .. } => {
-                Err(Misfit { names: Vec::new(), cause: "lies within a declared register" })
+                Err(wrong("lies within a declared register"))
             }
-            Self::Members { is_merge: false, .. }
-                if text.is_some_and(|it| !it.starts_with('{')) =>
+            Self::Members(edits)
+                if !edits.is_merge() && text.is_some_and(|text| !text.starts_with('{')) =>
             {
-                Err(Misfit { names: Vec::new(), cause: "is not an object" })
+                Err(wrong("is not an object"))
             }
-            Self::Members { members: edits, .. } => {
+            Self::Members(edits) => {
                 let before = text.and_then(members);
-                let changes = before.is_some() || self.creates();
+                let changes = before.is_some() || creates;
                 let before = before.into_iter().flatten();
                 let mut all: BTreeMap<_, _> =
                     before.map(|(name, it)| (name, it.to_owned())).collect();
-                for (name, edit) in edits {
-                    let after = edit.apply_to(all.remove(&**name).as_deref());
-                    let after = after.map_err(|misfit| misfit.within(name))?;
-                    all.extend(after.map(|after| (name.into(), after)));
+                for (name, edit) in edits.expand()? {
+                    let after =
+                        edit.apply_to(all.remove(&name).as_deref(), &|| path().member(&name))?;
+                    all.extend(after.map(|after| (name, after)));
                 }
                 Ok(if changes { Some(object(all)) } else { text.map(str::to_owned) })
             }
@@ -167,6 +218,6 @@ fn depth(value: &str) -> usize {
 fn operand_members<'a>(
     operation: &'static str,
     operand: &'a str,
-) -> Result<impl Iterator<Item = (std::borrow::Cow<'a, str>, &'a str)>, PatchError> {
+) -> Result<impl Iterator<Item = (Cow<'a, str>, &'a str)>, PatchError> {
     members(operand).ok_or_else(|| PatchError::operand(operation, "an object", operand))
 }

@@ -41,7 +41,7 @@ impl Tree {
         path.descent().fold(self.top(), |field, path| field.child(path))
     }
 
-    /// Returns the cell at `path` and all beneath it, in order.
+    /// Returns the cell at `path` and all beneath it, in order, without the removed ones.
     pub(super) fn subtree<'a>(
         &'a self,
         path: &Path,
@@ -49,8 +49,17 @@ impl Tree {
         let first = path.clone();
         let path = path.clone();
         self.cells
-            .seek(move |other| *other < first)
+            .seek_present(move |other| *other < first)
             .take_while(move |(other, _)| path.contains(other))
+    }
+
+    /// Returns the removed cells at and beneath `path`, in order.
+    pub(super) fn removed_within<'a>(
+        &'a self,
+        path: &'a Path,
+    ) -> impl Iterator<Item = (&'a Path, &'a Live<FieldWrite>)> {
+        let removed = self.cells.seek_removed(move |other| other < path);
+        removed.take_while(|(other, _)| path.contains(other))
     }
 
     /// Returns the cells at and beneath `path` that hold a hidden write.
@@ -144,7 +153,15 @@ impl<'a> Field<'a> {
     /// Returns the members, shares or elements that have a value, in order.
     pub(super) fn children(&self) -> impl Iterator<Item = Self> {
         let cells = self.tree.subtree(&self.path);
-        let direct = cells.filter(|(path, _)| self.path.step_to(path).is_some());
+        let mut last: Option<&Path> = None;
+        let direct = cells.filter(move |(path, _)| {
+            let is_direct =
+                !last.is_some_and(|last| last.contains(path)) && self.path.step_to(path).is_some();
+            if is_direct {
+                last = Some(path);
+            }
+            is_direct
+        });
         direct.map(|(path, cell)| self.beneath(path.clone(), Some(cell))).filter(Self::exists)
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::delta_builder::{DeltaBuilder, Target};
-use super::edit::{FieldEdit, Misfit};
+use super::edit::{Edits, FieldEdit};
 use super::field::Field;
 use super::{DocumentDelta, FieldKind, NEUTRAL, Step};
 use crate::fields::{Declaration, FieldType};
@@ -46,7 +46,7 @@ impl<'a> DeltaBuilder<'a> {
         let is_neutral = matches!(operation, Operation::Patch(it) if it.as_str() == NEUTRAL);
         // Rival claims must not merge. Each deletes the document first, so the latest wins whole.
         if self.basis.is_claim && (value.is_none() || is_neutral) {
-            top = self.renew();
+            top = self.renew()?;
             if let Some(value) = value {
                 self.put(&top, &declared, value.to_json().as_str())?;
                 return self.finish(true);
@@ -61,10 +61,11 @@ impl<'a> DeltaBuilder<'a> {
                 return Err(OperationError::WrongValue { data_type: DataType::Document });
             }
             Operation::Patch(patch) => {
-                self.edit(&top, &declared, &FieldEdit::parse(patch.as_str())?)?;
+                let edits = Edits::parse(patch.as_str())?;
+                self.edit(&top, &declared, FieldEdit::Members(edits.members()))?;
             }
             Operation::Delete if value.is_none() => return Err(OperationError::NoSuchItem),
-            Operation::Delete => self.delete(&top.field.path),
+            Operation::Delete => self.delete(&top.field.path)?,
             Operation::Settle(settlement) => self.restore(settlement)?,
             _ => return Err(operation.unsupported_by(DataType::Document)),
         }
@@ -84,7 +85,9 @@ impl<'a> DeltaBuilder<'a> {
                 for (name, value) in members {
                     let member = self.child(&object, field.path.member(&name))?;
                     self.put(&member, &declared.member(&name), value)?;
-                    listed.insert(name);
+                    if member.field.exists() {
+                        listed.insert(name);
+                    }
                 }
                 return self.unset_children(&object, |step| {
                     matches!(step, Step::Member(name) if string(name).is_some_and(|it| listed.contains(&it)))
@@ -105,7 +108,7 @@ impl<'a> DeltaBuilder<'a> {
             (None | Some(FieldType::Register), _) => FieldKind::Value(text()),
         };
         if field.is(&FieldKind::Object) {
-            self.delete(&field.path);
+            self.delete(&field.path)?;
         }
         if !field.is(&kind) {
             self.write(target, kind);
@@ -117,76 +120,63 @@ impl<'a> DeltaBuilder<'a> {
         &mut self,
         target: &Target<'a>,
         declared: &Declared<'_>,
-        edit: &FieldEdit<'_>,
+        edit: FieldEdit<'_>,
     ) -> Drafted {
         let field = &target.field;
         let wrong = |cause| OperationError::WrongField { pointer: named(&field.path), cause };
         let text = field.kind().and_then(FieldKind::text).map(JsonText::as_str);
+        let creates = edit.creates();
+        let mut open = |kind| if creates { self.open(target, kind) } else { self.enter(target) };
         match (edit, declared.field_type()) {
             (FieldEdit::Put(value), _) => self.put(target, declared, value),
-            (FieldEdit::Unset, _) => {
-                self.unset(target);
-                Ok(())
-            }
+            (FieldEdit::Unset, _) => self.unset(target),
             (FieldEdit::Increment(by), Some(FieldType::Counter)) => {
-                self.increment(target, (*by).into())
+                self.increment(target, by.into())
             }
             (FieldEdit::Increment(_), _) => Err(wrong("is not declared as a counter")),
             (FieldEdit::Elements { added, removed }, Some(FieldType::Set)) => {
-                let set = self.open_for(target, edit, FieldKind::Set);
+                let set = open(FieldKind::Set);
                 for element in removed.iter().flat_map(|it| field.spellings(it)) {
                     let element = self.child(&set, element)?;
-                    self.unset(&element);
+                    self.unset(&element)?;
                 }
                 added.iter().try_for_each(|element| self.add(&set, element))
             }
             (FieldEdit::Elements { .. }, _) => Err(wrong("is not declared as a set")),
-            (FieldEdit::Members { is_merge: false, .. }, None) if text.is_some() => {
+            (FieldEdit::Members(members), None) if !members.is_merge() && text.is_some() => {
                 Err(wrong("is not an object"))
             }
-            (FieldEdit::Members { members, .. }, None) => {
-                let object = self.open_for(target, edit, FieldKind::Object);
-                members.iter().try_for_each(|(name, edit)| {
-                    let member = self.child(&object, field.path.member(name))?;
-                    self.edit(&member, &declared.member(name), edit)
+            (FieldEdit::Members(members), None) => {
+                let object = open(FieldKind::Object);
+                members.expand()?.into_iter().try_for_each(|(name, edit)| {
+                    let member = self.child(&object, field.path.member(&name))?;
+                    self.edit(&member, &declared.member(&name), edit)
                 })
             }
-            (FieldEdit::Members { .. }, Some(FieldType::Counter | FieldType::Set)) => {
+            (FieldEdit::Members(_), Some(FieldType::Counter | FieldType::Set)) => {
                 Err(wrong("is not an object"))
             }
             (
-                FieldEdit::Members { .. },
+                edit @ FieldEdit::Members(_),
                 Some(FieldType::Register | FieldType::Max | FieldType::Min),
             ) => {
-                let after = edit.apply_to(text).map_err(|Misfit { names, cause }| {
-                    let path =
-                        names.iter().fold(field.path.clone(), |path, name| path.member(name));
-                    OperationError::WrongField { pointer: named(&path), cause }
-                })?;
+                let after = edit.apply_to(text, &|| field.path.clone())?;
                 after.map_or(Ok(()), |after| self.put(target, declared, &after))
             }
         }
     }
 
-    fn open_for(
-        &mut self,
-        target: &Target<'a>,
-        edit: &FieldEdit<'_>,
-        kind: FieldKind,
-    ) -> Target<'a> {
-        if edit.creates() { self.open(target, kind) } else { self.enter(target) }
-    }
-
-    fn unset(&mut self, target: &Target<'a>) {
+    fn unset(&mut self, target: &Target<'a>) -> Drafted {
         let field = &target.field;
         let needs_deletion = field.kind().is_some_and(FieldKind::needs_deletion);
         if needs_deletion {
-            self.delete(&field.path);
+            self.delete(&field.path)?;
         }
         // An undeclared field may concurrently take a plain value, which then competes with the removal.
         if field.exists() && (!needs_deletion || field.is(&FieldKind::Object)) {
             self.write(target, FieldKind::Removal);
         }
+        Ok(())
     }
 
     /// Removes the members or elements of an open container, except those that `stay`.
@@ -195,7 +185,7 @@ impl<'a> DeltaBuilder<'a> {
         for child in open.field.children().filter(|it| !path.step_to(&it.path).is_some_and(&stays))
         {
             let child = self.child(open, child.path)?;
-            self.unset(&child);
+            self.unset(&child)?;
         }
         Ok(())
     }
@@ -251,6 +241,6 @@ impl Field<'_> {
 }
 
 /// Returns the start of a field's pointer, for a message.
-fn named(path: &Path) -> String {
+pub(super) fn named(path: &Path) -> String {
     path.pointer().chars().take(200).collect()
 }

@@ -69,7 +69,7 @@ impl Path {
 
     /// True if the path belongs to a document.
     pub fn is_field(&self) -> bool {
-        self.0.as_str().starts_with('[')
+        matches!(self.0.as_str().as_bytes(), [b'[', ..])
     }
 
     /// Returns the last step of a document's path, or `None` for the document itself.
@@ -128,7 +128,8 @@ impl Path {
     }
 
     pub(super) fn is_deletions(&self) -> bool {
-        self.0.as_str().ends_with("null]")
+        // No other step ends as `null` does.
+        matches!(self.0.as_str().as_bytes(), [.., b'l', b']'])
     }
 
     pub(super) fn parent(&self) -> Option<Self> {
@@ -158,17 +159,25 @@ impl Path {
 
     /// Compares two paths of a document.
     pub(crate) fn cmp_fields(&self, other: &Self) -> Ordering {
-        match self.split_element().and_then(|one| Some((one, other.split_element()?))) {
-            Some(((set, one), (other_set, other))) if set == other_set => compare(one, other),
-            _ => self.open().cmp(other.open()),
+        if self.is_element()
+            && other.is_element()
+            && let Some((set, element)) = self.split_element()
+            && let Some(rest) = other.open().strip_prefix(set)
+        {
+            return compare(element, without_last(rest));
         }
+        self.open().cmp(other.open())
+    }
+
+    fn is_element(&self) -> bool {
+        matches!(self.0.as_str().as_bytes(), [.., b']', b']'])
     }
 
     /// Returns the text before an element, and the element.
     fn split_element(&self) -> Option<(&str, &str)> {
-        let text = self.0.as_str().strip_suffix("]]")?;
+        let text = without_last(self.open());
         let Step::Element(element) = self.last_step()? else { return None };
-        Some((text.strip_suffix(element)?, element))
+        Some((text.get(..text.len().checked_sub(element.len())?)?, element))
     }
 
     fn steps(&self) -> impl Iterator<Item = &str> {
@@ -177,13 +186,18 @@ impl Path {
 
     /// Returns the text without its closing bracket, with which all paths beneath begin.
     fn open(&self) -> &str {
-        self.0.as_str().strip_suffix(']').unwrap_or_default()
+        without_last(self.0.as_str())
     }
 
     fn then(&self, step: &str) -> Self {
         let comma = if self.open().len() > 1 { "," } else { "" };
         Self::from_checked(&[self.open(), comma, step, "]"].concat())
     }
+}
+
+/// Cuts off a closing bracket.
+fn without_last(text: &str) -> &str {
+    text.get(..text.len().saturating_sub(1)).unwrap_or_default()
 }
 
 #[cfg(test)]

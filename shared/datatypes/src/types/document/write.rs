@@ -5,7 +5,9 @@ use std::sync::{Arc, LazyLock};
 use tombolo_causality::Dot;
 
 use super::Step;
-use crate::{CellEntry, Content, Effect, JsonText, Operation, Path, Presence, VisibleValue};
+use crate::{
+    CellEntry, Content, Effect, JsonText, Operation, Path, Presence, VisibleValue, memory,
+};
 
 /// The content of one write to a cell of a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -159,8 +161,9 @@ impl Content for FieldWrite {
         None
     }
 
-    fn memory_bytes(&self) -> usize {
-        size_of::<CellEntry<Self>>() + self.json_bytes()
+    fn heap_bytes(&self) -> usize {
+        let seen = if self.seen.is_empty() { 0 } else { memory::shared(size_of_val(&*self.seen)) };
+        self.kind.text().map_or(0, JsonText::memory_bytes) + seen
     }
 
     /// Counts the dots and the numbers too, since they travel with the value.

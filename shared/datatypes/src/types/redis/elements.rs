@@ -10,7 +10,10 @@ use std::sync::LazyLock;
 use super::path::COUNTER;
 use super::{Bytes, ElementWrite, Kind, LeafRole, score_of};
 use crate::ordered_map::OrderedMap;
-use crate::{CellDeltas, CellMap, DeltaHeader, Live, Path};
+use crate::{CellDeltas, CellMap, DeltaHeader, Footprint, Live, Path, memory};
+
+/// If a write repeats a value up to this size, the index keeps its earlier copy.
+const SHORT_VALUE_BYTES: usize = 112;
 
 /// A field, a member or an entry of a list. It compares by its place, not by its value.
 #[derive(Clone, Debug)]
@@ -32,6 +35,8 @@ pub(super) struct Elements {
     /// The leaves whose increments have met a value that is no number.
     pub(super) unadded: OrderedMap<Path>,
     counts: [usize; Kind::ALL.len()],
+    /// The memory of the names in the index. It shares the values with the leaves.
+    name_bytes: usize,
     /// True if the string has increments.
     pub(super) is_counter: bool,
 }
@@ -103,8 +108,8 @@ impl<'a> Leaves<'a> {
 impl Elements {
     pub(super) fn new(cells: CellMap<ElementWrite>) -> Self {
         let mut elements = Self::default();
-        let mut index = Vec::new();
-        let mut rest = cells.iter().filter(|(path, _)| path.kind() != Kind::String).peekable();
+        let mut index = Vec::with_capacity(cells.present_len());
+        let mut rest = cells.present().filter(|(path, _)| path.kind() != Kind::String).peekable();
         while let Some(&(first, _)) = rest.peek() {
             let mut leaves = Leaves::default();
             while let Some((path, cell)) = rest.next_if(|(path, _)| path.stem() == first.stem()) {
@@ -112,8 +117,11 @@ impl Elements {
             }
             let Resolved { value, unadded } = leaves.resolve(leaves.base());
             let (kind, name, _) = first.redis_parts();
-            elements.counts[kind as usize] += usize::from(value.is_some());
-            index.extend(value.map(|value| (Element::new(kind, name, value), ())));
+            if let Some(value) = value {
+                elements.counts[kind as usize] += 1;
+                elements.name_bytes += memory::shared(name.len());
+                index.push((Element::new(kind, name, value), ()));
+            }
             if let Some(path) = unadded {
                 elements.unadded.add(path.clone());
             }
@@ -121,7 +129,7 @@ impl Elements {
         drop(rest);
         index.sort_unstable();
         elements.cells = cells;
-        elements.index = OrderedMap::from_entries(index);
+        elements.index = OrderedMap::from_sorted(index);
         elements.update_counter();
         elements
     }
@@ -153,23 +161,26 @@ impl Elements {
     pub(super) fn apply(&mut self, header: &DeltaHeader<'_>, touched: &CellDeltas<ElementWrite>) {
         let before = self.cells.clone();
         self.cells.apply(header, touched);
-        if touched.len() > self.cells.len() {
+        if touched.len() > self.cells.present_len() {
             *self = Self::new(core::mem::take(&mut self.cells));
             return;
         }
         // The two leaves of an element are adjacent, and need one update.
         let mut last_stem = "";
         for path in touched.keys() {
-            if path.kind() == Kind::String {
-                self.update_counter();
-            } else if path.stem() != last_stem {
+            if path.stem() != last_stem {
                 last_stem = path.stem();
-                self.update(path, leaves(&before, last_stem));
+                self.update(path, &before);
             }
         }
     }
 
-    fn update(&mut self, path: &Path, before: Leaves<'_>) {
+    /// Indexes the element of `path` again. The index still describes it as in the leaves `before`.
+    pub(super) fn update(&mut self, path: &Path, before: &CellMap<ElementWrite>) {
+        if path.kind() == Kind::String {
+            return self.update_counter();
+        }
+        let before = leaves(before, path.stem());
         let after = leaves(&self.cells, path.stem());
         let Resolved { value: old, unadded: was_unadded } = before.resolve(before.base());
         let Resolved { value: new, unadded } = after.resolve(after.base());
@@ -179,10 +190,15 @@ impl Elements {
         if let Some(path) = unadded {
             self.unadded.add(path.clone());
         }
-        if old != new {
+        if new.as_ref().is_some_and(|new| new.len() > SHORT_VALUE_BYTES) || old != new {
             let (kind, name, _) = path.redis_parts();
-            self.counts[kind as usize] += usize::from(new.is_some());
-            self.counts[kind as usize] -= usize::from(old.is_some());
+            if old.is_none() {
+                self.counts[kind as usize] += 1;
+                self.name_bytes += memory::shared(name.len());
+            } else if new.is_none() {
+                self.counts[kind as usize] -= 1;
+                self.name_bytes -= memory::shared(name.len());
+            }
             self.index.change(kind, name, ValueChange { old, new });
         }
     }
@@ -219,6 +235,13 @@ impl OrderedMap<Element> {
 impl BoxedElements {
     pub(super) fn new(cells: CellMap<ElementWrite>) -> Self {
         Self((!cells.is_empty()).then(|| Box::new(Elements::new(cells))))
+    }
+
+    /// Adds the memory of the indexes to that of the `cells`.
+    pub(super) fn added_to(&self, cells: Footprint) -> Footprint {
+        let Some(elements) = self.0.as_deref() else { return cells };
+        let trees = elements.index.memory_bytes() + elements.unadded.memory_bytes();
+        cells.with_box(elements).with_shared(trees + elements.name_bytes)
     }
 }
 

@@ -146,7 +146,7 @@ impl Live<ElementWrite> {
 
 /// Keeps the latest reset of each replica. Its earlier shares have ended.
 fn latest(resets: Vec<Reset>) -> Vec<Reset> {
-    let mut kept: Vec<Reset> = Vec::new();
+    let mut kept: Vec<Reset> = Vec::with_capacity(resets.len());
     for reset in resets {
         match kept.binary_search_by_key(&reset.share.replica, |other| other.share.replica) {
             Ok(at) if kept[at].share.seq < reset.share.seq => kept[at] = reset,

@@ -54,6 +54,19 @@ impl Path {
         self.0.as_str().as_bytes().first() == Some(&b'{')
     }
 
+    /// Does [`Self::bytes`]. The path is encoded without its JSON, so an escape counts as one byte.
+    pub(crate) fn redis_bytes(&self) -> usize {
+        const OVERHEAD_BYTES: usize = 14;
+        let mut rest = self.0.as_str();
+        let mut bytes = OVERHEAD_BYTES;
+        while let Some(at) = rest.find('\\') {
+            let escape_bytes = if rest.as_bytes().get(at + 1) == Some(&b'u') { 6 } else { 2 };
+            bytes += at + 1;
+            rest = rest.get(at + escape_bytes..).unwrap_or_default();
+        }
+        bytes + rest.len()
+    }
+
     /// Returns the element's name as text. A string has none.
     pub(crate) fn redis_field(&self) -> Option<String> {
         (self.kind() != Kind::String).then(|| self.tagged_name().chars().skip(1).collect())
@@ -70,7 +83,11 @@ impl Path {
     }
 
     pub(super) fn role(&self) -> LeafRole {
-        if self.0.as_str().ends_with("1}") { LeafRole::Increments } else { LeafRole::Values }
+        if matches!(self.0.as_str().as_bytes(), [.., b'1', b'}']) {
+            LeafRole::Increments
+        } else {
+            LeafRole::Values
+        }
     }
 
     /// Returns the text that both leaves of an element share.

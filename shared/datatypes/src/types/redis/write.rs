@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tombolo_causality::HybridTimestamp;
 
 use super::{Bytes, Increments, Value};
-use crate::{CellEntry, Content, Effect, Operation, Path, Presence, VisibleValue};
+use crate::{Content, Effect, Operation, Path, Presence, VisibleValue, memory};
 
 /// The largest encoded size of a write to the root cell, without its value.
 pub(super) const KEY_BYTES: usize = 56;
@@ -13,8 +13,8 @@ pub(super) const KEY_BYTES: usize = 56;
 /// The largest encoded size of a share, or of a reset.
 const SHARE_BYTES: usize = 48;
 
-/// The memory of an element in the index, and of the allocation of its value.
-const INDEXED_BYTES: usize = 80;
+/// The memory of the value that the index computes from increments.
+const SUM_BYTES: usize = 32;
 
 /// The type of a key, as `TYPE` reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -116,8 +116,8 @@ impl Content for KeyWrite {
         None
     }
 
-    fn memory_bytes(&self) -> usize {
-        size_of::<CellEntry<Self>>() + self.json_bytes()
+    fn heap_bytes(&self) -> usize {
+        self.value().map_or(0, |value| memory::shared(value.len()))
     }
 
     fn json_bytes(&self) -> usize {
@@ -161,8 +161,16 @@ impl Content for ElementWrite {
         None
     }
 
-    fn memory_bytes(&self) -> usize {
-        size_of::<CellEntry<Self>>() + INDEXED_BYTES + self.json_bytes()
+    fn heap_bytes(&self) -> usize {
+        match self {
+            Self::Value(value) => memory::shared(value.len()),
+            Self::Increments(increments) => {
+                let sum = if increments.share.is_some() { SUM_BYTES } else { 0 };
+                memory::shared(size_of::<Increments>())
+                    + memory::allocated(size_of_val(&*increments.resets))
+                    + sum
+            }
+        }
     }
 
     fn json_bytes(&self) -> usize {

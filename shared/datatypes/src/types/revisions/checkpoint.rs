@@ -68,10 +68,8 @@ impl Content for Option<Checkpoint> {
     const CAN_LOSE: bool = false;
     const CAN_REMOVE: bool = false;
 
-    fn memory_bytes(&self) -> usize {
-        // The first chunks of the cells and of the index.
-        const FIXED_BYTES: usize = 1 << 10;
-        FIXED_BYTES + self.json_bytes()
+    fn heap_bytes(&self) -> usize {
+        self.as_ref().map_or(0, |checkpoint| checkpoint.json.memory_bytes())
     }
 
     fn json_bytes(&self) -> usize {

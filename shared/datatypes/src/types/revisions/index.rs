@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Blob, Leaf, RevisionId, RevisionWrite};
 use crate::ordered_map::OrderedMap;
-use crate::{CellMap, Live, Path};
+use crate::{CellMap, Live, Path, memory};
 
 /// The place of a body in its tree. A higher one wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +25,8 @@ pub(super) struct RevisionIndex {
     blobs: OrderedMap<[u8; 32], (Blob, usize)>,
     live_leaves: usize,
     blob_bytes: usize,
+    /// The size of the bodies without their blobs.
+    text_bytes: usize,
 }
 
 impl RevisionIndex {
@@ -107,11 +109,22 @@ impl RevisionIndex {
         self.blob_bytes
     }
 
+    pub(super) fn text_bytes(&self) -> usize {
+        self.text_bytes
+    }
+
+    /// Returns the memory of the index, without the bytes of the blobs.
+    pub(super) fn memory_bytes(&self) -> usize {
+        let leaves = self.bodies.len() * memory::shared(size_of::<Leaf>());
+        self.links.memory_bytes() + self.bodies.memory_bytes() + self.blobs.memory_bytes() + leaves
+    }
+
     pub(super) fn add(&mut self, path: &Path, cell: &Live<RevisionWrite>) {
         for (nth, entry) in cell.all().enumerate() {
             match &entry.value {
                 RevisionWrite::Body(id, body) => {
                     body.blobs().for_each(|blob| self.count_holders(blob, 1));
+                    self.text_bytes += body.text_bytes();
                     if nth == 0 {
                         let id = id.clone();
                         let body = Arc::clone(body);
@@ -133,6 +146,7 @@ impl RevisionIndex {
             match &entry.value {
                 RevisionWrite::Body(id, body) => {
                     body.blobs().for_each(|blob| self.count_holders(blob, -1));
+                    self.text_bytes = self.text_bytes.saturating_sub(body.text_bytes());
                     self.take(id);
                 }
                 RevisionWrite::Link(id, parent) => {

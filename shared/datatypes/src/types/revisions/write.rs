@@ -11,10 +11,8 @@
 use std::sync::Arc;
 
 use super::{Blob, RevisionBody, RevisionId};
-use crate::{Content, Effect, Operation, Path, Presence, VisibleValue};
+use crate::{Content, Effect, Operation, Path, Presence, VisibleValue, memory};
 
-/// The memory of a write in its cell and in the index, besides its texts and blobs.
-const ENTRY_BYTES: usize = 256;
 /// The encoded size of a blob without its bytes.
 const STUB_BYTES: usize = 48;
 
@@ -113,12 +111,23 @@ impl Content for RevisionWrite {
     }
 
     /// Bodies share their blobs, so the index counts those.
-    fn memory_bytes(&self) -> usize {
-        ENTRY_BYTES
-            + match self {
-                Self::Body(_, body) => body.text_bytes(),
-                Self::Link(..) | Self::Released(_) => self.json_bytes(),
+    fn heap_bytes(&self) -> usize {
+        let of_id = |id: &RevisionId| memory::shared(id.hash().len());
+        match self {
+            Self::Body(id, body) => {
+                let attachments = body.attachments.iter().flat_map(|(name, attachment)| {
+                    [name, &attachment.content_type, &attachment.digest]
+                });
+                let texts: usize = attachments.map(|text| memory::allocated(text.len())).sum();
+                of_id(id)
+                    + memory::shared(size_of::<RevisionBody>())
+                    + body.json.memory_bytes()
+                    + memory::of_btree(&body.attachments)
+                    + texts
             }
+            Self::Link(id, parent) => of_id(id) + of_id(parent),
+            Self::Released(blob) => memory::shared(blob.held_bytes()),
+        }
     }
 
     fn json_bytes(&self) -> usize {

@@ -10,7 +10,7 @@ use tombolo_causality::ReplicaId;
 
 use super::operate::check_json_size;
 use super::{Blob, Revision, RevisionError, RevisionWrite, RevisionsDelta, RevisionsState};
-use crate::{CellDelta, Crdt, DeltaHeader, ItemLimits, Live, OperationError, Path};
+use crate::{CellDelta, DeltaHeader, ItemLimits, Live, OperationError, Path};
 
 /// The most bodies of replaced revisions that a write keeps.
 const REPLACED_BODIES_MAX: usize = 5;
@@ -22,6 +22,8 @@ const ATTACHMENT_ITEMS_MAX: usize = 2;
 const TREE_ITEMS_MAX: usize = 16;
 /// The size of a whole tree under any settings: half of the largest item that regions transfer.
 const TREE_BYTES_MAX: usize = 256 << 20;
+/// The size that a body, a link or a tombstone adds to a tree beside its content.
+const CELL_BYTES: usize = 360;
 /// A cut walks the tree, so a deep branch is cut only once in this many generations.
 const CUT_INTERVAL: u64 = 50;
 
@@ -31,6 +33,13 @@ impl RevisionsState {
     /// Returns the largest total size of one revision's attachments.
     pub fn attachment_bytes_max(limits: &ItemLimits) -> usize {
         ATTACHMENT_ITEMS_MAX * limits.item_bytes_max
+    }
+
+    /// Returns the size that the limit of a tree counts.
+    fn counted_bytes(&self) -> usize {
+        let content =
+            self.index.text_bytes() + self.index.blob_bytes() + self.cells.removed_bytes();
+        CELL_BYTES * self.cells.len() + content
     }
 }
 
@@ -168,9 +177,7 @@ impl<'a> Writer<'a> {
         let after = &self.after.index;
         let ends_branch =
             after.live_leaves() < before.live_leaves() && after.blob_bytes() <= before.blob_bytes();
-        if ends_branch
-            || self.after.footprint().bytes <= bytes_max.max(self.before.footprint().bytes)
-        {
+        if ends_branch || self.after.counted_bytes() <= bytes_max.max(self.before.counted_bytes()) {
             return Ok(());
         }
         let part = "the document's revisions and attachments";

@@ -2,13 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_causality::VersionVector;
-
 use super::{Element, ElementDelta, SetDelta, SetState};
-use crate::delta::leaf_bytes;
+use crate::json::parts;
 use crate::{
-    Basis, Cell, Crdt, DataType, ItemLimits, JsonText, Operation, OperationError, Patch,
-    PatchError, Presence,
+    Basis, Cell, CellDeltas, Crdt, DataType, ItemLimits, JsonText, Operation, OperationError,
+    Patch, PatchError, Presence,
 };
 
 impl SetState {
@@ -17,17 +15,17 @@ impl SetState {
         &self,
         operation: &Operation,
         basis: &Basis,
+        limits: &ItemLimits,
     ) -> Result<SetDelta, OperationError> {
         let wins = basis.wins;
-        let version = basis.version.as_ref();
-        Ok(match operation {
+        let touched = match operation {
             Operation::Elements { added, removed } => {
                 // A recreated set must not inherit elements from the deleted one.
                 let has_leftover = self.live.is_empty() && self.elements.present_bytes(wins) > 0;
                 let leftover = has_leftover.then(|| self.added(wins)).into_iter().flatten();
                 let removed = leftover.chain(removed).map(|element| (element, Presence::Removed));
                 let added = added.iter().map(|element| (element, Presence::Added));
-                self.delta(removed.chain(added), (wins, version), true)
+                self.touched(removed.chain(added), basis, limits)?
             }
             Operation::Put(value) => {
                 let wrong = OperationError::WrongValue { data_type: DataType::Set };
@@ -35,38 +33,44 @@ impl SetState {
                 let unlisted = self.added(wins).filter(|element| !listed.contains(*element));
                 let removed = unlisted.map(|element| (element, Presence::Removed));
                 let added = listed.iter().map(|element| (element, Presence::Added));
-                self.delta(removed.chain(added), (wins, version), true)
+                self.touched(removed.chain(added), basis, limits)?
             }
             Operation::Delete if self.live.is_empty() => return Err(OperationError::NoSuchItem),
             Operation::Delete => {
                 let removed = self.added(wins).map(|element| (element, Presence::Removed));
-                self.delta(removed, (wins, version), false)
+                self.touched(removed, basis, limits)?
             }
             _ => return Err(operation.unsupported_by(DataType::Set)),
-        })
+        };
+        Ok(SetDelta { touched, exists: *operation != Operation::Delete })
     }
 
     /// Builds a delta in which each write replaces its element's winners, or the writes within `version` if
     /// given. The last write to an element counts.
-    fn delta<'a>(
+    fn touched<'a>(
         &self,
         writes: impl Iterator<Item = (&'a Element, Presence)>,
-        (wins, version): (Presence, Option<&VersionVector>),
-        exists: bool,
-    ) -> SetDelta {
+        basis: &Basis,
+        limits: &ItemLimits,
+    ) -> Result<CellDeltas<Presence>, OperationError> {
+        let mut bytes = 0;
         let mut touched = BTreeMap::new();
         for (element, presence) in writes {
-            let replaced = self.elements.get(element).map(|live| match version {
+            let replaced = self.elements.get(element).map(|live| match &basis.version {
                 Some(version) => {
                     live.dots(|_| true).into_iter().filter(|dot| version.contains(dot)).collect()
                 }
-                None => live.winning_dots(wins),
+                None => live.winning_dots(basis.wins),
             });
             let touch =
                 ElementDelta { replaced: replaced.unwrap_or_default(), content: Some(presence) };
-            touched.insert(element.clone(), touch);
+            let touch_bytes = element.bytes() + touch.bytes();
+            if touched.insert(element.clone(), touch).is_none() {
+                bytes += touch_bytes;
+                limits.check_delta(bytes)?;
+            }
         }
-        SetDelta { touched, exists }
+        Ok(touched)
     }
 
     /// Checks the size of the resulting set and of the delta, which may also list absent elements.
@@ -76,6 +80,10 @@ impl SetState {
         wins: Presence,
         limits: &ItemLimits,
     ) -> Result<(), OperationError> {
+        let touched_bytes: usize = delta.touched.keys().map(Element::bytes).sum();
+        if self.elements.present_bytes(wins) + touched_bytes <= limits.item_bytes_max {
+            return Ok(());
+        }
         let mut new = 0;
         let mut added = 0;
         let mut replaced = 0;
@@ -90,9 +98,6 @@ impl SetState {
         let after = self.elements.present_bytes(wins) - replaced + added;
         if new > limits.item_bytes_max || added > 0 && after > limits.item_bytes_max {
             return Err(OperationError::ItemTooLarge { bytes_max: limits.item_bytes_max });
-        }
-        if leaf_bytes(&delta.touched) > limits.change_bytes_max {
-            return Err(OperationError::TooLarge { bytes_max: limits.change_bytes_max });
         }
         Ok(())
     }
@@ -113,5 +118,6 @@ pub(super) fn parse_patch(patch: &Patch<'_>) -> Result<Operation, PatchError> {
 
 /// Returns the elements of an array of scalars.
 pub(crate) fn scalars(value: &JsonText) -> Option<Vec<Element>> {
-    value.elements()?.iter().map(Element::new).collect()
+    let texts = parts(value.as_str().strip_prefix('[')?);
+    texts.map(|text| Element::new(&JsonText::from_checked(text))).collect()
 }

@@ -8,13 +8,10 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::ordered_map::OrderedMap;
-use crate::{CellEntry, Content, Live};
+use crate::{CellEntry, Content, Live, memory};
 
 /// The size of an update's dot, stamp and length in a row.
 const ENTRY_BYTES: usize = 24;
-
-/// The memory of an update beside its bytes.
-const ENTRY_MEMORY_BYTES: usize = 256;
 
 /// An update in Yjs's encoding, version 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,8 +47,8 @@ impl Content for TextUpdate {
     const CAN_LOSE: bool = false;
     const CAN_REMOVE: bool = false;
 
-    fn memory_bytes(&self) -> usize {
-        ENTRY_MEMORY_BYTES + self.bytes.len()
+    fn heap_bytes(&self) -> usize {
+        memory::shared(self.bytes.len())
     }
 }
 
@@ -60,6 +57,7 @@ impl Content for TextUpdate {
 pub struct TextUpdates {
     entries: OrderedMap<(ReplicaId, u64), Arc<CellEntry<TextUpdate>>>,
     update_bytes: usize,
+    heap_bytes: usize,
 }
 
 impl TextUpdates {
@@ -91,7 +89,8 @@ impl TextUpdates {
     }
 
     pub(super) fn memory_bytes(&self) -> usize {
-        self.update_bytes + ENTRY_MEMORY_BYTES * self.count()
+        let entry_bytes = memory::shared(size_of::<CellEntry<TextUpdate>>());
+        self.entries.memory_bytes() + entry_bytes * self.count() + self.heap_bytes
     }
 
     pub(super) fn holds(&self, dot: &Dot) -> bool {
@@ -117,8 +116,12 @@ impl TextUpdates {
 
     pub(super) fn insert(&mut self, entry: CellEntry<TextUpdate>) {
         self.update_bytes += entry.value.bytes.len();
+        self.heap_bytes += entry.value.heap_bytes();
         let before = self.entries.insert((entry.dot.replica, entry.dot.seq), Arc::new(entry));
-        self.update_bytes -= before.map_or(0, |entry| entry.value.bytes.len());
+        if let Some(before) = before {
+            self.update_bytes -= before.value.bytes.len();
+            self.heap_bytes -= before.value.heap_bytes();
+        }
     }
 }
 
