@@ -17,12 +17,21 @@ impl Settings {
         let room = replication.frame_bytes_max.saturating_sub(replication.batch_bytes);
         let item_bytes_max = items.item_bytes_max.min(room / 2).max(http.value_bytes_max);
         let change_bytes_min = ItemLimits::CHANGE_VALUES_MAX * http.value_bytes_max;
+        // Generated files spell out every default, so only another value shows a choice.
+        let is_chosen = items.item_bytes_max != ItemLimits::ITEM_BYTES_DEFAULT;
+        let redis_bytes_max = match items.redis_bytes_max {
+            0 if is_chosen => item_bytes_max,
+            0 => ItemLimits::REDIS_BYTES_DEFAULT,
+            given => given,
+        };
         ItemLimits {
             value_bytes_max: http.value_bytes_max,
             item_bytes_max,
             change_bytes_max: room.min(3 * item_bytes_max).max(change_bytes_min),
             room_bytes: usize::MAX,
             memory_bytes_max: self.overlay.collections_bytes_max,
+            redis_bytes_max,
+            removal_bytes_max: Some(items.removal_bytes_max),
             siblings_max: items.siblings_max,
             conflicts_max: items.conflicts_max,
             conflict_bytes_max: items.conflict_bytes_max,
@@ -173,6 +182,16 @@ mod tests {
             refused(|s| s.items.item_bytes_max = 16 << 20),
             ("replication.frame_bytes_max", (32 << 20) + (256 << 10))
         );
+    }
+
+    #[test]
+    fn a_chosen_item_limit_covers_redis_unless_that_has_its_own() {
+        let mut settings = defaults();
+        assert_eq!(settings.item_limits().redis_bytes_max, 256 << 20);
+        settings.items.item_bytes_max = 2 << 20;
+        assert_eq!(settings.item_limits().redis_bytes_max, 2 << 20);
+        settings.items.redis_bytes_max = 100 << 20;
+        assert_eq!(settings.item_limits().redis_bytes_max, 100 << 20);
     }
 
     #[test]

@@ -42,6 +42,13 @@ section! {
         /// `replication.frame_bytes_max` must hold twice this size and a batch; a smaller one lowers the default.
         "item_bytes_max" item_bytes_max: usize [Bytes] = ItemLimits::ITEM_BYTES_DEFAULT,
             range(1 << 10, 64 << 20);
+        /// The largest Redis list, hash, set or sorted set. 0 means 256 MiB, or `items.item_bytes_max` if that
+        /// differs from its default. The collection must also fit the region's memory.
+        "redis_bytes_max" redis_bytes_max: usize [Bytes] = 0, range(0, 256 << 20);
+        /// The size up to which the deletion of a Redis collection names each element. A larger deletion names
+        /// only the version that it removes, so an export of unshipped writes cannot list its elements.
+        "removal_bytes_max" removal_bytes_max: usize [Bytes] = ItemLimits::REMOVAL_BYTES_DEFAULT,
+            range(0, 1 << 20);
         /// The maximum number of concurrent values of an item in a `siblings` table. A put that would leave
         /// more gets 409.
         "siblings_max" siblings_max: usize [Count] = 100, range(1, 1_000);

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// The largest encoded size of a replaced dot.
-const DOT_BYTES: usize = 12;
+pub(crate) const DOT_BYTES: usize = 12;
 
 /// One change's effect on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]

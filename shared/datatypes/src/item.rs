@@ -73,7 +73,11 @@ impl ItemState {
         basis: Basis,
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
-        dispatch!(&self.value, TypeState(state) => state.operate(author, operation, basis, limits))
+        let mut delta = dispatch!(&self.value, TypeState(state) => {
+            state.operate(author, operation, basis, limits)?
+        });
+        self.complete_clearing(&mut delta);
+        Ok(delta)
     }
 
     /// Applies the delta of change `dot`. Returns true if it was new.
@@ -84,6 +88,7 @@ impl ItemState {
         if self.context.contains(&dot) {
             return false;
         }
+        self.apply_clearing(delta);
         let header = DeltaHeader { dot, stamp, ctx: &delta.ctx };
         dispatch!(&delta.body, DeltaBody::<T>(body) => {
             let Some(state) = self.value.of_mut::<T>() else { return false };

@@ -76,6 +76,11 @@ pub struct ItemLimits {
     pub room_bytes: usize,
     /// The memory up to which an item grows; see [`ItemState::limit_growth`](crate::ItemState::limit_growth).
     pub memory_bytes_max: usize,
+    /// The largest Redis collection.
+    pub redis_bytes_max: usize,
+    /// The size beyond which a removal from a Redis key becomes a [clearing](crate::redis::Clearing), or `None` if a
+    /// member could not read one.
+    pub removal_bytes_max: Option<usize>,
     /// The most siblings.
     pub siblings_max: usize,
     /// The most lost writes per item. The next write drops the oldest excess, settled ones before open ones.
@@ -90,6 +95,15 @@ impl ItemLimits {
 
     /// The default of [`Self::item_bytes_max`]. It holds 135,000 ids of 36 characters.
     pub const ITEM_BYTES_DEFAULT: usize = 8 << 20;
+
+    /// The default of [`Self::redis_bytes_max`]. It holds a million fields whose names and values have 100 bytes each.
+    pub const REDIS_BYTES_DEFAULT: usize = 256 << 20;
+
+    /// The default of [`Self::removal_bytes_max`]. It lists about 700 elements of a list.
+    pub const REMOVAL_BYTES_DEFAULT: usize = 32 << 10;
+
+    /// The first protocol that reads a [clearing](crate::redis::Clearing).
+    pub const CLEARING_PROTOCOL_MIN: u8 = 5;
 
     /// The first protocol that carries large items between regions.
     pub const LARGE_ITEMS_PROTOCOL_MIN: u8 = 4;
@@ -116,6 +130,8 @@ impl Default for ItemLimits {
             change_bytes_max: 2 * Self::ITEM_BYTES_DEFAULT,
             room_bytes: usize::MAX,
             memory_bytes_max: usize::MAX,
+            redis_bytes_max: Self::REDIS_BYTES_DEFAULT,
+            removal_bytes_max: Some(Self::REMOVAL_BYTES_DEFAULT),
             siblings_max: 100,
             conflicts_max: 100,
             conflict_bytes_max: 4 << 20,
@@ -211,6 +227,20 @@ pub enum OperationError {
         /// The part of its tombstones, which wait for the collection horizon.
         removed_bytes: usize,
         /// The limit.
+        bytes_max: usize,
+    },
+    /// A Redis collection would exceed a size limit of its own.
+    #[error(
+        "the collection would exceed {bytes_max} bytes (items.redis_bytes_max); remove elements, or use several keys"
+    )]
+    CollectionTooLarge {
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// A Redis collection would grow so large that an older member could not delete it.
+    #[error("the collection would exceed {bytes_max} bytes; upgrade every region first")]
+    GrowthNeedsUpgrade {
+        /// The limit until then.
         bytes_max: usize,
     },
     /// A part of the item would exceed its size limit.

@@ -101,7 +101,7 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
     }
     match &change.body {
         Body::Items(items) => {
-            at_most("items of a change", items.len(), ITEMS_MAX)?;
+            at_most("items of a change", items.len(), Change::DELTAS_MAX)?;
             distinct("items of a change", items.iter().map(|item| (item.table, &item.key)))?;
             items.iter().try_for_each(|item| check_delta(&item.delta))
         }

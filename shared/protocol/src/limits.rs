@@ -9,7 +9,7 @@ use tombolo_replication::{Change, Streams};
 /// The most replicas in one encoding, such as a vector's entries or a region's streams.
 pub const STREAMS_MAX: usize = Streams::REPLICAS_MAX;
 
-/// The most item deltas in a change, or tables in a stub.
+/// The most items in a request or an announcement, or tables in a stub.
 pub const ITEMS_MAX: usize = Change::ITEMS_MAX;
 
 /// The most dots that a delta replaces per item or set element.

@@ -34,8 +34,11 @@ pub struct Change {
 }
 
 impl Change {
-    /// The most items of one change.
+    /// The most items of one request, and of a change that every release reads.
     pub const ITEMS_MAX: usize = 4096;
+
+    /// The most deltas of one change. Only Redis commands write more than [`Self::ITEMS_MAX`].
+    pub const DELTAS_MAX: usize = 65_536;
 
     /// Returns the deltas of the items that this change writes.
     pub fn deltas(&self) -> &[ItemDelta] {

@@ -5,7 +5,7 @@
 //! states its protocol: no item of it exists before its table has passed the gate.
 
 use tombolo_causality::Epoch;
-
+use tombolo_datatypes::ItemLimits;
 use tombolo_resolvers::ResolverKind;
 
 use crate::idempotency::{IdempotencyRecord, RecordedBody};
@@ -41,6 +41,18 @@ impl Gate {
     /// Returns true if every member reads what needs `protocol_min`.
     pub fn allows(self, protocol_min: u8) -> bool {
         protocol_min <= self.0
+    }
+
+    /// Returns the part of `limits` that is in force. An older member could not transfer, repair or clear a large item.
+    pub(crate) fn restrict(self, mut limits: ItemLimits) -> ItemLimits {
+        if !self.allows(ItemLimits::CLEARING_PROTOCOL_MIN) {
+            limits.removal_bytes_max = None;
+        }
+        if self.allows(ItemLimits::LARGE_ITEMS_PROTOCOL_MIN) {
+            limits
+        } else {
+            limits.without_large_items()
+        }
     }
 
     /// Returns the protocol. A region that speaks only earlier ones is refused.
@@ -170,8 +182,10 @@ impl Body {
         match self {
             Self::Items(items) => newest(items.iter().map(|ItemDelta { delta, .. }| {
                 let expiry = needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some());
-                expiry.max(delta.body.data_type().protocol_min())
-            })),
+                let clearing = needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves());
+                expiry.max(clearing).max(delta.body.data_type().protocol_min())
+            }))
+            .max(needs(Change::MANY_DELTAS_PROTOCOL_MIN, items.len() > Change::ITEMS_MAX)),
             Self::Define(table) => table.protocol_min(),
             Self::Alter { consistency, .. } => consistency.protocol_min(),
             Self::Redefine(table) => table.protocol_min().max(3),
@@ -217,6 +231,9 @@ impl IdempotencyRecord {
 impl Change {
     /// The first protocol that reads a stamp with an epoch, as a home's write or a global claim has.
     pub const EPOCH_PROTOCOL_MIN: u8 = 3;
+
+    /// The first protocol that reads more than [`Self::ITEMS_MAX`] deltas.
+    pub const MANY_DELTAS_PROTOCOL_MIN: u8 = 5;
 
     /// Returns the first protocol that reads this change.
     pub fn protocol_min(&self) -> u8 {

@@ -85,10 +85,9 @@ impl Leader {
         Self { limits, ..self }
     }
 
-    /// Returns the limits in force. An older member could not transfer or repair a large item.
+    /// Returns the limits in force.
     fn item_limits(&self) -> ItemLimits {
-        let is_allowed = self.catalog().gate().allows(ItemLimits::LARGE_ITEMS_PROTOCOL_MIN);
-        if is_allowed { self.limits } else { self.limits.without_large_items() }
+        self.catalog().gate().restrict(self.limits)
     }
 
     /// Sets how far the hybrid clock may run ahead of the wall clock.

@@ -4,7 +4,9 @@
 
 use serde::Serialize;
 use serde_json::value::RawValue;
-use tombolo_datatypes::redis::{Action, ElementWrite, Kind, LeafRole, Share, Value, key_text};
+use tombolo_datatypes::redis::{
+    Action, ElementWrite, Kind, LeafRole, Share, Spared, Value, key_text,
+};
 use tombolo_datatypes::{JsonText, Path, RedisDelta, VisibleValue};
 use tombolo_storage::View;
 
@@ -48,7 +50,18 @@ pub(super) fn effects(
         Action::Delete if key.kind.is_some() => effects.push(ExportedEffect::new("delete")),
         Action::Delete | Action::Expire(_) | Action::Update => {}
     }
+    let spared = delta.clears.as_ref().map(|clearing| &clearing.spared);
+    if spared == Some(&Spared::Nothing) && effects.is_empty() && key.kind.is_some() {
+        // The key had expired.
+        effects.push(ExportedEffect::new("delete"));
+    }
     let is_cleared = !effects.is_empty();
+    if let Some(Spared::Elements(kind, names)) = spared {
+        let kept: Vec<_> = names.iter().map(|name| ExportedElement::named(*kind, name)).collect();
+        let redis_type = Some(kind.name().to_owned());
+        let trim = ExportedEffect { redis_type, ..ExportedEffect::with_value("trim", &kept)? };
+        effects.push(trim.expiring(key.deadline));
+    }
 
     let mut kind = key.kind;
     let mut elements = Vec::new();

@@ -88,7 +88,7 @@ impl<T: Content> CellMap<T> {
     }
 
     /// Returns the cells that are not removed, in order.
-    pub(crate) fn present(&self) -> impl Iterator<Item = (&Path, &Live<T>)> {
+    pub(crate) fn present(&self) -> impl DoubleEndedIterator<Item = (&Path, &Live<T>)> {
         self.cells.iter().map(|(path, cell)| (path, &**cell))
     }
 

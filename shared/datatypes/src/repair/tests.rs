@@ -49,7 +49,7 @@ fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
                 let content = Some(ElementWrite::Value(value.as_str().as_bytes().into()));
                 let path = Path::redis(Kind::Hash, b"f", LeafRole::Values);
                 let touched = [(path, CellDelta { replaced: vec![], content })].into();
-                crate::RedisDelta { key: None, touched }.into()
+                crate::RedisDelta { key: None, clears: None, touched }.into()
             }
             DataType::Set => {
                 let is_added = value.as_str() == "1";

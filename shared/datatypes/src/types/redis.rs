@@ -5,6 +5,7 @@
 //! write survives it. docs/design/redis.md gives the reasons.
 
 mod amount;
+mod clearing;
 mod conflicts;
 mod draft;
 mod elements;
@@ -23,6 +24,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, ReplicaId};
 
 pub use self::amount::{Amount, add_decimals, score_bytes, score_of};
+pub use self::clearing::{Clearing, Spared};
 pub use self::draft::{Draft, Edit};
 use self::elements::BoxedElements;
 pub use self::elements::Element;
@@ -52,6 +54,8 @@ pub struct RedisState {
 pub struct RedisDelta {
     /// The write to the root cell. A settlement may have none.
     pub key: Option<Box<KeyWrite>>,
+    /// The removal of leaves that are too many to name. It takes effect first.
+    pub clears: Option<Box<Clearing>>,
     /// The effect on each touched leaf.
     pub touched: CellDeltas<ElementWrite>,
 }
@@ -147,7 +151,7 @@ impl Crdt for RedisState {
         if write.kind.is_none() {
             return Some(Operation::Delete);
         }
-        if write.deadline.is_some() || !delta.touched.is_empty() {
+        if write.deadline.is_some() || delta.clears.is_some() || !delta.touched.is_empty() {
             return None;
         }
         let value = write.value()?;
@@ -221,16 +225,21 @@ impl Crdt for RedisState {
         }
     }
 
-    fn extra_delta_bytes(_: &RedisDelta) -> usize {
-        write::KEY_BYTES
+    fn extra_delta_bytes(delta: &RedisDelta) -> usize {
+        write::KEY_BYTES + delta.clears.as_deref().map_or(0, Clearing::bytes)
     }
 
     fn references_only(delta: &RedisDelta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {
         let all = delta.touched.values().filter_map(|touch| touch.content.as_ref()?.increments());
+        let mut cleared = delta.clears.iter().flat_map(|clearing| clearing.seen.iter());
         all.flat_map(|increments| &increments.resets).all(|reset| has_seen(&reset.share))
+            && cleared.all(|(replica, seq)| has_seen(&Dot::new(replica, seq)))
     }
 
     fn rename(delta: &mut RedisDelta, author: ReplicaId, to: &dyn Renaming) -> Result<(), Tally> {
+        if let Some(clearing) = &mut delta.clears {
+            clearing.seen = to.vector(&clearing.seen);
+        }
         let mut touched = delta.touched.iter_mut();
         touched
             .try_for_each(|(path, touch)| increments::rename(path, touch, author, to))

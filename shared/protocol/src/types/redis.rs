@@ -1,12 +1,13 @@
-//! A Redis key's delta has one write to the root cell and the touched leaves. Its row has all cells. Leaves ascend by path.
+//! A Redis key's delta has an optional clearing, one write to the root cell and the touched leaves. Its row has all
+//! cells. Leaves ascend by path.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::redis::{
-    Action, Amount, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share, score_bytes,
-    score_of,
+    Action, Amount, Clearing, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share,
+    Spared, score_bytes, score_of,
 };
 use tombolo_datatypes::{CellDelta, CellMap, Crdt, Path, RedisDelta, RedisState};
 
@@ -19,6 +20,19 @@ use crate::wire::{WireStamp, raw};
 use crate::{DecodeError, EncodeError};
 
 const WHAT: &str = "Redis key";
+
+/// The first byte of a delta with a clearing. Any other begins with 0 or 1.
+const CLEARING: u8 = 2;
+
+#[derive(Serialize, Deserialize)]
+struct NameV1<'a>(#[serde(serialize_with = "raw")] &'a [u8]);
+
+#[derive(Serialize, Deserialize)]
+enum SparedV1<'a> {
+    Nothing,
+    Kind(u8),
+    Elements(u8, #[serde(borrow)] Vec<NameV1<'a>>),
+}
 
 #[derive(Serialize, Deserialize)]
 enum ActionV1<'a> {
@@ -50,7 +64,11 @@ impl Format for RedisState {
         replicas: &mut ReplicaTable,
     ) -> Result<Vec<u8>, EncodeError> {
         let key = delta.key.as_deref().map(encode_key).transpose()?;
-        let mut out = append(WHAT, Vec::with_capacity(128), &key)?;
+        let mut out = Vec::with_capacity(128);
+        if let Some(Clearing { seen, spared }) = delta.clears.as_deref() {
+            out = append(WHAT, out, &(CLEARING, replicas.vector(seen)?, encode_spared(spared)?))?;
+        }
+        out = append(WHAT, out, &key)?;
         for (path, touch) in &delta.touched {
             let (kind, name, role) = path.redis_parts();
             let replaced: Vec<_> =
@@ -63,7 +81,17 @@ impl Format for RedisState {
         Ok(out)
     }
 
-    fn decode_delta(bytes: &[u8], replicas: ReplicaLookup<'_>) -> Result<RedisDelta, DecodeError> {
+    fn decode_delta(
+        mut bytes: &[u8],
+        replicas: ReplicaLookup<'_>,
+    ) -> Result<RedisDelta, DecodeError> {
+        let mut clears = None;
+        if let [CLEARING, clearing @ ..] = bytes {
+            let ((seen, spared), after) = take::<(Vec<_>, _)>(WHAT, clearing)?;
+            let seen = replicas.vector(&seen)?;
+            clears = Some(Box::new(Clearing { seen, spared: decode_spared(spared)? }));
+            bytes = after;
+        }
         let (key, mut rest) = take::<Option<_>>(WHAT, bytes)?;
         let mut touched = BTreeMap::new();
         while !rest.is_empty() {
@@ -73,7 +101,7 @@ impl Format for RedisState {
             let content = write.map(|write| decode_element(leaf, write, replicas)).transpose()?;
             touched.insert(path, CellDelta { replaced: replicas.dots(&replaced)?, content });
         }
-        Ok(RedisDelta { key: key.map(decode_key).transpose()?.map(Box::new), touched })
+        Ok(RedisDelta { key: key.map(decode_key).transpose()?.map(Box::new), clears, touched })
     }
 
     fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
@@ -107,6 +135,28 @@ impl Format for RedisState {
         }
         Ok(Self::from_parts(decode_live(root, replicas, decode_key)?, cells.into_iter().collect()))
     }
+}
+
+fn encode_spared(spared: &Spared) -> Result<SparedV1<'_>, EncodeError> {
+    Ok(match spared {
+        Spared::Nothing => SparedV1::Nothing,
+        Spared::Kind(kind) => SparedV1::Kind(*kind as u8),
+        Spared::Elements(kind, names) => {
+            ascending(WHAT, names.iter())?;
+            SparedV1::Elements(*kind as u8, names.iter().map(|name| NameV1(name)).collect())
+        }
+    })
+}
+
+fn decode_spared(spared: SparedV1<'_>) -> Result<Spared, DecodeError> {
+    Ok(match spared {
+        SparedV1::Nothing => Spared::Nothing,
+        SparedV1::Kind(kind) => Spared::Kind(decode_kind(kind)?),
+        SparedV1::Elements(kind, names) => {
+            ascending(WHAT, names.iter().map(|name| name.0))?;
+            Spared::Elements(decode_kind(kind)?, names.iter().map(|name| name.0.into()).collect())
+        }
+    })
 }
 
 fn decode_kind(number: u8) -> Result<Kind, DecodeError> {

@@ -96,14 +96,14 @@ fn item(key: &str, ctx: Vec<Dot>) -> ItemDelta {
 
 #[test]
 fn items_of_a_change() {
-    let keys: Vec<_> = (0..=ITEMS_MAX).map(|n| n.to_string()).collect();
+    let keys: Vec<_> = (0..=Change::DELTAS_MAX).map(|n| n.to_string()).collect();
     let encoded =
         |n: usize| encode(Body::Items(keys[..n].iter().map(|key| item(key, vec![])).collect()));
     let decoded = |n: usize| {
         let items = keys[..n].iter().map(|key| ((0, 1), key.as_str(), &[][..], 1, &[0][..]));
         decode_items(&items.collect::<Vec<_>>())
     };
-    assert_limit("items of a change", ITEMS_MAX, encoded, decoded);
+    assert_limit("items of a change", Change::DELTAS_MAX, encoded, decoded);
 }
 
 #[test]

@@ -254,6 +254,12 @@ pub enum WriteRefusal {
         /// The number of its items.
         count: usize,
     },
+    /// Redis commands write more keys than a change of any size holds.
+    #[error("{count} keys do not fit one write; split it into smaller writes")]
+    TooManyKeys {
+        /// The number of the keys.
+        count: usize,
+    },
     /// The write names an item twice.
     #[error("key {:?} appears twice in one transaction", key.as_str())]
     DuplicateItem {
@@ -299,6 +305,17 @@ impl WriteRefusal {
     /// Names the entry at `index`, if there are several among `count`.
     pub(super) fn among(self, index: usize, count: usize) -> Self {
         if count > 1 { Self::AtEntry { index, refusal: Box::new(self) } } else { self }
+    }
+
+    /// Returns the protocol that all members must speak before the write can succeed, if that is the cause.
+    pub fn missing_protocol(&self) -> Option<u8> {
+        match self.cause() {
+            Self::UpgradeNeeded { protocol_min } => Some(*protocol_min),
+            Self::Operation(OperationError::GrowthNeedsUpgrade { .. }) => {
+                Some(tombolo_datatypes::ItemLimits::CLEARING_PROTOCOL_MIN)
+            }
+            _ => None,
+        }
     }
 
     /// Returns the refusal without the place of its entry.

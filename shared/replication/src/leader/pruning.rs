@@ -10,7 +10,7 @@ use core::iter::zip;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
-use tombolo_datatypes::{Delta, ItemState, Path, Restoration, WriteId};
+use tombolo_datatypes::{Delta, ItemLimits, ItemState, Path, Restoration, WriteId};
 use tombolo_resolvers::{Resolver, VisibleItem};
 
 use super::expiry::has_wholly_expired;
@@ -71,7 +71,8 @@ impl Pruning {
         let resolver = table.resolver.resolver();
         let mut state = state.clone();
         state.collect_tombstones(catalog.horizon_in(&item.table));
-        let (delta, after) = pruning_delta(resolver, &state)?;
+        let limits = catalog.gate().restrict(ItemLimits::default());
+        let (delta, after) = pruning_delta(resolver, &state, &limits)?;
         // The increments of a Redis key can depend on a losing write. Such a key keeps its conflicts.
         if !looks_alike(resolver, &state, &after) {
             return None;
@@ -104,10 +105,14 @@ impl Pruning {
 }
 
 /// Returns the delta that ends the conflicts of `state`, and the state after it.
-fn pruning_delta(resolver: &dyn Resolver, state: &ItemState) -> Option<(Delta, ItemState)> {
+fn pruning_delta(
+    resolver: &dyn Resolver,
+    state: &ItemState,
+    limits: &ItemLimits,
+) -> Option<(Delta, ItemState)> {
     let may_be_undone =
         |restored: &Restoration<'_>| state.outcome(restored.element, &restored.by.dot).is_some();
-    let mut delta = match state.clear_hidden_data() {
+    let mut delta = match state.clear_hidden_data(limits) {
         // An undo could show the hidden data again.
         Some(_) if state.restorations().iter().any(may_be_undone) => return None,
         Some(removal) => removal,

@@ -17,9 +17,7 @@ impl WriteCommand {
         catalog: &'c Catalog,
     ) -> Result<&'c TableDefinition, WriteRefusal> {
         let count = self.items.len();
-        if count == 0 || count > Change::ITEMS_MAX {
-            return Err(WriteRefusal::ItemCount { count });
-        }
+        self.check_count(catalog)?;
         let find = |item: &ItemKey| catalog.by_id(&item.table).ok_or(WriteRefusal::NoSuchTable);
         let first = find(&self.items[0].item).map_err(|refusal| refusal.among(0, count))?;
         if count == 1 {
@@ -35,6 +33,26 @@ impl WriteCommand {
             admit(item).map_err(|refusal| refusal.among(index, count))?;
         }
         Ok(first)
+    }
+
+    /// Checks that every member reads a change of so many items.
+    fn check_count(&self, catalog: &Catalog) -> Result<(), WriteRefusal> {
+        let count = self.items.len();
+        if (1..=Change::ITEMS_MAX).contains(&count) {
+            return Ok(());
+        }
+        // Other writes are forwarded and recorded in formats that hold no more.
+        if !self.items.first().is_some_and(|item| item.operation.is_drafted()) {
+            return Err(WriteRefusal::ItemCount { count });
+        }
+        if count > Change::DELTAS_MAX {
+            return Err(WriteRefusal::TooManyKeys { count });
+        }
+        let protocol_min = Change::MANY_DELTAS_PROTOCOL_MIN;
+        if !catalog.gate().allows(protocol_min) {
+            return Err(WriteRefusal::UpgradeNeeded { protocol_min });
+        }
+        Ok(())
     }
 }
 

@@ -120,7 +120,7 @@ impl From<&WriteRefusal> for ErrorCode {
             R::UpgradeNeeded { .. } => Self::UpgradeNeeded,
             R::NotAMember => Self::NotAMember,
             R::AtEntry { refusal, .. } => Self::from(&**refusal),
-            R::TooManyReplicas | R::ItemCount { .. } => Self::Refused,
+            R::TooManyReplicas | R::ItemCount { .. } | R::TooManyKeys { .. } => Self::Refused,
             R::DuplicateItem { .. } => Self::DuplicateKey,
             R::ExpiryUnsupported { .. } => Self::ExpiryUnsupported,
             R::Operation(error) => error.into(),
@@ -151,9 +151,11 @@ impl From<&OperationError> for ErrorCode {
             E::ItemTooLarge { .. }
             | E::OutOfRoom { .. }
             | E::PartTooLarge { .. }
+            | E::CollectionTooLarge { .. }
             | E::TextTooLarge { .. }
             | E::TooLarge { .. }
             | E::ExpiredTooLarge => Self::ValueTooLarge,
+            E::GrowthNeedsUpgrade { .. } => Self::UpgradeNeeded,
             E::Immutable => Self::Immutable,
             E::TooManySiblings { .. } | E::TooManyReplaced { .. } | E::SiblingsTooLong { .. } => {
                 Self::TooManySiblings

@@ -100,6 +100,7 @@ pub(crate) struct Region {
     pub(crate) snapshots: Vec<ItemState>,
     /// The choice behind each change that [`Step::Operate`] made here.
     pub(crate) choices: BTreeMap<Dot, u8>,
+    pub(crate) limits: ItemLimits,
     kind: ResolverKind,
 }
 
@@ -116,6 +117,8 @@ pub(crate) fn region(n: usize, data_type: DataType, kind: ResolverKind) -> Regio
         state: ItemState::new(data_type),
         snapshots: Vec::new(),
         choices: BTreeMap::new(),
+        // One region lists the removals from a Redis key, and the others clear it.
+        limits: ItemLimits { removal_bytes_max: (n != 0).then_some(0), ..ItemLimits::default() },
         kind,
     }
 }
@@ -132,7 +135,7 @@ impl Region {
         version: Option<&VersionVector>,
         drops_conflict: bool,
     ) -> Option<Change> {
-        let limits = ItemLimits::default();
+        let limits = self.limits;
         let resolver = self.kind.resolver();
         self.state.collect_tombstones(&self.horizon);
         let is_claim = self.state.bounded_counter().is_some() && bounded::is_claim(&operation);
@@ -252,7 +255,15 @@ pub(crate) fn run_with_gc(
     kind: ResolverKind,
     steps: &[Step],
 ) -> (Vec<Region>, Vec<HorizonChange>) {
-    let mut regions: Vec<_> = (0..REGIONS).map(|n| region(n, data_type, kind)).collect();
+    run_in((0..REGIONS).map(|n| region(n, data_type, kind)).collect(), steps)
+}
+
+/// Runs `steps` in new regions.
+pub(crate) fn run_in(
+    mut regions: Vec<Region>,
+    steps: &[Step],
+) -> (Vec<Region>, Vec<HorizonChange>) {
+    let kind = regions[0].kind;
     let mut horizons = Vec::new();
     for step in steps {
         match *step {

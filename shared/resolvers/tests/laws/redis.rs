@@ -1,5 +1,7 @@
 //! These commands build the histories of a Redis key. Its index and its drafts show what its cells hold.
 
+#[path = "redis/clearing.rs"]
+mod clearing;
 #[path = "redis/concurrent.rs"]
 mod concurrent;
 #[path = "redis/model.rs"]
@@ -18,7 +20,7 @@ use crate::forgetting::deliver;
 use crate::history::{Region, all_changes, run_with_gc, steps_with_gc};
 
 /// `#` stands for a digit. The first three write a string, and the next five a hash.
-const SCRIPTS: [&str; 16] = [
+const SCRIPTS: [&str; 20] = [
     "SET #",
     "INCR #",
     "SET 0; INCR #",
@@ -35,10 +37,14 @@ const SCRIPTS: [&str; 16] = [
     "ZADD m 0.#; ZINCR n 1",
     "SADD #; SREM 3",
     "LPOP; RPUSH #; RPUSH a",
+    "KEEP 1",
+    "HSET e #; HSET h #",
+    "KEEP 1; HINCR g #; KEEP 2",
+    "HINCR f #; KEEP 1; HSET g #",
 ];
 
 fn script(choice: u8) -> String {
-    SCRIPTS[usize::from(choice / 8 % 16)].replace('#', &(choice % 8).to_string())
+    SCRIPTS[usize::from(choice / 8) % SCRIPTS.len()].replace('#', &(choice % 8).to_string())
 }
 
 pub(crate) fn operation(region: &Region, choice: u8) -> Operation {
@@ -91,6 +97,10 @@ fn execute(region: &Region, draft: &mut Draft, command: &str) -> Option<()> {
             let end = draft.range(0..usize::MAX).next_back().map(|it| &*it.name);
             let position = position_between(end, None, 2 * u64::from(tag));
             draft.insert(kind, position, value);
+        }
+        "KEEP" => {
+            shown.filter(|kind| *kind != Kind::String)?;
+            draft.retain(core::slice::from_ref(&(0..last.parse().unwrap())));
         }
         "LPOP" => {
             of(Kind::List)?;

@@ -6,10 +6,11 @@ use core::ops::Range;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::clearing::REBUILT_PER_REMOVED;
 use super::elements::ValueChange;
-use super::{Amount, Bytes, Element, Kind, RedisState};
+use super::{Amount, Bytes, Element, Kind, LeafRole, RedisState, Spared};
 use crate::ordered_map::OrderedMap;
-use crate::{ItemState, Operation};
+use crate::{ItemState, Operation, Path};
 
 /// The effect of commands on one key. It is valid only on the state of its [`Draft`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub struct Edit {
     pub(super) has_expired: bool,
     /// True if the key is deleted or set before the elements change.
     pub(super) clears: bool,
+    /// The stored elements that stay, if all others are removed before the elements change.
+    pub(super) spared: Option<Spared>,
     pub(super) sets_deadline: bool,
     pub(super) kind: Option<Kind>,
     pub(super) deadline: Option<u64>,
@@ -51,6 +54,13 @@ pub struct Draft {
     unindexed: Vec<(Bytes, ValueChange)>,
 }
 
+impl Operation {
+    /// True if it comes from a [`Draft`], and so from Redis commands.
+    pub fn is_drafted(&self) -> bool {
+        matches!(self, Self::Redis(_))
+    }
+}
+
 impl Draft {
     /// Opens a key at the time `now_ms`.
     pub fn new(state: Option<Arc<ItemState>>, now_ms: u64) -> Self {
@@ -81,6 +91,11 @@ impl Draft {
         self.is_changed
     }
 
+    /// True if a stored key exists, and no command has deleted or replaced it.
+    pub fn shows_stored(&self) -> bool {
+        self.state.is_some()
+    }
+
     /// Returns the kind, or `None` if the key does not exist.
     pub fn kind(&self) -> Option<Kind> {
         self.edit.kind
@@ -105,6 +120,7 @@ impl Draft {
     pub fn get(&self, name: &[u8]) -> Option<Bytes> {
         match self.edit.elements.get(name) {
             Some(edit) => edit.result.clone(),
+            None if !self.spares(name) => None,
             None => self.edit.string.clone().or_else(|| self.key()?.get(self.kind()?, name)),
         }
     }
@@ -124,6 +140,26 @@ impl Draft {
         let precedes =
             |element: &Element| element.kind < kind || element.kind == kind && is_before(element);
         self.index.rank(&precedes) - self.start
+    }
+
+    /// Returns the names of the stored elements from `first` on, in an order that no write changes. Some may be
+    /// removed. Returns `None` unless it [shows the stored key](Self::shows_stored).
+    pub fn stored_names(
+        &self,
+        first: Option<&[u8]>,
+    ) -> Option<impl Iterator<Item = Bytes> + use<'_>> {
+        let kind = self.kind()?;
+        let start = Path::redis(kind, first.unwrap_or_default(), LeafRole::Values);
+        // The empty name is not the first in this order.
+        let skips_names = first.is_some();
+        let is_before = move |path: &Path| *path < start && (skips_names || path.kind() != kind);
+        let paths = self.key()?.elements.cells.seek_present(is_before).map(|(path, _)| path);
+        let mut last_stem = None;
+        let names = paths
+            .take_while(move |path| path.kind() == kind)
+            .filter(move |path| last_stem.replace(path.stem()) != Some(path.stem()))
+            .map(|path| path.redis_parts().1);
+        Some(names)
     }
 
     /// Deletes the key. Returns true if it existed.
@@ -195,6 +231,39 @@ impl Draft {
             edit.by = None;
         }
         Some(old)
+    }
+
+    /// True if [`Self::retain`] is faster than `count` calls of [`Self::remove`].
+    pub fn is_large_part(&self, count: usize) -> bool {
+        count * REBUILT_PER_REMOVED >= self.len.saturating_sub(count)
+    }
+
+    /// Removes all elements of a collection but those with these ranks, which ascend. It visits only those.
+    pub fn retain(&mut self, kept: &[Range<usize>]) {
+        let Some(kind) = self.kind() else { return };
+        let mut elements = Vec::new();
+        for ranks in kept {
+            elements.extend(self.range(ranks.clone()).map(|element| (element.clone(), ())));
+        }
+        if elements.is_empty() {
+            return self.clear();
+        }
+        let mut names: Vec<_> = elements.iter().map(|(element, ())| element.name.clone()).collect();
+        names.sort_unstable();
+        self.edit.elements.retain(|name, _| names.binary_search(name).is_ok());
+        // An element that has returned after an earlier call must not regain its stored writes.
+        names.retain(|name| self.spares(name));
+        self.edit.spared = Some(Spared::Elements(kind, names.into()));
+        self.len = elements.len();
+        self.index = OrderedMap::from_entries(elements);
+        self.start = 0;
+        self.is_changed = true;
+    }
+
+    /// True unless [`Self::retain`] has removed the stored element of that name.
+    fn spares(&self, name: &[u8]) -> bool {
+        let spared = self.edit.spared.as_ref().zip(self.kind());
+        spared.is_none_or(|(spared, kind)| spared.contains(kind, name))
     }
 
     fn key(&self) -> Option<&RedisState> {

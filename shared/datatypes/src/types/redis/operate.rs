@@ -2,8 +2,11 @@
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 
+use super::clearing::Removal;
 use super::draft::ElementEdit;
-use super::{Action, Bytes, Edit, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState};
+use super::{
+    Action, Bytes, Edit, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState, Spared,
+};
 use crate::json::string;
 use crate::{
     Basis, CellDelta, CellDeltas, Content, DataType, Delta, ItemLimits, ItemState, Live, Operation,
@@ -37,13 +40,16 @@ impl ItemState {
     }
 
     /// Returns the delta that removes the item's [hidden data](Self::has_hidden_data), if it has any.
-    pub fn clear_hidden_data(&self) -> Option<Delta> {
+    pub fn clear_hidden_data(&self, limits: &ItemLimits) -> Option<Delta> {
         if !self.has_hidden_data() {
             return None;
         }
         let key = self.redis()?;
-        let touched = key.clear_all_but(key.kind());
-        Some(Delta::new(Vec::new(), RedisDelta { key: None, touched }.into()))
+        let spared = key.kind().map_or(Spared::Nothing, Spared::Kind);
+        let Removal { touched, clears } = key.removal(&spared, limits);
+        let mut delta = Delta::new(Vec::new(), RedisDelta { key: None, clears, touched }.into());
+        self.complete_clearing(&mut delta);
+        Some(delta)
     }
 }
 
@@ -55,12 +61,17 @@ impl RedisState {
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
         let kept = if edit.clears || edit.has_expired { None } else { self.kind() };
-        let mut touched = self.clear_all_but(kept);
+        let spared = match kept {
+            Some(kind) => edit.spared.clone().unwrap_or(Spared::Kind(kind)),
+            None => Spared::Nothing,
+        };
+        let Removal { mut touched, clears } = self.removal(&spared, limits);
         for (name, element) in &edit.elements {
             let kind = edit.kind.ok_or(OperationError::NoSuchItem)?;
+            let kept = kept.filter(|kept| spared.contains(*kept, name));
             self.edit_element(author, kind, name, element, kept, &mut touched);
         }
-        self.check_size(&touched, limits)?;
+        self.check_size(&touched, clears.as_ref().map(|_| &spared), limits)?;
         let action = match &edit.string {
             Some(value) => Action::Set(value.clone()),
             None if edit.clears => Action::Delete,
@@ -75,7 +86,7 @@ impl RedisState {
         // The format has no deadline 0.
         let deadline = edit.deadline.map(|at_ms| at_ms.max(1));
         let key = Some(Box::new(KeyWrite { action, kind: edit.kind, deadline, deleted }));
-        Ok(Delta::new(self.replaced_by(edit, kept), RedisDelta { key, touched }.into()))
+        Ok(Delta::new(self.replaced_by(edit, kept), RedisDelta { key, clears, touched }.into()))
     }
 
     /// Returns the writes of the root cell that `edit` replaces.
@@ -90,24 +101,6 @@ impl RedisState {
             }
             None => edit.sets_deadline || !kept.is_some_and(|kind| self.sets_deadline(entry, kind)),
         })
-    }
-
-    fn clear_all_but(&self, kept: Option<Kind>) -> Touched {
-        let mut touched = Touched::new();
-        if kept.is_some() && self.hidden_kinds().next().is_none() {
-            return touched;
-        }
-        for (path, cell) in self.elements.cells.iter().filter(|(path, _)| Some(path.kind()) != kept)
-        {
-            let cleared = match path.role() {
-                LeafRole::Values => {
-                    Some(CellDelta { replaced: cell.dots_of(&|_| true), content: None })
-                }
-                LeafRole::Increments => cell.reset(None),
-            };
-            touched.extend(cleared.map(|cleared| (path.clone(), cleared)));
-        }
-        touched
     }
 
     fn edit_element(
@@ -151,10 +144,29 @@ impl RedisState {
         );
     }
 
-    /// Refuses growth beyond the limit. Concurrent writes may have oversized the key, so other writes pass.
-    fn check_size(&self, touched: &Touched, limits: &ItemLimits) -> Result<(), OperationError> {
+    /// Refuses growth beyond the limits. `spared` is what the change's clearing leaves, if it has one.
+    fn check_size(
+        &self,
+        touched: &Touched,
+        spared: Option<&Spared>,
+        limits: &ItemLimits,
+    ) -> Result<(), OperationError> {
+        let ItemLimits { item_bytes_max, redis_bytes_max, .. } = *limits;
+        if self.outgrows(redis_bytes_max, touched, spared) {
+            if redis_bytes_max == item_bytes_max {
+                return Err(OperationError::ItemTooLarge { bytes_max: item_bytes_max });
+            }
+            return Err(OperationError::CollectionTooLarge { bytes_max: redis_bytes_max });
+        }
+        if limits.removal_bytes_max.is_none() && self.outgrows(item_bytes_max, touched, spared) {
+            return Err(OperationError::GrowthNeedsUpgrade { bytes_max: item_bytes_max });
+        }
+        Ok(())
+    }
+
+    /// Concurrent writes may have oversized the key, so only growth counts.
+    fn outgrows(&self, bytes_max: usize, touched: &Touched, spared: Option<&Spared>) -> bool {
         let cells = &self.elements.cells;
-        let bytes_max = limits.item_bytes_max;
         let bytes = |path: &Path, write: &ElementWrite| {
             if write.is_removal() { 0 } else { path.bytes() + write.json_bytes() }
         };
@@ -162,13 +174,20 @@ impl RedisState {
             .iter()
             .filter_map(|(path, touch)| Some(bytes(path, touch.content.as_ref()?)))
             .sum();
-        let room = bytes_max.saturating_sub(cells.present_bytes(Presence::Added));
-        let removed = || {
-            touched.keys().filter_map(|path| Some(bytes(path, &cells.get(path)?.latest()?.value)))
-        };
-        if added <= room || added <= room + removed().sum::<usize>() {
-            return Ok(());
+        let present = cells.present_bytes(Presence::Added);
+        let room = bytes_max.saturating_sub(present);
+        if added <= room {
+            return false;
         }
-        Err(OperationError::ItemTooLarge { bytes_max })
+        let held = |path: &Path| Some(bytes(path, &cells.get(path)?.latest()?.value));
+        let removed = match spared {
+            None => touched.keys().filter_map(held).sum(),
+            Some(spared) => {
+                let paths = self.spared_leaves(spared).into_iter().map(|(path, _)| path);
+                let untouched = paths.filter(|path| !touched.contains_key(path));
+                present.saturating_sub(untouched.filter_map(held).sum())
+            }
+        };
+        added > room + removed
     }
 }

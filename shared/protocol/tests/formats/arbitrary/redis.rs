@@ -1,11 +1,12 @@
 //! These strategies generate the deltas and states of Redis keys.
 
-use proptest::collection::vec;
+use proptest::collection::{btree_set, vec};
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
 use tombolo_datatypes::redis::{
-    Action, Amount, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share, score_bytes,
+    Action, Amount, Clearing, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share,
+    Spared, score_bytes,
 };
 use tombolo_datatypes::{CellDelta, Path, RedisDelta, RedisState};
 
@@ -61,12 +62,25 @@ fn element(path: &Path) -> BoxedStrategy<ElementWrite> {
     write.boxed()
 }
 
+fn clearing() -> impl Strategy<Value = Clearing> {
+    let parts = (dots(), 0..3, select(&Kind::ALL[..]), btree_set(select(BYTES), 0..3));
+    parts.prop_map(|(seen, form, kind, names)| {
+        let spared = match form {
+            0 => Spared::Nothing,
+            1 => Spared::Kind(kind),
+            _ => Spared::Elements(kind, names.into_iter().map(Into::into).collect()),
+        };
+        Clearing { seen: seen.iter().map(|dot| (dot.replica, dot.seq)).collect(), spared }
+    })
+}
+
 pub(crate) fn delta() -> BoxedStrategy<RedisDelta> {
     let touch = path().prop_flat_map(|path| (dots(), option::of(element(&path)), Just(path)));
     let touch = touch.prop_map(|(replaced, content, path)| (path, CellDelta { replaced, content }));
-    (option::of(key()), vec(touch, 0..4))
-        .prop_map(|(key, touched)| RedisDelta {
+    (option::of(key()), option::of(clearing()), vec(touch, 0..4))
+        .prop_map(|(key, clears, touched)| RedisDelta {
             key: key.map(Box::new),
+            clears: clears.map(Box::new),
             touched: touched.into_iter().collect(),
         })
         .boxed()

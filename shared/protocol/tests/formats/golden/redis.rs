@@ -12,7 +12,8 @@ use tombolo_resolvers::ResolverKind;
 use super::changes::{change, eu, stamp, us};
 use super::golden;
 
-pub(crate) const NAMES: [&str; 3] = ["change-redis", "row-redis", "redis-message"];
+pub(crate) const NAMES: [&str; 4] =
+    ["change-redis", "row-redis", "redis-message", "change-redis-clearing"];
 
 fn bytes(text: &str) -> Arc<[u8]> {
     text.as_bytes().into()
@@ -78,12 +79,37 @@ fn changes_and_rows() {
     assert_eq!(decode_row(&golden(NAMES[1], &encode_row(&state).unwrap())), Ok(state));
 }
 
+#[test]
+fn clearings() {
+    let [mut state, mut hidden] = [DataType::Redis; 2].map(ItemState::new);
+    let limits = ItemLimits { removal_bytes_max: Some(0), ..ItemLimits::default() };
+    let add = |draft: &mut Draft, kind, name| drop(draft.insert(kind, bytes(name), bytes("")));
+    write(&mut hidden, eu(), &limits, &|draft| add(draft, Kind::Hash, "f"));
+    write(&mut state, us(), &limits, &|draft| add(draft, Kind::Set, "a"));
+    write(&mut state, us(), &limits, &|draft| add(draft, Kind::Set, "b"));
+    state.join(&hidden);
+    let edits: [&dyn Fn(&mut Draft); 3] =
+        [&|draft| add(draft, Kind::Set, "c"), &|draft| draft.retain(&[0..1, 2..3]), &|draft| {
+            assert!(draft.delete());
+        }];
+    let deltas = edits.map(|edit| write(&mut state, us(), &limits, edit));
+    assert!(deltas.iter().all(Delta::clears_leaves));
+    assert!(!deltas[2].references_only(|dot| dot.replica == us()));
+    let change = change_of(deltas.to_vec());
+    assert_eq!(change.protocol_min(), 5);
+    assert_eq!(decode_change(&golden(NAMES[3], &seal(change.clone()).unwrap().bytes)), Ok(change));
+}
+
 /// All sizes are linear, so it tests a hundredth of the elements against a hundredth of the limits.
 #[test]
 fn a_large_collection_fits_its_limit_and_its_row_and_deletion_fit_a_change() {
     const SCALE: usize = 100;
     let defaults = ItemLimits::default();
-    let limits = ItemLimits { item_bytes_max: defaults.item_bytes_max / SCALE, ..defaults };
+    let limits = ItemLimits {
+        item_bytes_max: defaults.item_bytes_max / SCALE,
+        removal_bytes_max: None,
+        ..defaults
+    };
     let bytes_max = defaults.change_bytes_max / SCALE;
     let check = |count: usize, add: &dyn Fn(&mut Draft, usize)| {
         let mut state = ItemState::new(DataType::Redis);

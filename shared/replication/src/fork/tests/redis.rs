@@ -9,18 +9,20 @@ fn open(state: &ItemState) -> Draft {
     Draft::new(Some(Arc::new(state.clone())), 0)
 }
 
-/// Adds `by` for each `+`, and deletes the key for each `x`.
+/// Adds `by` to a counter for each `+`, adds it to a set for each `s`, and deletes the key for each `x`.
 fn run(state: &mut ItemState, commands: &str, by: &str) -> Vec<Change> {
     let changes = commands.chars().filter_map(|command| {
         let mut draft = open(state);
         if command == '+' {
             let sum = add_decimals(draft.get(b"").as_deref().unwrap_or(b"0"), by.as_bytes());
             draft.increment(Kind::String, [].into(), sum.unwrap());
+        } else if command == 's' {
+            draft.insert(Kind::Set, by.as_bytes().into(), [].into());
         } else {
             draft.delete();
         }
         let resolver = ResolverKind::Merge.resolver();
-        let limits = ItemLimits::default();
+        let limits = ItemLimits { removal_bytes_max: Some(0), ..ItemLimits::default() };
         let delta =
             resolver.operate(state, from(), draft.into_operation()?, None, &limits).unwrap();
         let change = change(state.context().get(&from()) + 1, &[], written(delta.ctx, delta.body));
@@ -58,4 +60,18 @@ fn reauthored_increments_count_once() {
             assert_eq!(shown, sum, "{common:?}, then {kept:?} and {forked:?}");
         }
     }
+}
+
+#[test]
+fn a_reauthored_clearing_leaves_the_members_of_the_other_history() {
+    let mut state = ItemState::new(DataType::Redis);
+    let mut rewriter = reauthorer(run(&mut state, "s", "common").len() as u64, false);
+    let changes = run(&mut state.clone(), "sx", "forked");
+    assert!(changes[1].deltas()[0].delta.clears_leaves());
+    run(&mut state, "s", "kept");
+    for change in changes {
+        apply(&mut state, &rewriter.reauthor(&change).unwrap().change);
+    }
+    assert_eq!(open(&state).len(), 1);
+    assert!(open(&state).get(b"kept").is_some());
 }

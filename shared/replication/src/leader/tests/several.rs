@@ -195,3 +195,20 @@ fn a_shorter_life_is_recorded_once_all_members_read_it() {
         assert_eq!(repeated, [first.into_response(Returns::Value)]);
     }
 }
+
+#[test]
+fn many_redis_keys_share_a_change_once_all_members_read_it() {
+    let mut a = upgraded("a");
+    let t = table(&mut a, "t", DataType::Redis);
+    let mut draft = tombolo_datatypes::redis::Draft::default();
+    draft.set([].into(), None);
+    let set = draft.into_operation().unwrap();
+    let write =
+        several((0..=Change::ITEMS_MAX).map(|nth| command(t, &nth.to_string(), set.clone())));
+    let mut catalog = Catalog::clone(a.catalog());
+    assert_eq!(write.governing_table(&catalog).unwrap_err().missing_protocol(), Some(5));
+    assert_eq!(catalog.gate().restrict(ItemLimits::default()).removal_bytes_max, None);
+    catalog.upgrade(5);
+    assert_eq!(write.governing_table(&catalog).unwrap().id, t);
+    assert_eq!(catalog.gate().restrict(ItemLimits::default()), ItemLimits::default());
+}
