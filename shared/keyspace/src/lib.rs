@@ -22,5 +22,5 @@ pub use command::{Blocking, Command, KeyAccess, check_arity};
 pub use fault::Abort;
 pub use glob::matches;
 pub use script::{Eval, Script};
-pub use store::{KeyStore, item_key};
+pub use store::{ElementCursors, KeyStore, item_key, long_key_error};
 pub use transaction::Transaction;

@@ -11,6 +11,12 @@ use crate::arguments::ListEnd;
 use crate::fault::Outcome;
 use crate::random::Random;
 
+/// From this many elements on, a removal need not name each.
+const BULK_ELEMENTS: usize = 1024;
+
+/// The steps that the leader takes to name one element of a deleted key.
+const DELETION_STEPS: usize = 4;
+
 pub(crate) struct OpenKey<'a> {
     pub(crate) draft: &'a mut Draft,
     /// The kind that the key has, or gets with its first element.
@@ -41,6 +47,12 @@ impl OpenKey<'_> {
             self.draft.set(value, deadline);
         }
         Ok(())
+    }
+
+    /// Returns true if the key existed.
+    pub(crate) fn delete(&mut self) -> Outcome<bool> {
+        self.budget.spend_steps(DELETION_STEPS * self.draft.len().min(BULK_ELEMENTS))?;
+        Ok(self.draft.delete())
     }
 
     pub(crate) fn expire(&mut self, deadline: Option<u64>) {
@@ -99,9 +111,37 @@ impl OpenKey<'_> {
 
     /// Removes and returns the elements with these ranks.
     pub(crate) fn drain(&mut self, ranks: Range<usize>, from: ListEnd) -> Outcome<Vec<Element>> {
-        let elements = self.elements(ranks, from)?;
-        self.remove_all(&elements)?;
+        let elements = self.elements(ranks.clone(), from)?;
+        if self.is_bulk(ranks.len()) {
+            self.retain(&[0..ranks.start, ranks.end..self.len()])?;
+        } else {
+            self.remove_all(&elements)?;
+        }
         Ok(elements)
+    }
+
+    /// Removes all elements but those with these ranks, which ascend. It visits either those that go or those that stay.
+    pub(crate) fn retain(&mut self, kept: &[Range<usize>]) -> Outcome<()> {
+        let count = kept.iter().map(Range::len).sum();
+        if self.is_bulk(self.len() - count) {
+            self.reserve(count)?;
+            self.draft.retain(kept);
+            return Ok(());
+        }
+        // Removing from the back keeps the ranks in front.
+        let mut end = self.len();
+        for ranks in kept.iter().rev().chain([&(0..0)]) {
+            if ranks.end < end {
+                let removed = self.elements(ranks.end..end, ListEnd::Front)?;
+                self.remove_all(&removed)?;
+            }
+            end = ranks.start;
+        }
+        Ok(())
+    }
+
+    fn is_bulk(&self, removed: usize) -> bool {
+        removed >= BULK_ELEMENTS && self.is_large_part(removed)
     }
 
     pub(crate) fn pop(&mut self, count: usize, from: ListEnd) -> Outcome<Vec<Element>> {

@@ -39,6 +39,23 @@ pub trait KeyStore {
     fn keep_published(&mut self, count: usize);
 }
 
+/// The names at which scans of large collections go on. It may forget any.
+pub trait ElementCursors {
+    /// True if every region understands such a cursor. An older one would end the scan early.
+    fn are_understood(&self) -> bool;
+
+    /// Remembers the name of a cursor.
+    fn save(&self, cursor: u64, name: Bytes);
+
+    /// Returns the name of a cursor.
+    fn load(&self, cursor: u64) -> Option<Bytes>;
+}
+
+/// Returns the error for a key that has no [`item_key`].
+pub fn long_key_error() -> String {
+    format!("ERR key exceeds {} bytes; binary data counts a third more", Key::BYTES_MAX)
+}
+
 /// Returns the key of the item that holds a Redis key, unless it is too long.
 pub fn item_key(key: &[u8]) -> Option<Key> {
     // Escaping never shortens a key, so a long one is refused without that work.

@@ -1,5 +1,6 @@
 //! These tests cover what the comparison with a real Redis cannot: limits, time, cursors and random choices.
 
+mod large;
 mod memory;
 
 use tombolo_datatypes::redis::Kind;

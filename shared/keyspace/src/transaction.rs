@@ -17,12 +17,16 @@ use crate::arguments::Request;
 use crate::fault::{CommandFault, Outcome, ensure};
 use crate::open_key::OpenKey;
 use crate::random::Random;
-use crate::{Abort, BudgetLimits, Command, Eval, KeyStore, check_arity, item_key};
+use crate::{
+    Abort, BudgetLimits, Command, ElementCursors, Eval, KeyStore, check_arity, item_key,
+    long_key_error,
+};
 
 /// A pipeline, a `MULTI` or a script on one database.
 pub struct Transaction<'a> {
     pub(crate) store: &'a mut dyn KeyStore,
     pub(crate) eval: Eval<'a>,
+    pub(crate) element_cursors: Option<&'a dyn ElementCursors>,
     /// What is left of the limits.
     pub(crate) budget: BudgetLimits,
     pub(crate) now_ms: u64,
@@ -54,12 +58,19 @@ impl<'a> Transaction<'a> {
         Self {
             store,
             eval,
+            element_cursors: None,
             budget: limits,
             now_ms,
             random: Random(seed),
             drafts: BTreeMap::new(),
             savepoint: None,
         }
+    }
+
+    /// Lets scans of large collections seek their pages.
+    #[must_use]
+    pub fn with_element_cursors(self, cursors: &'a dyn ElementCursors) -> Self {
+        Self { element_cursors: Some(cursors), ..self }
     }
 
     /// Runs a request, which includes the name. A blocking command answers at once, as it does in `MULTI`.
@@ -214,9 +225,7 @@ impl<'a> Transaction<'a> {
 }
 
 fn checked_key(key: &[u8]) -> Outcome<Key> {
-    item_key(key).ok_or_else(|| {
-        format!("ERR key exceeds {} bytes; binary data counts a third more", Key::BYTES_MAX).into()
-    })
+    item_key(key).ok_or_else(|| long_key_error().into())
 }
 
 impl fmt::Debug for Transaction<'_> {

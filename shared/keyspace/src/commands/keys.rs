@@ -10,14 +10,15 @@ use crate::fault::{NO_KEY, Outcome, ensure};
 use crate::{Command, Transaction};
 
 const SECTION: CommandSection = CommandSection("Keys");
-const COPIES: &str = "It copies the value, so its time grows with the size.";
+const COPIES: &str = "It copies the value, which must fit one write.";
+const STEPS: &str = "Alone, it works in steps if its keys do not fit one write.";
 
 pub(super) const COMMANDS: &[Command] = &[
     SECTION
         .read("dbsize", 1, scans::dbsize)
         .keys(KeyArguments::None)
         .differs("It visits every key."),
-    SECTION.write("del", -2, del).keys(KeyArguments::All),
+    SECTION.write("del", -2, del).keys(KeyArguments::All).differs(STEPS),
     SECTION.read("exists", -2, exists).keys(KeyArguments::All),
     SECTION
         .write("flushdb", -1, scans::flushdb)
@@ -36,13 +37,13 @@ pub(super) const COMMANDS: &[Command] = &[
         .differs("Only the server that returned a cursor knows it, and it forgets old ones."),
     SECTION.read("touch", -2, exists).keys(KeyArguments::All),
     SECTION.read("type", 2, type_of),
-    SECTION.write("unlink", -2, del).keys(KeyArguments::All),
+    SECTION.write("unlink", -2, del).keys(KeyArguments::All).differs(STEPS),
 ];
 
 fn del(tx: &mut Transaction, request: &Request) -> Outcome {
     let mut deleted = 0;
     for key in all_arguments(request) {
-        if tx.any(key)?.draft.delete() {
+        if tx.any(key)?.delete()? {
             deleted += 1;
         }
     }

@@ -181,7 +181,6 @@ fn ltrim(tx: &mut Transaction, request: &Request) -> Outcome {
     let stop = integer(stop)?;
     let mut list = tx.open(key, List)?;
     let kept = ranks(start, stop, list.len());
-    list.pop(list.len() - kept.end, Back)?;
-    list.pop(kept.start, Front)?;
+    list.retain(&[kept])?;
     Ok(Reply::OK)
 }

@@ -182,5 +182,6 @@ pub(super) fn count(tx: &mut Transaction, request: &Request, by: By) -> Outcome 
 
 pub(super) fn remove(tx: &mut Transaction, request: &Request, by: By) -> Outcome {
     let (mut set, ranks) = locate(tx, arguments(request)?, by, ListEnd::Front)?;
-    Ok(Reply::count(set.drain(ranks, ListEnd::Front)?.len()))
+    set.retain(&[0..ranks.start, ranks.end..set.len()])?;
+    Ok(Reply::count(ranks.len()))
 }

@@ -9,14 +9,17 @@ use tombolo_resp::{Bytes, Reply};
 use super::collections::{self, names, sample};
 use super::element_scans::{PAGES, page_of_elements};
 use crate::arguments::{
-    Request, all_arguments, arguments, arguments_and_rest, at_least, is, key_count, pop_count,
-    unlimited_if_zero,
+    ListEnd, Request, all_arguments, arguments, arguments_and_rest, at_least, is, key_count,
+    pop_count, unlimited_if_zero,
 };
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::{Command, Transaction};
 
 const SECTION: CommandSection = CommandSection("Sets");
+
+/// The members that an intersection or a difference compares at a time.
+const COMPARED_MEMBERS: usize = 256;
 
 pub(super) const COMMANDS: &[Command] = &[
     SECTION
@@ -119,7 +122,15 @@ fn sintercard(tx: &mut Transaction, request: &Request) -> Outcome {
         ensure(is(name, "limit"), SYNTAX)?;
         limit = at_least(0, number, "ERR LIMIT can't be negative")?;
     }
-    Ok(Reply::count(intersection(tx, keys)?.len().min(unlimited_if_zero(limit))))
+    let limit = unlimited_if_zero(limit);
+    let mut filter = MemberFilter::intersection(tx, keys)?;
+    let mut count = 0;
+    while count < limit
+        && let Some(members) = filter.next_part(tx)?
+    {
+        count += members.len();
+    }
+    Ok(Reply::count(count.min(limit)))
 }
 
 fn union(tx: &mut Transaction, keys: &[Bytes]) -> Outcome<Vec<Element>> {
@@ -136,22 +147,16 @@ fn union(tx: &mut Transaction, keys: &[Bytes]) -> Outcome<Vec<Element>> {
 }
 
 fn intersection(tx: &mut Transaction, keys: &[Bytes]) -> Outcome<Vec<Element>> {
-    // Starting from the smallest set takes the fewest lookups. The key breaks a tie.
-    let mut smallest_key = keys.first().ok_or(SYNTAX)?;
-    let mut smallest_len = usize::MAX;
-    for key in keys {
-        let len = tx.open(key, Set)?.len();
-        if (len, key) < (smallest_len, smallest_key) {
-            smallest_key = key;
-            smallest_len = len;
-        }
-    }
-    filter(tx, smallest_key, keys, Keep::InAll)
+    MemberFilter::intersection(tx, keys)?.collect(tx)
 }
 
 fn difference(tx: &mut Transaction, keys: &[Bytes]) -> Outcome<Vec<Element>> {
+    // A key of the wrong kind is an error even if the first set is empty.
+    for key in keys {
+        tx.open(key, Set)?;
+    }
     let (first, others) = keys.split_first().ok_or(SYNTAX)?;
-    filter(tx, first, others, Keep::InNone)
+    MemberFilter { first, others, keep: Keep::InNone, rank: 0 }.collect(tx)
 }
 
 #[derive(Clone, Copy)]
@@ -160,23 +165,60 @@ enum Keep {
     InNone,
 }
 
-/// Returns the members of `first` that are in all of the `others`, or in none of them.
-fn filter(
-    tx: &mut Transaction,
-    first: &[u8],
-    others: &[Bytes],
+/// Finds the members of `first` that are in all of the `others`, or in none of them. Only the result takes memory.
+struct MemberFilter<'a> {
+    first: &'a Bytes,
+    others: &'a [Bytes],
     keep: Keep,
-) -> Outcome<Vec<Element>> {
-    let mut members = tx.open(first, Set)?.all()?;
-    for other in others {
-        let other = tx.open(other, Set)?;
-        for member in &members {
-            other.budget.visit(&member.name)?;
+    /// The next member of `first`.
+    rank: usize,
+}
+
+impl<'a> MemberFilter<'a> {
+    fn intersection(tx: &mut Transaction, keys: &'a [Bytes]) -> Outcome<Self> {
+        // Starting from the smallest set takes the fewest lookups. The key breaks a tie.
+        let mut smallest_key = keys.first().ok_or(SYNTAX)?;
+        let mut smallest_len = usize::MAX;
+        for key in keys {
+            let len = tx.open(key, Set)?.len();
+            if (len, key) < (smallest_len, smallest_key) {
+                smallest_key = key;
+                smallest_len = len;
+            }
         }
-        members.retain(|member| match keep {
-            Keep::InAll => other.get(&member.name).is_some(),
-            Keep::InNone => other.get(&member.name).is_none(),
-        });
+        Ok(Self { first: smallest_key, others: keys, keep: Keep::InAll, rank: 0 })
     }
-    Ok(members)
+
+    fn next_part(&mut self, tx: &mut Transaction) -> Outcome<Option<Vec<Element>>> {
+        let mut first = tx.open(self.first, Set)?;
+        let ranks = self.rank..first.len().min(self.rank + COMPARED_MEMBERS);
+        if ranks.is_empty() {
+            return Ok(None);
+        }
+        self.rank = ranks.end;
+        let mut members = first.elements(ranks, ListEnd::Front)?;
+        for other in self.others {
+            if members.is_empty() {
+                break;
+            }
+            let other = tx.open(other, Set)?;
+            for member in &members {
+                other.budget.visit(&member.name)?;
+            }
+            members.retain(|member| match self.keep {
+                Keep::InAll => other.get(&member.name).is_some(),
+                Keep::InNone => other.get(&member.name).is_none(),
+            });
+        }
+        Ok(Some(members))
+    }
+
+    fn collect(mut self, tx: &mut Transaction) -> Outcome<Vec<Element>> {
+        let mut members = Vec::new();
+        while let Some(part) = self.next_part(tx)? {
+            tx.budget.check_room(size_of_val(&members[..]) + size_of_val(&part[..]))?;
+            members.extend(part);
+        }
+        Ok(members)
+    }
 }
