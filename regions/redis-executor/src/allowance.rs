@@ -43,9 +43,10 @@ impl Allowance {
     pub(crate) const SHORT: Self =
         Self { steps: 20_000, bytes: 4 << 20, store_work: 64 << 20, scripts: ScriptLimits::SHORT };
 
-    /// The allowance in the leader for a unit that was overtaken. It covers the largest collection.
+    /// The allowance in the leader for a unit that was overtaken despite its key locks. It covers a search of the
+    /// largest list.
     pub(crate) const CONTENDED: Self =
-        Self { steps: 1_000_000, scripts: ScriptLimits::SHORT, ..Self::LONG };
+        Self { steps: 8_000_000, scripts: ScriptLimits::SHORT, ..Self::LONG };
 
     /// The allowance on a blocking thread.
     pub(crate) const LONG: Self = Self {

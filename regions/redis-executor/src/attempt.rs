@@ -80,7 +80,8 @@ impl PipelineJob {
         let limits = BudgetLimits { value_bytes_max, steps, bytes };
         let mut store = AttemptStore::new(self, source, store_work);
         let mut transaction =
-            Transaction::new(&mut store, &eval, limits, now_ms, host::fast_random());
+            Transaction::new(&mut store, &eval, limits, now_ms, host::fast_random())
+                .with_element_cursors(&*self.executor);
 
         let mut replies = Vec::with_capacity(units.len());
         let mut reply_bytes = 0;
@@ -118,10 +119,11 @@ pub(crate) fn together_or_singly(
     for unit in units {
         let Attempt::Done(effects) = attempt(&[unit]).into() else { break };
         reply_bytes += effects.replies.iter().map(Reply::bytes).sum::<usize>();
+        let needs_steps = effects.replies.iter().any(|reply| unit.needs_steps_after(reply));
         all.replies.extend(effects.replies);
         all.seen.join(&effects.seen);
         all.messages.extend(effects.messages);
-        if reply_bytes >= REPLIES_BYTES || began.elapsed() > time {
+        if needs_steps || reply_bytes >= REPLIES_BYTES || began.elapsed() > time {
             break;
         }
     }

@@ -1,7 +1,7 @@
 //! A long unit must be atomic, but nobody should wait for it. An example is a script that clears a million fields.
 //!
 //! So it runs optimistically, on a view and on a blocking thread. The leader then takes its writes, unless the keys that
-//! it has read have changed. In that case the unit is *overtaken*, and runs again.
+//! it has read have changed. In that case the unit is *overtaken*, and runs again with [locks](crate::key_locks).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,9 @@ use tombolo_resp::Reply;
 
 use crate::allowance::Allowance;
 use crate::attempt::{Attempt, UnitEffects};
+use crate::error::with_remedy;
 use crate::executor::PipelineJob;
+use crate::key_locks::KeyLocks;
 use crate::pipeline::{DATABASES, table_of};
 use crate::procedure::RedisProcedure;
 use crate::read_set::ReadSet;
@@ -29,7 +31,7 @@ const BACKGROUND_SCRIPTS: usize = 1;
 
 const EXCEEDED: &str =
     "ERR the command or script exceeded its limit of steps, time or memory; nothing was written";
-const KEEPS_CHANGING: &str =
+pub(crate) const KEEPS_CHANGING: &str =
     "TRYAGAIN other clients keep changing the keys of this long command or script";
 
 /// The permits and locks by which long units take turns.
@@ -40,6 +42,7 @@ pub(crate) struct BackgroundTurns {
     script_permits: ReadPermits,
     /// Long scripts share their table's lock until they have written. One that was overtaken takes it alone.
     script_locks: BTreeMap<&'static str, RwLock<()>>,
+    pub(crate) key_locks: KeyLocks,
 }
 
 /// The effects of a long unit, and the reads on which they rest.
@@ -57,6 +60,7 @@ impl BackgroundTurns {
             command_permits: ReadPermits::for_pages(region.settings().memory_shares()),
             script_permits: ReadPermits::new(BACKGROUND_SCRIPTS),
             script_locks: tables.map(|table| (table, RwLock::default())).collect(),
+            key_locks: KeyLocks::default(),
         }
     }
 }
@@ -79,11 +83,17 @@ impl PipelineJob {
     ) -> Result<UnitEffects, RequestError> {
         let has_script = self.pipeline.first_unit().has_script();
         let script_lock = &self.executor.turns.script_locks[self.pipeline.table];
+        let mut key_guard = None;
         for round in 0..BACKGROUND_ATTEMPTS {
             let was_overtaken = round > 0;
-            // The leader tries again first. A short script may only have lost the processor.
+            let allowance =
+                if key_guard.is_some() { Allowance::CONTENDED } else { Allowance::SHORT };
+            if was_overtaken && key_guard.is_none() {
+                key_guard = Some(self.executor.turns.key_locks.lock(&self.pipeline).await);
+            }
+            // The leader tries again first. A short script may only have lost the processor. The answer also
+            // follows the writes from before the lock, so the next view has them.
             if was_overtaken || has_script {
-                let allowance = if was_overtaken { Allowance::CONTENDED } else { Allowance::SHORT };
                 let procedure = || RedisProcedure::execute(self, allowance);
                 if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
                     return Ok(effects);
@@ -108,7 +118,7 @@ impl PipelineJob {
                 drop(shared_guard);
             }
 
-            let procedure = || RedisProcedure::commit(&drafted);
+            let procedure = || RedisProcedure::commit(self, &drafted);
             if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
                 return Ok(effects);
             }
@@ -142,7 +152,9 @@ impl PipelineJob {
             let effects = match job.attempt(source, now_ms, &[unit], Allowance::LONG) {
                 Ok(effects) => effects,
                 Err(Abort::Failed(error)) => UnitEffects::reply(error),
-                Err(Abort::Exhausted) => UnitEffects::reply(Reply::error(EXCEEDED)),
+                Err(Abort::Exhausted) => {
+                    UnitEffects::reply(with_remedy(Reply::error(EXCEEDED), unit))
+                }
             };
             Drafted { reads: Arc::new(reads), effects }
         });

@@ -2,6 +2,7 @@
 //!
 //! A Redis client holds that state, without a socket. The server and the simulation both execute commands through it.
 
+mod deletion;
 mod history;
 mod watch;
 
@@ -15,6 +16,7 @@ use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::ErrorCode;
 use tombolo_resp::{Protocol, Reply};
 
+pub use self::deletion::DeletionProgress;
 pub use self::history::ConnectionHistory;
 pub use self::watch::WatchedKeys;
 use crate::channel::ChannelMessage;
@@ -73,9 +75,8 @@ impl<F: Frontend> RedisClient<F> {
         }
     }
 
-    /// Takes the first units from a pipeline on the selected database, and returns a reply for each. The caller repeats
-    /// this until the pipeline is empty.
-    pub async fn execute(&mut self, pipeline: &mut Pipeline) -> Vec<Reply> {
+    /// Works like [`Self::execute`], but splits no unit.
+    async fn execute_atomic(&mut self, pipeline: &mut Pipeline) -> Vec<Reply> {
         if self.compares_versions() {
             Box::pin(self.execute_and_compare(pipeline)).await
         } else {

@@ -1,17 +1,23 @@
 //! A scan continues after a key, but clients expect a number as its cursor. So a region remembers the key of each
-//! cursor, and forgets the least recently used.
+//! cursor, and forgets the least recently used. It does the same for the elements of large collections.
 
 use core::num::NonZeroUsize;
 use std::sync::Mutex;
 
 use lru::LruCache;
 use tombolo_actors::host;
+use tombolo_keyspace::ElementCursors;
 use tombolo_replication::Key;
+use tombolo_resp::Bytes;
 
+use crate::executor::Executor;
 use crate::lock;
 
 /// The most cursors that `SCAN` continues.
 const REDIS_CURSORS_MAX: usize = 16_384;
+
+/// The first protocol whose regions understand a cursor that stands for an element.
+const ELEMENT_CURSORS_PROTOCOL_MIN: u8 = 5;
 
 /// The last key of each page.
 #[derive(Debug)]
@@ -37,6 +43,33 @@ impl Cursors {
 impl Default for Cursors {
     fn default() -> Self {
         Self(Mutex::new(LruCache::sparse(const { NonZeroUsize::new(REDIS_CURSORS_MAX).unwrap() })))
+    }
+}
+
+/// The element after each page of a large collection.
+#[derive(Debug)]
+pub(crate) struct CursorNames(Mutex<LruCache<u64, Bytes>>);
+
+impl Default for CursorNames {
+    fn default() -> Self {
+        Self(Mutex::new(LruCache::sparse(const { NonZeroUsize::new(REDIS_CURSORS_MAX).unwrap() })))
+    }
+}
+
+impl ElementCursors for Executor {
+    fn are_understood(&self) -> bool {
+        self.region.view().catalog().gate().allows(ELEMENT_CURSORS_PROTOCOL_MIN)
+    }
+
+    fn save(&self, cursor: u64, name: Bytes) {
+        // The scan searches for a longer name instead. That bounds the memory here.
+        if name.len() <= Key::BYTES_MAX {
+            lock(&self.cursor_names.0).put(cursor, name);
+        }
+    }
+
+    fn load(&self, cursor: u64) -> Option<Bytes> {
+        lock(&self.cursor_names.0).peek(&cursor).cloned()
     }
 }
 

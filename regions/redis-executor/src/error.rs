@@ -5,6 +5,8 @@ use tombolo_keyspace::Abort;
 use tombolo_replication::request::{ErrorCode, RequestOutcome};
 use tombolo_resp::Reply;
 
+use crate::unit::Unit;
+
 /// Returns the reply to a command that has failed.
 pub fn error_reply(error: impl Into<RequestError>) -> Reply {
     let failure = error.into().failure();
@@ -21,4 +23,18 @@ pub fn error_reply(error: impl Into<RequestError>) -> Reply {
 
 pub(crate) fn abort(error: impl Into<RequestError>) -> Abort {
     Abort::Failed(error_reply(error))
+}
+
+/// Tells the client of a command that was too large how to do the same in parts.
+pub(crate) fn with_remedy(error: Reply, unit: &Unit) -> Reply {
+    let (Reply::Error(line), Unit::One(invocation)) = (&error, unit) else { return error };
+    let remedy = match invocation.command.name {
+        "rename" | "renamenx" => "renaming copies the key, so move its elements in parts",
+        "hgetall" | "hkeys" | "hvals" => "use HSCAN",
+        "smembers" => "use SSCAN",
+        name if name.contains("pop") => "use a smaller count",
+        name if name.contains("range") || name == "ltrim" => "use several smaller ranges",
+        _ => return error,
+    };
+    Reply::error(format!("{line}; {remedy}"))
 }

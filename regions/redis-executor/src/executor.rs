@@ -18,7 +18,7 @@ use crate::attempt::{Attempt, UnitEffects, together_or_singly};
 use crate::background::BackgroundTurns;
 use crate::channel::Subscribers;
 use crate::combining::{Combined, Combiner};
-use crate::cursors::Cursors;
+use crate::cursors::{CursorNames, Cursors};
 use crate::observer::ExecutionObserver;
 use crate::pipeline::Pipeline;
 use crate::procedure::RedisProcedure;
@@ -35,6 +35,7 @@ pub struct Executor {
     pub(crate) subscribers: Arc<dyn Subscribers>,
     pub(crate) observer: Box<dyn ExecutionObserver>,
     pub(crate) cursors: Cursors,
+    pub(crate) cursor_names: CursorNames,
     pub(crate) turns: BackgroundTurns,
 }
 
@@ -56,7 +57,8 @@ impl Executor {
     ) -> Arc<Self> {
         let turns = BackgroundTurns::new(&region);
         let cursors = Cursors::default();
-        Arc::new(Self { region, run_script, subscribers, observer, cursors, turns })
+        let cursor_names = CursorNames::default();
+        Arc::new(Self { region, run_script, subscribers, observer, cursors, cursor_names, turns })
     }
 
     /// Returns the permits that a command needs to run on a blocking thread.
@@ -97,6 +99,10 @@ impl PipelineJob {
         context: &mut ClientContext,
         combiner: Option<&Combiner>,
     ) -> Result<UnitEffects, RequestError> {
+        let key_locks = &self.executor.turns.key_locks;
+        if key_locks.is_in_use() {
+            Box::pin(key_locks.wait(&self.pipeline)).await;
+        }
         if let Some(combiner) = combiner
             && let Combined::Done(effects) = combiner.write(self, context).await?
         {

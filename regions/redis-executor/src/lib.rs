@@ -23,6 +23,7 @@ mod cursors;
 mod error;
 mod executor;
 mod forwarding;
+mod key_locks;
 mod observer;
 mod pipeline;
 mod procedure;
@@ -33,7 +34,7 @@ mod unit;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use self::allowance::ScriptLimits;
-pub use self::client::{ConnectionHistory, Frontend, RedisClient, WatchedKeys};
+pub use self::client::{ConnectionHistory, DeletionProgress, Frontend, RedisClient, WatchedKeys};
 pub use self::combining::Combiner;
 pub use self::error::error_reply;
 pub use self::executor::{Executor, ScriptEngine};

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use tombolo_keyspace::item_key;
 use tombolo_replication::{Change, Key};
-use tombolo_resp::Protocol;
+use tombolo_resp::{Bytes, Protocol};
 
 use crate::unit::{Invocation, Unit};
 
@@ -84,6 +84,11 @@ impl Pipeline {
     /// False if it needs neither the database nor its home.
     pub(crate) fn uses_keys(&self) -> bool {
         self.units().iter().any(Unit::uses_keys)
+    }
+
+    /// Returns the keys in the arguments of its commands.
+    pub(crate) fn named_keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.units().iter().flat_map(Unit::invocations).flat_map(Invocation::keys)
     }
 
     /// Returns the first keys that the commands name. A script may use others.

@@ -3,15 +3,17 @@
 //! For a `SET`, it attempts the command on the leader's table, and writes the drafted key there. The leader returns
 //! the [`Attempt`] once that change is durable.
 
-use tombolo_actors::{LeaderTable, Prefetched, Procedure};
+use tombolo_actors::{LeaderTable, Prefetched, Procedure, RequestError, SubmitError};
+use tombolo_datatypes::OperationError;
 use tombolo_keyspace::Abort;
 use tombolo_replication::Key;
+use tombolo_replication::leader::WriteRefusal;
 
 use crate::allowance::Allowance;
 use crate::attempt::{Attempt, UnitEffects, together_or_singly};
 use crate::background::Drafted;
 use crate::combining::Combination;
-use crate::error::{abort, error_reply};
+use crate::error::{error_reply, with_remedy};
 use crate::executor::PipelineJob;
 use crate::pipeline::Pipeline;
 use crate::store::RowSource;
@@ -30,7 +32,7 @@ enum LeaderWork {
     /// Executes a pipeline, and then those that have joined it.
     Combine { job: PipelineJob, combination: Combination, joined: Vec<Pipeline> },
     /// Writes what a blocking thread has drafted.
-    Commit(Box<Drafted>),
+    Commit { job: PipelineJob, drafted: Box<Drafted> },
 }
 
 impl RedisProcedure {
@@ -45,8 +47,9 @@ impl RedisProcedure {
         Self { keys: Vec::new(), work }
     }
 
-    pub(crate) fn commit(drafted: &Drafted) -> Self {
-        Self { keys: drafted.reads.keys(), work: LeaderWork::Commit(Box::new(drafted.clone())) }
+    pub(crate) fn commit(job: &PipelineJob, drafted: &Drafted) -> Self {
+        let work = LeaderWork::Commit { job: job.clone(), drafted: Box::new(drafted.clone()) };
+        Self { keys: drafted.reads.keys(), work }
     }
 }
 
@@ -73,9 +76,11 @@ impl Procedure for RedisProcedure {
                 let units: Vec<_> = job.pipeline.units().iter().chain(joined_units).collect();
                 execute(table, &job, &units, Allowance::SHORT)
             }
-            LeaderWork::Commit(drafted) => match drafted.reads.is_outdated(table) {
+            LeaderWork::Commit { job, drafted } => match drafted.reads.is_outdated(table) {
                 Ok(true) => Attempt::Overtaken,
-                Ok(false) => write(table, drafted.effects).into(),
+                Ok(false) => {
+                    write(table, &job, &[job.pipeline.first_unit()], drafted.effects).into()
+                }
                 Err(error) => Attempt::Done(UnitEffects::reply(error_reply(error))),
             },
         }
@@ -91,12 +96,29 @@ fn execute(
     together_or_singly(units, |units| {
         let now_ms = table.now_ms();
         let effects = job.attempt(RowSource::Leader(table), now_ms, units, allowance)?;
-        write(table, effects)
+        write(table, job, units, effects)
     })
 }
 
 /// Makes one change of the writes, and returns the other effects.
-fn write(table: &mut LeaderTable<'_>, mut effects: UnitEffects) -> Result<UnitEffects, Abort> {
-    table.write(core::mem::take(&mut effects.writes)).map_err(abort)?;
-    Ok(effects)
+fn write(
+    table: &mut LeaderTable<'_>,
+    job: &PipelineJob,
+    units: &[&Unit],
+    mut effects: UnitEffects,
+) -> Result<UnitEffects, Abort> {
+    let Err(error) = table.write(core::mem::take(&mut effects.writes)) else { return Ok(effects) };
+    let RequestError::Submit(SubmitError::Refused(refusal)) = &error else {
+        return Err(Abort::Failed(error_reply(error)));
+    };
+    let reply = if let Some(protocol_min) = refusal.missing_protocol() {
+        error_reply(job.executor.region.upgrade_needed(protocol_min))
+    } else if let (WriteRefusal::Operation(OperationError::TooLarge { .. }), [unit]) =
+        (refusal, units)
+    {
+        with_remedy(error_reply(error), unit)
+    } else {
+        error_reply(error)
+    };
+    Err(Abort::Failed(reply))
 }

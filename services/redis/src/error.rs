@@ -18,13 +18,6 @@ pub(crate) fn refused(refusal: &Refusal) -> Reply {
     Reply::error(format!("{prefix} {refusal}"))
 }
 
-/// Returns the reply for an `error` that stopped a command after its first write.
-pub(crate) fn halfway(error: &Reply) -> Reply {
-    let line: &str = if let Reply::Error(line) = error { line } else { "" };
-    let cause = line.split_once(' ').map_or(line, |(_, cause)| cause);
-    Reply::error(format!("UNCONFIRMED the command stopped halfway: {cause}"))
-}
-
 pub(crate) fn syntax() -> Reply {
     Reply::error("ERR syntax error")
 }

@@ -15,12 +15,13 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_memory::MemoryBudget;
 use tombolo_replication::access::Scope;
 use tombolo_replication::feed::FeedBatch;
+use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::{ItemKey, Key, Membership, Reign, TableId};
 use tombolo_settings::Settings;
 use tombolo_storage::Prefetched;
 
 use super::{CheckedView, Client, ClientContext, FeedAccess, LocalDocuments};
-use crate::error::RequestError;
+use crate::error::{RequestError, SubmitError, TableError};
 use crate::peers::forwarding::ForwardHandler;
 use crate::peers::pubsub::PubSub;
 use crate::region::{ConsumerPermit, Region};
@@ -71,6 +72,15 @@ impl RestrictedRegion {
     /// Works like [`Self::view`], but fails if a state transfer may have left the view incomplete.
     pub fn complete_view(&self) -> Result<CheckedView, RequestError> {
         self.0.feed_view().map(CheckedView::for_nobody)
+    }
+
+    /// Returns the refusal of a write that needs `protocol_min`. It names the regions to upgrade, if they are known.
+    pub fn upgrade_needed(&self, protocol_min: u8) -> RequestError {
+        let regions = self.0.0.tables.catalog_order.lacking(protocol_min);
+        if regions.is_empty() {
+            return SubmitError::Refused(WriteRefusal::UpgradeNeeded { protocol_min }).into();
+        }
+        TableError::UpgradeNeeded { regions }.into()
     }
 
     /// Returns the local documents of `table`.

@@ -2,19 +2,19 @@
 //!
 //! They check every grant and home first. After the first deletion, any error is `UNCONFIRMED`.
 
-use tombolo_redis_executor::{Invocation, Pipeline, Unit, error_reply, table_of};
+use tombolo_redis_executor::{DeletionProgress, Invocation, Unit, error_reply, table_of};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use super::RedisConnection;
 use super::commands::CommandResult;
-use crate::error::{halfway, syntax};
+use crate::error::syntax;
 
 /// The cursor that begins and ends a scan.
 const NO_CURSOR: &[u8] = b"0";
 
-/// The keys that are listed and deleted at once.
-const PAGE_KEYS: &[u8] = b"1000";
+/// The keys that are listed at once.
+const PAGE_KEYS: &[u8] = b"1024";
 
 impl RedisConnection<'_> {
     pub(super) async fn delete_all(
@@ -34,32 +34,28 @@ impl RedisConnection<'_> {
         for &database in databases.iter().skip(1) {
             self.scan(database, NO_CURSOR, b"1").await?;
         }
-        let mut has_deleted = false;
+        let mut progress = DeletionProgress::default();
         for database in databases {
-            if let Err(error) = self.delete_keys(database, &mut has_deleted).await {
-                return Err(if has_deleted { halfway(&error) } else { error });
-            }
+            let deleted = self.delete_keys(database, &mut progress).await;
+            deleted.map_err(|error| progress.stopped_by(error))?;
         }
         Ok(Reply::OK)
     }
 
-    async fn delete_keys(&mut self, database: usize, has_deleted: &mut bool) -> Result<(), Reply> {
+    async fn delete_keys(
+        &mut self,
+        database: usize,
+        progress: &mut DeletionProgress,
+    ) -> Result<(), Reply> {
         let mut cursor = Bytes::from(NO_CURSOR);
         loop {
-            let (next, keys) = self.scan(database, &cursor, PAGE_KEYS).await?;
-            let deletions = keys.iter().map(|key| match key {
-                Reply::Bulk(key) => unit(&[b"del", key]),
+            let (next, page) = self.scan(database, &cursor, PAGE_KEYS).await?;
+            let keys = page.into_iter().map(|key| match key {
+                Reply::Bulk(key) => Ok(key),
                 _ => Err(invalid_page()),
             });
-            let deletions = deletions.collect::<Result<_, _>>()?;
-            let mut pipeline = Pipeline::new(database, self.client.protocol, deletions);
-            while !pipeline.is_empty() {
-                let replies = Box::pin(self.client.execute_unwatched(&mut pipeline)).await;
-                *has_deleted |= replies.iter().any(|reply| matches!(reply, Reply::Integer(1..)));
-                if let Some(error) = replies.iter().find(|reply| matches!(reply, Reply::Error(_))) {
-                    return Err(error.clone());
-                }
-            }
+            let keys: Vec<_> = keys.collect::<Result<_, _>>()?;
+            Box::pin(self.client.delete_keys(database, &keys, progress)).await?;
             if *next == *NO_CURSOR {
                 return Ok(());
             }

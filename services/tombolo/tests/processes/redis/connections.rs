@@ -127,7 +127,7 @@ fn a_runaway_script_writes_nothing_and_a_long_one_is_atomic() {
 
 #[test]
 fn oversized_commands_are_refused_and_the_connection_goes_on() {
-    let cluster = start_alone(&|_| {});
+    let cluster = start_alone(&|settings| settings.items.redis_bytes_max = 10 << 20);
     let mut client = RespClient::to(cluster.at("a"));
     let value = "x".repeat(1 << 20);
     assert_eq!(
@@ -145,24 +145,48 @@ fn oversized_commands_are_refused_and_the_connection_goes_on() {
     );
     assert!(
         client
-            .ask(&format!("{}LLEN l", format!("RPUSH l {value}; ").repeat(8)))
-            .ends_with("raise items.item_bytes_max; 7")
+            .ask(&format!("{}LLEN l", format!("RPUSH l {value}; ").repeat(10)))
+            .ends_with("(items.redis_bytes_max); remove elements, or use several keys; 9")
     );
+    assert!(client.ask("RENAME l m").ends_with("so move its elements in parts"));
     assert!(
         client
             .ask(&format!("SET {0} 1; SET {0}x 1", &value[..512]))
             .starts_with("OK; ERR key exceeds 512 bytes")
     );
 
-    let pairs: Vec<_> = (0..4_097).map(|nth| format!("{nth} 1")).collect();
+    let pairs: Vec<_> = (0..65_537).map(|nth| format!("{nth} 1")).collect();
     assert_eq!(
         client.ask(&format!("MSET {}", pairs.join(" "))),
-        "ERR a write must have 1 to 4096 items, not 4097"
+        "ERR 65537 keys do not fit one write; split it into smaller writes"
     );
     assert_eq!(
-        client.ask(&format!("MSET {}; DBSIZE; FLUSHDB; DBSIZE", pairs[1..].join(" "))),
-        "OK; 4099; OK; 0"
+        client.ask(&format!("MSET {}; DBSIZE; FLUSHDB; DBSIZE", pairs[..4_097].join(" "))),
+        "OK; 4100; OK; 0"
     );
+}
+
+#[test]
+fn a_lone_deletion_beyond_one_change_works_in_steps_and_in_its_turn() {
+    // A change of several keys then holds 8 KiB, or about 25 keys.
+    let cluster = start_alone(&|settings| settings.http.value_bytes_max = 1 << 10);
+    let mut client = RespClient::to(cluster.at("a"));
+    for count in [100, 4_097] {
+        let keys: Vec<_> = (0..count).map(|nth| nth.to_string()).collect();
+        let adds: Vec<_> = keys[..100].iter().map(|key| format!("SADD {key} a b")).collect();
+        let keys = keys.join(" ");
+        client.ask(&adds.join("; "));
+        assert!(
+            client.ask(&format!("MULTI; DEL {keys}; EXEC")).contains("would exceed 8192 bytes")
+        );
+        assert!(
+            client.ask(&format!("DEL {keys} {}", "k".repeat(513))).starts_with("ERR key exceeds")
+        );
+        assert_eq!(
+            client.ask(&format!("SET 0 a; UNLINK {keys} 0; SET 1 b; KEYS *; DEL 1")),
+            "OK; 100; OK; [1]; 1"
+        );
+    }
 }
 
 #[test]
