@@ -1,6 +1,8 @@
 //! An item pairs a causal context with the state of its data type.
 
 mod cells;
+pub(crate) mod head;
+mod leaves;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 

@@ -51,6 +51,7 @@ pub use delta::{Basis, Delta, DeltaHeader, Renaming};
 pub use fields::{Fields, FieldsError};
 pub use horizon::Horizon;
 pub use item::ItemState;
+pub use item::head::ItemHead;
 pub use json::{JsonError, JsonFault, JsonText};
 pub use loss::{CellConflict, LossReason};
 pub use operation::{ItemLimits, Operation, OperationError, SettleAction, Settlement};

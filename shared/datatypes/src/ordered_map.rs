@@ -2,6 +2,8 @@
 //!
 //! Each node counts the entries beneath it, so finding the n-th entry or the rank of a key takes logarithmic time.
 
+mod diff;
+
 use core::fmt;
 use core::ops::Range;
 use std::sync::Arc;

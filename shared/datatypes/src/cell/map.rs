@@ -93,7 +93,7 @@ impl<T: Content> CellMap<T> {
     }
 
     /// Returns the cells in order, without the leading ones for which `is_before` holds.
-    pub(crate) fn seek(
+    pub fn seek(
         &self,
         is_before: impl Fn(&Path) -> bool,
     ) -> impl Iterator<Item = (&Path, &Live<T>)> {
@@ -225,6 +225,13 @@ impl<T: Content> CellMap<T> {
                 self.update(path, |cell| cell.load_decisions(Some(path), decisions));
             }
         }
+    }
+
+    /// Passes `visit` each path at which the two maps differ, in any order and up to twice. It skips the nodes that
+    /// they share.
+    pub(crate) fn diff(&self, other: &Self, visit: &mut dyn FnMut(&Path)) {
+        self.cells.diff(&other.cells, visit);
+        self.removed.diff(&other.removed, visit);
     }
 
     /// Returns each path at which the two maps differ, with our cell and theirs.
