@@ -25,6 +25,7 @@ mod exceptions;
 mod frame;
 mod function;
 mod handshake;
+mod head;
 mod item_request;
 mod item_response;
 mod joined_item;
@@ -33,6 +34,7 @@ mod ledger_record;
 pub mod limits;
 mod live;
 mod members;
+mod page;
 mod position;
 mod probe;
 mod redis_message;
@@ -71,6 +73,7 @@ pub use frame::{
 pub use handshake::{
     HandshakeRefusal, Protocols, evidence_from_refusal, initial_donor, peer_requiring_transfer,
 };
+pub use head::{StoredHead, row_is_head};
 pub use item_request::{ForwardedRequest, IndexQuery, ItemRequest, ScanRange};
 pub use item_response::{ForwardedResponse, ItemResponse, Page};
 pub use joined_item::{JoinedItem, decode_joined_item, encode_joined_item};
@@ -78,6 +81,7 @@ pub use journal::{
     FrameBase, JournalFrame, JournalFrameBuilder, JournalRecord, RelativeFrame, StreamStart,
 };
 pub use ledger_record::{decode_ledger_record, encode_ledger_record};
+pub use page::{EncodedPage, PageDecoder, PathRange, encode_page, encode_root_row};
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use probe::{Probe, ProbeReply};
 pub use redis_message::RedisMessage;

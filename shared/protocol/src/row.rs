@@ -8,6 +8,7 @@ use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_datatypes::{Deadlines, ItemState, StoredDecision, TypeState, UndoLog};
 
 use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
+use crate::head::{HAS_UNDO_LOG, HEAD};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
 use crate::settled::{decode_row_decisions, encode_row_decisions, load_decisions};
@@ -22,8 +23,8 @@ pub(crate) const COMPACT: u8 = 2;
 /// The version of a row with an undo log.
 const TENTATIVE: u8 = 3;
 /// The flags of the second byte.
-const CONTESTED: u8 = 1;
-const EXPIRES: u8 = 2;
+pub(crate) const CONTESTED: u8 = 1;
+pub(crate) const EXPIRES: u8 = 2;
 const WHAT: &str = "row";
 
 /// Encodes the state of an item.
@@ -165,15 +166,16 @@ fn decode_state(
 
 /// True if an encoded row holds a contested item (see [`ItemState::is_contested`]).
 pub fn row_is_contested(bytes: &[u8]) -> bool {
-    matches!(bytes, [VERSION | COMPACT | TENTATIVE, flags, ..] if flags & CONTESTED > 0)
+    matches!(bytes, [VERSION | COMPACT | TENTATIVE | HEAD, flags, ..] if flags & CONTESTED > 0)
 }
 
 /// True if an encoded row holds an item that expires (see [`ItemState::collectable_at`]).
 pub fn row_has_deadline(bytes: &[u8]) -> bool {
-    matches!(bytes, [VERSION | COMPACT | TENTATIVE, flags, ..] if flags & EXPIRES > 0)
+    matches!(bytes, [VERSION | COMPACT | TENTATIVE | HEAD, flags, ..] if flags & EXPIRES > 0)
 }
 
 /// True if an encoded row has an undo log.
 pub fn row_is_tentative(bytes: &[u8]) -> bool {
     matches!(bytes, [TENTATIVE, ..])
+        || matches!(bytes, [HEAD, flags, ..] if flags & HAS_UNDO_LOG > 0)
 }

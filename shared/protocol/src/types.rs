@@ -16,14 +16,17 @@ mod text;
 
 use tombolo_datatypes::{Crdt, DataType, DeltaBody, Element, JsonText, TypeState, dispatch};
 
+use crate::page::LeafFormat;
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
 use crate::rules::{FormatViolation, require};
 use crate::{DecodeError, EncodeError};
 
 /// The bytes of a data type. The caller encodes the context, the replaced dots of the root and the decisions.
-trait Format: Crdt {
+pub(crate) trait Format: Crdt {
     /// The number of the data type in deltas and rows. Never reuse one.
     const KIND: u8;
+    /// The bytes of one leaf, if large items keep their leaves in pages.
+    const LEAF_FORMAT: Option<LeafFormat<Self::Leaf>> = None;
 
     fn encode_delta(
         delta: &Self::Delta,
@@ -112,11 +115,11 @@ pub(crate) fn check_state(state: &TypeState) -> Result<(), FormatViolation> {
     dispatch!(state, TypeState(state) => state.check_row())
 }
 
-fn kind_of(data_type: DataType) -> u8 {
+pub(crate) fn kind_of(data_type: DataType) -> u8 {
     dispatch!(data_type, DataType::<T> => T::KIND)
 }
 
-fn data_type(what: &'static str, kind: u8) -> Result<DataType, DecodeError> {
+pub(crate) fn data_type(what: &'static str, kind: u8) -> Result<DataType, DecodeError> {
     let found = DataType::ALL.into_iter().find(|data_type| kind_of(*data_type) == kind);
     found.ok_or(DecodeError::UnknownKind { what, kind })
 }

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tombolo_datatypes::{
-    CellDelta, Crdt, DocumentDelta, DocumentState, FieldKind, FieldWrite, JsonText, Path, Step,
+    CellDelta, Crdt, DocumentDelta, DocumentState, FieldKind, FieldWrite, JsonText, Live, Path,
+    Step,
 };
 
 use super::{Format, RowOrigin};
-use crate::envelope::{append, decode_exact};
+use crate::envelope::{append, decode_exact, take};
 use crate::live::{decode_live, encode_live};
+use crate::page::{DecodedLeaf, LeafFormat, PAGE};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, require};
 use crate::wire::EntryV1;
@@ -57,6 +59,8 @@ struct DocumentRowV1<'a> {
 
 impl Format for DocumentState {
     const KIND: u8 = 5;
+    const LEAF_FORMAT: Option<LeafFormat<FieldWrite>> =
+        Some(LeafFormat { encode: encode_leaf, decode: decode_leaf });
 
     fn encode_delta(
         delta: &DocumentDelta,
@@ -178,4 +182,24 @@ fn decode_write(
     ascending(WRITE, &seen)?;
     let seen = if seen.is_empty() { std::sync::Arc::default() } else { seen.into() };
     Ok(FieldWrite { kind, seen })
+}
+
+fn encode_leaf(
+    out: Vec<u8>,
+    path: &Path,
+    cell: &Live<FieldWrite>,
+    replicas: &mut ReplicaTable,
+) -> Result<Vec<u8>, EncodeError> {
+    let cell = encode_live(cell, replicas, |write, replicas| encode_write(path, write, replicas))?;
+    append(PAGE, out, &(path.text().as_str(), cell))
+}
+
+fn decode_leaf<'a>(bytes: &'a [u8], replicas: ReplicaLookup<'_>) -> DecodedLeaf<'a, FieldWrite> {
+    let ((path, cell), rest) = take(PAGE, bytes)?;
+    let path = Path::from_checked(path);
+    require(CELLS, path.is_field())?;
+    let cell = decode_live(cell, replicas, |write| {
+        decode_write(&path, &write, replicas, RowOrigin::Store)
+    })?;
+    Ok((path, cell, rest))
 }

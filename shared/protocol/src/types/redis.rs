@@ -9,11 +9,12 @@ use tombolo_datatypes::redis::{
     Action, Amount, Clearing, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share,
     Spared, score_bytes, score_of,
 };
-use tombolo_datatypes::{CellDelta, CellMap, Crdt, Path, RedisDelta, RedisState};
+use tombolo_datatypes::{CellDelta, CellMap, Crdt, Live, Path, RedisDelta, RedisState};
 
 use super::{Format, RowOrigin};
 use crate::envelope::{append, take};
 use crate::live::{decode_live, encode_live};
+use crate::page::{DecodedLeaf, LeafFormat};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{FormatViolation, ascending, require};
 use crate::wire::{WireStamp, raw};
@@ -58,6 +59,8 @@ enum ElementV1<'a> {
 
 impl Format for RedisState {
     const KIND: u8 = 9;
+    const LEAF_FORMAT: Option<LeafFormat<ElementWrite>> =
+        Some(LeafFormat { encode: encode_leaf, decode: decode_leaf });
 
     fn encode_delta(
         delta: &RedisDelta,
@@ -109,11 +112,7 @@ impl Format for RedisState {
         let root = encode_live(root, replicas, |write, _| encode_key(write))?;
         let mut out = append(WHAT, Vec::with_capacity(128), &root)?;
         for (path, cell) in leaves.into_iter().flat_map(CellMap::iter) {
-            let (kind, name, role) = path.redis_parts();
-            let cell = encode_live(cell, replicas, |write, replicas| {
-                encode_element((kind, role), write, replicas)
-            })?;
-            out = append(WHAT, out, &(encode_path(kind, &name, role), cell))?;
+            out = encode_leaf(out, path, cell, replicas)?;
         }
         Ok(out)
     }
@@ -278,4 +277,23 @@ fn decode_element(
     };
     check_element(leaf, &write)?;
     Ok(write)
+}
+
+fn encode_leaf(
+    out: Vec<u8>,
+    path: &Path,
+    cell: &Live<ElementWrite>,
+    replicas: &mut ReplicaTable,
+) -> Result<Vec<u8>, EncodeError> {
+    let (kind, name, role) = path.redis_parts();
+    let cell = encode_live(cell, replicas, |write, replicas| {
+        encode_element((kind, role), write, replicas)
+    })?;
+    append(WHAT, out, &(encode_path(kind, &name, role), cell))
+}
+
+fn decode_leaf<'a>(bytes: &'a [u8], replicas: ReplicaLookup<'_>) -> DecodedLeaf<'a, ElementWrite> {
+    let ((path, cell), rest) = take(WHAT, bytes)?;
+    let (path, leaf) = decode_path(&path, None)?;
+    Ok((path, decode_live(cell, replicas, |write| decode_element(leaf, write, replicas))?, rest))
 }

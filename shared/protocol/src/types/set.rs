@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tombolo_datatypes::{ElementDelta, Presence, SetDelta, SetState};
+use tombolo_datatypes::{ElementDelta, Live, Path, Presence, SetDelta, SetState};
 
 use super::{Format, RowOrigin, decode_element};
-use crate::envelope::{append, decode_exact};
+use crate::envelope::{append, decode_exact, take};
 use crate::live::{decode_live, encode_live};
+use crate::page::{DecodedLeaf, LeafFormat, PAGE};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, require};
 use crate::wire::EntryV1;
@@ -39,6 +40,8 @@ struct SetRowV1<'a> {
 
 impl Format for SetState {
     const KIND: u8 = 3;
+    const LEAF_FORMAT: Option<LeafFormat<Presence>> =
+        Some(LeafFormat { encode: encode_leaf, decode: decode_leaf });
 
     fn encode_delta(delta: &SetDelta, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
         let touched = delta.touched.iter().map(|(element, touch)| {
@@ -98,4 +101,20 @@ impl Format for SetState {
         let live = decode_live(row.live, replicas, Ok)?;
         Ok(Self { elements: Box::new(elements.into_iter().collect()), live })
     }
+}
+
+fn encode_leaf(
+    out: Vec<u8>,
+    path: &Path,
+    cell: &Live<Presence>,
+    replicas: &mut ReplicaTable,
+) -> Result<Vec<u8>, EncodeError> {
+    let cell = encode_live(cell, replicas, |presence, _| Ok(*presence == Presence::Added))?;
+    append(PAGE, out, &(path.text().as_str(), cell))
+}
+
+fn decode_leaf<'a>(bytes: &'a [u8], replicas: ReplicaLookup<'_>) -> DecodedLeaf<'a, Presence> {
+    let ((element, cell), rest) = take(PAGE, bytes)?;
+    let presence = |added| Ok(if added { Presence::Added } else { Presence::Removed });
+    Ok((Path::from_checked(element), decode_live(cell, replicas, presence)?, rest))
 }
