@@ -35,7 +35,7 @@ use crate::disk::Disk;
 use crate::layer::weight;
 use crate::state::{BulkRow, FILE, OpenMode, StateCheckpoint, StateDatabase};
 use crate::view::ListingLimits;
-use crate::{StorageError, View};
+use crate::{CollectionCache, StorageError, View};
 
 /// The file that completes a backup.
 pub const MANIFEST_FILE: &str = manifest::FILE;
@@ -44,7 +44,7 @@ pub const STATE_FILE: &str = FILE;
 /// The file with a backup's tokens. Not every backup has one.
 pub const TOKEN_FILE: &str = crate::records::token_file::FILE;
 
-/// The approximate size of one write transaction. Items are never split.
+/// The approximate memory of the items that are written together.
 const CHUNK_BYTES: usize = 4 << 20;
 
 /// The page cache size for a state file that is written only once.
@@ -107,7 +107,9 @@ fn write(
 ) -> Result<BackupManifest, BackupWriteError> {
     let check_cancelled =
         || if should_continue() { Ok(()) } else { Err(BackupWriteError::Cancelled) };
-    let state = StateDatabase::open(disk, OpenMode::Create, (CACHE_BYTES, false))?;
+    let collections = CollectionCache::disabled(view.snapshot.collections().page_bytes());
+    let state = StateDatabase::open(disk, OpenMode::Create, (CACHE_BYTES, false))?
+        .with_collections(collections);
     let mut digester = Digester::default();
     copy_items(view, &state, &mut digester, &check_cancelled)?;
     copy_requests(view, &state, &check_cancelled)?;
@@ -161,13 +163,13 @@ fn copy_items(
             rows.push((key, item, has_tombstones));
             if bytes >= CHUNK_BYTES {
                 check_cancelled()?;
-                state.add_rows(&rows)?;
+                state.add_rows(&rows, view.catalog().gate())?;
                 rows.clear();
                 bytes = 0;
             }
         }
     }
-    Ok(state.add_rows(&rows)?)
+    Ok(state.add_rows(&rows, view.catalog().gate())?)
 }
 
 fn copy_requests(

@@ -11,6 +11,7 @@
 //! [`database`], under a [`Lease`].
 
 pub mod backup;
+mod collections;
 pub mod database;
 pub mod disk;
 mod error;
@@ -29,6 +30,7 @@ mod threads;
 mod transfer;
 mod view;
 
+pub use collections::{CollectionCache, CollectionUse, Found, ItemPin, Unloaded};
 pub use database::lease::{Candidate, Lease, LeaseOptions};
 pub use database::registry::{NodeRecord, Registry};
 pub use disk::RecordDisk;

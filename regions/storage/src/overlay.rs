@@ -42,7 +42,6 @@ use crate::layer::Layer;
 use crate::layer::versions::Versions;
 use crate::materializer::SealedLayer;
 use crate::state::{StateCheckpoint, StateSource, Sweeps};
-use crate::view::read_cache::ReadCache;
 use crate::{Fetch, KeyRange, OverlayOptions, Prefetched, StorageError, View};
 
 /// A closed group: a journal payload and the state to publish once it is durable.
@@ -108,7 +107,6 @@ pub struct Overlay {
     snapshot: Arc<dyn StateSource>,
     /// The commit of the last layer that the snapshot has taken over.
     snapshot_commit: u64,
-    read_cache: Arc<ReadCache>,
     /// The commit of the open group.
     commit: u64,
     /// The region's position, including staged changes.
@@ -153,7 +151,6 @@ impl Overlay {
             layers: vec![Arc::clone(&active)],
             is_state_behind: false,
             snapshot: Arc::clone(&snapshot),
-            read_cache: Arc::new(ReadCache::new(options.recent_bytes_max)),
             vector: Arc::new(position.streams.vector()),
             position: Arc::new(position.clone()),
             catalog: Arc::new(recovered.catalog),
@@ -162,7 +159,6 @@ impl Overlay {
         Self {
             options,
             closed: Arc::clone(&view.position),
-            read_cache: Arc::clone(&view.read_cache),
             exceptions: Arc::clone(&view.exceptions),
             joined: recovered.joined,
             catalog: Arc::clone(&view.catalog),
@@ -220,9 +216,7 @@ impl Overlay {
         let key = item_bytes(item);
         match self.in_memory(&key) {
             Some(state) => Ok(Some(state)),
-            None => {
-                self.read_cache.get_or_read(&key, &|| prefetched.get_or_read(&self.snapshot, &key))
-            }
+            None => prefetched.get_or_read(&self.snapshot, &key),
         }
     }
 
@@ -378,7 +372,6 @@ impl Overlay {
             layers: self.layers(),
             is_state_behind: !self.has_room(),
             snapshot: Arc::clone(&self.snapshot),
-            read_cache: Arc::clone(&self.read_cache),
             vector: Arc::new(group.position.streams.vector()),
             position: Arc::clone(&group.position),
             catalog: Arc::clone(&group.catalog),

@@ -14,6 +14,7 @@ mod file;
 mod layer_writer;
 pub(crate) mod ledger;
 mod open_database;
+mod pages;
 pub(crate) mod redb_backend;
 mod remote;
 mod requests;
@@ -21,6 +22,7 @@ mod rows;
 mod runs;
 mod snapshot;
 mod source;
+mod sweeping;
 mod tentative;
 mod tombstones;
 
@@ -44,9 +46,10 @@ pub(crate) use self::remote::{RemoteSnapshot, RemoteState};
 pub(crate) use self::requests::key as record_key;
 pub(crate) use self::snapshot::{ScanEntry, SmallRow, StateSnapshot};
 pub(crate) use self::source::{EngineSnapshot, Scan, StateSource, StateStore};
+use crate::collections::CollectionCache;
 use crate::disk::{Disk, DiskFile};
 use crate::records::outage::RunMarker;
-use crate::{RedbBackend, StorageError, WriteBufferOptions};
+use crate::{OverlayOptions, RedbBackend, StorageError, WriteBufferOptions};
 
 const ITEMS: redb::TableDefinition<'static, &[u8], &[u8]> = redb::TableDefinition::new("items");
 const CONTESTED: redb::TableDefinition<'static, &[u8], ()> =
@@ -69,6 +72,7 @@ pub(crate) struct StateDatabase {
     database: OpenDatabase,
     pages: PagesHandle,
     cache_bytes: usize,
+    collections: Arc<CollectionCache>,
     /// The runs of the last commit, once they are read.
     runs: Mutex<Option<Vec<Arc<runs::SortedRun>>>>,
 }
@@ -125,7 +129,13 @@ impl StateDatabase {
             OpenMode::Create => open(),
         };
         let database = OpenDatabase::new(database?, pages.clone());
-        Ok(Self { database, pages, cache_bytes, runs: Mutex::default() })
+        let collections = CollectionCache::disabled(OverlayOptions::PAGE_BYTES);
+        Ok(Self { database, pages, cache_bytes, collections, runs: Mutex::default() })
+    }
+
+    /// Attaches the cache of large items.
+    pub(crate) fn with_collections(self, collections: Arc<CollectionCache>) -> Self {
+        Self { collections, ..self }
     }
 
     /// Reads the whole file to detect writes that the disk lost in an outage.

@@ -25,7 +25,7 @@ use crate::materializer::{Materializer, SealedLayer};
 use crate::overlay::Overlay;
 use crate::records::outage::{self, RunMarker};
 use crate::state::{Compactor, OpenMode, StateDatabase, StateFile, catch_damage};
-use crate::{PendingTransfer, ReadAlarm, StorageError};
+use crate::{CollectionCache, PendingTransfer, ReadAlarm, StorageError};
 
 /// The size limits of the overlay.
 #[derive(Clone, Copy, Debug)]
@@ -67,6 +67,13 @@ pub struct StoreOptions {
     pub requests: LedgerLimits,
     /// The budget that is charged for memory beyond the caches.
     pub memory: MemoryBudget,
+}
+
+impl StoreOptions {
+    fn new_collection_cache(&self) -> Arc<CollectionCache> {
+        let OverlayOptions { collections_bytes_max, page_bytes, .. } = self.overlay;
+        CollectionCache::new(collections_bytes_max, page_bytes, &self.memory)
+    }
 }
 
 /// An open store, split into parts for different threads.
@@ -181,7 +188,8 @@ impl Store {
             alarm: alarm.clone(),
         };
         let cache = (options.cache_bytes, options.has_state_thread);
-        let mut state = StateDatabase::open(&waiting, mode, cache)?;
+        let mut state = StateDatabase::open(&waiting, mode, cache)?
+            .with_collections(options.new_collection_cache());
         let was_integrity_checked = outage::has_occurred(&*disk).map_err(StorageError::Disk)?;
         if was_integrity_checked {
             state.check_integrity()?;

@@ -11,7 +11,6 @@ mod listing;
 mod peer_requests;
 mod prefetch;
 pub(crate) mod read_alarm;
-pub(crate) mod read_cache;
 mod requests;
 
 use std::sync::Arc;
@@ -28,11 +27,11 @@ pub use self::index::{IndexProgress, IndexRow};
 pub use self::listing::{ListingLimits, StatePage};
 pub use self::peer_requests::OfferAnswered;
 pub use self::prefetch::Prefetched;
-use self::read_cache::ReadCache;
 pub use self::requests::RequestPage;
+use crate::collections::{CollectionUse, Found, Retention};
 use crate::keys::byte_range::ByteRange;
 use crate::keys::item_bytes::{item_bytes, key_of, table_bytes};
-use crate::keys::merge::{Source, merge};
+use crate::keys::merge::{Row, Source, merge};
 use crate::layer::Layer;
 use crate::state::{EngineSnapshot, ScanEntry, StateSource};
 use crate::{KeyRange, StorageError};
@@ -45,7 +44,6 @@ pub struct View {
     pub(crate) layers: Vec<Arc<Layer>>,
     pub(crate) is_state_behind: bool,
     pub(crate) snapshot: Arc<dyn StateSource>,
-    pub(crate) read_cache: Arc<ReadCache>,
     pub(crate) position: Arc<RegionPosition>,
     pub(crate) vector: Arc<VersionVector>,
     pub(crate) catalog: Arc<Catalog>,
@@ -99,6 +97,23 @@ impl View {
         self.is_state_behind
     }
 
+    /// Returns the size and the counters of the cache of large items.
+    pub fn collection_use(&self) -> CollectionUse {
+        self.snapshot.collections().usage()
+    }
+
+    /// Returns up to `count` of the largest items that are stored in pages, with their memory, the largest first.
+    pub fn largest_stored(&self, count: usize) -> Result<Vec<(ItemKey, usize)>, StorageError> {
+        let mut items = Vec::new();
+        for (key, bytes) in self.snapshot.largest(count)? {
+            let mut tables = self.catalog.iter().map(|table| table.id);
+            if let Some(table) = tables.find(|table| key.starts_with(&table_bytes(table))) {
+                items.push((ItemKey { table, key: key_of(&key)? }, bytes));
+            }
+        }
+        Ok(items)
+    }
+
     /// Returns the number of sorted runs in the state file.
     pub fn state_runs(&self) -> usize {
         match self.snapshot.engine() {
@@ -134,7 +149,7 @@ impl View {
     ) -> Result<Option<Arc<ItemState>>, StorageError> {
         match Layer::find(self.layers.iter(), key, commit) {
             Some(state) => Ok(Some(state)),
-            None => self.read_cache.get_or_read(key, &|| self.snapshot.get(key)),
+            None => self.snapshot.get(key),
         }
     }
 
@@ -195,9 +210,22 @@ impl View {
         &self,
         range: &ByteRange,
     ) -> Result<impl Iterator<Item = ScanEntry> + use<'_>, StorageError> {
-        let mut sources: Vec<Source<'_, Arc<ItemState>>> = Vec::new();
+        Ok(self.found(range)?.map(|entry| {
+            let (key, found) = entry?;
+            let state = self.snapshot.load(&key, found, Retention::Scanned)?;
+            Ok((key, state))
+        }))
+    }
+
+    /// Works like [`Self::entries`], but loads no large item.
+    fn found(
+        &self,
+        range: &ByteRange,
+    ) -> Result<impl Iterator<Item = Row<Found>> + use<'_>, StorageError> {
+        let mut sources: Vec<Source<'_, Found>> = Vec::new();
         for layer in &self.layers {
-            sources.push(Box::new(layer.iter(range, self.commit).map(Ok)));
+            let items = layer.iter(range, self.commit);
+            sources.push(Box::new(items.map(|(key, state)| Ok((key, Found::State(state))))));
         }
         sources.push(self.snapshot.scan(range)?);
         Ok(merge(sources, range.direction()))

@@ -11,6 +11,7 @@ use tombolo_replication::idempotency::LedgerLimits;
 
 use super::restoring::MARKER;
 use super::{BackupManifest, CHUNK_BYTES, RestoreError, is_half_restored};
+use crate::collections::{CollectionCache, Retention};
 use crate::database::{Space, WriteSet, pages};
 use crate::disk::Disk;
 use crate::journal::RemoteJournal;
@@ -38,7 +39,11 @@ pub fn load(
     RemoteJournal::create(lease, &encode_position(view.position()).map_err(StorageError::from)?)?;
     small_file::replace(&records, MARKER, b"").map_err(StorageError::Disk)?;
     clear_state(lease)?;
-    copy_state(&view, RemoteState::open(lease, &Arc::default(), CHUNK_BYTES)?, options.requests)?;
+    let collections = CollectionCache::disabled(options.overlay.page_bytes);
+    let state = RemoteState::open(lease, &Arc::default(), CHUNK_BYTES, &collections)?;
+    copy_state(&view, state, options.requests)?;
+    // The check below loads the large items again, so free those of the source.
+    drop((view, source));
     token_file::write(&records, &token_file::read(&**restored)?)?;
     Identity::read(&**restored)?.ok_or(StorageError::Lost { what: "identity" })?.write(&records)?;
     // Without its records, the store opens despite the marker.
@@ -83,7 +88,8 @@ fn copy_state(
         full.map(|full| state.write_layer(&full, &after.catalog, &after)).transpose()
     };
     for entry in view.snapshot.scan(&ByteRange::all())? {
-        let (key, item) = entry?;
+        let (key, found) = entry?;
+        let item = view.snapshot.load(&key, found, Retention::Scanned)?;
         layer.add_weight(weight(&item));
         layer.insert(&key, 1, item, 1);
         write_if(&mut layer, CHUNK_BYTES)?;

@@ -71,7 +71,6 @@ impl Overlay {
         let taken = self.pending.pop_front_if(|_| materialized.has_layer);
         self.snapshot_commit = taken.as_ref().map_or(self.snapshot_commit, |it| it.commit);
         let layer = taken.map(|it| it.layer);
-        self.read_cache = Arc::new(self.read_cache.successor(layer.as_ref()));
         // An open group seals the layer when it closes.
         if self.is_seal_requested && self.has_room() && self.frame.records() == 0 {
             self.seal_between_groups();
@@ -82,7 +81,6 @@ impl Overlay {
             layers: self.layers(),
             is_state_behind: !self.has_room(),
             snapshot: Arc::clone(&self.snapshot),
-            read_cache: Arc::clone(&self.read_cache),
             vector: Arc::clone(&view.vector),
             position: Arc::clone(&view.position),
             catalog: Arc::clone(&view.catalog),

@@ -12,6 +12,7 @@ use tombolo_replication::index::{Index, IndexId};
 
 use super::edits::{Edits, KeyTable};
 use super::{StateSource, open_if_present};
+use crate::collections::Retention;
 use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::indexes::{IndexEdit, Indexes};
@@ -178,7 +179,8 @@ impl Build {
         while *budget_bytes > 0
             && let Some(row) = rows.next()
         {
-            let (key, state) = row?;
+            let (key, found) = row?;
+            let state = snapshot.load(&key, found, Retention::Scanned)?;
             let waiting = edits.bytes();
             for entry in index.entries(&key[TABLE_BYTES..], &state) {
                 edits.add(KeyTable::Index(index.id()), entry, IndexEdit::Insert);

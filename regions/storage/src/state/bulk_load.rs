@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::encode_ledger_record;
-use tombolo_replication::Catalog;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::VoidWrite;
+use tombolo_replication::{Catalog, Gate};
 
 use super::builds::Builds;
 use super::edits::{self, Edits};
@@ -25,21 +25,30 @@ use crate::layer::Layer;
 pub(crate) type BulkRow = (Box<[u8]>, Arc<ItemState>, bool);
 
 impl StateDatabase {
-    /// Adds items, durably.
-    pub(crate) fn add_rows(&self, rows: &[BulkRow]) -> Result<(), StorageError> {
-        let transaction = self.database.begin_write()?;
+    /// Adds items, durably. `gate` must be that of the checkpoint.
+    pub(crate) fn add_rows(&self, rows: &[BulkRow], gate: Gate) -> Result<(), StorageError> {
         let indexes = Indexes::default();
         let mut edits = Edits::new(&indexes);
-        let mut written = ItemTables::open(self, &transaction, &mut edits)?;
-        for (key, state, has_tombstones) in rows {
-            written.put(key, state)?;
-            if *has_tombstones {
-                written.tombstones.insert(&**key, ())?;
+        let mut rows = rows.iter();
+        let mut unfinished = None;
+        while rows.len() > 0 || unfinished.is_some() {
+            let transaction = self.database.begin_write()?;
+            let mut written = ItemTables::open(self, &transaction, &mut edits, gate)?;
+            written.unfinished = unfinished;
+            // Rows arrive in order and share their pages, so only a paged item needs further transactions.
+            while written.write_pages(self.chunk_bytes())?
+                && let Some((key, state, has_tombstones)) = rows.next()
+            {
+                written.put(key, state)?;
+                if *has_tombstones {
+                    written.tombstones.insert(&**key, ())?;
+                }
             }
+            unfinished = written.close();
+            edits::apply(&transaction, &edits.take())?;
+            transaction.commit()?;
         }
-        drop(written);
-        edits::apply(&transaction, &edits.take())?;
-        Ok(transaction.commit()?)
+        Ok(())
     }
 
     /// Adds idempotency records, durably.

@@ -5,6 +5,7 @@
 //! crash before it undoes them. Views keep the previous snapshot meanwhile.
 
 use redb::{Durability, WriteTransaction};
+use tombolo_replication::Gate;
 
 use super::StateDatabase;
 use super::edits::{self, Edits};
@@ -18,6 +19,7 @@ pub(super) struct ChunkWriter<'a> {
     /// The edits that are not written yet.
     pub(super) edits: Edits<'a>,
     chunk_bytes: usize,
+    gate: Gate,
 }
 
 impl StateDatabase {
@@ -35,8 +37,8 @@ impl StateDatabase {
 }
 
 impl<'a> ChunkWriter<'a> {
-    pub(super) fn new(state: &'a StateDatabase, indexes: &'a Indexes) -> Self {
-        Self { state, edits: Edits::new(indexes), chunk_bytes: state.chunk_bytes() }
+    pub(super) fn new(state: &'a StateDatabase, indexes: &'a Indexes, gate: Gate) -> Self {
+        Self { state, edits: Edits::new(indexes), chunk_bytes: state.chunk_bytes(), gate }
     }
 
     /// Calls `write_next` until it returns false, or has failed. The caller must write the edits that are left.
@@ -45,13 +47,18 @@ impl<'a> ChunkWriter<'a> {
         mut write_next: impl FnMut(&mut ItemTables<'_, '_>) -> Result<bool, StorageError>,
     ) -> Result<(), StorageError> {
         let mut has_more = true;
-        while has_more {
+        let mut unfinished = None;
+        while has_more || unfinished.is_some() {
             let transaction = self.state.begin_chunk()?;
-            let mut rows = ItemTables::open(self.state, &transaction, &mut self.edits)?;
-            while has_more && !rows.has_changed(self.chunk_bytes) {
+            let mut rows = ItemTables::open(self.state, &transaction, &mut self.edits, self.gate)?;
+            rows.unfinished = unfinished;
+            while rows.write_pages(self.chunk_bytes)?
+                && has_more
+                && !rows.has_changed(self.chunk_bytes)
+            {
                 has_more = write_next(&mut rows)?;
             }
-            drop(rows);
+            unfinished = rows.close();
             transaction.commit()?;
             if self.edits.bytes() >= self.chunk_bytes {
                 self.write_edits()?;

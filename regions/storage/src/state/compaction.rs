@@ -5,6 +5,7 @@
 //! files hold the same checkpoint, so a crash may leave either.
 //!
 //! redb cannot tell its free space without reading every page. So the file records the most rows that it has held.
+//! Each page of a large item counts as a row.
 
 use std::sync::{Arc, OnceLock};
 
@@ -14,6 +15,7 @@ use redb::{
 };
 
 use super::builds::BUILDS;
+use super::pages::PAGES;
 use super::requests::REQUESTS;
 use super::runs::{RUN_PREFIX, RUNS};
 use super::tentative::VOID;
@@ -111,7 +113,8 @@ impl Compactor {
         let before_bytes = state.pages.file_bytes()?;
         self.disk.sync_dir("").map_err(StorageError::Disk)?;
         let cache = (state.cache_bytes, state.pages.has_thread());
-        let mut copy = StateDatabase::open(&self.disk, OpenMode::Existing, cache)?;
+        let mut copy = StateDatabase::open(&self.disk, OpenMode::Existing, cache)?
+            .with_collections(Arc::clone(&state.collections));
         copy.database.succeed(&state.database);
         let after_bytes = copy.pages.file_bytes()?;
         tracing::info!(before_bytes, after_bytes, "compacted the state file");
@@ -133,6 +136,7 @@ impl TableCopy<'_> {
         for table in self.from.list_tables()? {
             match table.name() {
                 name if name == ITEMS.name() => self.table(ITEMS),
+                name if name == PAGES.name() => self.table(PAGES),
                 name if name == META.name() => self.table(META),
                 name if name == VOID.name() => self.table(VOID),
                 name if name == REQUESTS.name() => self.table(REQUESTS),
@@ -191,7 +195,7 @@ pub(super) fn peak(
 impl StateDatabase {
     /// Raises the recorded peak to the present number of rows. A file that fits the cache records none.
     pub(super) fn record_peak(&self, transaction: &WriteTransaction) -> Result<(), StorageError> {
-        let rows = transaction.open_table(ITEMS)?.len()?;
+        let rows = transaction.open_table(ITEMS)?.len()? + transaction.open_table(PAGES)?.len()?;
         let mut meta = transaction.open_table(META)?;
         if rows > peak(&meta)? && self.pages.file_bytes()? > self.cache_bytes as u64 {
             meta.insert(ROWS_PEAK, &rows.to_le_bytes()[..])?;

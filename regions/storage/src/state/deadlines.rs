@@ -14,10 +14,11 @@ use tombolo_datatypes::Horizon;
 use tombolo_replication::{AgreedHorizon, Catalog};
 
 use super::chunks::ChunkWriter;
+use super::pages::SIZES;
+use super::sweeping::{self, SweptItem};
 use super::{StateDatabase, open_if_present};
 use crate::StorageError;
 use crate::keys::item_bytes::TABLE_BYTES;
-use crate::layer::weight;
 
 /// The key is [`deadline_entry`].
 pub(super) const DEADLINES: TableDefinition<'static, &[u8], ()> = TableDefinition::new("deadlines");
@@ -47,7 +48,7 @@ pub(super) fn earliest(
     first.map(|(entry, _)| Ok(split(entry.value())?.0)).transpose()
 }
 
-/// Removes the deadlines of the tables with the prefixes `dropped`.
+/// Removes the deadlines and the sizes of the tables with the prefixes `dropped`.
 pub(super) fn remove_tables(
     transaction: &WriteTransaction,
     dropped: &BTreeSet<[u8; TABLE_BYTES]>,
@@ -56,7 +57,10 @@ pub(super) fn remove_tables(
         let table = entry.get(DEADLINE_BYTES..).and_then(<[u8]>::first_chunk);
         table.is_some_and(|table| dropped.contains(table))
     };
-    Ok(transaction.open_table(DEADLINES)?.retain(|entry, ()| !is_dropped(entry))?)
+    for list in [DEADLINES, SIZES] {
+        transaction.open_table(list)?.retain(|entry, ()| !is_dropped(entry))?;
+    }
+    Ok(())
 }
 
 #[derive(Debug, Default)]
@@ -93,13 +97,11 @@ impl ExpirySweep {
         }
         writer.write_rows(|rows| {
             let Some(key) = self.batch.pop() else { return Ok(false) };
-            if let Some(state) = rows.get(&key)? {
-                budget_bytes = budget_bytes.saturating_sub(weight(&state));
-                if state.without_tombstones(Horizon { vector, expired_ms }).is_none() {
-                    rows.remove(&key)?;
-                    deleted += 1;
-                }
-            }
+            let horizon = Horizon { vector, expired_ms };
+            let swept =
+                rows.sweep(&key, |source, row| sweeping::expire(source, (&key, row), horizon))?;
+            budget_bytes = budget_bytes.saturating_sub(swept.cost_bytes);
+            deleted += u64::from(matches!(swept.item, SweptItem::Removed));
             Ok(budget_bytes > 0)
         })?;
         writer.write_edits()?;

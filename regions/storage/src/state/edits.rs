@@ -1,14 +1,17 @@
-//! Edits of the indexes and of the list of deadlines wait here, so that they are written in key order.
+//! Edits of the indexes and of the lists of deadlines and sizes wait here, so that they are written in key order.
 //!
 //! Rows are written in the order of their own keys. Applied at once, their edits would dirty the same pages
 //! again in every transaction.
 
 use redb::{TableDefinition, WriteTransaction};
 use tombolo_datatypes::ItemState;
+use tombolo_protocol::row_has_deadline;
 use tombolo_replication::index::IndexId;
 
 use super::deadlines::{DEADLINES, deadline_entry};
+use super::pages::{SIZES, size_entry};
 use crate::StorageError;
+use crate::collections::{RowSource, head_of};
 use crate::keys::indexes::{IndexEdit, Indexes};
 
 /// The memory of an edit beside its entry.
@@ -18,6 +21,7 @@ const EDIT_BYTES: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum KeyTable {
     Deadlines,
+    Sizes,
     Index(IndexId),
 }
 
@@ -29,6 +33,7 @@ impl KeyTable {
     ) -> T {
         match self {
             Self::Deadlines => open(DEADLINES),
+            Self::Sizes => open(SIZES),
             Self::Index(id) => open(TableDefinition::new(&format!("index-{id}"))),
         }
     }
@@ -60,18 +65,41 @@ impl<'a> Edits<'a> {
         !self.indexes.of_table(key).is_empty()
     }
 
-    /// Adds the edits for a row's states before and after a write.
-    pub(super) fn add_row(&mut self, key: &[u8], states: [Option<&ItemState>; 2]) {
+    /// Adds the edits for a write of `after` in place of the row `before`, which is empty if there is none. It loads
+    /// a paged item only for an index, so the item's pages must be unchanged.
+    pub(super) fn add_row(
+        &mut self,
+        source: &impl RowSource,
+        key: &[u8],
+        before: &[u8],
+        after: Option<&ItemState>,
+    ) -> Result<(), StorageError> {
+        let head = head_of(before)?.map(|head| head.item);
+        let needs_state = !before.is_empty()
+            && (self.is_indexed(key) || head.is_none() && row_has_deadline(before));
+        let state = needs_state.then(|| source.load_row(key, before)).transpose()?;
         let indexes = self.indexes;
-        indexes.compare(key, states, |id, edit, entry| {
+        indexes.compare(key, [state.as_deref(), after], |id, edit, entry| {
             self.add(KeyTable::Index(id), entry.into(), edit);
         });
-        let [before, after] = states.map(|state| state?.collectable_at());
+        let before = if let Some(head) = head {
+            self.add_size(key, head.memory_bytes, IndexEdit::Remove);
+            head.collectable_at
+        } else {
+            state.and_then(|state| state.collectable_at())
+        };
+        let after = after.and_then(ItemState::collectable_at);
         for (deadline, edit) in [(before, IndexEdit::Remove), (after, IndexEdit::Insert)] {
             if let Some(deadline) = deadline.filter(|_| before != after) {
                 self.add(KeyTable::Deadlines, deadline_entry(deadline, key), edit);
             }
         }
+        Ok(())
+    }
+
+    /// Edits the list of paged items.
+    pub(super) fn add_size(&mut self, key: &[u8], bytes: usize, edit: IndexEdit) {
+        self.add(KeyTable::Sizes, size_entry(bytes as u64, key), edit);
     }
 
     pub(super) fn add(&mut self, list: KeyTable, entry: Box<[u8]>, edit: IndexEdit) {

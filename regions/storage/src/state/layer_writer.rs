@@ -74,7 +74,7 @@ impl StateDatabase {
         let indexes = Indexes::of(&after.catalog);
         let snapshot = self.snapshot()?;
         let mut builds = Builds::of(&indexes, &snapshot, layer)?;
-        let mut writer = ChunkWriter::new(self, &indexes);
+        let mut writer = ChunkWriter::new(self, &indexes, after.catalog.gate());
         let plan = RunPlan::new(&snapshot, &after.catalog, layer.item_count(), runs_max);
         let has_run = plan.has_run(layer, &snapshot)?;
         let run = has_run.then(|| RunWriter::new(self, layer.item_count())).transpose()?;
@@ -94,7 +94,8 @@ impl StateDatabase {
 
         let mut transaction = self.database.begin_write()?;
         self.record_peak(&transaction)?;
-        let mut rows = ItemTables::open(self, &transaction, &mut writer.edits)?;
+        let mut rows =
+            ItemTables::open(self, &transaction, &mut writer.edits, after.catalog.gate())?;
         let dropped = before.iter().filter(|table| after.catalog.by_id(&table.id).is_none());
         let dropped: BTreeSet<_> = dropped.map(|table| table_bytes(&table.id)).collect();
         dropped.iter().try_for_each(|table| rows.remove_all(*table))?;

@@ -5,6 +5,7 @@
 
 mod cache;
 mod fetching;
+mod paging;
 mod pending_commit;
 mod slices;
 mod snapshot;
@@ -23,7 +24,8 @@ pub(crate) use self::snapshot::RemoteSnapshot;
 use super::builds::Builds;
 use super::ledger::{self, LedgerEdit};
 use super::{StateCheckpoint, StateSource, StateStore, tentative};
-use crate::database::{Space, WriteSet, pages};
+use crate::collections::CollectionCache;
+use crate::database::{Space, pages};
 use crate::keys::byte_range::ByteRange;
 use crate::keys::indexes::Indexes;
 use crate::keys::item_bytes::table_bytes;
@@ -37,14 +39,16 @@ enum KeySection {
     Builds = b'b',
     Contested = b'c',
     Deadlines = b'd',
-    /// The prefixes of dropped tables and indexes, whose keys the slices remove.
+    /// The prefixes of dropped tables, dropped indexes and pages without a head, whose keys the slices remove.
     Garbage = b'g',
     /// Its rows name their replicas themselves.
     Items = b'i',
     Ledger = b'l',
     Meta = b'm',
+    Pages = b'p',
     Requests = b'q',
     Tombstones = b'r',
+    Sizes = b's',
     Tentative = b't',
     Void = b'v',
     /// An index's id, and an entry.
@@ -76,9 +80,10 @@ impl RemoteState {
         lease: &Arc<Lease>,
         disk_space: &Arc<DiskSpace>,
         cache_bytes: usize,
+        collections: &Arc<CollectionCache>,
     ) -> Result<Self, StorageError> {
         Ok(Self {
-            latest: Arc::new(RemoteSnapshot::open(lease.clone(), None, cache_bytes)?),
+            latest: Arc::new(RemoteSnapshot::open(lease.clone(), None, cache_bytes, collections)?),
             lease: Arc::clone(lease),
             disk_space: Arc::clone(disk_space),
             passes: Passes::default(),
@@ -86,7 +91,11 @@ impl RemoteState {
         })
     }
 
-    fn commit(&mut self, writes: &WriteSet) -> Result<(), StorageError> {
+    fn commit(&mut self, mut pending: PendingCommit<'_>) -> Result<(), StorageError> {
+        for write in core::mem::take(&mut pending.paged) {
+            self.write_pages(&mut pending, write)?;
+        }
+        let writes = &pending.finish();
         if writes.is_empty() {
             return Ok(());
         }
@@ -110,6 +119,7 @@ impl RemoteState {
         let tables: BTreeMap<_, _> =
             catalog.iter().map(|table| (table_bytes(&table.id), table)).collect();
         let has_lists = self.latest.earliest_deadline().is_some()
+            || self.latest.first_key(&KeySection::Sizes.all())?.is_some()
             || self.latest.first_key(&KeySection::Contested.all())?.is_some()
             || self.latest.first_key(&KeySection::Tentative.all())?.is_some();
         let mut listed = BTreeMap::new();
@@ -130,12 +140,12 @@ impl RemoteState {
             if has_lists || pending.edits.is_indexed(&key) {
                 listed.insert(key, state);
             } else {
-                pending.replace(&key, None, state.as_deref())?;
+                pending.replace(&self.latest, &key, &[], state.as_ref())?;
             }
         }
         self.latest.visit(listed.keys().map(|key| &**key).collect(), &mut |key, before| {
-            let after = listed.get(key).and_then(Option::as_deref);
-            pending.replace(key, before.as_deref(), after)?;
+            let after = listed.get(key).and_then(Option::as_ref);
+            pending.replace(&self.latest, key, &before, after)?;
             Ok(ControlFlow::Continue(()))
         })?;
         Ok(collected)
@@ -175,7 +185,7 @@ impl StateStore for RemoteState {
     ) -> Result<u64, StorageError> {
         let catalog = &after.catalog;
         let indexes = Indexes::of(&after.catalog);
-        let mut pending = PendingCommit::new(&indexes);
+        let mut pending = PendingCommit::new(&indexes, catalog.gate());
         let collected = self.add_items(&mut pending, layer, catalog)?;
         pending.set_builds(self.latest.builds(), &Builds::of(&indexes, &*self.latest, layer)?)?;
         for table in before.iter().filter(|table| catalog.by_id(&table.id).is_none()) {
@@ -198,15 +208,16 @@ impl StateStore for RemoteState {
         let forgotten = tentative::forgotten_keys(before, catalog);
         let cleared = forgotten
             .map(|keys| KeySection::Void.key(&keys.start)..KeySection::Void.key(&keys.end));
-        self.commit(&WriteSet { cleared: cleared.collect(), ..pending.finish() })?;
+        pending.cleared.extend(cleared);
+        self.commit(pending)?;
         Ok(collected + self.slice(catalog, layer)?)
     }
 
     fn write_slice(&mut self, checkpoint: &StateCheckpoint) -> Result<u64, StorageError> {
         let indexes = Indexes::default();
-        let mut pending = PendingCommit::new(&indexes);
+        let mut pending = PendingCommit::new(&indexes, checkpoint.catalog.gate());
         self.add_requests(&mut pending, &Layer::default(), checkpoint)?;
-        self.commit(&pending.finish())?;
+        self.commit(pending)?;
         self.slice(&checkpoint.catalog, &Layer::default())
     }
 }

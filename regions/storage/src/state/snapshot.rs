@@ -3,7 +3,7 @@
 use core::ops::Bound;
 use std::sync::Arc;
 
-use redb::{AccessGuard, ReadOnlyTable, ReadTransaction};
+use redb::{AccessGuard, ReadOnlyTable, ReadTransaction, ReadableTable, ReadableTableMetadata};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::RowReplicas;
 use tombolo_replication::idempotency::LedgerRecord;
@@ -16,7 +16,8 @@ use super::builds::Builds;
 use super::compaction::{self, ReplacedFile};
 use super::edits::KeyTable;
 use super::ledger::{SUMMARY_KEY, StoredLedger};
-use super::rows::{SMALL_ROW_BYTES, decode, read_replicas};
+use super::pages::{FileRows, PAGES, SIZES, split_size};
+use super::rows::{SMALL_ROW_BYTES, read_replicas};
 use super::runs::RowTables;
 use super::source::{EngineSnapshot, RowVisitor, Scan, StateSource};
 use super::tentative::TentativeTables;
@@ -25,11 +26,15 @@ use super::{
     requests,
 };
 use crate::StorageError;
+use crate::collections::{CollectionCache, Found, Retention, RowSource, SnapshotGuard};
 use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::merge::{Row, Source};
 
 pub(crate) type ScanEntry = Row<Arc<ItemState>>;
+
+/// Turns a stored key and its row into the result of a scan.
+type ReadRow<T> = fn(&StateSnapshot, &[u8], &[u8]) -> Result<T, StorageError>;
 
 /// The result of a lookup that decodes only a small row.
 pub(crate) enum SmallRow {
@@ -41,6 +46,8 @@ pub(crate) enum SmallRow {
 pub(crate) struct StateSnapshot {
     /// The tables, or `None` before the first layer.
     pub(super) tables: Option<Tables>,
+    pub(super) source: FileRows<ReadOnlyTable<&'static [u8], &'static [u8]>>,
+    pub(super) guard: SnapshotGuard,
     pub(super) builds: Builds,
     pub(super) ledger: StoredLedger,
     pub(super) ledger_rows: Option<requests::LedgerTable>,
@@ -60,7 +67,6 @@ pub(crate) struct StateSnapshot {
 
 pub(super) struct Tables {
     items: RowTables<ReadOnlyTable<&'static [u8], &'static [u8]>>,
-    replicas: Arc<RowReplicas>,
     contested: ReadOnlyTable<&'static [u8], ()>,
     requests: Option<requests::RequestTable>,
     pub(super) tentative: TentativeTables,
@@ -77,6 +83,13 @@ impl StateSnapshot {
         state: &StateDatabase,
         transaction: ReadTransaction,
     ) -> Result<Self, StorageError> {
+        let guard = state.collections.open_snapshot();
+        let mut source = FileRows {
+            cache: Arc::clone(&state.collections),
+            snapshot_number: Some(guard.number),
+            replicas: RowReplicas::default(),
+            pages: open_if_present(&transaction, PAGES)?,
+        };
         let mut tables = None;
         let mut main_rows = 0;
         let mut rows = 0;
@@ -85,10 +98,12 @@ impl StateSnapshot {
             let items = RowTables::open(state, |table| transaction.open_table(table))?;
             let meta = transaction.open_table(META)?;
             main_rows = items.main_rows()?;
-            (rows, peak) = (main_rows + items.run_rows()?, compaction::peak(&meta)?);
+            let pages = source.pages.as_ref().map_or(Ok(0), ReadableTableMetadata::len)?;
+            rows = main_rows + items.run_rows()? + pages;
+            peak = compaction::peak(&meta)?;
+            source.replicas = read_replicas(&meta)?;
             tables = Some(Tables {
                 items,
-                replicas: Arc::new(read_replicas(&meta)?),
                 contested: transaction.open_table(CONTESTED)?,
                 requests: open_if_present(&transaction, requests::REQUESTS)?,
                 tentative: TentativeTables::open(&transaction)?,
@@ -98,6 +113,8 @@ impl StateSnapshot {
         let summary = ledger_rows.as_ref().map(|rows| rows.get(SUMMARY_KEY)).transpose()?.flatten();
         Ok(Self {
             tables,
+            source,
+            guard,
             ledger: StoredLedger::decode(summary.as_ref().map(AccessGuard::value))?,
             ledger_rows,
             builds: Builds::read(&transaction)?,
@@ -111,13 +128,16 @@ impl StateSnapshot {
     }
 
     pub(crate) fn get_small(&self, key: &[u8]) -> Result<SmallRow, StorageError> {
-        let Some(Tables { items, replicas, .. }) = &self.tables else {
+        let Some(Tables { items, .. }) = &self.tables else {
             return Ok(SmallRow::Absent);
         };
         catch_damage(|| match items.get(key)? {
             None => Ok(SmallRow::Absent),
             Some(row) if row.value().len() > SMALL_ROW_BYTES => Ok(SmallRow::TooLarge),
-            Some(row) => decode(replicas, row.value()).map(SmallRow::Found),
+            Some(row) => match self.source.find_row(key, row.value(), Retention::Scanned)? {
+                Found::State(state) => Ok(SmallRow::Found(state)),
+                Found::Unloaded(_) => Ok(SmallRow::TooLarge),
+            },
         })
     }
 
@@ -128,16 +148,16 @@ impl StateSnapshot {
     fn rows<T>(
         &self,
         range: &ByteRange,
-        read: fn(&RowReplicas, &[u8]) -> Result<T, StorageError>,
+        read: ReadRow<T>,
     ) -> Result<impl Iterator<Item = Row<T>> + use<'_, T>, StorageError> {
-        let Some(Tables { items, replicas, .. }) = &self.tables else {
+        let Some(Tables { items, .. }) = &self.tables else {
             return Ok(guard_scan(None));
         };
-        let replicas = Arc::clone(replicas);
         let rows = catch_damage(|| items.range(range))?;
         Ok(guard_scan(Some(rows.map(move |entry| {
             let (key, row) = entry?;
-            Ok((key, read(&replicas, row.value())?))
+            let value = read(self, &key, row.value())?;
+            Ok((key, value))
         }))))
     }
 }
@@ -163,20 +183,47 @@ impl StateSource for StateSnapshot {
         self.sparse_rows.is_some()
     }
 
-    fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
-        let Some(Tables { items, replicas, .. }) = &self.tables else { return Ok(None) };
+    fn collections(&self) -> &Arc<CollectionCache> {
+        &self.guard.cache
+    }
+
+    fn find(&self, key: &[u8]) -> Result<Option<Found>, StorageError> {
+        let Some(Tables { items, .. }) = &self.tables else { return Ok(None) };
+        if let Some(state) = self.guard.matched(key) {
+            return Ok(Some(Found::State(state)));
+        }
         catch_damage(|| {
             let Some(row) = items.get(key)? else { return Ok(None) };
-            decode(replicas, row.value()).map(Some)
+            self.source.find_row(key, row.value(), Retention::Recent).map(Some)
         })
     }
 
-    fn scan(&self, range: &ByteRange) -> Result<Source<'_, Arc<ItemState>>, StorageError> {
-        Ok(Box::new(self.rows(range, decode)?))
+    fn load(
+        &self,
+        key: &[u8],
+        found: Found,
+        retention: Retention,
+    ) -> Result<Arc<ItemState>, StorageError> {
+        catch_damage(|| self.source.load_found(key, found, retention))
+    }
+
+    fn scan(&self, range: &ByteRange) -> Result<Source<'_, Found>, StorageError> {
+        Ok(Box::new(self.rows(range, |snapshot, key, row| {
+            snapshot.source.find_row(key, row, Retention::Scanned)
+        })?))
+    }
+
+    fn largest(&self, count: usize) -> Result<Vec<(Box<[u8]>, usize)>, StorageError> {
+        catch_damage(|| {
+            let Some(sizes) = open_if_present(&self.transaction, SIZES)? else {
+                return Ok(Vec::new());
+            };
+            sizes.iter()?.take(count).map(|entry| split_size(entry?.0.value())).collect()
+        })
     }
 
     fn row_sizes(&self, range: &ByteRange) -> Result<Source<'_, usize>, StorageError> {
-        Ok(Box::new(self.rows(range, |_, row| Ok(row.len()))?))
+        Ok(Box::new(self.rows(range, |_, _, row| Ok(row.len()))?))
     }
 
     fn requests(
@@ -245,7 +292,7 @@ impl StateSource for StateSnapshot {
 
     #[cfg(test)]
     fn count_entries(&self, prefix: &str) -> u64 {
-        use redb::{ReadableTableMetadata, TableHandle};
+        use redb::TableHandle;
         let tables = self.transaction.list_tables().unwrap();
         let named = tables.filter(|table| table.name().starts_with(prefix));
         named.map(|table| self.transaction.open_untyped_table(table).unwrap().len().unwrap()).sum()

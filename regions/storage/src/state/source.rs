@@ -15,6 +15,7 @@ use super::builds::Builds;
 use super::ledger::StoredLedger;
 use super::{RemoteSnapshot, StateCheckpoint, StateSnapshot};
 use crate::StorageError;
+use crate::collections::{CollectionCache, Found, Retention};
 use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::merge::Source;
@@ -47,10 +48,34 @@ pub(crate) trait StateSource: Send + Sync + Debug {
     /// Returns true if space waits to be freed.
     fn has_garbage(&self) -> bool;
 
-    fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError>;
+    /// Returns the cache of large items, which all snapshots share.
+    fn collections(&self) -> &Arc<CollectionCache>;
 
-    /// Iterates over the items within `range`.
-    fn scan(&self, range: &ByteRange) -> Result<Source<'_, Arc<ItemState>>, StorageError>;
+    /// Looks an item up. It reads one row at most, and never loads a large item.
+    fn find(&self, key: &[u8]) -> Result<Option<Found>, StorageError>;
+
+    /// Returns the state of an item that this snapshot has found. Concurrent calls share one load.
+    fn load(
+        &self,
+        key: &[u8],
+        found: Found,
+        retention: Retention,
+    ) -> Result<Arc<ItemState>, StorageError>;
+
+    /// Finds an item and loads it.
+    fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
+        match self.find(key)? {
+            None => Ok(None),
+            Some(Found::State(state)) => Ok(Some(state)),
+            Some(unloaded) => self.load(key, unloaded, Retention::Recent).map(Some),
+        }
+    }
+
+    /// Iterates over the items within `range`. It loads no large one.
+    fn scan(&self, range: &ByteRange) -> Result<Source<'_, Found>, StorageError>;
+
+    /// Returns the stored keys and the memory of the `count` largest paged items, the largest first.
+    fn largest(&self, count: usize) -> Result<Vec<(Box<[u8]>, usize)>, StorageError>;
 
     /// Iterates over the keys within `range`, each with the size of its row. It decodes nothing.
     fn row_sizes(&self, range: &ByteRange) -> Result<Source<'_, usize>, StorageError>;

@@ -9,12 +9,12 @@
 //! still needs the tombstones.
 
 use core::ops::Bound;
-use std::sync::Arc;
 
 use redb::{ReadableTable, TableDefinition};
 use tombolo_causality::VersionVector;
 
 use super::rows::ItemTables;
+use super::sweeping::{SweptItem, collect_tombstones};
 use crate::StorageError;
 
 /// The keys of items that may hold tombstones.
@@ -58,42 +58,16 @@ impl Sweep {
             let keys = next.take(budget.min(1_024)).map(|entry| Ok(entry?.0.value().into()));
             let keys: Vec<Box<[u8]>> = keys.collect::<Result<_, StorageError>>()?;
             for key in &keys {
-                match collect_row(rows, key, horizon)? {
-                    SweptRow::HasTombstones => continue,
-                    SweptRow::Deleted => deleted += 1,
-                    SweptRow::Clean => {}
+                let swept =
+                    rows.sweep(key, |source, row| collect_tombstones(source, (key, row), horizon))?;
+                deleted += u64::from(matches!(swept.item, SweptItem::Removed));
+                if !swept.stays_listed {
+                    rows.tombstones.remove(&**key)?;
                 }
-                rows.tombstones.remove(&**key)?;
             }
             budget -= keys.len();
             self.after = keys.into_iter().next_back();
         }
         Ok(deleted)
     }
-}
-
-enum SweptRow {
-    Deleted,
-    Clean,
-    /// The row still holds tombstones beyond the horizon.
-    HasTombstones,
-}
-
-fn collect_row(
-    rows: &mut ItemTables<'_, '_>,
-    key: &[u8],
-    horizon: &VersionVector,
-) -> Result<SweptRow, StorageError> {
-    let Some(before) = rows.get(key)? else {
-        // The row was dropped with its table, or collected when its layer was written.
-        return Ok(SweptRow::Clean);
-    };
-    let Some(state) = Arc::clone(&before).without_tombstones(horizon.into()) else {
-        rows.remove(key)?;
-        return Ok(SweptRow::Deleted);
-    };
-    if state != before {
-        rows.put(key, &state)?;
-    }
-    Ok(if state.may_have_tombstones() { SweptRow::HasTombstones } else { SweptRow::Clean })
 }

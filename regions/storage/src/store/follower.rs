@@ -16,7 +16,9 @@ use crate::database::lease::Renewal;
 use crate::database::{Database, DatabaseError, LeaseRecord, Space, pages};
 use crate::disk::Disk;
 use crate::journal::{FollowedJournal, JournalPosition, JournalReader};
-use crate::state::RemoteSnapshot;
+use crate::keys::byte_range::ByteRange;
+use crate::layer::Layer;
+use crate::state::{RemoteSnapshot, StateSource as _};
 use crate::{Identity, MaterializedLayer, PendingTransfer, RecordDisk, StorageError, View};
 
 /// The second renewal from now confirms every frame so far. The first may be under way.
@@ -64,8 +66,13 @@ impl Follower {
         {
             return Ok(None);
         }
-        let snapshot =
-            Arc::new(RemoteSnapshot::open(database.clone(), Some(pin), options.cache_bytes)?);
+        let collections = options.new_collection_cache();
+        let snapshot = Arc::new(RemoteSnapshot::open(
+            database.clone(),
+            Some(pin),
+            options.cache_bytes,
+            &collections,
+        )?);
         let checkpoint = snapshot.checkpoint()?;
         let (journal, reader) = FollowedJournal::open(database.clone(), checkpoint.replay_from)?;
         // A layer that adds an index must end no later than the holder's, so no seal may wait.
@@ -147,7 +154,7 @@ impl Follower {
             self.check_holder()?;
             self.replay.apply_window(window, None)?;
             followed.has_new_view = true;
-            self.adopt_snapshot();
+            self.adopt_snapshot()?;
             if self.replay.overlay.bytes() > overlay_bytes_max {
                 let cause = "this node fell behind the journal".to_owned();
                 return Err(DatabaseError::Unavailable(cause).into());
@@ -157,7 +164,7 @@ impl Follower {
         if pages::revision(&*self.database, Space::Records)? != self.records.revision() {
             followed.has_new_records |= self.pin()?;
         }
-        followed.has_new_view |= self.adopt_snapshot();
+        followed.has_new_view |= self.adopt_snapshot()?;
         if core::mem::take(&mut self.replay.has_imported)
             || was_pending
             || PendingTransfer::read(&self.records)?.is_some()
@@ -196,16 +203,20 @@ impl Follower {
     }
 
     /// Installs the awaited state if replay has reached it.
-    fn adopt_snapshot(&mut self) -> bool {
+    fn adopt_snapshot(&mut self) -> Result<bool, StorageError> {
         let Replay { overlay, sealed, .. } = &mut self.replay;
         let Some(covered) = self.awaited.take_if(|position| *position <= overlay.durable_end())
         else {
-            return false;
+            return Ok(false);
         };
 
         let mut has_layer = true;
         while has_layer {
-            has_layer = sealed.take_if(|layer| layer.after.replay_from <= Some(covered)).is_some();
+            let taken = sealed.take_if(|layer| layer.after.replay_from <= Some(covered));
+            has_layer = taken.is_some();
+            if let Some(taken) = taken {
+                keep_paged_items(&taken.layer, &overlay.views().load(), &self.snapshot)?;
+            }
             let snapshot = self.snapshot.clone();
             overlay.install(MaterializedLayer {
                 snapshot,
@@ -218,6 +229,23 @@ impl Follower {
         }
         // Only the holder announces items.
         overlay.take_unannounced(usize::MAX);
-        true
+        Ok(true)
     }
+}
+
+/// Hands `snapshot` the paged items of a `layer` that it covers, unless a later layer of `view` has changed them.
+fn keep_paged_items(
+    layer: &Layer,
+    view: &View,
+    snapshot: &RemoteSnapshot,
+) -> Result<(), StorageError> {
+    for (key, state) in layer.iter(&ByteRange::all(), u64::MAX) {
+        if snapshot.collections().needs_pages(&state, view.catalog().gate())
+            && Layer::find(view.layers.iter(), &key, u64::MAX)
+                .is_some_and(|latest| Arc::ptr_eq(&latest, &state))
+        {
+            snapshot.adopt(&key, state)?;
+        }
+    }
+    Ok(())
 }

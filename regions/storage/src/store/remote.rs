@@ -21,7 +21,8 @@ impl Store {
     ) -> Result<Self, StorageError> {
         verification::refuse_half_restored(records)?;
         let disk_space = Arc::default();
-        let state = RemoteState::open(lease, &disk_space, options.cache_bytes)?;
+        let collections = options.new_collection_cache();
+        let state = RemoteState::open(lease, &disk_space, options.cache_bytes, &collections)?;
         if mode == OpenMode::Create {
             if !state.checkpoint()?.position.streams.vector().is_empty() {
                 return Err(StorageError::Lost { what: "identity" });

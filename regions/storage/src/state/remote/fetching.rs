@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use tombolo_datatypes::ItemState;
-use tombolo_protocol::decode_row;
 
 use super::cache::{CachedRow, ENTRY_BYTES, RowCache};
 use super::{KeySection, RemoteSnapshot};
 use crate::StorageError;
+use crate::collections::head_of;
 use crate::database::pages::{PAGE_BYTES, PAGE_ENTRIES};
 use crate::database::{DatabaseError, DatabaseReader, Selection, Space};
 use crate::keys::item_bytes::ItemBytes;
@@ -85,14 +85,6 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-pub(super) fn decode(row: &[u8]) -> Result<Arc<ItemState>, StorageError> {
-    decode_row(row).map(Arc::new).map_err(|source| StorageError::Decode { what: "item", source })
-}
-
-fn decode_cached(row: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
-    if row.is_empty() { Ok(None) } else { decode(row).map(Some) }
-}
-
 impl RemoteSnapshot {
     pub(crate) fn reads(&self) -> DatabaseReads {
         DatabaseReads {
@@ -102,16 +94,16 @@ impl RemoteSnapshot {
     }
 
     pub(crate) fn is_cached(&self, key: &[u8]) -> bool {
-        self.cached(key).is_some()
+        self.cached(key).is_some() || self.guard.matched(key).is_some()
     }
 
     fn cached(&self, key: &[u8]) -> Option<CachedRow> {
         self.fetcher.cache().get(key, self.revision())
     }
 
-    pub(super) fn read_item(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
+    pub(super) fn read_row(&self, key: &[u8]) -> Result<CachedRow, StorageError> {
         if let Some(row) = self.cached(key) {
-            return decode_cached(&row);
+            return Ok(row);
         }
         let result = {
             let mut gathering = lock(&self.fetcher.gathering);
@@ -124,9 +116,9 @@ impl RemoteSnapshot {
             self.fetch(&keys)
         };
         result.get_or_init(fetch).clone()?;
-        let mut found = None;
-        self.visit(vec![key], &mut |_, state| {
-            found = state;
+        let mut found = CachedRow::default();
+        self.visit(vec![key], &mut |_, row| {
+            found = row;
             Ok(ControlFlow::Continue(()))
         })?;
         Ok(found)
@@ -142,13 +134,23 @@ impl RemoteSnapshot {
         })
     }
 
-    /// Passes `visit` the state of each of `keys`, in any order.
+    /// Passes `visit` the row of each of `keys`, in any order.
     pub(super) fn visit(
         &self,
         keys: Vec<&[u8]>,
-        visit: Visitor<'_, Option<Arc<ItemState>>, StorageError>,
+        visit: Visitor<'_, CachedRow, StorageError>,
     ) -> Result<(), StorageError> {
-        self.visit_rows(keys, &mut |key, row| visit(key, decode_cached(&row)?))
+        self.visit_rows(keys, visit)
+    }
+
+    /// Takes `state` as the item of its stored row, which the holder has made of the same changes. A follower then
+    /// need not load the item after each commit. It may keep tombstones that the row has lost, which no read shows.
+    pub(crate) fn adopt(&self, key: &[u8], state: Arc<ItemState>) -> Result<(), StorageError> {
+        let row = self.read_row(key)?;
+        if head_of(&row)?.is_some_and(|head| head.item.context == *state.context()) {
+            self.guard.cache.adopt(self.guard.number, key, &row, state);
+        }
+        Ok(())
     }
 
     fn visit_rows<E: From<DatabaseError>>(

@@ -13,14 +13,15 @@ use tombolo_datatypes::Horizon;
 use tombolo_replication::index::Direction;
 use tombolo_replication::{AgreedHorizon, Catalog};
 
-use super::fetching::decode;
 use super::pending_commit::PendingCommit;
 use super::{KeySection, RemoteSnapshot, RemoteState};
 use crate::StorageError;
+use crate::collections::head_of;
 use crate::database::{Space, pages};
 use crate::keys::byte_range::ByteRange;
 use crate::keys::indexes::Indexes;
-use crate::layer::{Layer, weight};
+use crate::layer::Layer;
+use crate::state::sweeping::{self, SweptItem, SweptRow};
 use crate::state::{StateSource, deadlines};
 
 /// The keys that a pass visits per slice, in addition to one for each item written.
@@ -68,9 +69,9 @@ impl RemoteState {
         for part in
             [Self::remove_garbage, Self::remove_expired, Self::build, Self::collect_tombstones]
         {
-            let mut pending = PendingCommit::new(&indexes);
+            let mut pending = PendingCommit::new(&indexes, catalog.gate());
             collected += part(self, &mut pending, Slice { catalog, keys, bytes })?;
-            self.commit(&pending.finish())?;
+            self.commit(pending)?;
         }
         Ok(collected)
     }
@@ -90,7 +91,10 @@ impl RemoteState {
         for (count, entry) in pages::scan(&*self.latest, Space::State, rest).enumerate() {
             let (key, row) = entry?;
             match key.strip_prefix(&[KeySection::Items as u8]) {
-                Some(key) => pending.replace(key, Some(&*decode(&row)?), None)?,
+                Some(key) => {
+                    pending.replace(&self.latest, key, &row, None)?;
+                    bytes += head_of(&row)?.map_or(0, |head| head.item.memory_bytes);
+                }
                 None => drop(pending.entries.insert(key.clone(), None)),
             }
             bytes += row.len();
@@ -130,10 +134,13 @@ impl RemoteState {
         let entries = next_keys(&self.latest, &mut self.passes.expiry, slice.keys)?;
         let mut deleted = 0;
         let keys = entries.iter().map(|entry| Ok(deadlines::split(&entry[1..])?.1));
-        self.latest.visit(keys.collect::<Result<_, StorageError>>()?, &mut |key, state| {
-            let Some(state) = state else { return Ok(ControlFlow::Continue(())) };
-            if Arc::clone(&state).without_tombstones(Horizon { vector, expired_ms }).is_none() {
-                pending.replace(key, Some(&state), None)?;
+        self.latest.visit(keys.collect::<Result<_, StorageError>>()?, &mut |key, row| {
+            let horizon = Horizon { vector, expired_ms };
+            if !row.is_empty()
+                && let SweptItem::Removed =
+                    sweeping::expire(&*self.latest, (key, &row), horizon)?.item
+            {
+                pending.replace(&self.latest, key, &row, None)?;
                 deleted += 1;
             }
             Ok(ControlFlow::Continue(()))
@@ -156,14 +163,24 @@ impl RemoteState {
         let mut deleted = 0;
         let mut bytes = 0;
         let mut unvisited: BTreeSet<_> = entries.iter().map(|entry| &entry[1..]).collect();
-        self.latest.visit(unvisited.iter().copied().collect(), &mut |key, before| {
-            let after = before.clone().and_then(|state| state.without_tombstones(horizon.into()));
-            if after != before {
-                pending.replace(key, before.as_deref(), after.as_deref())?;
-                deleted += u64::from(after.is_none());
-                bytes += after.as_deref().map_or(0, weight);
+        self.latest.visit(unvisited.iter().copied().collect(), &mut |key, row| {
+            let swept = if row.is_empty() {
+                SweptRow::default()
+            } else {
+                sweeping::collect_tombstones(&*self.latest, (key, &row), horizon)?
+            };
+            match &swept.item {
+                SweptItem::Unchanged => {}
+                SweptItem::Changed(state) => {
+                    pending.replace(&self.latest, key, &row, Some(state))?;
+                    bytes += swept.cost_bytes;
+                }
+                SweptItem::Removed => {
+                    pending.replace(&self.latest, key, &row, None)?;
+                    deleted += 1;
+                }
             }
-            if !after.is_some_and(|state| state.may_have_tombstones()) {
+            if !swept.stays_listed {
                 pending.set(KeySection::Tombstones, key, None);
             }
             unvisited.remove(key);

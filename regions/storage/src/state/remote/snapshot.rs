@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwapOption;
 use tombolo_datatypes::ItemState;
+use tombolo_protocol::{DecodeError, decode_row};
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::index::IndexId;
 use tombolo_replication::state_transfer::RecordPosition;
@@ -18,8 +19,9 @@ use tombolo_replication::{Key, TableId};
 
 use super::KeySection;
 use super::cache::RowCache;
-use super::fetching::{Fetcher, decode};
+use super::fetching::Fetcher;
 use crate::StorageError;
+use crate::collections::{CollectionCache, Found, Retention, RowSource, SnapshotGuard};
 use crate::database::{
     DatabaseError, DatabaseReader, KeyValue, Page, Selection, Space, WriteSet, pages,
 };
@@ -28,12 +30,14 @@ use crate::keys::item_bytes::{key_of, table_bytes};
 use crate::keys::merge::Source;
 use crate::state::builds::Builds;
 use crate::state::ledger::{SUMMARY_KEY, StoredLedger};
+use crate::state::pages::split_size;
 use crate::state::source::{EngineSnapshot, RowVisitor, Scan};
 use crate::state::{StateCheckpoint, StateSource, deadlines, requests, tentative};
 
 #[derive(Debug)]
 pub(crate) struct RemoteSnapshot {
     pub(super) fetcher: Arc<Fetcher>,
+    pub(super) guard: SnapshotGuard,
     revision: u64,
     pin: ArcSwapOption<Box<dyn DatabaseReader>>,
     is_superseded: AtomicBool,
@@ -52,10 +56,11 @@ impl RemoteSnapshot {
         database: Arc<dyn DatabaseReader>,
         pin: Option<Box<dyn DatabaseReader>>,
         cache_bytes: usize,
+        collections: &Arc<CollectionCache>,
     ) -> Result<Self, StorageError> {
         let revision = pages::revision(pin.as_deref().unwrap_or(&*database), Space::State)?;
         let fetcher = Fetcher::new(database, RowCache::new(revision, cache_bytes));
-        Self::at(Arc::new(fetcher), revision, pin)?.with_stored_ledger()
+        Self::at(Arc::new(fetcher), collections, revision, pin)?.with_stored_ledger()
     }
 
     /// Returns the state after this node has committed `writes`.
@@ -73,7 +78,7 @@ impl RemoteSnapshot {
             Some((_, summary)) => StoredLedger::decode(Some(summary))?,
             None => self.ledger.unchanged(),
         };
-        Ok(Self { ledger, ..Self::at(Arc::clone(&self.fetcher), revision, None)? })
+        Ok(Self { ledger, ..Self::at(Arc::clone(&self.fetcher), self.cache(), revision, None)? })
     }
 
     /// Returns the state of `pin`, which another node has brought to the later `revision`.
@@ -86,7 +91,7 @@ impl RemoteSnapshot {
         let outdated = core::mem::replace(&mut *self.fetcher.cache(), empty);
         // Free the rows outside the lock.
         drop(outdated);
-        Self::at(Arc::clone(&self.fetcher), revision, Some(pin))?.with_stored_ledger()
+        Self::at(Arc::clone(&self.fetcher), self.cache(), revision, Some(pin))?.with_stored_ledger()
     }
 
     fn with_stored_ledger(self) -> Result<Self, StorageError> {
@@ -97,11 +102,13 @@ impl RemoteSnapshot {
 
     fn at(
         fetcher: Arc<Fetcher>,
+        collections: &Arc<CollectionCache>,
         revision: u64,
         pin: Option<Box<dyn DatabaseReader>>,
     ) -> Result<Self, StorageError> {
         let bare = Self {
             fetcher,
+            guard: collections.open_snapshot(),
             revision,
             pin: pin.map(Arc::new).into(),
             is_superseded: false.into(),
@@ -190,6 +197,28 @@ impl DatabaseReader for RemoteSnapshot {
     }
 }
 
+impl RowSource for RemoteSnapshot {
+    fn cache(&self) -> &Arc<CollectionCache> {
+        &self.guard.cache
+    }
+
+    fn snapshot_number(&self) -> Option<u64> {
+        Some(self.guard.number)
+    }
+
+    fn decode_row(&self, row: &[u8]) -> Result<ItemState, DecodeError> {
+        decode_row(row)
+    }
+
+    fn pages(
+        &self,
+        range: &ByteRange,
+    ) -> Result<impl Iterator<Item = Result<KeyValue, StorageError>>, StorageError> {
+        let range = range.under(&KeySection::Pages.key(&[]));
+        Ok(self.entries(range, |key, page| Ok((key.to_vec(), page.to_vec()))))
+    }
+}
+
 impl StateSource for RemoteSnapshot {
     fn engine(&self) -> EngineSnapshot<'_> {
         EngineSnapshot::Database(self)
@@ -211,13 +240,37 @@ impl StateSource for RemoteSnapshot {
         self.garbage.is_some()
     }
 
-    fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
-        self.read_item(key)
+    fn collections(&self) -> &Arc<CollectionCache> {
+        self.cache()
     }
 
-    fn scan(&self, range: &ByteRange) -> Result<Source<'_, Arc<ItemState>>, StorageError> {
+    fn find(&self, key: &[u8]) -> Result<Option<Found>, StorageError> {
+        if let Some(state) = self.guard.matched(key) {
+            return Ok(Some(Found::State(state)));
+        }
+        let row = self.read_row(key)?;
+        (!row.is_empty()).then(|| self.find_row(key, &row, Retention::Recent)).transpose()
+    }
+
+    fn load(
+        &self,
+        key: &[u8],
+        found: Found,
+        retention: Retention,
+    ) -> Result<Arc<ItemState>, StorageError> {
+        self.load_found(key, found, retention)
+    }
+
+    fn scan(&self, range: &ByteRange) -> Result<Source<'_, Found>, StorageError> {
         let range = range.under(&KeySection::Items.key(&[]));
-        Ok(self.entries(range, |key, row| Ok((key.into(), decode(row)?))))
+        Ok(Box::new(pages::scan(self, Space::State, range).map(|entry| {
+            let (key, row) = entry?;
+            Ok((key[1..].into(), self.find_row(&key[1..], &row, Retention::Scanned)?))
+        })))
+    }
+
+    fn largest(&self, count: usize) -> Result<Vec<(Box<[u8]>, usize)>, StorageError> {
+        self.entries(KeySection::Sizes.all(), |entry, _| split_size(entry)).take(count).collect()
     }
 
     fn row_sizes(&self, range: &ByteRange) -> Result<Source<'_, usize>, StorageError> {
@@ -296,6 +349,8 @@ impl StateSource for RemoteSnapshot {
     fn count_entries(&self, prefix: &str) -> u64 {
         let section = match prefix {
             "items" => KeySection::Items,
+            "pages" => KeySection::Pages,
+            "sizes" => KeySection::Sizes,
             "deadlines" => KeySection::Deadlines,
             "contested" => KeySection::Contested,
             "indexes" => KeySection::Builds,
