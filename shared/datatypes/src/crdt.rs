@@ -202,9 +202,16 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         None
     }
 
-    /// Returns all conflicts, if they span cells. Otherwise the resolver finds them cell by cell.
-    fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
+    /// Returns the conflicts, if they span cells. Otherwise the resolver finds them cell by cell. It may stop after
+    /// `leaves_max` contested leaves.
+    fn own_conflicts(&self, _leaves_max: usize) -> Option<Vec<CellConflict<'_>>> {
         None
+    }
+
+    /// Counts the open conflicts if the side `wins` wins in each cell, without visiting them.
+    fn open_conflict_count(&self, wins: Presence) -> usize {
+        let (root, leaves) = self.cells();
+        root.loser_count(wins) + leaves.map_or(0, |leaves| leaves.loser_count(wins))
     }
 
     /// True if a write loses to one in another cell.

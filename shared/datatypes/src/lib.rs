@@ -63,7 +63,7 @@ pub use types::bounded_counter::{
 };
 pub use types::counter::{CounterDelta, CounterState, Tally};
 pub use types::document::{
-    DocumentDelta, DocumentState, FieldKind, FieldWrite, Step, VisibleField,
+    DocumentDelta, DocumentState, FieldKind, FieldWrite, Losses, Step, VisibleField,
 };
 pub use types::flag::{FlagDelta, FlagState};
 pub use types::redis::{self, RedisDelta, RedisState, Reset};

@@ -1,6 +1,8 @@
 //! A visible value borrows from an item's state, so that only a reader who needs its text pays for it.
 
-use crate::{CounterState, JsonText, Pointer, VisibleField, VisibleSet};
+use std::borrow::Cow;
+
+use crate::{CounterState, Element, JsonText, Pointer, VisibleField, VisibleSet};
 
 /// A value as a reader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,10 +67,19 @@ impl VisibleValue<'_> {
 
     /// Returns the part of the value that `pointer` names.
     pub fn at(self, pointer: &Pointer) -> Option<JsonText> {
-        if let Self::Field(field) = self {
-            field.at(pointer)
-        } else {
-            self.to_json().at(pointer.segments())
+        self.at_most(pointer, usize::MAX)
+    }
+
+    /// Does [`Self::at`], but may cut a set after `elements_max` elements.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other values are short")]
+    pub fn at_most(self, pointer: &Pointer, elements_max: usize) -> Option<JsonText> {
+        match self {
+            Self::Field(field) => field.at(pointer, elements_max),
+            Self::Set(set) => {
+                part_of_set(set.elements().map(Element::text), pointer.segments(), elements_max)
+            }
+            Self::Redis(value) => value.at(pointer),
+            _ => self.to_json().at(pointer.segments()),
         }
     }
 
@@ -83,10 +94,26 @@ impl VisibleValue<'_> {
             Self::Field(field) => {
                 JsonText::from_checked(&field.text(usize::MAX).unwrap_or_default())
             }
-            Self::Set(set) => {
-                let texts: Vec<_> = set.elements().map(|element| element.text().as_str()).collect();
-                JsonText::from_checked(&format!("[{}]", texts.join(",")))
-            }
+            Self::Set(set) => array(set.elements().map(Element::text)),
         }
     }
+}
+
+/// Returns the element that the rest of a pointer names, or else the first `elements_max` ones. It reads no others.
+pub(crate) fn part_of_set<'a>(
+    elements: impl Iterator<Item = &'a JsonText>,
+    names: impl Iterator<Item = Cow<'a, str>>,
+    elements_max: usize,
+) -> Option<JsonText> {
+    let mut names = names.peekable();
+    let count = match names.peek() {
+        Some(position) => position.parse::<usize>().ok()?.saturating_add(1),
+        None => elements_max,
+    };
+    array(elements.take(count)).at(names)
+}
+
+fn array<'a>(elements: impl Iterator<Item = &'a JsonText>) -> JsonText {
+    let texts: Vec<_> = elements.map(JsonText::as_str).collect();
+    JsonText::from_checked(&format!("[{}]", texts.join(",")))
 }

@@ -8,6 +8,8 @@
 mod building;
 #[path = "costs/footprint.rs"]
 mod footprint;
+#[path = "costs/parts.rs"]
+mod parts;
 #[path = "costs/tombstones.rs"]
 mod tombstones;
 

@@ -95,7 +95,8 @@ impl Index {
 
     /// Returns the entries of the item `key`, sorted and distinct. Expiry does not affect them.
     pub fn entries(&self, key: &[u8], state: &ItemState) -> Vec<Box<[u8]>> {
-        let values = self.read(state);
+        // A set with more elements gives the same entry.
+        let values = self.read(state, ITEM_ENTRIES_MAX + 1);
         if has_too_many(&values, key) {
             return vec![entry(&[], key)];
         }
@@ -111,10 +112,11 @@ impl Index {
         entry.splitn(2, |byte| *byte == SEPARATOR).nth(1)
     }
 
-    /// Reads the fields of each visible value that has the first one.
-    fn read(&self, state: &ItemState) -> Vec<FieldKeys> {
+    /// Reads the fields of each visible value that has the first one. It may cut a set after `elements_max` elements.
+    fn read(&self, state: &ItemState, elements_max: usize) -> Vec<FieldKeys> {
         let read = |value: VisibleValue<'_>| {
-            let fields: FieldKeys = self.fields.iter().map(|it| sort_keys(value.at(it))).collect();
+            let fields = self.fields.iter().map(|field| value.at_most(field, elements_max));
+            let fields: FieldKeys = fields.map(sort_keys).collect();
             (*fields.first()? != [[MISSING]]).then_some(fields)
         };
         match self.resolver.resolver().visible(state) {

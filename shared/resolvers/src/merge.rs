@@ -29,11 +29,19 @@ impl Resolver for Merge {
     }
 
     fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
-        if let Some(conflicts) = state.own_conflicts() {
+        self.some_conflicts(state, usize::MAX)
+    }
+
+    fn conflict_count(&self, state: &ItemState) -> usize {
+        if state.is_contested() { state.open_conflict_count(self.wins) } else { 0 }
+    }
+
+    fn some_conflicts<'a>(&self, state: &'a ItemState, leaves_max: usize) -> Vec<LostWrite<'a>> {
+        if let Some(conflicts) = state.own_conflicts(leaves_max) {
             return conflicts.into_iter().map(LostWrite::from).collect();
         }
         let mut conflicts = Vec::new();
-        for (element, cell) in state.marked_cells() {
+        for (element, cell) in state.marked_cells(leaves_max) {
             let Some(winner) = cell.winning_write(element, self.wins) else { continue };
             for (write, outcome) in cell.writes(element) {
                 if has_lost(outcome, write.side != winner.side) {

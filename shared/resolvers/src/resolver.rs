@@ -41,6 +41,11 @@ pub trait Resolver: Debug + Sync {
     /// Returns all conflicts, open and settled, in (stamp, dot) order within the item or each element.
     fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>>;
 
+    /// Does [`Self::all_conflicts`], but may stop after `leaves_max` contested leaves.
+    fn some_conflicts<'a>(&self, state: &'a ItemState, _leaves_max: usize) -> Vec<LostWrite<'a>> {
+        self.all_conflicts(state)
+    }
+
     /// Returns the open conflicts.
     fn open_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
         let mut all_conflicts = self.all_conflicts(state);
@@ -50,11 +55,7 @@ pub trait Resolver: Debug + Sync {
 
     /// Returns the number of open conflicts.
     fn conflict_count(&self, state: &ItemState) -> usize {
-        match state.revisions() {
-            Some(tree) => tree.conflict_count(),
-            None if state.is_contested() => self.open_conflicts(state).len(),
-            None => 0,
-        }
+        if state.is_contested() { self.open_conflicts(state).len() } else { 0 }
     }
 
     /// Returns the time at which readers cease to see the item. A register's winner has its own deadline, and a

@@ -123,6 +123,15 @@ impl<T: Content> CellMap<T> {
         self.marked.keys().filter_map(|path| Some((path, self.get(path)?)))
     }
 
+    pub(crate) fn marked_paths(&self) -> &OrderedMap<Path> {
+        &self.marked
+    }
+
+    /// Counts the open writes that disagree with the winner of their cell.
+    pub(crate) fn loser_count(&self, wins: Presence) -> usize {
+        self.totals.losers[wins as usize]
+    }
+
     /// Returns the cells that hold a decision, in order.
     pub(crate) fn decided(&self) -> impl Iterator<Item = (&Path, &Live<T>)> {
         self.decided.keys().filter_map(|path| Some((path, self.get(path)?)))

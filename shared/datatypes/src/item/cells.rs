@@ -22,9 +22,10 @@ impl ItemState {
         dispatch!(&self.value, TypeState(state) => Some(state.cells().1?.get(path)?))
     }
 
-    /// Returns the cells that are contested or hold a decision, in order. No other cell has a conflict.
-    pub fn marked_cells(&self) -> Vec<PlacedCell<'_>> {
-        dispatch!(&self.value, TypeState(state) => marked_cells(state))
+    /// Returns the cells that are contested or hold a decision, in order. No other cell has a conflict. It
+    /// stops after `leaves_max` leaves.
+    pub fn marked_cells(&self, leaves_max: usize) -> Vec<PlacedCell<'_>> {
+        dispatch!(&self.value, TypeState(state) => marked_cells(state, leaves_max))
     }
 
     fn decided_cells(&self) -> Vec<PlacedCell<'_>> {
@@ -47,8 +48,13 @@ impl ItemState {
     }
 
     /// See [`Crdt::own_conflicts`].
-    pub fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
-        dispatch!(&self.value, TypeState(state) => state.own_conflicts())
+    pub fn own_conflicts(&self, leaves_max: usize) -> Option<Vec<CellConflict<'_>>> {
+        dispatch!(&self.value, TypeState(state) => state.own_conflicts(leaves_max))
+    }
+
+    /// See [`Crdt::open_conflict_count`].
+    pub fn open_conflict_count(&self, wins: Presence) -> usize {
+        dispatch!(&self.value, TypeState(state) => state.open_conflict_count(wins))
     }
 
     /// True if any write in effect is more than a tombstone.
@@ -104,14 +110,15 @@ impl ItemState {
     }
 }
 
-fn marked_cells<T: Crdt>(state: &T) -> Vec<PlacedCell<'_>> {
+fn marked_cells<T: Crdt>(state: &T, leaves_max: usize) -> Vec<PlacedCell<'_>> {
     let (root, leaves) = state.cells();
     let mut cells: Vec<PlacedCell<'_>> = Vec::new();
     if root.is_marked() {
         cells.push((None, root));
     }
     if let Some(leaves) = leaves {
-        cells.extend(leaves.marked().map(|(path, cell)| (Some(path), cell as &dyn Cell)));
+        let marked = leaves.marked().take(leaves_max);
+        cells.extend(marked.map(|(path, cell)| (Some(path), cell as &dyn Cell)));
     }
     cells
 }

@@ -12,6 +12,7 @@ mod conflicts;
 mod delta_builder;
 mod edit;
 mod field;
+mod losses;
 mod operate;
 mod path;
 mod read;
@@ -22,6 +23,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
+pub use self::losses::Losses;
 pub use self::path::Step;
 pub use self::read::VisibleField;
 pub use self::write::{FieldKind, FieldWrite};
@@ -49,6 +51,9 @@ struct Tree {
     cells: CellMap<FieldWrite>,
     /// The cells that hold a hidden write and are not removed. It is a function of `cells`.
     hidden: OrderedMap<Path>,
+    /// Those of them that the next writer cleans up.
+    needless: OrderedMap<Path>,
+    losses: Losses,
 }
 
 /// One change's effect on a document.
@@ -63,7 +68,7 @@ pub struct DocumentDelta {
 impl DocumentState {
     /// Rebuilds a document from its stored parts.
     pub fn from_parts(cells: CellMap<FieldWrite>, live: Live<()>) -> Self {
-        let mut tree = Box::new(Tree { cells, hidden: OrderedMap::default() });
+        let mut tree = Box::new(Tree { cells, ..Tree::default() });
         tree.reindex(&Path::document());
         Self { tree, live }
     }
@@ -167,12 +172,18 @@ impl Crdt for DocumentState {
         }
     }
 
-    fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
-        Some(self.conflicts())
+    fn own_conflicts(&self, leaves_max: usize) -> Option<Vec<CellConflict<'_>>> {
+        Some(self.conflicts(leaves_max))
     }
 
     fn footprint(&self) -> Footprint {
-        Footprint::of_cells(self).with_box(&*self.tree).with_shared(self.tree.hidden.memory_bytes())
+        let Tree { hidden, needless, losses, .. } = &*self.tree;
+        let indexes = hidden.memory_bytes() + needless.memory_bytes() + losses.memory_bytes();
+        Footprint::of_cells(self).with_box(&*self.tree).with_shared(indexes)
+    }
+
+    fn open_conflict_count(&self, _: Presence) -> usize {
+        self.tree.losses.count()
     }
 
     fn hides_writes(&self) -> bool {

@@ -206,12 +206,16 @@ impl Crdt for RedisState {
         })
     }
 
-    fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
-        Some(self.conflicts())
+    fn own_conflicts(&self, leaves_max: usize) -> Option<Vec<CellConflict<'_>>> {
+        Some(self.conflicts(leaves_max))
     }
 
     fn footprint(&self) -> Footprint {
         self.elements.added_to(Footprint::of_cells(self))
+    }
+
+    fn open_conflict_count(&self, _: Presence) -> usize {
+        self.conflict_count()
     }
 
     fn hides_writes(&self) -> bool {

@@ -222,15 +222,19 @@ impl Crdt for RevisionsState {
         Ok(operate::check_key(key, operation)?)
     }
 
-    fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
+    fn own_conflicts(&self, leaves_max: usize) -> Option<Vec<CellConflict<'_>>> {
         let Some(winner) = self.winner() else { return Some(Vec::new()) };
-        let conflicts = self.conflicts().map(|leaf| CellConflict {
+        let conflicts = self.conflicts().take(leaves_max).map(|leaf| CellConflict {
             lost: leaf.as_write(),
             kept: winner.as_write(),
             reason: LossReason::Concurrent,
             outcome: Outcome::Open,
         });
         Some(conflicts.collect())
+    }
+
+    fn open_conflict_count(&self, _: Presence) -> usize {
+        self.conflict_count()
     }
 
     fn hides_writes(&self) -> bool {

@@ -87,7 +87,7 @@ impl IndexSearch {
 
     /// Returns the entry at which the item `key` is listed, or `None` if it does not match.
     pub fn position(&self, key: &[u8], state: &ItemState) -> Option<Box<[u8]>> {
-        let values = self.index.read(state);
+        let values = self.index.read(state, usize::MAX);
         let first = self.direction.first(values.iter().filter_map(|it| self.first_match(it)))?;
         Some(entry(if has_too_many(&values, key) { &[] } else { &first }, key))
     }

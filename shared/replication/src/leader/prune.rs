@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{
-    DecidedWrite, Delta, Element, ItemLimits, ItemState, Outcome, Restoration,
+    DecidedWrite, Delta, DocumentState, Element, ItemLimits, ItemState, Outcome, Restoration,
 };
 use tombolo_resolvers::{LostWrite, Resolver, VisibleValue};
 
@@ -69,7 +69,38 @@ pub(super) fn prune_conflicts(
     }
     let marks = state.decisions();
     let restorations = state.restorations();
-    let mut records = resolver.all_conflicts(state);
+    let excess_in = |leaves_max| {
+        let records = resolver.some_conflicts(state, leaves_max);
+        excess(records, state, (&marks, &restorations), delta, expired, limits)
+    };
+    let pruned = if resolver.conflict_count(state) <= limits.conflicts_max {
+        excess_in(usize::MAX)
+    } else if keeps_all(state, &marks, expired, limits) {
+        Vec::new()
+    } else {
+        // An excess among some conflicts is one among all, so most writes need not visit them all.
+        let some = excess_in(limits.conflicts_max.saturating_add(PRUNED_WRITES_MAX));
+        if some.is_empty() { excess_in(usize::MAX) } else { some }
+    };
+    let mut budget = PruneBudget {
+        bytes: limits.value_bytes_max.saturating_sub(delta.bytes()) + MARGIN_BYTES,
+        writes: PRUNED_WRITES_MAX.min(Delta::REPLACED_MAX.saturating_sub(delta.longest_dot_list())),
+    };
+    for lost in pruned.iter().rev() {
+        budget.prune(delta, lost.element, lost.lost.written.dot);
+    }
+    prune_covered(state, (&marks, &restorations), delta, &mut budget);
+}
+
+/// Returns the `records` that exceed `limits` or lie in `expired`. The last one should go first.
+fn excess<'a>(
+    mut records: Vec<LostWrite<'a>>,
+    state: &ItemState,
+    (marks, restorations): (&[DecidedWrite<'_>], &[Restoration<'_>]),
+    delta: &Delta,
+    expired: &VersionVector,
+    limits: &ItemLimits,
+) -> Vec<LostWrite<'a>> {
     records.sort_by_key(|lost| {
         Reverse((lost.outcome == Outcome::Open, lost.lost.written, lost.element))
     });
@@ -82,8 +113,8 @@ pub(super) fn prune_conflicts(
         let is_recent = !expired.contains(&lost.lost.written.dot);
         let fits = |bytes: usize| kept == 0 || bytes <= limits.conflict_bytes_max;
         bytes +=
-            if is_recent { weight(lost) + weight_covered(lost, &marks, &restorations) } else { 0 };
-        let may_be_undone = may_be_undone(state, delta, lost, &restorations);
+            if is_recent { weight(lost) + weight_covered(lost, marks, restorations) } else { 0 };
+        let may_be_undone = may_be_undone(state, delta, lost, restorations);
         // The fields of one write to a document count once, so that a large write stays restorable.
         let is_counted = state.data_type().has_fields() && last_kept == Some(lost.lost.written);
         let stays = may_be_undone && lost.element.is_none() && !writes_item
@@ -94,14 +125,25 @@ pub(super) fn prune_conflicts(
         }
         stays
     });
-    let mut budget = PruneBudget {
-        bytes: limits.value_bytes_max.saturating_sub(delta.bytes()) + MARGIN_BYTES,
-        writes: PRUNED_WRITES_MAX.min(Delta::REPLACED_MAX.saturating_sub(delta.longest_dot_list())),
-    };
-    for lost in pruned.iter().rev() {
-        budget.prune(delta, lost.element, lost.lost.written.dot);
-    }
-    prune_covered(state, (&marks, &restorations), delta, &mut budget);
+    pruned
+}
+
+/// True if the summary of a document shows that it has no excess. Only a document keeps many conflicts for long.
+fn keeps_all(
+    state: &ItemState,
+    marks: &[DecidedWrite<'_>],
+    expired: &VersionVector,
+    limits: &ItemLimits,
+) -> bool {
+    let Some(losses) = state.document().map(DocumentState::losses) else { return false };
+    let settled_bytes: usize = marks.iter().map(|mark| WRITE_BYTES + mark.value_bytes).sum();
+    let bytes = WRITE_BYTES * losses.count() + losses.value_bytes() + settled_bytes;
+    let settled: BTreeSet<_> = marks.iter().map(|mark| mark.written.dot).collect();
+    let dismissed = marks.iter().filter(|mark| mark.settled.outcome == Outcome::Dismissed);
+    let mut changes = losses.changes().chain(dismissed.map(|mark| &mark.written.dot));
+    bytes <= limits.conflict_bytes_max
+        && losses.change_count() + settled.len() <= limits.conflicts_max
+        && !changes.any(|dot| expired.contains(dot))
 }
 
 /// Extends `delta` to prune all conflicts of `state` but the restored ones, until it has `bytes_max` bytes.

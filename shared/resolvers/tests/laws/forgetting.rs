@@ -95,6 +95,7 @@ proptest! {
                     lazy.collect_portion((&horizon).into(), portion);
                     lazy.collect_touched(&horizon, &change.delta);
                     resolver.join(&mut lazy, change.written, &change.delta);
+                    prop_assert_eq!(resolver.conflict_count(&lazy), resolver.open_conflicts(&lazy).len());
                 }
                 prop_assert_eq!(resolver.all_conflicts(&lazy), resolver.all_conflicts(&eager));
                 prop_assert_eq!(lazy.collect_tombstones(&horizon), eager.collect_tombstones(&horizon));

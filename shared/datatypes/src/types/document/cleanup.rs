@@ -31,7 +31,7 @@ impl ItemState {
             needless.extend(tree.field(path).needless());
         }
         let mut bytes = 0;
-        for path in tree.hidden.keys() {
+        for path in tree.needless.keys() {
             let found = tree.field(path).needless();
             bytes += found.iter().map(|(path, _)| path.bytes()).sum::<usize>();
             needless.extend(found);
@@ -64,7 +64,7 @@ impl ItemState {
 
 impl Field<'_> {
     /// Returns the cell's needless writes, and its deletions that a later one has put out of count.
-    fn needless(&self) -> Vec<(Path, Dot)> {
+    pub(super) fn needless(&self) -> Vec<(Path, Dot)> {
         let writes = self.entries().filter(|entry| {
             matches!(entry.outcome(), Outcome::Open | Outcome::Covered) && self.is_needless(entry)
         });

@@ -12,10 +12,10 @@ use crate::{
 };
 
 impl DocumentState {
-    /// Returns all conflicts, by path and then earliest first. It visits no cell that has none.
-    pub fn conflicts(&self) -> Vec<CellConflict<'_>> {
+    /// Returns the conflicts of the first `leaves_max` contested cells, by path and then earliest first.
+    pub(super) fn conflicts(&self, leaves_max: usize) -> Vec<CellConflict<'_>> {
         let mut conflicts = Vec::new();
-        for path in self.tree.contested() {
+        for path in self.tree.contested(leaves_max) {
             let field = self.tree.field(path);
             for (entry, outcome) in field.cell.into_iter().flat_map(Live::outcomes) {
                 if outcome != Outcome::Covered && (outcome != Outcome::Open || field.loses(entry)) {
@@ -40,7 +40,7 @@ impl<'a> Field<'a> {
         self.hides(entry) && (entry.value.is_removal() || kind.is_container() && self.is(kind))
     }
 
-    fn loses(&self, entry: &CellEntry<FieldWrite>) -> bool {
+    pub(super) fn loses(&self, entry: &CellEntry<FieldWrite>) -> bool {
         let is_listed_beneath = || {
             let beneath = self.tree.hidden_within(&self.path).filter(|path| **path != self.path);
             let mut cells = beneath.filter_map(|path| self.tree.cells.get(path));
@@ -95,10 +95,10 @@ impl<'a> Field<'a> {
 }
 
 impl Tree {
-    /// Returns the cells that may hold a conflict.
-    pub(super) fn contested(&self) -> BTreeSet<&Path> {
-        let paths = self.cells.marked().map(|(path, _)| path).chain(self.hidden.keys());
-        paths.filter(|path| !path.is_deletions()).collect()
+    /// Returns at most `leaves_max` of the cells that may hold a conflict.
+    pub(super) fn contested(&self, leaves_max: usize) -> BTreeSet<&Path> {
+        let paths = self.cells.marked_paths().keys().chain(self.hidden.keys());
+        paths.filter(|path| !path.is_deletions()).take(leaves_max).collect()
     }
 
     /// Returns the winner of the deepest field on the `way` that has one and cannot be collected.

@@ -160,7 +160,7 @@ impl<'a> DeltaBuilder<'a> {
     /// Replaces the losing writes within the client's version, in all fields.
     pub(super) fn close_conflicts(&mut self) {
         let Some(version) = &self.basis.version else { return };
-        for path in self.tree.contested() {
+        for path in self.tree.contested(usize::MAX) {
             let field = self.tree.field(path);
             let lost = field.entries().filter(|it| it.is_in_effect() && !field.shows(it));
             let lost: Vec<_> = lost.map(|it| it.dot).filter(|dot| version.contains(dot)).collect();

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use tombolo_causality::Dot;
 
+use super::losses::within;
 use super::write::sorted;
 use super::{FieldKind, FieldWrite, Step, Tree};
 use crate::{CellEntry, Live, Path};
@@ -63,13 +64,8 @@ impl Tree {
     }
 
     /// Returns the cells at and beneath `path` that hold a hidden write.
-    pub(super) fn hidden_within<'a>(
-        &'a self,
-        path: &Path,
-    ) -> impl Iterator<Item = &'a Path> + use<'a> {
-        let hidden = self.hidden.seek(&|other| other < path);
-        let path = path.clone();
-        hidden.map(|(other, ())| other).take_while(move |other| path.contains(other))
+    pub(super) fn hidden_within<'a>(&'a self, path: &'a Path) -> impl Iterator<Item = &'a Path> {
+        within(&self.hidden, path)
     }
 
     /// Returns the tombstones of the field at `path`, earliest first.
@@ -81,7 +77,7 @@ impl Tree {
         cell.flatten().into_iter().flat_map(Live::all)
     }
 
-    /// Finds the hidden writes at and beneath `path` again.
+    /// Finds the hidden writes and the conflicts at and beneath `path` again.
     pub(super) fn reindex(&mut self, path: &Path) {
         let mut hidden = self.hidden.clone();
         for path in self.hidden_within(path) {
@@ -98,6 +94,7 @@ impl Tree {
             }
         }
         self.hidden = hidden;
+        self.find_losses(path);
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::field::Field;
 use super::{FieldKind, Step, Tree};
+use crate::value::part_of_set;
 use crate::{JsonText, Path, Pointer, VisibleValue};
 
 /// An object or a set of a document, or the document itself.
@@ -26,14 +27,17 @@ impl VisibleField<'_> {
         Some(out)
     }
 
-    /// Returns the value at `pointer`.
-    pub(crate) fn at(self, pointer: &Pointer) -> Option<JsonText> {
+    /// Returns the value at `pointer`. A set there is cut after `elements_max` elements.
+    pub(crate) fn at(self, pointer: &Pointer, elements_max: usize) -> Option<JsonText> {
         let mut field = self.tree.field(self.path);
         let mut names = pointer.segments();
         while field.is(&FieldKind::Object)
             && let Some(name) = names.next()
         {
             field = field.child(field.path.member(&name));
+        }
+        if field.is(&FieldKind::Set) {
+            return part_of_set(field.elements(), names, elements_max);
         }
         field.value()?.to_json().at(names)
     }
@@ -60,35 +64,40 @@ impl<'a> Field<'a> {
     }
 
     fn render(&self, out: &mut String, bytes_max: usize) -> Option<()> {
-        let is_object = self.is(&FieldKind::Object);
-        if !is_object && !self.is(&FieldKind::Set) {
-            out.push_str(self.value()?.to_json().as_str());
-            return (out.len() <= bytes_max).then_some(());
-        }
-        out.push(if is_object { '{' } else { '[' });
-        let mut before: Option<Self> = None;
-        for child in self.children() {
-            if let Some(before) = &before {
-                if !is_object && before.is_same_element(&child) {
-                    continue;
+        let mut separator = "";
+        if self.is(&FieldKind::Object) {
+            out.push('{');
+            for child in self.children() {
+                if let Some(Step::Member(name)) = self.path.step_to(&child.path) {
+                    out.extend([separator, name, ":"]);
                 }
-                out.push(',');
+                child.render(out, bytes_max)?;
+                separator = ",";
             }
-            if let Some(Step::Member(name)) = self.path.step_to(&child.path) {
-                out.extend([name, ":"]);
+            out.push('}');
+        } else if self.is(&FieldKind::Set) {
+            out.push('[');
+            for element in self.elements() {
+                out.extend([separator, element.as_str()]);
+                if out.len() > bytes_max {
+                    return None;
+                }
+                separator = ",";
             }
-            child.render(out, bytes_max)?;
-            before = Some(child);
+            out.push(']');
+        } else {
+            out.push_str(self.value()?.to_json().as_str());
         }
-        out.push(if is_object { '}' } else { ']' });
         (out.len() <= bytes_max).then_some(())
     }
 
-    /// True if both elements are one number in two spellings.
-    fn is_same_element(&self, other: &Self) -> bool {
-        let texts =
-            self.kind().and_then(FieldKind::text).zip(other.kind().and_then(FieldKind::text));
-        texts.is_some_and(|(one, other)| one.is_number() && one.is_equivalent(other))
+    /// Returns the elements of a set. A number appears once, however many spellings it has.
+    fn elements(&self) -> impl Iterator<Item = &JsonText> {
+        let mut before: Option<&JsonText> = None;
+        self.children().filter_map(|child| child.kind()?.text()).filter(move |element| {
+            let before = before.replace(element);
+            !before.is_some_and(|before| before.is_number() && before.is_equivalent(element))
+        })
     }
 }
 

@@ -4,12 +4,24 @@
 use super::{Action, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState, Value};
 use crate::{
     CellConflict, CellDelta, CellEntry, CellWrite, Delta, Effect, Live, LossReason, Outcome, Path,
-    Settlement, VisibleValue,
+    Presence, Settlement, VisibleValue,
 };
 
 impl RedisState {
-    /// Returns all conflicts, those of the key first. It visits no leaf that has none.
-    pub fn conflicts(&self) -> Vec<CellConflict<'_>> {
+    /// Counts the open conflicts. It visits only the leaves whose increments have met a value that is no number.
+    pub(super) fn conflict_count(&self) -> usize {
+        let cells = &self.elements.cells;
+        let mut of_key = self.conflicts(0);
+        of_key.retain(|conflict| conflict.outcome == Outcome::Open);
+        let unadded = self.elements.unadded.keys().chain(self.unadded_counter());
+        let writes = unadded.filter_map(|path| cells.get(path)).flat_map(Live::outcomes);
+        let shares =
+            writes.filter(|(entry, outcome)| *outcome == Outcome::Open && entry.share().is_some());
+        of_key.len() + cells.loser_count(Presence::Added) + shares.count()
+    }
+
+    /// Returns the conflicts of the key, and then those of its first `leaves_max` contested leaves.
+    pub(super) fn conflicts(&self, leaves_max: usize) -> Vec<CellConflict<'_>> {
         let mut conflicts = Vec::new();
         let Some(key) = self.shown() else { return conflicts };
         let mut add = |lost, kept, outcome, loses: bool| {
@@ -33,7 +45,7 @@ impl RedisState {
                 (None, _) => {}
             }
         }
-        for (path, cell) in self.contested_leaves() {
+        for (path, cell) in self.contested_leaves().take(leaves_max) {
             let leaves = self.elements.leaves(path.stem());
             let removal = CellWrite { effect: Effect::Removal, ..key };
             let winner =

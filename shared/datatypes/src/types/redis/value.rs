@@ -5,8 +5,8 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
 use super::{Kind, RedisState, Reset, Share, score_of};
-use crate::JsonText;
 use crate::json::escaped;
+use crate::{JsonText, Pointer};
 
 /// A Redis key, or a part of one.
 #[derive(Clone, Copy, Debug, Eq)]
@@ -28,6 +28,22 @@ impl Value<'_> {
             Self::Element(_, value) => value.len(),
             Self::Increments(..) => size_of::<Share>(),
         }
+    }
+
+    /// Returns the part that `pointer` names. An index asks every key for its field, so a collection that lacks the
+    /// field is not read.
+    pub(crate) fn at(self, pointer: &Pointer) -> Option<JsonText> {
+        let mut names = pointer.segments();
+        let may_exist = match (self, names.next().as_deref(), names.next()) {
+            (Self::Key(kind, _), Some("type"), None) => return Some(JsonText::string(kind.name())),
+            (Self::Key(kind @ (Kind::Hash | Kind::SortedSet), key), Some("value"), Some(name)) => {
+                let has = |name: &[u8]| key.get(kind, name).is_some();
+                has(name.as_bytes()) || BASE64_STANDARD.decode(&*name).is_ok_and(|name| has(&name))
+            }
+            (_, Some("value"), Some(position)) => position.parse::<usize>().is_ok(),
+            (_, first, _) => matches!(first, None | Some("type" | "encoding" | "value")),
+        };
+        if may_exist { self.to_json().at(pointer.segments()) } else { None }
     }
 
     pub(crate) fn to_json(self) -> JsonText {

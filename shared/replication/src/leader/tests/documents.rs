@@ -61,6 +61,31 @@ fn the_fields_of_one_write_count_as_one_conflict() {
 }
 
 #[test]
+fn writes_prune_many_conflicts_in_portions_and_keep_the_latest() {
+    let fields: Vec<_> = (0..1_200).map(|nth| format!(r#""f{nth}":1"#)).collect();
+    let before = hiding(&[&format!("{{{}}}", fields.join(",")), r#"{"z":2}"#]);
+    let resolver = MERGE.resolver();
+    let first: VersionVector = [(replica("b"), 1)].into_iter().collect();
+    let none = VersionVector::new();
+    for (conflicts_max, expired, expected) in
+        [(2, &none, [1_201; 2]), (1, &none, [201, 1]), (2, &first, [201, 1])]
+    {
+        let mut state = before.clone();
+        let limits = ItemLimits { conflicts_max, ..ItemLimits::default() };
+        for left in expected {
+            let (written, mut delta) = decide(&state, "a", patch("{}"), None);
+            prune_conflicts(resolver, &state, &mut delta, expired, &limits);
+            resolver.join(&mut state, written, &delta);
+            assert_eq!(resolver.conflict_count(&state), left);
+        }
+        assert_eq!(
+            resolver.open_conflicts(&state).pop().unwrap().element.unwrap().pointer(),
+            "/a/z"
+        );
+    }
+}
+
+#[test]
 fn the_replay_of_an_undo_log_collects_the_deletions_that_the_author_had_collected() {
     let mut state = hiding(&[r#"{"x":1}"#]);
     let resolver = MERGE.resolver();
