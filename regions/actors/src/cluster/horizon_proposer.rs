@@ -1,11 +1,13 @@
 //! The sequencer periodically proposes the horizon up to which tombstones are collected.
 //!
 //! [`collection::horizon`] computes the horizon, the leader decides on it, and the log carries it to all regions.
+//!
+//! An item refuses to grow once its tombstones fill its memory. So proposals come sooner while an item is large.
 
 use core::time::Duration;
 use std::sync::Arc;
 
-use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
 use tombolo_causality::VersionVector;
 use tombolo_replication::collection;
 use tombolo_storage::View;
@@ -13,21 +15,36 @@ use tombolo_storage::View;
 use crate::cluster::catalog_order::{CallOrigin, CatalogOrder, SequencerLocation};
 use crate::host::reads::read_view;
 use crate::leader::ProposeHorizon;
+use crate::status::metrics::RegionMetrics;
 use crate::status::transfer_status::TransferStatus;
+
+/// The time between proposals while an item is large.
+const SHORT_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct HorizonProposer {
     pub(crate) catalog_order: CatalogOrder,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) interval: Duration,
+    pub(crate) metrics: Arc<RegionMetrics>,
+    /// The memory from which an item is large.
+    pub(crate) large_item_bytes: u64,
 }
 
 impl HorizonProposer {
     pub(crate) async fn run(self) {
         let mut due = interval_at(Instant::now() + self.interval, self.interval);
         due.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut short_until = Instant::now();
         loop {
-            due.tick().await;
+            let is_due = timeout(SHORT_INTERVAL, due.tick()).await.is_ok();
+            if self.metrics.largest_item_bytes.get() >= self.large_item_bytes {
+                // A collection resets the gauge, even if a member that still catches up keeps the item full.
+                short_until = Instant::now() + self.interval;
+            }
+            if !is_due && Instant::now() >= short_until {
+                continue;
+            }
             let Some(horizon) = self.horizon().await else { continue };
             let proposal = ProposeHorizon { horizon, due_ms: self.due_ms().await };
             if self.catalog_order.leader.send(proposal).await.is_err() {
