@@ -114,6 +114,10 @@ pub(crate) fn part_of_set<'a>(
 }
 
 fn array<'a>(elements: impl Iterator<Item = &'a JsonText>) -> JsonText {
-    let texts: Vec<_> = elements.map(JsonText::as_str).collect();
-    JsonText::from_checked(&format!("[{}]", texts.join(",")))
+    let mut text = String::from("[");
+    for (nth, element) in elements.enumerate() {
+        text.extend([if nth > 0 { "," } else { "" }, element.as_str()]);
+    }
+    text.push(']');
+    JsonText::from_checked(&text)
 }

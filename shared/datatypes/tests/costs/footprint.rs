@@ -36,7 +36,7 @@ fn items_of_the_other_types_count_as_allocated() {
     for (data_type, operation) in [
         (DataType::Register, put("[1,2,3]")),
         (DataType::Counter, Operation::Increment(5)),
-        (DataType::BoundedCounter, put("5")),
+        (DataType::BoundedCounter, put(r#"{"value":5}"#)),
         (DataType::Flag, put("true")),
         (DataType::Redis, put("\"text\"")),
         (DataType::Revisions, put(r#"{"a":1}"#)),
@@ -47,7 +47,7 @@ fn items_of_the_other_types_count_as_allocated() {
     }
     let mut text = Item::new(DataType::Text);
     for _ in 0..100 {
-        text.write(Operation::Text(TextOperation::Append([1; 20].into()))).unwrap();
+        text.write(Operation::Text(TextOperation::Create([1; 20].into()))).unwrap();
     }
     assert_true(text);
 }

@@ -133,7 +133,8 @@ impl RedisState {
             return true;
         }
         cells.present_bytes(Presence::Added) <= limits.item_bytes_max
-            && cells.iter().any(|(path, _)| path.role() == LeafRole::Increments)
+            && (cells.has_tombstones()
+                || cells.present().any(|(path, _)| path.role() == LeafRole::Increments))
     }
 
     fn spared_count(&self, spared: &Spared) -> usize {

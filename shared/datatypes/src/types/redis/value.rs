@@ -48,45 +48,48 @@ impl Value<'_> {
 
     pub(crate) fn to_json(self) -> JsonText {
         let (Self::Key(kind, _) | Self::Element(kind, _) | Self::Increments(kind, ..)) = self;
-        let plain = self.text(&|bytes| str::from_utf8(bytes).ok().map(escaped));
-        let encoding = if plain.is_some() { "" } else { r#""encoding":"base64","# };
-        let text =
-            plain.or_else(|| self.text(&|bytes| Some(escaped(&BASE64_STANDARD.encode(bytes)))));
-        JsonText::from_checked(&format!(
-            r#"{{"type":"{}",{encoding}"value":{}}}"#,
-            kind.name(),
-            text.unwrap_or_default()
-        ))
+        let mut out = format!(r#"{{"type":"{}","#, kind.name());
+        let head_bytes = out.len();
+        out.reserve(self.bytes());
+        out.push_str(r#""value":"#);
+        if self.render(&mut out, &|bytes| str::from_utf8(bytes).ok().map(escaped)).is_none() {
+            out.truncate(head_bytes);
+            out.push_str(r#""encoding":"base64","value":"#);
+            self.render(&mut out, &|bytes| Some(escaped(&BASE64_STANDARD.encode(bytes))));
+        }
+        out.push('}');
+        JsonText::from_checked(&out)
     }
 
-    fn text(self, string: &dyn Fn(&[u8]) -> Option<String>) -> Option<String> {
+    /// Appends the value, or stops with `None` at the first bytes that `string` cannot quote.
+    fn render(self, out: &mut String, string: &dyn Fn(&[u8]) -> Option<String>) -> Option<()> {
         match self {
-            Self::Element(Kind::SortedSet, value) => Some(score(score_of(value))),
-            Self::Element(_, value) => string(value),
+            Self::Element(Kind::SortedSet, value) => out.push_str(&score(score_of(value))),
+            Self::Element(_, value) => out.push_str(&string(value)?),
             Self::Increments(kind, share, reset) => {
-                Value::Element(kind, &kind.value_of(share.beyond(kind, reset))).text(string)
+                Value::Element(kind, &kind.value_of(share.beyond(kind, reset)))
+                    .render(out, string)?;
             }
-            Self::Key(Kind::String, key) => string(&key.string().unwrap_or_default()),
+            Self::Key(Kind::String, key) => {
+                out.push_str(&string(&key.string().unwrap_or_default())?);
+            }
             Self::Key(kind, key) => {
-                let mut parts = Vec::new();
+                let is_object = matches!(kind, Kind::Hash | Kind::SortedSet);
+                out.push(if is_object { '{' } else { '[' });
+                let mut separator = "";
                 for (element, ()) in key.elements.index.range(key.elements.ranks(kind)) {
-                    let value = || Value::Element(kind, &element.value).text(string);
-                    parts.push(match kind {
-                        Kind::Hash | Kind::SortedSet => {
-                            format!("{}:{}", string(&element.name)?, value()?)
-                        }
-                        Kind::Set => string(&element.name)?,
-                        Kind::String | Kind::List => value()?,
-                    });
+                    out.push_str(separator);
+                    if is_object {
+                        out.extend([&string(&element.name)?, ":"]);
+                    }
+                    let shown = if kind == Kind::Set { &element.name } else { &element.value };
+                    Value::Element(kind, shown).render(out, string)?;
+                    separator = ",";
                 }
-                let parts = parts.join(",");
-                Some(if matches!(kind, Kind::Set | Kind::List) {
-                    format!("[{parts}]")
-                } else {
-                    format!("{{{parts}}}")
-                })
+                out.push(if is_object { '}' } else { ']' });
             }
         }
+        Some(())
     }
 }
 

@@ -241,9 +241,10 @@ fn an_expired_item_that_no_change_can_delete_refuses_writes_until_it_is_collecte
     sites[0].write(100, put("{}"), Ttl::After(50)).unwrap();
     exchange(&mut sites);
     sites[0].write(110, Operation::Delete, Ttl::Unnamed).unwrap();
-    // Each write leaves the removal of the previous member, and the deletion hides them all.
+    // Each write adds a member, and the deletion hides them all.
     for nth in 0..4 {
-        let value = put(&format!(r#"{{"{nth}{}":1}}"#, "n".repeat(300_000)));
+        let merge = format!(r#"{{"merge":{{"{nth}{}":1}}}}"#, "n".repeat(300_000));
+        let value = Operation::Patch(JsonText::from_checked(&merge));
         sites[1].write(110, value, Ttl::After(40)).unwrap();
     }
     exchange(&mut sites);

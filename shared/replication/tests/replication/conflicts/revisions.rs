@@ -167,7 +167,8 @@ fn a_thousand_conflicts_stay_until_a_write_replaces_them() {
     pair.a.expire_conflicts();
     let change = pair.a.write(&pair.item, put("{}"));
     pair.b.apply(&change);
-    assert!(bytes(&change) < 500 && pair.collected_bytes() < Some(10 << 20));
+    // The file counts once, and each leaf with its attachment takes less than 3 KiB.
+    assert!(bytes(&change) < 500 && pair.collected_bytes() < Some(11 << 20));
     assert_eq!(pair.records().len(), 1_000);
     pair.at_a(merge("3-x 2-0", RevisionDraft::deletion()));
     assert_eq!(pair.records().len(), 999);
