@@ -29,11 +29,13 @@ mod operation;
 mod ordered_map;
 mod patch;
 mod pointer;
+mod provisional;
 mod repair;
 mod summary;
 mod types;
 mod undo;
 mod value;
+mod work;
 
 pub use cell::live::{CellEntry, Live, WriteId};
 pub use cell::map::{CellDelta, CellDeltas, CellMap, Portion};
@@ -79,3 +81,4 @@ pub use types::text::{
 };
 pub use undo::{TentativeWrite, UndoLog};
 pub use value::VisibleValue;
+pub use work::Work;

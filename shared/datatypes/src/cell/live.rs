@@ -177,6 +177,16 @@ impl<T> Live<T> {
         self.0.shrink_to_fit();
     }
 
+    /// Gives the latest entry the later id `written`, if it has the dot `provisional`. Returns true then.
+    pub(crate) fn rename_write(&mut self, provisional: Dot, written: WriteId) -> bool {
+        let Some(latest) = self.0.last_mut().filter(|latest| latest.dot == provisional) else {
+            return false;
+        };
+        latest.dot = written.dot;
+        latest.stamp = written.stamp;
+        true
+    }
+
     /// Adds a live entry.
     pub fn insert(&mut self, entry: CellEntry<T>) {
         let key = entry.written();

@@ -5,6 +5,7 @@
 //!
 //! A cell that holds only tombstones is *removed*. Such cells lie in a tree of their own, so readers never meet them.
 
+mod renaming;
 #[cfg(test)]
 mod tests;
 mod tombstones;

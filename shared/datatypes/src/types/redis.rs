@@ -17,6 +17,7 @@ mod path;
 mod position;
 mod text;
 mod value;
+mod work;
 mod write;
 
 use std::sync::Arc;

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     Basis, DataType, ItemLimits, JsonText, Operation, OperationError, SettleAction, Settlement,
+    Work,
 };
 
 /// A write of a CouchDB client. One without an effect fails with [`RevisionError::Unchanged`].
@@ -32,6 +33,23 @@ pub enum Revise {
         /// The content, or `None` to delete the checkpoint.
         json: Option<JsonText>,
     },
+}
+
+impl Revise {
+    /// Estimates its work on a tree whose removal would take `removal`.
+    pub(crate) fn work(&self, removal: Work) -> Work {
+        let of_revision = |revision: &Revision| {
+            Work::of_cells(1 + revision.ancestors.len()) + Work::of_bytes(revision.body.bytes())
+        };
+        match self {
+            Self::Create(revision) | Self::Edit(revision) => of_revision(revision),
+            Self::Merge(revisions) => revisions.iter().map(of_revision).sum(),
+            Self::Compact => removal,
+            Self::Checkpoint { json, .. } => {
+                Work::of_bytes(json.as_ref().map_or(0, |json| json.as_str().len()))
+            }
+        }
+    }
 }
 
 impl From<Revise> for Operation {

@@ -6,7 +6,7 @@ use tombolo_causality::VersionVector;
 
 use super::{TextDelta, TextState};
 use crate::json::{members, string};
-use crate::{DataType, ItemLimits, JsonText, OperationError, Patch, PatchError};
+use crate::{DataType, ItemLimits, JsonText, OperationError, Patch, PatchError, Work};
 
 /// A text takes updates that shorten it up to this multiple of the item limit. They free no space until it is
 /// compacted, and concurrent edits may have oversized it.
@@ -27,6 +27,19 @@ pub enum TextOperation {
     Compact(Arc<[u8]>, Box<VersionVector>),
     /// Refuse an edit. The leader still checks the idempotency key and the condition first.
     Refuse(Box<OperationError>),
+}
+
+impl TextOperation {
+    /// Estimates its work on a text whose removal would take `removal`.
+    pub(crate) fn work(&self, removal: Work) -> Work {
+        match self {
+            Self::Create(update) | Self::Append(update) | Self::Shorten(update) => {
+                Work::of_bytes(update.len())
+            }
+            Self::Compact(merged, _) => Work::of_bytes(merged.len()) + removal,
+            Self::Edit(_) | Self::Refuse(_) => Work::NONE,
+        }
+    }
 }
 
 /// An edit of a text's visible string. Positions count UTF-16 code units.

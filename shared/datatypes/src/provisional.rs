@@ -1,0 +1,60 @@
+//! Applying a delta of 100,000 cells takes a tenth of a second, but its dot is known only once the leader takes it.
+//!
+//! So another thread applies it under a *provisional* id, and the leader renames that write. The new cells lie in nodes
+//! that no other state shares. The renaming visits only those, compares no path and allocates nothing.
+
+use std::sync::Arc;
+
+use crate::{Crdt, DataType, Delta, ItemState, Work, WriteId};
+
+impl Delta {
+    /// True if [`ItemState::rename_write`] takes this delta. Its data type must keep the ids of writes only in cells.
+    pub fn may_be_provisional(&self) -> bool {
+        let data_type = self.body.data_type();
+        let touches_leaves = self.work() > Work::ITEM || self.clears_leaves();
+        touches_leaves
+            && self.decisions.is_none()
+            && matches!(data_type, DataType::Set | DataType::Document | DataType::Redis)
+    }
+}
+
+impl ItemState {
+    /// Returns the state as if `delta`, its latest write, had been applied as `written` and not as `provisional`.
+    ///
+    /// Returns `None` if `written` is earlier, or another state shares a cell of the write. The caller then applies
+    /// the delta itself.
+    pub fn rename_write(
+        mut self,
+        delta: &Delta,
+        provisional: WriteId,
+        written: WriteId,
+    ) -> Option<Self> {
+        let keeps_order = written.dot.replica == provisional.dot.replica
+            && written.dot.seq >= provisional.dot.seq
+            && written.stamp >= provisional.stamp
+            && written.stamp.epoch() == provisional.stamp.epoch();
+        // A document indexes its lost writes by their dots.
+        let is_indexed = self
+            .document()
+            .is_some_and(|document| document.losses().changes().any(|dot| *dot == provisional.dot));
+        if !keeps_order || is_indexed || !delta.may_be_provisional() {
+            return None;
+        }
+        dispatch!(&delta.body, DeltaBody::<T>(body) => {
+            let touched = T::delta_writes(body).1?;
+            let count = touched.values().filter(|touch| touch.content.is_some()).count();
+            let (root, leaves) = self.value.of_mut::<T>()?.cells_mut();
+            root.rename_write(provisional.dot, written);
+            if leaves?.rename_write(provisional.dot, written)? != count {
+                return None;
+            }
+        });
+        if let Some(undo) = &mut self.undo {
+            // A write that is not tentative is also in the log's base.
+            let last = undo.writes.last_mut().filter(|last| last.written == provisional)?;
+            Arc::get_mut(last)?.written = written;
+        }
+        self.context.learn(written.dot);
+        Some(self)
+    }
+}
