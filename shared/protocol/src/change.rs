@@ -1,6 +1,7 @@
 //! An author encodes each change once, and its bytes then travel verbatim.
 
 mod body;
+mod encoded_items;
 pub(crate) mod idempotency;
 pub(crate) mod recorded_conflict;
 
@@ -11,6 +12,7 @@ use tombolo_datatypes::Delta;
 use tombolo_replication::tentative::Tentative;
 use tombolo_replication::{Body, Catalog, Change, Gate, SealedChange, SpanContext, TableId};
 
+pub use self::encoded_items::EncodedItems;
 use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
 use crate::limits::{ITEMS_MAX, REPLACED_MAX};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
@@ -26,12 +28,26 @@ const WHAT: &str = "change";
 ///
 /// Fails if [`decode_change`] would reject the result. The caller must then write nothing.
 pub fn seal(change: Change) -> Result<SealedChange, EncodeError> {
+    seal_with(change, None)
+}
+
+/// Gives the same bytes as [`seal`]. `items` must have been encoded from the deltas of `change`.
+pub fn seal_with(change: Change, items: Option<EncodedItems>) -> Result<SealedChange, EncodeError> {
     check(&change)?;
     let mut replicas = ReplicaTable::default();
     replicas.index(change.dot.replica)?;
     let deps = replicas.vector(&change.deps)?;
     let horizon = replicas.vector(&change.horizon)?;
-    let (mut body_kind, mut body) = body::encode(&change.body, &mut replicas)?;
+    let (mut body_kind, mut body) = match items {
+        Some(items) if items.replicas_before == replicas => {
+            replicas = items.replicas_after;
+            (body_kind::ITEMS, items.bytes)
+        }
+        _ => {
+            check_deltas(&change)?;
+            body::encode(&change.body, &mut replicas)?
+        }
+    };
     if let Some(Tentative { committed, increments }) = &change.tentative {
         body_kind = body_kind::TENTATIVE_ITEMS;
         body.splice(..0, append(WHAT, Vec::new(), &(committed, increments))?);
@@ -80,6 +96,7 @@ pub fn decode_change(bytes: &[u8]) -> Result<Change, DecodeError> {
         tentative,
     };
     check(&change)?;
+    check_deltas(&change)?;
     Ok(change)
 }
 
@@ -92,7 +109,7 @@ pub fn change_dot(bytes: &[u8]) -> Result<Dot, DecodeError> {
     Ok(Dot::new(author, seq))
 }
 
-/// Checks the invariants that the types do not enforce. The replica table checks dots and vectors.
+/// Checks the invariants that the types do not enforce, apart from those within deltas. The replica table checks dots and vectors.
 fn check(change: &Change) -> Result<(), FormatViolation> {
     if let Some(Tentative { committed, increments }) = &change.tentative {
         let has_epoch = change.stamp.epoch().reign > 0;
@@ -102,8 +119,7 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
     match &change.body {
         Body::Items(items) => {
             at_most("items of a change", items.len(), Change::DELTAS_MAX)?;
-            distinct("items of a change", items.iter().map(|item| (item.table, &item.key)))?;
-            items.iter().try_for_each(|item| check_delta(&item.delta))
+            distinct("items of a change", items.iter().map(|item| (item.table, &item.key)))
         }
         Body::Define(definition) => {
             let is_original = definition.id == TableId(change.dot) && definition.altered.is_none();
@@ -125,6 +141,10 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
         Body::Announce(items) => at_most("items of a change", items.len(), ITEMS_MAX),
         Body::Stub(tables) => at_most("tables of a stub", tables.len(), ITEMS_MAX),
     }
+}
+
+fn check_deltas(change: &Change) -> Result<(), FormatViolation> {
+    change.deltas().iter().try_for_each(|item| check_delta(&item.delta))
 }
 
 pub(crate) fn check_delta(delta: &Delta) -> Result<(), FormatViolation> {

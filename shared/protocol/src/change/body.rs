@@ -25,7 +25,10 @@ pub(super) fn encode(
     replicas: &mut ReplicaTable,
 ) -> Result<(u8, Vec<u8>), EncodeError> {
     Ok(match body {
-        Body::Items(items) => (body_kind::ITEMS, encode_items(items, replicas)?),
+        Body::Items(items) => {
+            let items = items.iter().map(|item| (item.table, &item.key, &item.delta));
+            (body_kind::ITEMS, encode_items(items, replicas)?)
+        }
         Body::Define(definition) => (body_kind::DEFINE, encode_definition(definition)?),
         Body::Redefine(table) => {
             (body_kind::REDEFINE, append("table", Vec::new(), &encode_table(table, replicas)?)?)
@@ -144,17 +147,20 @@ pub(super) fn decode(
     }
 }
 
-fn encode_items(items: &[ItemDelta], replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
-    let bodies = items.iter().map(|item| encode_delta(&item.delta, replicas));
+pub(super) fn encode_items<'a>(
+    items: impl Iterator<Item = (TableId, &'a Key, &'a Delta)> + Clone,
+    replicas: &mut ReplicaTable,
+) -> Result<Vec<u8>, EncodeError> {
+    let bodies = items.clone().map(|(_, _, delta)| encode_delta(delta, replicas));
     // Most changes touch one item.
     let bodies: SmallVec<[_; 1]> = bodies.collect::<Result<_, _>>()?;
-    let wire = items.iter().zip(&bodies).map(|(item, (kind, body))| {
-        let ctx = collect_exact(item.delta.ctx.iter().map(|dot| replicas.dot(*dot)))?;
-        let table = replicas.dot(item.table.0)?;
-        let decisions = item.delta.decisions.as_deref();
+    let wire = items.zip(&bodies).map(|((table, key, delta), (kind, body))| {
+        let ctx = collect_exact(delta.ctx.iter().map(|dot| replicas.dot(*dot)))?;
+        let table = replicas.dot(table.0)?;
+        let decisions = delta.decisions.as_deref();
         let decisions =
             decisions.map(|decisions| encode_decisions(decisions, replicas)).transpose()?;
-        Ok(ItemDeltaV1 { table, key: item.key.as_str(), ctx, kind: *kind, body, decisions })
+        Ok(ItemDeltaV1 { table, key: key.as_str(), ctx, kind: *kind, body, decisions })
     });
     let wire: SmallVec<[_; 1]> = wire.collect::<Result<_, EncodeError>>()?;
     append("items", Vec::new(), &wire[..])
