@@ -10,6 +10,7 @@ mod batches;
 mod commands;
 pub(crate) mod conflict_expiry;
 mod continuation;
+mod deliveries;
 mod drafts;
 mod fetching;
 mod group_commit;
@@ -20,6 +21,7 @@ pub(crate) mod materializer;
 mod messages;
 mod open_delivery;
 mod prefetch;
+mod prepared;
 mod procedures;
 mod pruning;
 mod remote_changes;
@@ -27,15 +29,16 @@ mod repair;
 mod requests;
 pub(crate) mod retention;
 mod transfer;
+mod turns;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
-use tombolo_datatypes::ItemState;
-use tombolo_protocol::seal;
-use tombolo_replication::leader::{Leader, WriteRefusal};
+use tombolo_datatypes::{ItemState, Work};
+use tombolo_protocol::{EncodedItems, seal_with};
+use tombolo_replication::leader::{Leader, TurnLimits, WriteRefusal};
 use tombolo_replication::{Change, ItemKey};
 use tombolo_storage::database::DatabaseError;
 use tombolo_storage::journal::JournalPosition;
@@ -45,7 +48,7 @@ use tombolo_storage::{
 
 pub(crate) use self::answer::AnsweredItems;
 pub use self::answer::WriteAnswer;
-pub(crate) use self::batches::{AnsweredSubBatch, SubmitBatch};
+pub(crate) use self::batches::{AnsweredSlice, AnsweredSubBatch, SliceOutcome, SubmitSlice};
 pub(crate) use self::drafts::{CheckWritable, DraftChange, DraftedChange};
 use self::fetching::FetchQueue;
 use self::group_commit::PendingGroup;
@@ -58,11 +61,13 @@ pub(crate) use self::messages::{
 };
 pub(crate) use self::open_delivery::OpenDelivery;
 pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
-pub use self::procedures::{LeaderTable, Procedure, ViewMark};
+pub use self::procedures::{LeaderTable, Procedure, ProcedureWrite, ViewMark};
 pub(crate) use self::pruning::Prune;
 pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
 pub(crate) use self::requests::Recall;
 pub(crate) use self::transfer::{RunTransferStep, TransferStep, TransferStepError};
+pub(crate) use self::turns::Ticket;
+use self::turns::Turns;
 use crate::error::SubmitError;
 use crate::host::clock::instant;
 use crate::host::supervisor::Supervisor;
@@ -80,6 +85,7 @@ pub(crate) struct LeaderActorLimits {
     pub(crate) mailbox_commands: usize,
     pub(crate) group_changes: usize,
     pub(crate) group_bytes: usize,
+    pub(crate) turns: TurnLimits,
 }
 
 /// The callers that wait for a group to be durable.
@@ -124,7 +130,9 @@ pub(crate) struct LeaderActor {
     disk_space: Arc<DiskSpace>,
     started: Instant,
     fetch_queue: FetchQueue,
+    turns: Turns,
     group_waiters: Waiters,
+    group_work: Work,
     /// The time that the open group's batches took to decide.
     group_batch_time: Duration,
     /// The closed group that waits for the disk.
@@ -188,7 +196,9 @@ impl LeaderActor {
             disk_space: parts.disk_space,
             started: instant(),
             fetch_queue: FetchQueue::default(),
+            turns: Turns::default(),
             group_waiters: Vec::new(),
+            group_work: Work::NONE,
             group_batch_time: Duration::ZERO,
             pending_group: None,
             capacity_waiters: Vec::new(),
@@ -271,6 +281,18 @@ impl LeaderActor {
         ctx: &mut Context<Self>,
         waiter: CommitWaiter,
     ) {
+        self.stage_encoded(change, None, states, ctx, waiter);
+    }
+
+    /// Works like [`Self::stage`]. A prepared change brings its `encoded` items.
+    fn stage_encoded(
+        &mut self,
+        change: Change,
+        encoded: Option<EncodedItems>,
+        states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
+        ctx: &mut Context<Self>,
+        waiter: CommitWaiter,
+    ) {
         // Register the waiter first, because staging may close the group at once.
         self.group_waiters.push(waiter);
         #[cfg(feature = "planted-bugs")]
@@ -279,9 +301,14 @@ impl LeaderActor {
         });
         self.metrics.changes_local.inc();
         self.observe_authored(&change);
-        let staged = seal(change)
-            .map_err(StorageError::from)
-            .and_then(|sealed| self.overlay.stage(&sealed, states));
+        let is_long = encoded.is_some();
+        let staged = seal_with(change, encoded).map_err(StorageError::from).and_then(|sealed| {
+            self.overlay.stage(&sealed, states)?;
+            if is_long {
+                prepared::free_elsewhere(sealed);
+            }
+            Ok(())
+        });
         match staged {
             Ok(()) => self.schedule_flush(ctx),
             Err(error) => self.fail(&error),
@@ -325,26 +352,6 @@ impl LeaderActor {
         } else {
             self.capacity_waiters.drain(..).for_each(|notify| notify());
         }
-    }
-
-    /// Flushes once the mailbox is empty, or at once if the group is full.
-    fn schedule_flush(&mut self, ctx: &mut Context<Self>) {
-        if self.group_is_full() {
-            self.flush(ctx);
-            self.yield_thread(ctx);
-        } else if !self.flush_scheduled {
-            self.flush_scheduled = true;
-            // actix polls this future once it has emptied the mailbox.
-            ctx.spawn(fut::ready(()).map(|(), actor: &mut Self, ctx| {
-                actor.flush_scheduled = false;
-                actor.flush(ctx);
-            }));
-        }
-    }
-
-    fn group_is_full(&self) -> bool {
-        self.overlay.staged_records() >= self.limits.group_changes
-            || self.overlay.staged_bytes() >= self.limits.group_bytes
     }
 
     /// Continues a graceful stop once the leader is idle: materializes the overlay, then closes the state.

@@ -31,8 +31,8 @@ use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_memory::MemoryBudget;
 use tombolo_replication::idempotency::RequestIdentity;
-use tombolo_replication::leader::{TableCommand, WriteCommand};
-use tombolo_replication::{Key, TableId};
+use tombolo_replication::leader::{BatchEntries, SlicedBatch, TableCommand, WriteCommand};
+use tombolo_replication::{ItemKey, Key, TableId};
 use tombolo_resolvers::Engine;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::LastBackups;
@@ -51,7 +51,7 @@ use crate::error::{StartError, SubmitError, TableError};
 use crate::folding::NoEngine;
 use crate::host::{clock, node};
 use crate::leader::{
-    AnsweredSubBatch, LeaderActor, Recall, StopLeader, Submit, SubmitBatch, WriteAnswer,
+    AnsweredSlice, LeaderActor, Recall, StopLeader, Submit, SubmitSlice, Ticket, WriteAnswer,
 };
 use crate::peers::pubsub::PubSub;
 use crate::recovery::backups::{CompletedBackup, RecordedBy, RegionBackupError};
@@ -236,47 +236,59 @@ impl Region {
         self.0.journal.retained_bytes()
     }
 
-    /// Submits a command to the leader, in call order. The future resolves once the write is durable here.
+    /// Submits a command to the leader at once. A smaller one may pass it. The future resolves once the write is durable here.
     pub fn submit(
         &self,
         command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
         let command = WriteCommand { clock_ms: self.clock_ms(), ..command };
-        let prefetched = self.prefetch(core::slice::from_ref(&command), |request| request);
-        let enqueued =
-            self.enqueue(|enqueued, reply| Submit { command, prefetched, enqueued, reply });
+        let items = command.items.iter().map(|entry| &entry.item);
+        let prefetched = self.prefetch(items, command.request.into_iter());
+        let ticket = Ticket::default();
+        let enqueued = self.enqueue(|enqueued, reply| Submit {
+            command,
+            prefetched,
+            enqueued,
+            reply,
+            ticket,
+            prepared: None,
+        });
         async move { enqueued?.await.unwrap_or(Err(SubmitError::Unknown)) }
     }
 
-    /// Submits a batch's entries for each table in one message. Returns once they are durable here.
-    pub(crate) async fn submit_batch(
+    /// Submits the next slice of a batch. Returns once that is durable here.
+    pub(crate) async fn submit_slice(
         &self,
-        mut commands: Vec<WriteCommand>,
-        deadline: tokio::time::Instant,
-    ) -> Result<Vec<Vec<AnsweredSubBatch>>, SubmitError> {
-        self.wait_for_state_file(deadline).await;
+        mut batch: SlicedBatch,
+    ) -> Result<AnsweredSlice, SubmitError> {
         let clock_ms = self.clock_ms();
-        for command in &mut commands {
-            command.clock_ms = clock_ms;
+        for entries in &mut batch.tables {
+            entries.set_clock(clock_ms);
         }
-        let prefetched = self.prefetch(&commands, |request| request.of_sub_batch(0));
-        let enqueued =
-            self.enqueue(|enqueued, reply| SubmitBatch { commands, prefetched, enqueued, reply });
+        let requests = batch.tables.iter().filter_map(BatchEntries::next_identity);
+        let prefetched = self.prefetch(batch.next_items(), requests);
+        let ticket = Ticket::default();
+        let enqueued = self.enqueue(|enqueued, reply| SubmitSlice {
+            batch,
+            prefetched,
+            enqueued,
+            reply,
+            ticket,
+            prepared: None,
+        });
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))
     }
 
-    /// Reads ahead for `commands`. `recorded` gives the identity under which the leader looks each one up.
-    fn prefetch(
+    /// Reads the rows of `items` and the records of `requests` ahead.
+    fn prefetch<'a>(
         &self,
-        commands: &[WriteCommand],
-        recorded: fn(RequestIdentity) -> RequestIdentity,
+        items: impl Iterator<Item = &'a ItemKey>,
+        requests: impl Iterator<Item = RequestIdentity>,
     ) -> Prefetched {
         if self.may_prefetch() {
-            let requests = commands.iter().filter_map(|command| command.request).map(recorded);
             self.0.views.load().prefetch_requests(requests.flat_map(|request| request.keys()));
         }
-        let items = commands.iter().flat_map(|command| &command.items);
-        self.prefetch_items(&mut items.map(|it| (&it.item.table, &it.item.key)))
+        self.prefetch_items(&mut items.map(|item| (&item.table, &item.key)))
     }
 
     /// Reads the stored rows of `items` on this thread, if that spares the leader's.

@@ -2,6 +2,9 @@
 
 use core::time::Duration;
 
+use tombolo_datatypes::Work;
+use tombolo_replication::leader::TurnLimits;
+
 /// The elements that one command, transaction or script visits.
 const REDIS_STEPS_MAX: usize = 20_000_000;
 
@@ -24,6 +27,8 @@ pub(crate) struct Allowance {
     pub(crate) bytes: usize,
     /// The work of the store: bytes of opened keys, and comparisons with subscribers' patterns.
     pub(crate) store_work: usize,
+    /// The limit on the work of its units, and on that of their writes, if it runs in the leader.
+    pub(crate) leader_work: Option<Work>,
     pub(crate) scripts: ScriptLimits,
 }
 
@@ -40,8 +45,13 @@ pub struct ScriptLimits {
 
 impl Allowance {
     /// The allowance in the leader and on a worker.
-    pub(crate) const SHORT: Self =
-        Self { steps: 20_000, bytes: 4 << 20, store_work: 64 << 20, scripts: ScriptLimits::SHORT };
+    pub(crate) const SHORT: Self = Self {
+        steps: 20_000,
+        bytes: 4 << 20,
+        store_work: 64 << 20,
+        leader_work: Some(TurnLimits::DEFAULT.turn),
+        scripts: ScriptLimits::SHORT,
+    };
 
     /// The allowance in the leader for a unit that was overtaken despite its key locks. It covers a search of the
     /// largest list.
@@ -52,6 +62,7 @@ impl Allowance {
     pub(crate) const LONG: Self = Self {
         steps: REDIS_STEPS_MAX,
         bytes: REDIS_RESULT_BYTES_MAX,
+        leader_work: None,
         store_work: REDIS_OPENED_BYTES_MAX,
         scripts: ScriptLimits::LONG,
     };

@@ -68,7 +68,7 @@ impl PipelineJob {
         units: &[&Unit],
         allowance: Allowance,
     ) -> Result<UnitEffects, Abort> {
-        let Allowance { steps, bytes, store_work, scripts } = allowance;
+        let Allowance { steps, bytes, store_work, scripts, .. } = allowance;
         // All scripts of the attempt share their time.
         let scripts_began = OnceCell::new();
         let eval = |script: Script<'_>| {

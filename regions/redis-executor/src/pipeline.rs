@@ -3,6 +3,7 @@
 use core::ops::Range;
 use std::sync::{Arc, LazyLock};
 
+use tombolo_datatypes::Work;
 use tombolo_keyspace::item_key;
 use tombolo_replication::{Change, Key};
 use tombolo_resp::{Bytes, Protocol};
@@ -75,6 +76,10 @@ impl Pipeline {
     /// True if it takes or returns a cursor, which only the region that made it knows.
     pub(crate) fn has_cursor(&self) -> bool {
         self.units().iter().flat_map(Unit::commands).any(|command| command.name == "scan")
+    }
+
+    pub(crate) fn work(&self) -> Work {
+        self.units().iter().map(Unit::work).sum()
     }
 
     pub(crate) fn writes(&self) -> bool {

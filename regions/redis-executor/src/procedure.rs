@@ -3,11 +3,13 @@
 //! For a `SET`, it attempts the command on the leader's table, and writes the drafted key there. The leader returns
 //! the [`Attempt`] once that change is durable.
 
-use tombolo_actors::{LeaderTable, Prefetched, Procedure, RequestError, SubmitError};
-use tombolo_datatypes::OperationError;
+use tombolo_actors::{
+    LeaderTable, Prefetched, Procedure, ProcedureWrite, RequestError, SubmitError,
+};
+use tombolo_datatypes::{Operation, OperationError, Work};
 use tombolo_keyspace::Abort;
 use tombolo_replication::Key;
-use tombolo_replication::leader::WriteRefusal;
+use tombolo_replication::leader::{TurnLimits, WriteRefusal};
 
 use crate::allowance::Allowance;
 use crate::attempt::{Attempt, UnitEffects, together_or_singly};
@@ -60,6 +62,25 @@ impl Procedure for RedisProcedure {
         &self.keys
     }
 
+    fn work(&self) -> Work {
+        match &self.work {
+            LeaderWork::Execute { allowance: Allowance { leader_work: None, .. }, .. } => {
+                TurnLimits::DEFAULT.turn
+            }
+            LeaderWork::Execute { job, .. } | LeaderWork::Combine { job, .. } => {
+                job.pipeline.work()
+            }
+            LeaderWork::Commit { .. } => Work(self.keys.len() * Work::ITEM.0),
+        }
+    }
+
+    fn drafted_writes(&self) -> &[(Key, Operation)] {
+        match &self.work {
+            LeaderWork::Execute { .. } | LeaderWork::Combine { .. } => &[],
+            LeaderWork::Commit { drafted, .. } => &drafted.effects.writes,
+        }
+    }
+
     fn prepare(&mut self, prefetched: &mut Prefetched) {
         if let LeaderWork::Combine { combination, joined, .. } = &mut self.work {
             *joined = combination.close(prefetched);
@@ -79,7 +100,7 @@ impl Procedure for RedisProcedure {
             LeaderWork::Commit { job, drafted } => match drafted.reads.is_outdated(table) {
                 Ok(true) => Attempt::Overtaken,
                 Ok(false) => {
-                    write(table, &job, &[job.pipeline.first_unit()], drafted.effects).into()
+                    write(table, &job, &[job.pipeline.first_unit()], drafted.effects, None).into()
                 }
                 Err(error) => Attempt::Done(UnitEffects::reply(error_reply(error))),
             },
@@ -93,10 +114,20 @@ fn execute(
     units: &[&Unit],
     allowance: Allowance,
 ) -> Attempt {
+    // The client sends the other units again, so they wait for another turn.
+    let mut work = Work::NONE;
+    let fitting = units.iter().take_while(|unit| {
+        work += unit.work();
+        allowance.leader_work.is_none_or(|work_max| work <= work_max)
+    });
+    let units = &units[..fitting.count()];
+    if units.is_empty() {
+        return Attempt::TooLong;
+    }
     together_or_singly(units, |units| {
         let now_ms = table.now_ms();
         let effects = job.attempt(RowSource::Leader(table), now_ms, units, allowance)?;
-        write(table, job, units, effects)
+        write(table, job, units, effects, allowance.leader_work)
     })
 }
 
@@ -106,8 +137,13 @@ fn write(
     job: &PipelineJob,
     units: &[&Unit],
     mut effects: UnitEffects,
+    work_max: Option<Work>,
 ) -> Result<UnitEffects, Abort> {
-    let Err(error) = table.write(core::mem::take(&mut effects.writes)) else { return Ok(effects) };
+    let error = match table.write(core::mem::take(&mut effects.writes), work_max) {
+        Ok(ProcedureWrite::Done) => return Ok(effects),
+        Ok(ProcedureWrite::GaveWay) => return Err(Abort::Exhausted),
+        Err(error) => error,
+    };
     let RequestError::Submit(SubmitError::Refused(refusal)) = &error else {
         return Err(Abort::Failed(error_reply(error)));
     };

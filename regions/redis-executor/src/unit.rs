@@ -1,6 +1,7 @@
 //! A pipeline may be executed in several parts, but a transaction must not be. A *unit* is what is never split:
 //! one command, or all commands between `MULTI` and `EXEC`. It has one reply.
 
+use tombolo_datatypes::Work;
 use tombolo_keyspace::{Abort, Command, KeyAccess, Transaction, check_arity};
 use tombolo_resp::{Bytes, Reply};
 
@@ -37,6 +38,14 @@ impl Invocation {
         Some(Self { command, request })
     }
 
+    /// Counts each argument after the first key as an element.
+    fn work(&self) -> Work {
+        let bytes = self.request.iter().map(|argument| argument.len()).sum();
+        Work::ITEM
+            + Work::of_cells(self.request.len().saturating_sub(2).max(1))
+            + Work::of_bytes(bytes)
+    }
+
     pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
         self.command.keys_of(&self.request)
     }
@@ -54,6 +63,11 @@ impl Unit {
 
     pub(crate) fn commands(&self) -> impl Iterator<Item = &'static Command> {
         self.invocations().iter().map(|invocation| invocation.command)
+    }
+
+    /// Estimates its work from its arguments. The allowance bounds what depends on stored keys.
+    pub(crate) fn work(&self) -> Work {
+        self.invocations().iter().map(Invocation::work).sum()
     }
 
     /// True if it has an effect, and so must never be sent to a home twice.

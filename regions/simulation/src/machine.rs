@@ -13,6 +13,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::LocalSet;
 use tokio::time::Instant;
 use tombolo_actors::host::{Connection, Host, Task, enter};
+use tombolo_datatypes::Work;
+use tombolo_replication::leader::TurnLimits;
 use tombolo_storage::SPACE_RETRY_INTERVAL;
 
 use self::thread::SimulatedThread;
@@ -34,6 +36,9 @@ const STALL_ONE_IN: u64 = 16;
 
 /// Parts are so small that ordinary items and answers travel in several.
 const PART_BYTES: NonZeroUsize = NonZeroUsize::new(128).unwrap();
+
+/// One process in three slices a batch of four values, and prepares every write to a cell outside its leader.
+const TINY_TURNS: TurnLimits = TurnLimits { small: Work(2), turn: Work(4), slice: Work(6) };
 
 /// The parts of a machine that outlive its processes.
 #[derive(Debug)]
@@ -89,6 +94,7 @@ pub(crate) struct Machine {
     commit_us: u64,
     materialize_us: u64,
     has_stalls: bool,
+    turn_limits: TurnLimits,
 }
 
 impl Machine {
@@ -110,6 +116,7 @@ impl Machine {
             commit_us: plan.tuning.sync_us,
             materialize_us: plan.tuning.materialize_us,
             has_stalls: plan.seed.is_multiple_of(2),
+            turn_limits: if seed.is_multiple_of(3) { TINY_TURNS } else { TurnLimits::DEFAULT },
         });
         // The main thread lives as long as the process. The world spawns its tasks.
         Rc::clone(&machine).start_thread("main", Box::pin(core::future::pending()));
@@ -189,6 +196,10 @@ impl Host for Machine {
 
     fn part_bytes(&self) -> NonZeroUsize {
         PART_BYTES
+    }
+
+    fn turn_limits(&self) -> TurnLimits {
+        self.turn_limits
     }
 
     fn commit_time(&self) -> Duration {

@@ -57,6 +57,11 @@ impl Batch {
     pub fn change_bytes(&self) -> usize {
         self.changes.iter().map(|sealed| sealed.bytes.len()).sum()
     }
+
+    /// Estimates the memory of the changes, in encoded and decoded form together.
+    pub fn memory_bytes(&self) -> usize {
+        self.changes.iter().map(stream::weight).sum()
+    }
 }
 
 /// An event for the intake.

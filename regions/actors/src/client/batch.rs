@@ -14,7 +14,9 @@
 #![expect(clippy::result_large_err, reason = "an entry's failure is no larger than its item")]
 
 mod by_key;
+mod moved;
 mod part;
+mod table_entries;
 
 use core::iter::zip;
 use std::borrow::Cow;
@@ -24,11 +26,13 @@ use tokio::time::{Instant, sleep};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::Strategy;
+use tombolo_replication::leader::Slicing;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
 
 pub(super) use self::by_key::PlacedWrite;
-pub(super) use self::part::{PartMessage, TableEntries};
+pub(super) use self::part::PartMessage;
+pub(super) use self::table_entries::TableEntries;
 use super::call::Routing;
 use super::data_types::{KeyWriter, TypeSteps};
 use super::folds::resolve_written;
@@ -84,6 +88,18 @@ impl Client<'_> {
         options: &WriteOptions,
     ) -> Result<Vec<EntryResult>, RequestError> {
         check_entry_count(writes.len())?;
+        let mut results = self.route_batch(writes, options).await?;
+        if self.context.hop == Hop::First && results.iter().any(moved::is_moved) {
+            Box::pin(self.follow_moves(writes, options, &mut results)).await;
+        }
+        Ok(results)
+    }
+
+    async fn route_batch(
+        &mut self,
+        writes: &[ItemWrite],
+        options: &WriteOptions,
+    ) -> Result<Vec<EntryResult>, RequestError> {
         self.grant()?;
         self.check_caught_up()?;
         let deadline = Instant::now() + options.guarantees.timeout;
@@ -209,7 +225,7 @@ impl Client<'_> {
         }
         let options = &self.own_options(options);
         let mut call = self.call(options.guarantees, Some(&typed))?;
-        match call.write_entries(writes, options, deadline).await? {
+        match call.write_entries(writes, options, Slicing::ByWork, deadline).await? {
             Routing::Here(mut results) => {
                 TypeSteps::default().finish(self.region, results.iter_mut().flatten()).await;
                 resolve_written(self.region, self.context, results.iter_mut().flatten()).await;

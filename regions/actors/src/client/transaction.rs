@@ -6,6 +6,7 @@
 use tokio::time::{Instant, sleep};
 use tombolo_datatypes::Operation;
 use tombolo_protocol::ItemRequest;
+use tombolo_replication::leader::Slicing;
 use tombolo_replication::request::{ItemWrite, WriteOptions, Written};
 
 use super::call::{ClientCall, Routing, Served};
@@ -49,7 +50,7 @@ impl Client<'_> {
 }
 
 impl ClientCall<'_> {
-    /// Decides a transaction of checks alone, as a batch: the leader takes that in one step too.
+    /// Decides a transaction of checks alone, as a batch of one slice.
     async fn check_items(
         &mut self,
         checks: &[ItemWrite],
@@ -64,7 +65,7 @@ impl ClientCall<'_> {
                 *deadline.get_or_insert_with(|| Instant::now() + self.guarantees.timeout);
             // Checks must fit one change, as writes must.
             self.strategy(&self.command(checks, options)?)?;
-            match self.write_entries(checks, options, deadline).await? {
+            match self.write_entries(checks, options, Slicing::Never, deadline).await? {
                 Routing::Here(results) => break results,
                 Routing::Rerouted if Instant::now() < deadline => sleep(RETRY).await,
                 Routing::Rerouted => return Err(SubmitError::Overloaded.into()),

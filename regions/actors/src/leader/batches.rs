@@ -1,195 +1,316 @@
-//! The leader decides all entries of a batch in one step, so that they share a sync unless the group fills first.
+//! The leader decides one slice of a batch, and hands the batch back with the answer once that is durable.
 //!
-//! It refuses the whole message, or takes all its tables. After that, a failure concerns only the entries that are
-//! left.
+//! Anything may change between two slices. So each slice is admitted anew, for all tables that have entries left, and
+//! looks for the records of another attempt.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
-use tombolo_replication::leader::{BatchEntries, Effect, SubBatch, WriteCommand, WriteRefusal};
+use tombolo_datatypes::Work;
+use tombolo_protocol::EncodedItems;
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::leader::{
+    BatchEntries, Effect, Preparer, SlicedBatch, SubBatch, WriteRefusal,
+};
 use tombolo_replication::request::ErrorCode;
 use tombolo_storage::Prefetched;
 
 use super::fetching::{Items, ReadsItems, Requests};
+use super::prepared::PreparedWrite;
+use super::turns::{Pace, TakesTurns, Ticket};
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
 use crate::status::metrics::WriteTimes;
 
-/// A group closes once deciding its batches has taken as long as this many syncs. Otherwise it would gather all clients,
-/// and the workers and the leader would wait for each other in turn.
-const SYNC_TIMES_PER_GROUP: u32 = 5;
-
-/// The entries of a batch. The reply comes when they are durable, and lists the sub-batches of each table.
+/// Asks for the next slice of a batch. An error concerns all entries that are left.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct SubmitBatch {
-    /// The entries of each table.
-    pub(crate) commands: Vec<WriteCommand>,
+pub(crate) struct SubmitSlice {
+    pub(crate) batch: SlicedBatch,
     pub(crate) prefetched: Prefetched,
-    /// The time at which the batch entered the mailbox.
+    /// The time at which the message entered the mailbox.
     pub(crate) enqueued: Instant,
-    pub(crate) reply: oneshot::Sender<Result<Vec<Vec<AnsweredSubBatch>>, SubmitError>>,
+    pub(crate) reply: oneshot::Sender<Result<AnsweredSlice, SubmitError>>,
+    pub(crate) ticket: Ticket,
+    pub(crate) prepared: Option<Box<PreparedWrite>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct AnsweredSlice {
+    pub(crate) batch: SlicedBatch,
+    pub(crate) outcome: SliceOutcome,
+}
+
+/// The end of a slice. Tables are named by their places in the batch.
+#[derive(Debug)]
+pub(crate) enum SliceOutcome {
+    Decided(Vec<(usize, AnsweredSubBatch)>),
+    /// Nothing was done, because this table takes no entries now.
+    Refused(usize, SubmitError),
 }
 
 /// The result of consecutive entries of one table.
 #[derive(Debug)]
 pub(crate) enum AnsweredSubBatch {
-    /// A change, new or repeated, has written some of them.
+    /// A new change has written some of them.
     Written(WriteAnswer),
+    /// Another attempt has written the entries from `start` on. Its results replace those of earlier slices.
+    Repeated { start: usize, answer: WriteAnswer },
     /// All are checks, or are refused.
     Unwritten(AnsweredItems),
     /// Nothing was done for any entry that is left.
     Undecided(SubmitError),
 }
 
-impl Handler<SubmitBatch> for LeaderActor {
+/// The result of a slice's admission.
+enum Admitted {
+    Planned(Work),
+    Answered(SliceOutcome),
+}
+
+impl Handler<SubmitSlice> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, submit: SubmitBatch, ctx: &mut Self::Context) {
+    fn handle(&mut self, submit: SubmitSlice, ctx: &mut Self::Context) {
         if self.is_fetch_queue_full() {
             send_reply(submit.reply, Err(SubmitError::Overloaded));
         } else if let Some(submit) = self.unless_fetching(submit, ctx) {
-            self.submit_batch(submit, ctx);
+            self.submit_slice(submit, ctx);
         }
     }
 }
 
-impl ReadsItems for SubmitBatch {
+impl ReadsItems for SubmitSlice {
     fn items(&self) -> Items<'_> {
-        let items = self.commands.iter().flat_map(|command| &command.items);
-        Box::new(items.map(|it| (&it.item.table, &it.item.key)))
+        Box::new(self.batch.next_items().map(|item| (&item.table, &item.key)))
     }
 
     fn requests(&self) -> Requests<'_> {
-        Box::new(self.commands.iter().filter_map(|command| Some(command.request?.of_sub_batch(0))))
+        Box::new(self.batch.tables.iter().filter_map(BatchEntries::next_identity))
     }
 
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
-        leader.submit_batch(*self, ctx);
+        leader.submit_slice(*self, ctx);
+    }
+}
+
+impl TakesTurns for SubmitSlice {
+    fn ticket(&mut self) -> &mut Ticket {
+        &mut self.ticket
+    }
+
+    fn release_states(&mut self) {
+        self.batch.release_states();
     }
 }
 
 impl LeaderActor {
-    fn submit_batch(&mut self, mut submit: SubmitBatch, ctx: &mut Context<Self>) {
-        if submit.commands.iter().all(|command| command.commit_point.is_none()) {
-            return self.decide_batch(submit, ctx);
+    fn submit_slice(&mut self, mut submit: SubmitSlice, ctx: &mut Context<Self>) {
+        if submit.batch.tables.iter().all(|entries| entries.command().commit_point.is_none()) {
+            return self.decide_slice(submit, ctx);
         }
         self.decide_as_home(|leader, clock_ms| {
-            for command in &mut submit.commands {
-                command.clock_ms = clock_ms;
+            for entries in &mut submit.batch.tables {
+                entries.set_clock(clock_ms);
             }
-            leader.decide_batch(submit, ctx);
+            leader.decide_slice(submit, ctx);
         });
     }
 
-    fn decide_batch(&mut self, submit: SubmitBatch, ctx: &mut Context<Self>) {
-        let SubmitBatch { commands, prefetched, enqueued, reply } = submit;
+    fn decide_slice(&mut self, mut submit: SubmitSlice, ctx: &mut Context<Self>) {
         let dequeued = instant();
-        let batches = commands.into_iter().map(|command| self.admit_batch(command, &prefetched));
-        let batches: Vec<_> = match batches.collect() {
-            Ok(batches) => batches,
-            Err(error) => return self.decline(error, reply),
-        };
-        let mut tables: Vec<_> =
-            batches.into_iter().map(|it| self.decide_sub_batches(it, ctx)).collect();
-        if self.is_failed {
-            return send_reply(reply, Err(SubmitError::Unknown));
-        }
-        let staged = instant();
-        let metrics = Arc::clone(&self.metrics);
-        self.when_durable(move |result| {
-            let last = tables.iter_mut().flatten().rev().find_map(|sub_batch| match sub_batch {
-                AnsweredSubBatch::Written(answer) if answer.repetition().is_none() => Some(answer),
-                _ => None,
-            });
-            if let (Ok(()), Some(answer)) = (&result, last) {
-                let times = WriteTimes { enqueued, dequeued, staged, durable: instant() };
-                metrics.observe(answer.times.insert(times));
+        let work = match self.admit_slice(&mut submit) {
+            Ok(Admitted::Planned(work)) => work,
+            Ok(Admitted::Answered(outcome)) => {
+                return self.answer_slice(submit, outcome, dequeued, ctx);
             }
-            send_reply(reply, result.map(|()| tables));
+            Err(error) => return self.decline(error, submit.reply),
+        };
+        let first = submit.batch.tables.iter().take_while(|entries| entries.is_done()).count();
+        if submit.prepared.is_some() {
+            let entries = &mut submit.batch.tables[first];
+            let clock_ms = entries.command().clock_ms;
+            if let Some(prepared) =
+                self.if_current(submit.prepared.take(), &entries.slice_states(), clock_ms, ctx)
+            {
+                let Some(sub_batch) = self.finish_sub_batch(entries, *prepared, ctx) else {
+                    return self.restart(submit, ctx);
+                };
+                let answered = vec![(first, sub_batch)];
+                return self.answer_slice(submit, SliceOutcome::Decided(answered), dequeued, ctx);
+            }
+        }
+        match self.pace(submit, work, ctx) {
+            Pace::Decide(mut submit) => {
+                let answered = self.decide_sub_batches(&mut submit.batch, ctx);
+                self.answer_slice(submit, SliceOutcome::Decided(answered), dequeued, ctx);
+            }
+            Pace::Prepare(submit) => self.prepare(submit, ctx, move |submit, preparer| {
+                let prepare =
+                    |preparer: Preparer| preparer.sub_batch(&mut submit.batch.tables[first]);
+                submit.prepared = Some(PreparedWrite::new(preparer, prepare));
+            }),
+            Pace::Wait => {}
+        }
+    }
+
+    /// Plans the slice, unless a table refuses it or records answer it.
+    fn admit_slice(&mut self, submit: &mut SubmitSlice) -> Result<Admitted, SubmitError> {
+        self.check_admission()?;
+        let SubmitSlice { batch, prefetched, .. } = submit;
+        let mut records = Vec::new();
+        for (place, entries) in batch.tables.iter().enumerate() {
+            match self.admit_table(entries) {
+                Ok(record) => records.extend(record.map(|record| (place, record))),
+                Err(error) if self.is_failed => return Err(error),
+                Err(error) => return Ok(Admitted::Answered(SliceOutcome::Refused(place, error))),
+            }
+        }
+        if !records.is_empty() {
+            self.metrics.repeated.inc_by(records.len() as u64);
+            let repeated = records.into_iter().map(|(place, record)| {
+                let entries = &mut batch.tables[place];
+                let start = entries.sub_batch_start();
+                let answer = WriteAnswer::repeated(entries.repeat(&record), record);
+                (place, AnsweredSubBatch::Repeated { start, answer })
+            });
+            return Ok(Admitted::Answered(SliceOutcome::Decided(repeated.collect())));
+        }
+        let planned = self.machine.plan_slice(batch, self.limits.turns, |item| {
+            self.overlay.latest_with(item, prefetched)
         });
-        self.flush_if_slow(staged - dequeued, ctx);
+        let work = planned.map_err(|error| self.unreadable(&error))?;
+        Ok(match batch.tables.iter().position(|entries| self.lacks_confirmations(entries)) {
+            Some(place) => {
+                Admitted::Answered(SliceOutcome::Refused(place, SubmitError::TooManyUnconfirmed))
+            }
+            None => Admitted::Planned(work),
+        })
     }
 
-    /// Adds `time` to that of the group's batches and procedures. If they have taken too long, it commits the
-    /// group and [yields](super::continuation).
-    pub(super) fn flush_if_slow(&mut self, time: Duration, ctx: &mut Context<Self>) {
-        self.group_batch_time += time;
-        if self.group_batch_time > SYNC_TIMES_PER_GROUP * self.journal.last_sync {
-            self.flush(ctx);
-            self.yield_thread(ctx);
-        }
-    }
-
-    fn admit_batch(
+    /// Checks that this region decides for the table. Returns the record of its next sub-batch, if there is one.
+    fn admit_table(
         &mut self,
-        command: WriteCommand,
-        prefetched: &Prefetched,
-    ) -> Result<BatchEntries, SubmitError> {
-        let (command, states) = self.admit(command, prefetched)?;
-        if command.tables().any(|id| self.machine.catalog().by_id(&id).is_none()) {
-            return Err(WriteRefusal::NoSuchTable.into());
+        entries: &BatchEntries,
+    ) -> Result<Option<Arc<LedgerRecord>>, SubmitError> {
+        let Some(id) = entries.table() else { return Ok(None) };
+        let commit_point = entries.command().commit_point;
+        let table = self.machine.catalog().by_id(&id).ok_or(WriteRefusal::NoSuchTable)?;
+        if self.machine.is_fenced_from(table, commit_point) {
+            return Err(SubmitError::NotHome);
         }
-        if self.repeated(command.request.map(|request| request.of_sub_batch(0)))?.is_none() {
-            self.check_unconfirmed(&command, &states)?;
+        if let Some(point) = commit_point {
+            self.overlay.commit_tentative(&id, point).map_err(|error| self.unreadable(&error))?;
         }
-        Ok(BatchEntries::new(command, states))
+        Ok(self.repeated(entries.next_identity())?.map(|(record, _)| record))
+    }
+
+    /// True if the table, or an item of the slice, is full of tentative writes.
+    fn lacks_confirmations(&self, entries: &BatchEntries) -> bool {
+        entries.table().zip(entries.command().commit_point).is_some_and(|(table, point)| {
+            self.overlay.is_full_of_tentative(&table)
+                || entries.slice_states().iter().flatten().any(|state| point.is_full(state))
+        })
     }
 
     fn decide_sub_batches(
         &mut self,
-        mut batch: BatchEntries,
+        batch: &mut SlicedBatch,
         ctx: &mut Context<Self>,
-    ) -> Vec<AnsweredSubBatch> {
-        let mut sub_batches = Vec::new();
-        while !batch.is_done() {
-            match self.decide_sub_batch(&mut batch, ctx) {
-                Ok(sub_batch) => sub_batches.push(sub_batch),
-                Err(error) => {
-                    sub_batches.push(AnsweredSubBatch::Undecided(error));
-                    break;
+    ) -> Vec<(usize, AnsweredSubBatch)> {
+        let mut answered = Vec::new();
+        for (place, entries) in batch.tables.iter_mut().enumerate() {
+            while entries.has_slice() && !self.is_failed {
+                let mut deletions = Vec::new();
+                let sub_batch = self.machine.decide_sub_batch(wall_ms(), entries, &mut deletions);
+                for deletion in deletions {
+                    self.stage_ahead(deletion, None, ctx);
                 }
+                answered.push((place, self.stage_sub_batch(entries, sub_batch, None, ctx)));
             }
         }
-        sub_batches
+        answered
     }
 
-    fn decide_sub_batch(
+    /// Stages what was prepared. Returns `None` if that only deletes expired items, and so answers no entry.
+    fn finish_sub_batch(
         &mut self,
-        batch: &mut BatchEntries,
+        entries: &mut BatchEntries,
+        PreparedWrite { preparation, encoded }: PreparedWrite,
         ctx: &mut Context<Self>,
-    ) -> Result<AnsweredSubBatch, SubmitError> {
-        self.admission_error().map_or(Ok(()), Err)?;
-        if let Some((record, _)) = self.repeated(batch.next_identity())? {
-            self.metrics.repeated.inc();
-            return Ok(AnsweredSubBatch::Written(WriteAnswer::repeated(
-                batch.repeat(&record),
-                record,
-            )));
-        }
-        let mut deletions = Vec::new();
-        let sub_batch = self.machine.decide_sub_batch(wall_ms(), batch, &mut deletions);
-        for deletion in deletions {
-            self.stage_ahead(deletion, ctx);
-        }
-        let (dot, items) = match sub_batch? {
-            _ if self.is_failed => return Err(SubmitError::Unknown),
-            SubBatch::Unwritten(items) => (None, items),
-            SubBatch::Written(decided) => {
-                (Some(decided.change.dot), self.stage_ahead(*decided, ctx))
+    ) -> Option<AnsweredSubBatch> {
+        let sub_batch = if preparation.deletes_expired() {
+            Err(self.stage_deletions(entries.command(), preparation, ctx).err()?)
+        } else {
+            self.machine.finish_sub_batch(wall_ms(), entries, preparation)
+        };
+        Some(self.stage_sub_batch(entries, sub_batch, encoded, ctx))
+    }
+
+    fn stage_sub_batch(
+        &mut self,
+        entries: &mut BatchEntries,
+        sub_batch: Result<SubBatch, WriteRefusal>,
+        encoded: Option<EncodedItems>,
+        ctx: &mut Context<Self>,
+    ) -> AnsweredSubBatch {
+        let (dot, items) = match sub_batch {
+            _ if self.is_failed => return AnsweredSubBatch::Undecided(SubmitError::Unknown),
+            Ok(SubBatch::Unwritten(items)) => (None, items),
+            Ok(SubBatch::Written(decided)) => {
+                (Some(decided.change.dot), self.stage_ahead(*decided, encoded, ctx))
+            }
+            Err(refusal) => {
+                entries.abandon();
+                return AnsweredSubBatch::Undecided(refusal.into());
             }
         };
         let unmet = items.iter().filter(
-            |it| matches!(&it.effect, Effect::Refused(no) if no.code == ErrorCode::VersionMismatch),
+            |item| matches!(&item.effect, Effect::Refused(failure) if failure.code == ErrorCode::VersionMismatch),
         );
         self.metrics.conditions_unmet.inc_by(unmet.count() as u64);
         let items = AnsweredItems::Decided(items);
-        Ok(match dot {
+        match dot {
             Some(dot) => AnsweredSubBatch::Written(WriteAnswer { dot, items, times: None }),
             None => AnsweredSubBatch::Unwritten(items),
+        }
+    }
+
+    /// Replies once all that the slice has read and written is durable.
+    fn answer_slice(
+        &mut self,
+        submit: SubmitSlice,
+        mut outcome: SliceOutcome,
+        dequeued: Instant,
+        ctx: &mut Context<Self>,
+    ) {
+        let SubmitSlice { mut batch, enqueued, reply, .. } = submit;
+        if self.is_failed {
+            return send_reply(reply, Err(SubmitError::Unknown));
+        }
+        batch.end_slice();
+        let staged = instant();
+        let metrics = Arc::clone(&self.metrics);
+        self.when_durable(move |result| {
+            if let (Ok(()), Some(answer)) = (&result, outcome.last_write()) {
+                let times = WriteTimes { enqueued, dequeued, staged, durable: instant() };
+                metrics.observe(answer.times.insert(times));
+            }
+            send_reply(reply, result.map(|()| AnsweredSlice { batch, outcome }));
+        });
+        self.flush_if_slow(staged - dequeued, ctx);
+    }
+}
+
+impl SliceOutcome {
+    fn last_write(&mut self) -> Option<&mut WriteAnswer> {
+        let Self::Decided(sub_batches) = self else { return None };
+        sub_batches.iter_mut().rev().find_map(|(_, sub_batch)| match sub_batch {
+            AnsweredSubBatch::Written(answer) => Some(answer),
+            _ => None,
         })
     }
 }

@@ -1,21 +1,27 @@
 //! The leader decides clients' commands on items.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
-use tombolo_replication::leader::{Decided, DecidedItem, PerItem, WriteCommand, WriteRefusal};
+use tombolo_protocol::EncodedItems;
+use tombolo_replication::leader::{
+    Decided, DecidedItem, PerItem, Preparer, WriteCommand, WriteRefusal,
+};
 use tombolo_storage::{Prefetched, StorageError, with_causes};
 
 use super::fetching::{Items, ReadsItems, Requests};
+use super::prepared::{PreparedWrite, free_elsewhere};
+use super::turns::{Pace, TakesTurns, Ticket};
 use super::{AnsweredItems, CommitWaiter, LeaderActor, Submit, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
 use crate::status::metrics::WriteTimes;
 
 /// The current state of each item of a command.
-type States = PerItem<Option<Arc<ItemState>>>;
+pub(super) type States = PerItem<Option<Arc<ItemState>>>;
 
 impl ReadsItems for Submit {
     fn items(&self) -> Items<'_> {
@@ -31,6 +37,12 @@ impl ReadsItems for Submit {
     }
 }
 
+impl TakesTurns for Submit {
+    fn ticket(&mut self) -> &mut Ticket {
+        &mut self.ticket
+    }
+}
+
 impl LeaderActor {
     pub(super) fn submit(&mut self, mut submit: Submit, ctx: &mut Context<Self>) {
         if submit.command.commit_point.is_none() {
@@ -43,11 +55,11 @@ impl LeaderActor {
     }
 
     fn decide_command(&mut self, submit: Submit, ctx: &mut Context<Self>) {
-        let Submit { command, prefetched, enqueued, reply } = submit;
         let dequeued = instant();
-        let (command, mut states) = match self.admit(command, &prefetched) {
-            Ok(admitted) => admitted,
-            Err(error) => return self.decline(error, reply),
+        let command = &submit.command;
+        let mut states = match self.admit(command, &submit.prefetched) {
+            Ok(states) => states,
+            Err(error) => return self.decline(error, submit.reply),
         };
         let claimed = command.only_item().filter(|_| command.claim > 0);
         if let (Some(claimed), [Some(state)]) = (claimed, states.as_mut_slice()) {
@@ -59,10 +71,10 @@ impl LeaderActor {
                     // The command's own answer waits for this change.
                     self.stage(change, staged, ctx, CommitWaiter::Other(Box::new(drop)));
                     if self.is_failed {
-                        return send_reply(reply, Err(SubmitError::Unknown));
+                        return send_reply(submit.reply, Err(SubmitError::Unknown));
                     }
                 }
-                Err(refusal) => return self.refuse(refusal, reply),
+                Err(refusal) => return self.refuse(refusal, submit.reply),
             }
         }
         match self.repeated(command.request) {
@@ -75,37 +87,86 @@ impl LeaderActor {
                     }
                     _ => record,
                 };
+                let Submit { command, reply, .. } = submit;
                 let items = command.items.into_iter().map(|it| it.item).collect();
                 let repeated = WriteAnswer::repeated(items, record);
                 // The original change may not be durable yet, so wait for it.
                 return self
                     .when_durable(move |result| send_reply(reply, result.map(|()| repeated)));
             }
-            Err(error) => return self.decline(error, reply),
+            Err(error) => return self.decline(error, submit.reply),
         }
-        if let Err(error) = self.check_unconfirmed(&command, &states) {
-            return self.decline(error, reply);
+        match self.check_unconfirmed(command, &states) {
+            Ok(()) => self.decide_new(submit, states, dequeued, ctx),
+            Err(error) => self.decline(error, submit.reply),
         }
-        if let Err(refusal) = self.delete_expired(&command, &mut states, ctx) {
-            return self.refuse(refusal, reply);
-        }
-        if self.is_failed {
-            return send_reply(reply, Err(SubmitError::Unknown));
-        }
-        let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
-        match self.machine.decide(wall_ms(), command, &states) {
-            Err(refusal) => self.refuse(refusal, reply),
-            Ok(decided) => {
-                let states = decided.states();
-                let now = instant();
-                let answer = WriteAnswer {
-                    dot: decided.change.dot,
-                    items: AnsweredItems::Decided(decided.items),
-                    times: Some(WriteTimes { enqueued, dequeued, staged: now, durable: now }),
+    }
+
+    /// Decides a command that is admitted and no repetition, once it is its turn.
+    fn decide_new(
+        &mut self,
+        mut submit: Submit,
+        mut states: States,
+        dequeued: Instant,
+        ctx: &mut Context<Self>,
+    ) {
+        let prepared =
+            self.if_current(submit.prepared.take(), &states, submit.command.clock_ms, ctx);
+        let (decided, encoded) = match prepared {
+            Some(prepared) if prepared.preparation.deletes_expired() => {
+                return match self.stage_deletions(&submit.command, prepared.preparation, ctx) {
+                    Ok(()) => self.restart(submit, ctx),
+                    Err(refusal) => self.refuse(refusal, submit.reply),
                 };
-                self.stage(decided.change, states, ctx, CommitWaiter::Command(reply, answer));
             }
-        }
+            Some(prepared) => {
+                let decided = self.machine.finish(wall_ms(), &submit.command, prepared.preparation);
+                free_elsewhere(submit.command);
+                (decided, prepared.encoded)
+            }
+            None => {
+                let work = self.machine.work(&submit.command, &states);
+                submit = match self.pace(submit, work, ctx) {
+                    Pace::Decide(submit) => submit,
+                    Pace::Prepare(submit) => return self.prepare_command(submit, states, ctx),
+                    Pace::Wait => return,
+                };
+                if let Err(refusal) = self.delete_expired(&submit.command, &mut states, ctx) {
+                    return self.refuse(refusal, submit.reply);
+                }
+                if self.is_failed {
+                    return send_reply(submit.reply, Err(SubmitError::Unknown));
+                }
+                let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
+                (self.machine.decide(wall_ms(), submit.command, &states), None)
+            }
+        };
+        let Submit { enqueued, reply, .. } = submit;
+        let decided = match decided {
+            Ok(decided) => decided,
+            Err(refusal) => return self.refuse(refusal, reply),
+        };
+        let states = decided.states();
+        let now = instant();
+        let answer = WriteAnswer {
+            dot: decided.change.dot,
+            items: AnsweredItems::Decided(decided.items),
+            times: Some(WriteTimes { enqueued, dequeued, staged: now, durable: now }),
+        };
+        self.stage_encoded(
+            decided.change,
+            encoded,
+            states,
+            ctx,
+            CommitWaiter::Command(reply, answer),
+        );
+    }
+
+    fn prepare_command(&mut self, submit: Submit, states: States, ctx: &mut Context<Self>) {
+        self.prepare(submit, ctx, move |submit, preparer| {
+            let prepare = |preparer: Preparer| preparer.command(submit.command.clone(), &states);
+            submit.prepared = Some(PreparedWrite::new(preparer, prepare));
+        });
     }
 
     /// Stages the deletions of the expired items that `command` writes. The command's own answer waits for them.
@@ -118,7 +179,7 @@ impl LeaderActor {
         let mut deletions = Vec::new();
         let result = self.machine.delete_expired(wall_ms(), command, states, &mut deletions);
         for deletion in deletions {
-            self.stage_ahead(deletion, ctx);
+            self.stage_ahead(deletion, None, ctx);
         }
         result
     }
@@ -127,32 +188,40 @@ impl LeaderActor {
     pub(super) fn stage_ahead(
         &mut self,
         decided: Decided,
+        encoded: Option<EncodedItems>,
         ctx: &mut Context<Self>,
     ) -> PerItem<DecidedItem> {
         let states = decided.states();
-        self.stage(decided.change, states, ctx, CommitWaiter::Other(Box::new(drop)));
+        self.stage_encoded(
+            decided.change,
+            encoded,
+            states,
+            ctx,
+            CommitWaiter::Other(Box::new(drop)),
+        );
         decided.items
     }
 
-    /// Returns the command with the states of its items, if this region may decide it now.
+    /// Returns the states of the command's items, if this region may decide it now.
     pub(super) fn admit(
         &mut self,
-        command: WriteCommand,
+        command: &WriteCommand,
         prefetched: &Prefetched,
-    ) -> Result<(WriteCommand, States), SubmitError> {
-        if let Some(error) = self.admission_error() {
-            if matches!(error, SubmitError::Overloaded) {
-                self.metrics.refused_overlay.inc();
-            }
-            return Err(error);
-        }
-        if self.machine.is_fenced(&command) {
+    ) -> Result<States, SubmitError> {
+        self.check_admission()?;
+        if self.machine.is_fenced(command) {
             return Err(SubmitError::NotHome);
         }
-        match self.states_for(&command, prefetched) {
-            Ok(states) => Ok((command, states)),
-            Err(error) => Err(self.unreadable(&error)),
+        self.states_for(command, prefetched).map_err(|error| self.unreadable(&error))
+    }
+
+    /// Fails if clients' writes are refused now.
+    pub(super) fn check_admission(&self) -> Result<(), SubmitError> {
+        let Some(error) = self.admission_error() else { return Ok(()) };
+        if matches!(error, SubmitError::Overloaded) {
+            self.metrics.refused_overlay.inc();
         }
+        Err(error)
     }
 
     /// Ends the region after a failed read of its state, and returns the error for the client.

@@ -78,7 +78,8 @@ impl LeaderActor {
 
     /// Returns true if as many messages wait as the mailbox takes. A client's command is then refused.
     pub(super) fn is_fetch_queue_full(&self) -> bool {
-        let is_full = self.fetch_queue.messages.len() >= self.limits.mailbox_commands;
+        let is_full =
+            self.fetch_queue.messages.len() + self.turns.len() >= self.limits.mailbox_commands;
         if is_full {
             self.metrics.refused_mailbox.inc();
         }

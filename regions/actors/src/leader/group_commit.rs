@@ -7,12 +7,21 @@ use core::time::Duration;
 
 use actix::prelude::*;
 use tokio::time::sleep;
+use tombolo_datatypes::Work;
+use tombolo_replication::leader::TurnLimits;
 use tombolo_storage::journal::JournalPosition;
 use tombolo_storage::{CommitGroup, Exhausted, SPACE_RETRY_INTERVAL};
 
 use super::{LeaderActor, Waiters};
 use crate::host;
 use crate::host::clock::instant;
+
+/// A group closes once deciding its batches has taken as long as this many syncs. Otherwise it would gather all clients,
+/// and the workers and the leader would wait for each other in turn.
+const SYNC_TIMES_PER_GROUP: u32 = 5;
+
+/// A group closes at this work. Layers are sealed only between groups, and cells take far more memory than their encoding.
+const GROUP_WORK: Work = TurnLimits::DEFAULT.slice;
 
 /// A group that accepts no more changes, with its waiters.
 pub(super) struct PendingGroup {
@@ -27,12 +36,48 @@ pub(crate) struct ReleaseSegments {
 }
 
 impl LeaderActor {
+    /// Flushes once the mailbox is empty, or at once if the group is full.
+    pub(super) fn schedule_flush(&mut self, ctx: &mut Context<Self>) {
+        if self.group_is_full() {
+            self.flush(ctx);
+            self.yield_thread(ctx);
+        } else if self.turns.is_running() {
+            self.turns.is_flush_due = true;
+        } else if !self.flush_scheduled {
+            self.flush_scheduled = true;
+            // actix polls this future once it has emptied the mailbox.
+            ctx.spawn(fut::ready(()).map(|(), actor: &mut Self, ctx| {
+                actor.flush_scheduled = false;
+                actor.flush(ctx);
+            }));
+        }
+    }
+
+    pub(super) fn group_is_full(&self) -> bool {
+        self.overlay.staged_records() >= self.limits.group_changes
+            || self.overlay.staged_bytes() >= self.limits.group_bytes
+            || self.group_work >= GROUP_WORK
+    }
+
+    /// Adds `time` to that of the group's batches and procedures. If they have taken too long, it commits the
+    /// group and [yields](super::continuation).
+    pub(super) fn flush_if_slow(&mut self, time: Duration, ctx: &mut Context<Self>) {
+        self.group_batch_time += time;
+        if self.group_batch_time > SYNC_TIMES_PER_GROUP * self.journal.last_sync {
+            self.flush(ctx);
+            self.yield_thread(ctx);
+        }
+    }
+
     /// Closes and commits the current group, unless the previous one still waits for the disk.
     pub(super) fn flush(&mut self, ctx: &mut Context<Self>) {
         self.begin_fetch(ctx);
         if self.pending_group.is_some() || self.is_failed {
             return;
         }
+        self.observe_turn();
+        self.turns.is_flush_due = false;
+        self.group_work = Work::NONE;
         self.group_batch_time = Duration::ZERO;
         self.overlay.set_uptime(instant() - self.started);
         match self.announce(ctx).and_then(|()| self.overlay.close_group(self.machine.catalog())) {

@@ -41,6 +41,7 @@ impl LeaderActor {
             self.materialize(next, ctx);
         }
         self.continue_slices(ctx);
+        self.resume_turns(ctx);
         self.wake_capacity_waiters(ctx);
         self.published.send_modify(|published| *published += 1);
         self.stop_if_done(ctx);

@@ -2,18 +2,17 @@
 
 use std::sync::Arc;
 use std::time::Instant;
-use std::vec;
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_protocol::RefusalCode;
-use tombolo_replication::intake::DeliveredChange;
 use tombolo_replication::leader::{ExpiredConflicts, MemberDecision, TableCommand, WriteCommand};
 use tombolo_replication::{Change, MemberCommand, Streams, TableName};
 use tombolo_storage::Prefetched;
 
-use super::{CommitWaiter, LeaderActor, OpenDelivery, WriteAnswer};
+use super::prepared::PreparedWrite;
+use super::{CommitWaiter, LeaderActor, OpenDelivery, Ticket, WriteAnswer};
 use crate::error::SubmitError;
 use crate::host::clock::wall_ms;
 
@@ -26,6 +25,8 @@ pub(crate) struct Submit {
     /// The time at which the command entered the mailbox.
     pub(crate) enqueued: Instant,
     pub(crate) reply: oneshot::Sender<Result<WriteAnswer, SubmitError>>,
+    pub(crate) ticket: Ticket,
+    pub(crate) prepared: Option<Box<PreparedWrite>>,
 }
 
 /// Applies remote changes, given in causal order. The reply comes once they are staged and the leader has
@@ -34,14 +35,6 @@ pub(crate) struct Submit {
 #[rtype(result = "()")]
 pub(crate) struct ApplyDelivery {
     pub(crate) delivery: OpenDelivery,
-    pub(crate) prefetched: Prefetched,
-    pub(crate) reply: oneshot::Sender<Result<(), Box<RejectedChange>>>,
-}
-
-/// The unapplied rest of a delivery.
-#[derive(Debug)]
-pub(super) struct RemainingDelivery {
-    pub(crate) changes: vec::IntoIter<DeliveredChange>,
     pub(crate) prefetched: Prefetched,
     pub(crate) reply: oneshot::Sender<Result<(), Box<RejectedChange>>>,
 }
@@ -242,6 +235,7 @@ impl Handler<StopLeader> for LeaderActor {
         }
         self.stopping = Some(done);
         self.resume_fetched(ctx);
+        while self.resume_next(ctx) {}
         self.flush(ctx);
     }
 }

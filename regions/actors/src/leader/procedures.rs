@@ -4,19 +4,23 @@
 //! writes, so its output is returned only once they are durable. It must bound its own time.
 
 use core::fmt;
+use core::iter::zip;
 use std::sync::Arc;
 use std::time::Instant;
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
-use tombolo_datatypes::{ItemState, Operation};
+use tombolo_datatypes::{ItemState, Operation, Work};
 use tombolo_replication::access::{Principal, Scope};
-use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand, WriteRefusal};
+use tombolo_replication::leader::{ItemCommand, PerItem, Preparer, WriteCommand, WriteRefusal};
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 use tombolo_storage::{KeyRange, Prefetched, View};
 
+use super::commands::States;
 use super::fetching::{self, ReadsItems};
+use super::prepared::{PreparedWrite, free_elsewhere};
+use super::turns::{Pace, TakesTurns, Ticket};
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
 use crate::error::{RequestError, SubmitError};
 use crate::host::clock::{instant, wall_ms};
@@ -30,7 +34,14 @@ pub trait Procedure: Send + 'static {
     /// Returns the keys whose rows are worth reading ahead.
     fn keys(&self) -> &[Key];
 
-    /// Learns that its turn has come, and adds the rows that it has read ahead itself. The leader may still refuse it.
+    /// Estimates the work of [`Self::run`], apart from its [drafted writes](Self::drafted_writes).
+    fn work(&self) -> Work;
+
+    /// Returns the writes that [`Self::run`] will hand to [`LeaderTable::write`], if they are known and its only ones.
+    /// Their keys are among [`Self::keys`]. Long ones are prepared outside the leader.
+    fn drafted_writes(&self) -> &[(Key, Operation)];
+
+    /// Learns that its turn has come, and adds the rows that it has read ahead itself.
     fn prepare(&mut self, prefetched: &mut Prefetched);
 
     /// Reads and writes its table.
@@ -40,6 +51,15 @@ pub trait Procedure: Send + 'static {
 /// A view that serves only for [`LeaderTable::may_have_changed`].
 #[derive(Clone, Debug)]
 pub struct ViewMark(pub(crate) Arc<View>);
+
+/// The outcome of [`LeaderTable::write`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProcedureWrite {
+    /// The change is staged.
+    Done,
+    /// Nothing is written, because other writers would have had to wait.
+    GaveWay,
+}
 
 /// The output of a procedure, and its last change.
 pub(crate) type Finished<T> = (T, Option<WriteAnswer>);
@@ -61,6 +81,8 @@ pub(crate) struct RunProcedure<P: Procedure> {
     pub(crate) prefetched: Prefetched,
     pub(crate) enqueued: Instant,
     pub(crate) reply: oneshot::Sender<Result<Finished<P::Output>, SubmitError>>,
+    pub(crate) ticket: Ticket,
+    pub(crate) prepared: Option<Box<PreparedWrite>>,
 }
 
 /// The latest state of a procedure's table, as far as the client's grant covers it.
@@ -70,6 +92,10 @@ pub struct LeaderTable<'a> {
     scope: ProcedureScope,
     clock_ms: u64,
     prefetched: Prefetched,
+    /// The current preparation of the procedure's drafted writes.
+    prepared: Option<Box<PreparedWrite>>,
+    /// The work of its writes so far.
+    work: Work,
     last: Option<WriteAnswer>,
 }
 
@@ -95,6 +121,23 @@ impl<P: Procedure> ReadsItems for RunProcedure<P> {
     }
 }
 
+impl<P: Procedure> TakesTurns for RunProcedure<P> {
+    fn ticket(&mut self) -> &mut Ticket {
+        &mut self.ticket
+    }
+}
+
+impl ProcedureScope {
+    fn command(&self, writes: Vec<(Key, Operation)>, clock_ms: u64) -> WriteCommand {
+        let table = self.table.id;
+        let commit_point = self.commit_point;
+        let items = writes
+            .into_iter()
+            .map(|(key, operation)| ItemCommand::new(ItemKey { table, key }, operation));
+        WriteCommand { items: items.collect(), commit_point, clock_ms, ..WriteCommand::default() }
+    }
+}
+
 impl LeaderActor {
     fn run_procedure<P: Procedure>(&mut self, run: RunProcedure<P>, ctx: &mut Context<Self>) {
         if run.scope.commit_point.is_none() {
@@ -105,16 +148,89 @@ impl LeaderActor {
         });
     }
 
-    fn decide_procedure<P: Procedure>(&mut self, run: RunProcedure<P>, ctx: &mut Context<Self>) {
-        let RunProcedure { mut procedure, scope, clock_ms, mut prefetched, enqueued, reply } = run;
+    fn decide_procedure<P: Procedure>(
+        &mut self,
+        mut run: RunProcedure<P>,
+        ctx: &mut Context<Self>,
+    ) {
+        let states = match self.admit_procedure(&run) {
+            Ok(states) => states,
+            Err(error) => return self.decline(error, run.reply),
+        };
+        run.prepared = self.if_current(run.prepared.take(), &states, run.clock_ms, ctx);
+        if run.prepared.is_some() {
+            return self.execute_procedure(run, ctx);
+        }
+        let drafted =
+            zip(run.procedure.drafted_writes(), &states).map(|((_, operation), state)| {
+                self.machine.operation_work(&run.scope.table.id, operation, state.as_deref())
+            });
+        // Only drafted writes can be prepared.
+        let work = run.procedure.work().min(self.limits.turns.turn).max(drafted.sum());
+        match self.pace(run, work, ctx) {
+            Pace::Decide(run) => self.execute_procedure(run, ctx),
+            Pace::Prepare(run) => self.prepare(run, ctx, move |run, preparer| {
+                let command =
+                    run.scope.command(run.procedure.drafted_writes().to_vec(), run.clock_ms);
+                let prepare = |preparer: Preparer| preparer.command(command, &states);
+                run.prepared = Some(PreparedWrite::new(preparer, prepare));
+            }),
+            Pace::Wait => {}
+        }
+    }
+
+    /// Checks that this region decides for the table, and has room for writes to the procedure's keys. Returns the
+    /// states of its drafted writes.
+    fn admit_procedure<P: Procedure>(
+        &mut self,
+        run: &RunProcedure<P>,
+    ) -> Result<States, SubmitError> {
+        let RunProcedure { procedure, scope, clock_ms, prefetched, .. } = run;
+        let table =
+            self.machine.catalog().by_id(&scope.table.id).ok_or(WriteRefusal::NoSuchTable)?;
+        if self.machine.is_fenced_from(table, scope.commit_point) {
+            return Err(SubmitError::NotHome);
+        }
+        let checked = procedure.keys().iter().filter(|_| scope.commit_point.is_some());
+        let checks =
+            scope.command(checked.map(|key| (key.clone(), Operation::Check)).collect(), *clock_ms);
+        let states = self.admit(&checks, prefetched)?;
+        self.check_unconfirmed(&checks, &states)?;
+        let drafted = procedure.drafted_writes().iter().map(|(key, _)| {
+            self.overlay
+                .latest_with(&ItemKey { table: scope.table.id, key: key.clone() }, prefetched)
+        });
+        drafted.collect::<Result<_, _>>().map_err(|error| self.unreadable(&error))
+    }
+
+    fn execute_procedure<P: Procedure>(&mut self, run: RunProcedure<P>, ctx: &mut Context<Self>) {
+        let RunProcedure {
+            mut procedure,
+            scope,
+            clock_ms,
+            mut prefetched,
+            enqueued,
+            reply,
+            prepared,
+            ..
+        } = run;
         procedure.prepare(&mut prefetched);
         let dequeued = instant();
-        let mut table = LeaderTable { leader: self, ctx, scope, clock_ms, prefetched, last: None };
-        if let Err(error) = table.admit(procedure.keys()) {
-            return self.decline(error, reply);
-        }
+        let mut table = LeaderTable {
+            leader: self,
+            ctx,
+            scope,
+            clock_ms,
+            prefetched,
+            prepared,
+            work: Work::NONE,
+            last: None,
+        };
         let output = procedure.run(&mut table);
-        let last = table.last;
+        let LeaderTable { last, prepared, .. } = table;
+        if let Some(unused) = prepared {
+            free_elsewhere(unused);
+        }
         let staged = instant();
         let metrics = Arc::clone(&self.metrics);
         if self.is_failed {
@@ -131,30 +247,6 @@ impl LeaderActor {
 }
 
 impl LeaderTable<'_> {
-    /// Checks that this region decides for the table, and has room for writes to `keys`.
-    fn admit(&mut self, keys: &[Key]) -> Result<(), SubmitError> {
-        let ProcedureScope { table, commit_point, .. } = &self.scope;
-        let table =
-            self.leader.machine.catalog().by_id(&table.id).ok_or(WriteRefusal::NoSuchTable)?;
-        if self.leader.machine.is_fenced_from(table, *commit_point) {
-            return Err(SubmitError::NotHome);
-        }
-        let checked = keys.iter().filter(|_| commit_point.is_some());
-        let checks = self.command(checked.map(|key| (key.clone(), Operation::Check)).collect());
-        let (checks, states) = self.leader.admit(checks, &self.prefetched)?;
-        self.leader.check_unconfirmed(&checks, &states)
-    }
-
-    fn command(&self, writes: Vec<(Key, Operation)>) -> WriteCommand {
-        let table = self.scope.table.id;
-        let commit_point = self.scope.commit_point;
-        let clock_ms = self.clock_ms;
-        let items = writes
-            .into_iter()
-            .map(|(key, operation)| ItemCommand::new(ItemKey { table, key }, operation));
-        WriteCommand { items: items.collect(), commit_point, clock_ms, ..WriteCommand::default() }
-    }
-
     fn authorize(&self, scope: Scope, key: &Key) -> Result<(), RequestError> {
         let Some(principal) = &self.scope.principal else { return Ok(()) };
         Ok(principal.grant.check(scope, self.scope.table.name.as_str(), key.as_str())?)
@@ -183,21 +275,48 @@ impl LeaderTable<'_> {
     }
 
     /// Writes distinct items as one change, or not at all. It does not delete expired items first.
-    pub fn write(&mut self, writes: Vec<(Key, Operation)>) -> Result<(), RequestError> {
+    ///
+    /// With `work_max`, it gives way if the procedure's writes would exceed that, or outdate another's preparation.
+    pub fn write(
+        &mut self,
+        writes: Vec<(Key, Operation)>,
+        work_max: Option<Work>,
+    ) -> Result<ProcedureWrite, RequestError> {
         if writes.is_empty() {
-            return Ok(());
+            return Ok(ProcedureWrite::Done);
         }
         writes.iter().try_for_each(|(key, _)| self.authorize(Scope::Write, key))?;
-        let (command, states) = self.leader.admit(self.command(writes), &self.prefetched)?;
+        let command = self.scope.command(writes, self.clock_ms);
+        let states = self.leader.admit(&command, &self.prefetched)?;
         self.leader.check_unconfirmed(&command, &states).or(Err(SubmitError::Overloaded))?;
-        let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
-        let decided = self.leader.machine.decide(wall_ms(), command, &states);
+        if let Some(work_max) = work_max {
+            let work = self.work + self.leader.machine.work(&command, &states);
+            let is_reserved = |entry: &ItemCommand| {
+                self.leader.turns.is_reserved(&entry.item.table, &entry.item.key)
+            };
+            if work > work_max || command.items.iter().any(is_reserved) {
+                return Ok(ProcedureWrite::GaveWay);
+            }
+            self.work = work;
+        }
+        let machine = &mut self.leader.machine;
+        let (decided, encoded) = match self.prepared.take() {
+            Some(prepared) if !prepared.preparation.deletes_expired() => {
+                let decided = machine.finish(wall_ms(), &command, prepared.preparation);
+                free_elsewhere(command);
+                (decided, prepared.encoded)
+            }
+            _ => {
+                let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
+                (machine.decide(wall_ms(), command, &states), None)
+            }
+        };
         let decided = decided.map_err(|refusal| SubmitError::Refused(refusal.cause().clone()))?;
         let dot = decided.change.dot;
-        self.leader.stage_ahead(decided, self.ctx);
+        self.leader.stage_ahead(decided, encoded, self.ctx);
         self.last =
             Some(WriteAnswer { dot, items: AnsweredItems::Decided(PerItem::new()), times: None });
-        Ok(())
+        Ok(ProcedureWrite::Done)
     }
 }
 

@@ -50,7 +50,7 @@ impl LeaderActor {
         let check = |pruning: &Pruning| ItemCommand::new(pruning.item().clone(), Operation::Check);
         let items = prunings.iter().map(check).collect();
         let command = WriteCommand { items, commit_point, clock_ms, ..WriteCommand::default() };
-        let pruned = self.admit(command, &prefetched).and_then(|(command, states)| {
+        let pruned = self.admit(&command, &prefetched).and_then(|states| {
             self.check_unconfirmed(&command, &states)?;
             Ok(self.machine.prune(wall_ms(), &command, prunings, &states)?)
         });

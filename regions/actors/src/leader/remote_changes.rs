@@ -1,95 +1,26 @@
 //! The leader applies changes from other regions.
 
 use actix::prelude::*;
-use tokio::sync::oneshot;
 use tombolo_causality::{Dot, RegionId};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::RefusalCode;
 use tombolo_replication::intake::DeliveredChange;
-use tombolo_replication::leader::{AppliedChange, ApplyError};
+use tombolo_replication::leader::{AppliedChange, ApplyError, JoinedChange};
 use tombolo_replication::{Change, ItemKey, SealedChange};
 use tombolo_storage::{Prefetched, StorageError};
 
-use super::fetching::{Items, ReadsItems};
-use super::messages::RemainingDelivery;
-use super::{ApplyDelivery, CommitWaiter, LeaderActor, RejectedChange};
+use super::prepared::free_elsewhere;
+use super::{CommitWaiter, LeaderActor, RejectedChange};
 use crate::host::clock::instant;
 use crate::status::observer::Applied;
 
-/// The number of items applied at a time: about half a millisecond's work, during which clients wait.
-const CHUNK_ITEMS: usize = 64;
-
-/// Returns the number of `changes` in the next chunk. A change is never split.
-fn chunk_len(changes: &[DeliveredChange]) -> usize {
-    let mut items = 0;
-    let last = changes.iter().position(|delivered| {
-        items += delivered.sealed.change.deltas().len().max(1);
-        items >= CHUNK_ITEMS
-    });
-    last.map_or(changes.len(), |last| last + 1)
-}
-
-impl Handler<ApplyDelivery> for LeaderActor {
-    type Result = ();
-
-    fn handle(
-        &mut self,
-        ApplyDelivery { delivery, prefetched, reply }: ApplyDelivery,
-        ctx: &mut Self::Context,
-    ) {
-        self.continue_delivery(
-            RemainingDelivery { changes: delivery.take().into_iter(), prefetched, reply },
-            ctx,
-        );
-    }
-}
-
-impl ReadsItems for RemainingDelivery {
-    fn items(&self) -> Items<'_> {
-        let chunk = &self.changes.as_slice()[..chunk_len(self.changes.as_slice())];
-        let deltas = chunk.iter().flat_map(|delivered| delivered.sealed.change.deltas());
-        Box::new(deltas.map(|it| (&it.table, &it.key)))
-    }
-
-    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
-        leader.apply_chunk(*self, ctx);
-    }
-}
-
 impl LeaderActor {
-    fn continue_delivery(&mut self, delivery: RemainingDelivery, ctx: &mut Context<Self>) {
-        if let Some(delivery) = self.unless_fetching(delivery, ctx) {
-            self.apply_chunk(delivery, ctx);
-        }
-    }
-
-    /// Applies one chunk and requeues the rest, so that waiting client commands are decided and committed
-    /// first. Without such commands, the chunks share a sync.
-    fn apply_chunk(&mut self, apply: RemainingDelivery, ctx: &mut Context<Self>) {
-        if self.is_failed || self.stopping.is_some() {
-            // Dropping the reply channel tells the intake that the leader has stopped.
-            return;
-        }
-        let RemainingDelivery { mut changes, prefetched, reply } = apply;
-        let count = chunk_len(changes.as_slice());
-        if let Err(rejected) = self.apply(changes.by_ref().take(count), &prefetched, ctx) {
-            return super::send_reply(reply, Err(rejected));
-        }
-        if changes.len() == 0 {
-            self.schedule_flush(ctx);
-            return self.when_capacity_available(move || super::send_reply(reply, Ok(())), ctx);
-        }
-        let (capacity, has_capacity) = oneshot::channel();
-        self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
-        Self::spawn_then(ctx, has_capacity, move |leader, _, ctx| {
-            leader.continue_delivery(RemainingDelivery { changes, prefetched, reply }, ctx);
-        });
-    }
-
     /// Applies changes in the intake's order, and stops at the first rejected one.
-    fn apply(
+    /// A single change may come `joined` already.
+    pub(super) fn apply(
         &mut self,
         changes: impl Iterator<Item = DeliveredChange>,
+        mut joined: Option<JoinedChange>,
         prefetched: &Prefetched,
         ctx: &mut Context<Self>,
     ) -> Result<(), Box<RejectedChange>> {
@@ -107,9 +38,14 @@ impl LeaderActor {
             let overlay = &self.overlay;
             #[cfg(feature = "planted-bugs")]
             let sealed = crate::planted::alter_change(sealed, overlay);
-            let applied =
-                self.machine.apply(&sealed.change, |item| overlay.latest_with(item, prefetched));
-            let joined = match applied {
+            let is_long = joined.is_some();
+            let applied = match joined.take() {
+                Some(joined) => Ok(self.machine.finish_remote(&sealed.change, joined)),
+                None => {
+                    self.machine.apply(&sealed.change, |item| overlay.latest_with(item, prefetched))
+                }
+            };
+            let staged = match applied {
                 Ok(applied) => self.stage_remote(&sealed, applied),
                 Err(ApplyError::State(error)) => Err(error),
                 Err(error @ ApplyError::TooManyExceptions { dot, .. }) => {
@@ -134,9 +70,12 @@ impl LeaderActor {
                     return Ok(());
                 }
             };
-            if let Err(error) = joined {
+            if let Err(error) = staged {
                 self.fail(&error);
                 return Ok(());
+            }
+            if is_long {
+                free_elsewhere(sealed);
             }
         }
         if self.group_is_full() {

@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_causality::{Dot, RegionId, VersionVector};
-use tombolo_replication::request::Guarantees;
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{Reign, TableDefinition};
 use tombolo_storage::View;
 
 use super::Region;
 use crate::error::SubmitError;
-use crate::leader::{Finished, Procedure, ProcedureScope, RunProcedure};
+use crate::leader::{Finished, Procedure, ProcedureScope, RunProcedure, Ticket};
 use crate::peers::forwarding::ForwardHandler;
 
 impl Region {
@@ -56,10 +55,6 @@ impl Region {
         procedure: P,
         scope: ProcedureScope,
     ) -> Result<Finished<P::Output>, SubmitError> {
-        if self.0.views.load().is_state_behind() {
-            Box::pin(self.wait_for_state_file(Instant::now() + Guarantees::default().timeout))
-                .await;
-        }
         let prefetched =
             self.prefetch_items(&mut procedure.keys().iter().map(|key| (&scope.table.id, key)));
         let clock_ms = self.clock_ms();
@@ -70,6 +65,8 @@ impl Region {
             prefetched,
             enqueued,
             reply,
+            ticket: Ticket::default(),
+            prepared: None,
         });
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))
     }

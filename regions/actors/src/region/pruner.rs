@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tombolo_causality::{RegionId, VersionVector};
-use tombolo_replication::leader::{ExpiredConflicts, Pruning};
+use tombolo_datatypes::Work;
+use tombolo_replication::leader::{ExpiredConflicts, Pruning, TurnLimits};
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
 use tombolo_storage::{StorageError, View, with_causes};
 
@@ -172,6 +173,7 @@ fn plan_page(
     let mut prunings = Vec::new();
     let mut state_bytes = 0;
     let mut change_bytes = 0;
+    let mut work = Work::NONE;
     for (nth, contested) in view.contested(Some(table), from)?.enumerate() {
         let contested = contested?;
         if nth == PAGE_ITEMS || state_bytes >= PAGE_STATE_BYTES {
@@ -182,7 +184,9 @@ fn plan_page(
         let planned = Pruning::plan(view.catalog(), &contested.item, state, expired, now_ms);
         let Some(pruning) = planned else { continue };
         change_bytes += pruning.bytes();
-        if change_bytes > Pruning::BYTES_MAX && !prunings.is_empty() {
+        work += pruning.work();
+        let is_full = change_bytes > Pruning::BYTES_MAX || work > TurnLimits::DEFAULT.turn;
+        if is_full && !prunings.is_empty() {
             return Ok(PruningPage { prunings, next: Some(contested.item) });
         }
         prunings.push(pruning);

@@ -1,4 +1,4 @@
-//! Requests wait here until this region is fresh enough, its state file keeps up, or enough regions hold their write.
+//! Requests wait here until this region is fresh enough, or enough regions hold their write.
 //!
 //! Published views and acknowledgements wake them. Requests over the configured limit are refused before
 //! anything is done.
@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_replication::Membership;
 use tombolo_replication::acknowledgements::{ConcernStatus, WriteConcern};
@@ -21,9 +21,6 @@ use super::staleness::HomeEvidence;
 use crate::error::{RouteError, Shortfall};
 use crate::host::clock::{instant, monotonic_ms, ms};
 use crate::peers::forwarding::{ForwardError, ForwardHandler, ForwardReply, ForwardRequest};
-
-/// The longest time that a batch waits for the state file.
-const BATCH_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// The region that should answer a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,18 +38,6 @@ pub struct WaitPermit(
 );
 
 impl Region {
-    /// Delays a batch while the state file is behind. A bulk load thus slows down before any write is refused.
-    pub(super) async fn wait_for_state_file(&self, deadline: Instant) {
-        if !self.0.views.load().is_state_behind() || self.0.disk_space.is_short() {
-            return;
-        }
-        let mut published = self.0.published.clone();
-        let caught_up =
-            async { while self.view().is_state_behind() && published.changed().await.is_ok() {} };
-        // After the longest delay the leader decides, and refuses the batch if the overlay is full.
-        timeout_at(deadline.min(Instant::now() + BATCH_DELAY_MAX), caught_up).await.ok();
-    }
-
     /// Returns the number of requests that wait for other regions.
     pub fn waiting_requests(&self) -> usize {
         self.settings().http.waiting_requests_max - self.0.wait_permits.available_permits()

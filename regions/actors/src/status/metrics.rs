@@ -67,6 +67,12 @@ metrics! {
     section "Storage and changes" {
         /// Changes committed together by one fdatasync.
         CountHistogram "tombolo_group_changes" => group_changes;
+        /// Time for which the leader worked on large writes, while small ones had to wait.
+        Histogram "tombolo_leader_turn_duration_seconds" => turn;
+        /// Large changes that were prepared outside the leader.
+        IntCounter "tombolo_preparations_total" => preparations;
+        /// Preparations that were dropped, because their items or the catalog had changed.
+        IntCounter "tombolo_preparations_outdated_total" => preparations_outdated;
         /// Time of one journal write and its fdatasync.
         Histogram "tombolo_journal_sync_duration_seconds" => sync;
         /// Bytes of changes written to the journal.

@@ -1,10 +1,10 @@
 //! These tests run a whole region on a controlled disk, and check how it fails, stops and keeps up.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 
-mod batch_delay;
 mod checked_view;
 mod disk;
 mod shared_sync;
+mod turns;
 
 use std::io;
 use std::sync::{Arc, Mutex, mpsc};

@@ -3,10 +3,12 @@
 use std::collections::VecDeque;
 
 use tombolo_causality::{Dot, RegionId};
-use tombolo_datatypes::{CellDelta, Path};
 
 use super::DeliveredChange;
 use crate::{Body, Change, ItemDelta, SealedChange, StreamPosition};
+
+/// The memory of a decoded write to a leaf: its place in a tree, and the allocations of its path and its value.
+const LEAF_BYTES: usize = 192;
 
 #[derive(Debug)]
 struct HeldChange {
@@ -30,7 +32,7 @@ pub(super) fn weight(SealedChange { change, bytes }: &SealedChange) -> usize {
     let dots = |count: usize| count * size_of::<Dot>();
     let item = |ItemDelta { delta, .. }: &ItemDelta| {
         let touched = delta.superseded_in_leaves().into_iter();
-        let touched = touched.map(|it| size_of::<(Path, CellDelta<u8>)>() + dots(it.len()));
+        let touched = touched.map(|replaced| LEAF_BYTES + dots(replaced.len()));
         size_of::<ItemDelta>() + dots(delta.ctx.len()) + touched.sum::<usize>()
     };
     let items: usize = match &change.body {

@@ -33,7 +33,7 @@ impl Applier {
         Self { applied, clock, latest_stamp: stamp_floor, catalog, exceptions }
     }
 
-    /// Returns a copy for drafting a catalog change.
+    /// Returns a copy for drafting or preparing a change.
     pub(super) fn scratch(&self) -> Self {
         let empty = Self::resume(self.applied.clone(), self.latest_stamp, Catalog::default());
         Self { clock: self.clock.clone(), catalog: Arc::clone(&self.catalog), ..empty }
@@ -128,9 +128,14 @@ impl Applier {
             (None, Body::Upgrade(protocol)) => Arc::make_mut(&mut self.catalog).upgrade(*protocol),
             (None, Body::Announce(_) | Body::Stub(_)) => {}
         }
-        self.observe(change.stamp);
-        self.applied.learn(dot);
+        self.learn(change);
         Ok(applied)
+    }
+
+    /// Counts `change` as applied.
+    pub(super) fn learn(&mut self, change: &Change) {
+        self.observe(change.stamp);
+        self.applied.learn(change.dot);
     }
 
     fn quarantine_reason(&self, change: &Change) -> Option<QuarantineReason> {

@@ -55,11 +55,16 @@ impl Leader {
     }
 
     fn accepts(&self, item: &ItemCommand, state: Option<&ItemState>, of: &WriteCommand) -> bool {
-        self.entry(item.clone(), state, of).is_ok()
+        self.entry(item.clone(), state, of, usize::MAX).is_ok()
     }
 
     /// Returns true if `state` has expired, and holds more than tombstones.
-    fn must_delete(&self, command: &ItemCommand, state: &ItemState, clock_ms: u64) -> bool {
+    pub(super) fn must_delete(
+        &self,
+        command: &ItemCommand,
+        state: &ItemState,
+        clock_ms: u64,
+    ) -> bool {
         if !state.may_expire() {
             return false;
         }

@@ -1,9 +1,10 @@
 //! The leader prepares one item's write: it checks the condition and computes the delta.
 
-use tombolo_datatypes::{Delta, ItemState, Operation, OperationError, Settlement};
+use tombolo_datatypes::{Delta, ItemLimits, ItemState, Operation, OperationError, Settlement};
 use tombolo_resolvers::{ResolverKind, Terms};
 
 use super::expiry::is_obstacle;
+use super::preparation::JoinedItem;
 use super::{Condition, ItemCommand, Leader, WriteCommand, WriteRefusal, condition, prune};
 use crate::ItemKey;
 
@@ -21,6 +22,8 @@ pub(super) struct Prepared {
     pub(super) is_put: bool,
     pub(super) returns_value: bool,
     pub(super) settlement: Option<Settlement>,
+    /// The state after the operation, if another thread has joined it.
+    pub(super) joined: Option<Box<JoinedItem>>,
 }
 
 impl Leader {
@@ -30,6 +33,7 @@ impl Leader {
         ItemCommand { item, operation, condition, ttl }: ItemCommand,
         state: Option<&ItemState>,
         command: &WriteCommand,
+        room_bytes: usize,
     ) -> Result<Prepared, WriteRefusal> {
         let table = self.catalog().by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?;
         let shape = &table.shape;
@@ -62,7 +66,7 @@ impl Leader {
             _ => true,
         };
 
-        let mut limits = self.item_limits();
+        let mut limits = ItemLimits { room_bytes, ..self.item_limits() };
         if command.request.is_some() {
             // The remaining siblings are recorded with the response, which is part of the change.
             limits.conflict_bytes_max = limits.conflict_bytes_max.min(limits.value_bytes_max);
@@ -98,6 +102,16 @@ impl Leader {
             state.collect_for(&delta, horizon);
         }
         let resolver = shape.resolver;
-        Ok(Prepared { item, state, delta, resolver, existed, is_put, returns_value, settlement })
+        Ok(Prepared {
+            item,
+            state,
+            delta,
+            resolver,
+            existed,
+            is_put,
+            returns_value,
+            settlement,
+            joined: None,
+        })
     }
 }

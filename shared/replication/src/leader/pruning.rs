@@ -10,7 +10,7 @@ use core::iter::zip;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
-use tombolo_datatypes::{Delta, ItemLimits, ItemState, Path, Restoration, WriteId};
+use tombolo_datatypes::{Delta, ItemLimits, ItemState, Path, Restoration, Work, WriteId};
 use tombolo_resolvers::{Resolver, VisibleItem};
 
 use super::expiry::has_wholly_expired;
@@ -101,6 +101,11 @@ impl Pruning {
     /// kind of a Redis key is restored without a copy.
     pub fn needs_all_members(&self) -> bool {
         self.needs_all_members
+    }
+
+    /// Estimates the leader's work for it.
+    pub fn work(&self) -> Work {
+        self.delta.work()
     }
 }
 
@@ -226,6 +231,7 @@ impl Leader {
             is_put: false,
             returns_value: false,
             settlement: None,
+            joined: None,
         })
     }
 }

@@ -6,6 +6,7 @@
 use tombolo_datatypes::OperationError;
 use tombolo_resolvers::{VisibleItem, VisibleValue};
 
+use super::batch::Unrecorded;
 use super::prepare::Prepared;
 use super::write::PreparedEntry;
 use super::{Decided, DecidedItem, Effect, Leader, PerItem, WriteRefusal};
@@ -40,26 +41,41 @@ impl Leader {
         Ok(())
     }
 
+    /// Returns the room for recorded values beside entries of `entry_bytes`, and what is recorded for `returns`.
+    pub(super) fn recording_terms(&self, returns: Returns, entry_bytes: usize) -> (usize, Returns) {
+        if !self.may_omit_values() {
+            return (usize::MAX, Returns::Value);
+        }
+        let in_change = self.change_bytes_max().saturating_sub(entry_bytes);
+        (self.room_for_values.min(in_change), returns)
+    }
+
     /// Adds the response to the change. The entries take `entry_bytes` of the change.
+    ///
+    /// `rendered` has the responses that a preparation has built under a provisional version, by their places.
     pub(super) fn record(
         &self,
         decided: &mut Decided,
         identity: RequestIdentity,
         returns: Returns,
         entry_bytes: usize,
+        earlier: Unrecorded,
+        rendered: Vec<(usize, RecordedResponse)>,
     ) {
-        let (mut room, returns) = if self.may_omit_values() {
-            let in_change = self.change_bytes_max().saturating_sub(entry_bytes);
-            (self.room_for_values.min(in_change), returns)
-        } else {
-            (usize::MAX, Returns::Value)
-        };
-        let record = |item: &DecidedItem| {
-            let response = item.recorded(returns, room);
+        let (mut room, returns) = self.recording_terms(returns, earlier.bytes + entry_bytes);
+        let mut rendered = rendered.into_iter().peekable();
+        let mut responses = PerItem::from_vec(earlier.responses);
+        responses.reserve(decided.items.len());
+        for (place, item) in decided.items.iter().enumerate() {
+            let response = match rendered.next_if(|(at, _)| *at == place) {
+                Some((_, response)) if response.value_bytes() <= room => {
+                    RecordedResponse { context: item.state.context().clone(), ..response }
+                }
+                _ => item.recorded(returns, room),
+            };
             room -= response.value_bytes();
-            response
-        };
-        let mut responses: PerItem<_> = decided.items.iter().map(record).collect();
+            responses.push(response);
+        }
         // A region may keep a key longer than asked. It does so for a settlement, whose response is no list.
         let may_shorten = self.catalog().gate().allows(IdempotencyRecord::LIFE_PROTOCOL_MIN)
             && decided.items.iter().all(|item| item.settled.is_none());
@@ -79,7 +95,7 @@ impl Leader {
 
 impl DecidedItem {
     /// Records the response, with values of at most `room` bytes.
-    fn recorded(&self, returns: Returns, room: usize) -> RecordedResponse {
+    pub(super) fn recorded(&self, returns: Returns, room: usize) -> RecordedResponse {
         let existed = self.existed;
         let context = self.state.context().clone();
         if let Effect::Refused(failure) = &self.effect {

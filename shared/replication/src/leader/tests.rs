@@ -8,6 +8,7 @@ mod expiry;
 mod functions;
 mod horizon;
 mod members;
+mod preparations;
 mod several;
 mod tables;
 

@@ -10,9 +10,11 @@ use tombolo_causality::Epoch;
 use tombolo_datatypes::{ItemState, Operation, OperationError};
 use tombolo_resolvers::{VisibleItem, WriteId};
 
+use super::batch::Unrecorded;
 use super::prepare::Prepared;
 use super::{
-    Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, WriteCommand, WriteRefusal,
+    Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, TurnLimits, WriteCommand,
+    WriteRefusal,
 };
 use crate::tentative::{self, CommitPoint, Tentative, TentativeItem};
 use crate::{Body, Change, ItemDelta, TableDefinition, conflicts};
@@ -78,10 +80,20 @@ impl Leader {
         command: impl Into<WriteCommand>,
         states: &[Option<&ItemState>],
     ) -> Result<Decided, WriteRefusal> {
+        let mut command = command.into();
+        let entries = self.entries(&mut command, states)?;
+        self.conclude(now_ms, &command, entries)
+    }
+
+    /// Takes the items out of `command` and prepares them. It stops at the first that does not fit the change.
+    pub(super) fn entries(
+        &self,
+        command: &mut WriteCommand,
+        states: &[Option<&ItemState>],
+    ) -> Result<PerItem<PreparedEntry>, WriteRefusal> {
         if !self.is_member() {
             return Err(WriteRefusal::NotAMember);
         }
-        let mut command = command.into();
         command.governing_table(self.catalog())?;
         let members_epoch = self.catalog().members().map_or(0, |members| members.epoch());
         if command.members_epoch.is_some_and(|epoch| epoch != members_epoch) {
@@ -90,31 +102,41 @@ impl Leader {
         let items = core::mem::take(&mut command.items);
         let mut entries = PerItem::new();
         let count = items.len();
-        for (index, (item, state)) in zip(items, states).enumerate() {
-            let entry = self.entry(item, *state, &command);
-            entries.push(entry.map_err(|refusal| refusal.among(index, count))?);
-        }
-        // One item has its own limits.
         let bytes_max = self.change_bytes_max();
-        if count > 1 && entries.iter().map(PreparedEntry::bytes).sum::<usize>() > bytes_max {
-            return Err(OperationError::TooLarge { bytes_max }.into());
+        // One item has its own limits.
+        let mut room = if count > 1 { bytes_max } else { usize::MAX };
+        for (index, (item, state)) in zip(items, states).enumerate() {
+            let entry =
+                self.entry(item, *state, command, room).map_err(|refusal| match refusal {
+                    WriteRefusal::Operation(OperationError::TooLarge { .. }) if count > 1 => {
+                        OperationError::TooLarge { bytes_max }.into()
+                    }
+                    refusal => refusal.among(index, count),
+                })?;
+            if count > 1 {
+                room = room
+                    .checked_sub(entry.bytes())
+                    .ok_or(OperationError::TooLarge { bytes_max })?;
+            }
+            entries.push(entry);
         }
-        self.conclude(now_ms, &command, entries)
+        Ok(entries)
     }
 
-    /// Prepares or checks one item of `command`. It changes nothing.
+    /// Prepares or checks one item of `command`. It changes nothing, and may stop once the delta exceeds `room` bytes.
     pub(super) fn entry(
         &self,
         item: ItemCommand,
         state: Option<&ItemState>,
         command: &WriteCommand,
+        room: usize,
     ) -> Result<PreparedEntry, WriteRefusal> {
         let increment = match item.operation {
             Operation::Check => return self.check(item, state, command.clock_ms),
             Operation::Increment(by) => by,
             _ => 0,
         };
-        let prepared = self.prepare(item, state, command)?;
+        let prepared = self.prepare(item, state, command, room)?;
         Ok(PreparedEntry::Write(prepared, increment))
     }
 
@@ -125,15 +147,22 @@ impl Leader {
         command: &WriteCommand,
         entries: PerItem<PreparedEntry>,
     ) -> Result<Decided, WriteRefusal> {
+        self.conclude_after(now_ms, command, Unrecorded::default(), entries)
+    }
+
+    /// Does [`Self::conclude`] for a sub-batch that has begun with `earlier` entries.
+    pub(super) fn conclude_after(
+        &mut self,
+        now_ms: u64,
+        command: &WriteCommand,
+        earlier: Unrecorded,
+        entries: PerItem<PreparedEntry>,
+    ) -> Result<Decided, WriteRefusal> {
         let writes = entries.iter().filter_map(PreparedEntry::prepared);
         let first = writes.clone().next().ok_or(WriteRefusal::ItemCount { count: 0 })?;
         let table = self.catalog().by_id(&first.item.table).ok_or(WriteRefusal::NoSuchTable)?;
         let epoch = Epoch { reign: table.reign.epoch, claim: command.claim };
-        let is_tentative = table.reign.holder.is_some_and(|holder| holder.survives_failover)
-            && self.catalog().gate().allows(Tentative::PROTOCOL_MIN);
-        let point = command.commit_point.filter(|_| is_tentative);
-        // The write builds on collected tombstones, so no undo log may hold them as tentative.
-        let committed = point.map(|it| it.seq.max(self.applier.horizon().get(&self.replica)));
+        let committed = self.committed_seq(table, command);
         if command.request.is_some() {
             self.check_recordable(&entries)?;
         }
@@ -154,10 +183,14 @@ impl Leader {
         let (mut deltas, mut items) =
             (Vec::with_capacity(entries.len()), PerItem::with_capacity(entries.len()));
         let mut tentative = committed.map(Tentative::new);
+        let mut rendered = Vec::new();
         for entry in entries {
             items.push(match entry {
                 PreparedEntry::Unwritten(item) => item,
-                PreparedEntry::Write(prepared, increment) => {
+                PreparedEntry::Write(mut prepared, increment) => {
+                    let response =
+                        prepared.joined.as_mut().and_then(|joined| joined.response.take());
+                    rendered.extend(response.map(|response| (items.len(), response)));
                     let mark = tentative.as_mut().map(|it| it.add(deltas.len(), increment));
                     let (delta, item) = self.join_prepared(prepared, written, mark);
                     deltas.push(delta);
@@ -169,7 +202,7 @@ impl Leader {
         let mut decided =
             Decided { change: Change { span: command.span, tentative, ..change }, items };
         if let Some((identity, entry_bytes)) = recorded {
-            self.record(&mut decided, identity, command.returns, entry_bytes);
+            self.record(&mut decided, identity, command.returns, entry_bytes, earlier, rendered);
         }
         Ok(decided)
     }
@@ -177,6 +210,19 @@ impl Leader {
     /// Returns the size up to which every region accepts a change, whatever its item limit.
     pub(super) fn change_bytes_max(&self) -> usize {
         self.limits.without_large_items().change_bytes_max
+    }
+
+    /// Returns the sequence up to which this home's writes are committed, if `command` writes `table` tentatively.
+    pub(super) fn committed_seq(
+        &self,
+        table: &TableDefinition,
+        command: &WriteCommand,
+    ) -> Option<u64> {
+        let is_tentative = table.reign.holder.is_some_and(|holder| holder.survives_failover)
+            && self.catalog().gate().allows(Tentative::PROTOCOL_MIN);
+        let point = command.commit_point.filter(|_| is_tentative)?;
+        // The write builds on collected tombstones, so no undo log may hold them as tentative.
+        Some(point.seq.max(self.applier.horizon().get(&self.replica)))
     }
 
     fn join_prepared(
@@ -188,7 +234,20 @@ impl Leader {
         let Prepared { item, mut state, delta, resolver, existed, .. } = prepared;
         let before = prepared.settlement.map(|settlement| (settlement, state.clone()));
         let horizon = self.catalog().horizon_in(&item.table);
-        tentative::join(resolver.resolver(), &mut state, (written, &delta), tentative, horizon);
+        let join = |state: &mut ItemState| {
+            tentative::join(resolver.resolver(), state, (written, &delta), tentative, horizon)
+        };
+        let renamed = prepared
+            .joined
+            .and_then(|joined| joined.state.rename_write(&delta, joined.provisional, written));
+        if let Some(renamed) = renamed {
+            debug_assert!(
+                delta.work() > TurnLimits::DEFAULT.small || join(&mut state) && state == renamed
+            );
+            state = renamed;
+        } else {
+            join(&mut state);
+        }
         // The returned version covers all siblings, so the client must see them before it writes on that
         // version.
         let returns_value = prepared.returns_value

@@ -1,39 +1,33 @@
-//! The entries of one route go to the leader in one message, and then wait for other regions together.
+//! The entries of one route go to the leader slice by slice, and then wait for other regions together.
 //!
-//! Once the leader has taken them, every failure belongs to single entries, and states their outcome.
+//! Once the leader has decided a slice, every failure belongs to single entries, and states their outcome.
 
-use core::iter::zip;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tokio::time::Instant;
-use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand, WriteRefusal};
-use tombolo_replication::request::{EntryResult, Failure, ItemWrite, RequestOutcome, WriteOptions};
-use tombolo_replication::{TableDefinition, TableId};
+use tokio::time::{Instant, sleep};
+use tombolo_replication::TableId;
+use tombolo_replication::leader::{
+    ItemCommand, PerItem, SlicedBatch, Slicing, WriteCommand, WriteRefusal,
+};
+use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
 
-use super::{PartRoute, in_order};
+use super::{PartRoute, TableEntries, in_order};
 use crate::client::call::{ClientCall, Routing};
 use crate::client::find_table;
-use crate::client::home::{HomeTable, HomeTables, MOVING, survives_failover};
+use crate::client::home::{HomeTable, HomeTables, MOVING};
 use crate::client::pipeline::{Confirmation, WriteMessage, WriteRoute};
 use crate::client::write::{empty_command, item_command};
-use crate::error::RequestError;
-use crate::leader::AnsweredSubBatch;
+use crate::cluster::replicas::RETRY;
+use crate::error::{RequestError, SubmitError};
+use crate::leader::{AnsweredSlice, AnsweredSubBatch, SliceOutcome};
 
 /// The message of entries that succeed or fail alone.
 pub(in crate::client) struct PartMessage {
     pub(in crate::client) tables: Vec<TableEntries>,
+    pub(in crate::client) slicing: Slicing,
+    /// The end of the waits for other regions. The time in the leader moves it.
     pub(in crate::client) deadline: Instant,
-}
-
-/// The entries of one table.
-pub(in crate::client) struct TableEntries {
-    table: Arc<TableDefinition>,
-    pub(in crate::client) command: WriteCommand,
-    /// The places of the entries in the part.
-    indices: Vec<usize>,
-    /// The failure of each sub-batch that lacks its guarantees, by the sub-batch's place in the answer.
-    unconfirmed: BTreeMap<usize, Failure>,
 }
 
 impl ClientCall<'_> {
@@ -42,6 +36,7 @@ impl ClientCall<'_> {
         &mut self,
         writes: &[ItemWrite],
         options: &WriteOptions,
+        slicing: Slicing,
         deadline: Instant,
     ) -> Result<Routing<Vec<EntryResult>>, RequestError> {
         if options.identity.is_some() {
@@ -56,7 +51,7 @@ impl ClientCall<'_> {
         if strategies.any(|other| PartRoute::new(other, members) != route) {
             return Ok(Routing::Rerouted);
         }
-        let mut part = PartMessage { tables, deadline };
+        let mut part = PartMessage { tables, slicing, deadline };
         let routing = match self.send(strategy, &mut part).await {
             // The next attempt refuses only the entries of the dropped table.
             Err(error) if matches!(error.refusal(), Some(WriteRefusal::NoSuchTable)) => {
@@ -64,13 +59,8 @@ impl ClientCall<'_> {
             }
             sent => sent?,
         };
-        Ok(routing.map(|answer| {
-            for (entries, sub_batches) in zip(&part.tables, answer) {
-                results.extend(zip(
-                    entries.indices.iter().copied(),
-                    entries.results(self, sub_batches),
-                ));
-            }
+        Ok(routing.map(|()| {
+            results.extend(part.tables.into_iter().flat_map(TableEntries::into_results));
             in_order(results)
         }))
     }
@@ -110,8 +100,8 @@ impl ClientCall<'_> {
 }
 
 impl WriteMessage for PartMessage {
-    /// The sub-batches of each table.
-    type Answer = Vec<Vec<AnsweredSubBatch>>;
+    /// The results stay in [`Self::tables`].
+    type Answer = ();
 
     fn tables(&self) -> PerItem<TableId> {
         self.tables.iter().map(|entries| entries.table.id).collect()
@@ -130,33 +120,30 @@ impl WriteMessage for PartMessage {
         call: &mut ClientCall<'_>,
         home_tables: &[HomeTable],
     ) -> Result<Self::Answer, RequestError> {
-        let mut commands = Vec::with_capacity(self.tables.len());
-        for (nth, entries) in self.tables.iter_mut().enumerate() {
-            commands.push(call.for_leader(&mut entries.command, home_tables.get(nth)));
-        }
-        Ok(call.region.submit_batch(commands, self.deadline).await?)
+        self.submit_slices(call, home_tables, &mut |_| {}).await
     }
 
     async fn confirm(
         &mut self,
         call: &ClientCall<'_>,
         route: WriteRoute<'_>,
-        answer: &Self::Answer,
+        (): &Self::Answer,
     ) -> Result<Confirmation, RequestError> {
-        let is_read =
-            |sub_batch: &AnsweredSubBatch| matches!(sub_batch, AnsweredSubBatch::Unwritten(_));
+        let deadline = self.deadline;
         let mut read_tables = HomeTables::new();
-        for (nth, table) in route.home_tables.iter().enumerate() {
+        for (entries, table) in self.tables.iter_mut().zip(route.home_tables) {
             // A takeover may have changed the table since it was looked up.
-            self.tables[nth].table = Arc::clone(table);
-            if answer[nth].iter().any(is_read) {
+            entries.table = Arc::clone(table);
+            if entries.has_reads() {
                 read_tables.push(Arc::clone(table));
             }
         }
-        let read_route = WriteRoute { home_tables: &read_tables, ..route };
+        let read_route = WriteRoute { home_tables: &read_tables, deadline, ..route };
         let read_failure = match call.confirm_read(read_route, None).await {
             Ok(Confirmation::Stands) => None,
-            Ok(Confirmation::ReignEnded) if answer.iter().flatten().all(is_read) => {
+            Ok(Confirmation::ReignEnded)
+                if !self.tables.iter().any(TableEntries::may_have_written) =>
+            {
                 return Ok(Confirmation::ReignEnded);
             }
             Ok(Confirmation::ReignEnded) => {
@@ -164,97 +151,63 @@ impl WriteMessage for PartMessage {
             }
             Err(error) => Some(error.failure()),
         };
-        for (entries, sub_batches) in zip(&mut self.tables, answer) {
-            // The tables of a part need not share a reign or a preset.
-            let route = WriteRoute::of(&entries.table, route.deadline);
-            for (place, sub_batch) in sub_batches.iter().enumerate() {
-                let failure = match sub_batch {
-                    AnsweredSubBatch::Written(write) => {
-                        let held = call.confirm_write(route, write, entries.command.request).await;
-                        held.err().map(|error| error.failure())
-                    }
-                    AnsweredSubBatch::Unwritten(_) => read_failure.clone(),
-                    AnsweredSubBatch::Undecided(_) => None,
-                };
-                if let Some(failure) = failure {
-                    entries.unconfirmed.insert(place, failure);
-                }
-            }
+        for entries in &mut self.tables {
+            entries.confirm(call, read_failure.as_ref(), deadline).await;
         }
         Ok(Confirmation::Stands)
     }
 }
 
-impl TableEntries {
-    pub(in crate::client) fn new(
-        table: Arc<TableDefinition>,
-        command: WriteCommand,
-        indices: Vec<usize>,
-    ) -> Self {
-        Self { table, command, indices, unconfirmed: BTreeMap::new() }
-    }
-
-    /// Adds `sub_batches` to the session, and returns the result of each entry.
-    pub(in crate::client) fn results(
-        &self,
+impl PartMessage {
+    /// Submits slices until each entry has a result. It fails only in the first. `inspect` sees each sub-batch
+    /// before its states are dropped.
+    pub(in crate::client) async fn submit_slices(
+        &mut self,
         call: &mut ClientCall<'_>,
-        sub_batches: Vec<AnsweredSubBatch>,
-    ) -> Vec<EntryResult> {
-        let mut results = Vec::with_capacity(self.indices.len());
-        for (place, sub_batch) in sub_batches.into_iter().enumerate() {
-            let items = match sub_batch {
-                AnsweredSubBatch::Written(write) => {
-                    call.context.session.record_write(write.dot);
-                    call.context.times = write.times.or(call.context.times);
-                    write.items
-                }
-                AnsweredSubBatch::Unwritten(items) => items,
-                AnsweredSubBatch::Undecided(error) => {
-                    results.resize(self.indices.len(), Err(error.failure()));
-                    continue;
+        home_tables: &[HomeTable],
+        inspect: &mut dyn FnMut(&AnsweredSubBatch),
+    ) -> Result<(), RequestError> {
+        let mut commands = Vec::with_capacity(self.tables.len());
+        for (place, entries) in self.tables.iter_mut().enumerate() {
+            commands.push(call.for_leader(&mut entries.command, home_tables.get(place)));
+        }
+        let mut rest = SlicedBatch::new(commands, self.slicing);
+        let mut has_begun = false;
+        while !rest.is_done() {
+            for (entries, table) in rest.tables.iter_mut().zip(home_tables) {
+                entries.set_commit_point(call.region.commit_point(table));
+            }
+            let submitted = Instant::now();
+            let AnsweredSlice { batch, outcome } = match call.region.submit_slice(rest).await {
+                Ok(answered) => answered,
+                Err(error) if !has_begun => return Err(error.into()),
+                Err(error) => {
+                    self.tables.iter_mut().for_each(|entries| entries.fail_rest(call, &error));
+                    break;
                 }
             };
-            items.record_in(&mut call.context.session);
-            let refusals = items.refusals().into_iter();
-            let response = match self.unconfirmed.get(&place) {
-                Some(failure) => Err(failure.clone()),
-                None => call.respond(items, self.command.returns).map_err(|error| applied(&error)),
-            };
-            match response {
-                Ok(items) => {
-                    results.extend(
-                        zip(refusals, items).map(|(refusal, item)| refusal.map_or(Ok(item), Err)),
-                    );
+            rest = batch;
+            match outcome {
+                SliceOutcome::Decided(sub_batches) => {
+                    has_begun = true;
+                    self.deadline += submitted.elapsed();
+                    for (place, sub_batch) in sub_batches {
+                        inspect(&sub_batch);
+                        self.tables[place].add(call, sub_batch);
+                    }
                 }
-                Err(failure) => {
-                    results
-                        .extend(refusals.map(|refusal| Err(self.failure(call, refusal, &failure))));
+                SliceOutcome::Refused(_, error) if !has_begun => return Err(error.into()),
+                SliceOutcome::Refused(_, SubmitError::TooManyUnconfirmed)
+                    if Instant::now() < self.deadline =>
+                {
+                    sleep(RETRY).await;
+                }
+                SliceOutcome::Refused(place, error) => {
+                    rest.tables[place].abandon();
+                    self.tables[place].fail_rest(call, &error);
                 }
             }
         }
-        results
+        Ok(())
     }
-
-    /// Returns the failure of an entry whose whole sub-batch has failed. The leader may have given it a `refusal` before.
-    fn failure(
-        &self,
-        call: &ClientCall<'_>,
-        refusal: Option<Failure>,
-        of_sub_batch: &Failure,
-    ) -> Failure {
-        match refusal {
-            // The refusal may rest on a write that a failover voids.
-            Some(_) if survives_failover(&self.table) => {
-                let home = call.region.name();
-                RequestError::HomeUnavailable { home, cause: of_sub_batch.detail.clone() }.failure()
-            }
-            Some(refusal) => refusal,
-            None => of_sub_batch.clone(),
-        }
-    }
-}
-
-/// Describes an error that came after the write.
-fn applied(error: &RequestError) -> Failure {
-    Failure { outcome: RequestOutcome::AppliedLocally, ..error.failure() }
 }

@@ -14,10 +14,10 @@ use tombolo_replication::intake::{BatchRefusal, Input};
 use crate::leader::intake::{DeliverInput, IntakeActor};
 use crate::peers::connection::ConnectionError;
 
-/// Reading pauses at this size until the intake replies.
-const UNANSWERED_BYTES_MAX: usize = 256 << 10;
+/// Reading pauses at this much decoded input until the intake replies.
+const UNANSWERED_BYTES_MAX: usize = 2 << 20;
 /// The overhead counted for each input.
-const INPUT_BYTES: usize = 256;
+const INPUT_BYTES: usize = 1 << 10;
 
 /// One connection's inputs that await the intake's reply.
 #[derive(Debug, Default)]
@@ -63,7 +63,7 @@ impl IntakeWindow {
 fn bytes_of(input: &Input) -> usize {
     INPUT_BYTES
         + match input {
-            Input::Received { batch, .. } => batch.change_bytes(),
+            Input::Received { batch, .. } => batch.memory_bytes(),
             Input::Heartbeat { vector, .. } => vector.len() * size_of::<(ReplicaId, u64)>(),
             _ => 0,
         }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use tombolo_datatypes::Work;
+
 use super::*;
 use crate::idempotency::RequestIdentity;
 use crate::request::Ttl;
@@ -36,44 +38,145 @@ fn on(condition: Condition, item: ItemCommand) -> ItemCommand {
     ItemCommand { condition: Some(condition), ..item }
 }
 
-/// Decides at most `limit` sub-batches. Spells a written entry `w`, a check `c`, a refusal `x`, a repeated entry `r` and
-/// the deletion of an expired item `d`.
+const UNLIMITED: TurnLimits = entries_per_slice(usize::MAX / Work::ITEM.0);
+
+const fn entries_per_slice(count: usize) -> TurnLimits {
+    let work = Work(count * Work::ITEM.0);
+    TurnLimits { small: work, turn: work, slice: work }
+}
+
+fn begin(command: &WriteCommand) -> SlicedBatch {
+    SlicedBatch::new(vec![command.clone()], Slicing::ByWork)
+}
+
+/// Decides the next sub-batch. Spells a written entry `w`, a check `c`, a refusal `x`, a repeated entry `r` and the
+/// deletion of an expired item `d`.
+fn next(
+    leader: &mut Leader,
+    states: &mut States,
+    batch: &mut SlicedBatch,
+    limits: TurnLimits,
+) -> String {
+    if !batch.tables[0].has_slice() {
+        batch.end_slice();
+        if let Some(request) = batch.tables[0].next_identity()
+            && let Some(record) = leader.repeated(&request, &ledger_of(&states.changes)).unwrap()
+        {
+            return "r".repeat(batch.tables[0].repeat(&record).len());
+        }
+        let read = |item: &ItemKey| Ok::<_, Infallible>(states.items.get(item).cloned());
+        leader.plan_slice(batch, limits, read).unwrap();
+    }
+    let letter = |item: &DecidedItem| match item.effect {
+        Effect::Written => 'w',
+        Effect::Checked => 'c',
+        Effect::Refused(_) => 'x',
+    };
+    let mut deletions = Vec::new();
+    let sub_batch = leader.decide_sub_batch(1, &mut batch.tables[0], &mut deletions).unwrap();
+    for deletion in &deletions {
+        states.stage(deletion);
+    }
+    let entries: String = match sub_batch {
+        SubBatch::Written(decided) => {
+            states.stage(&decided);
+            decided.items.iter().map(letter).collect()
+        }
+        SubBatch::Unwritten(items) => items.iter().map(letter).collect(),
+    };
+    "d".repeat(deletions.len()) + &entries
+}
+
+/// Decides at most `limit` sub-batches in one slice.
 fn sub_batches(
     leader: &mut Leader,
     states: &mut States,
     command: &WriteCommand,
     limit: usize,
 ) -> String {
-    let found = command.items.iter().map(|it| states.items.get(&it.item).cloned()).collect();
-    let mut batch = BatchEntries::new(command.clone(), found);
+    let mut batch = begin(command);
     let mut spelled = Vec::new();
-    let letter = |item: &DecidedItem| match item.effect {
-        Effect::Written => 'w',
-        Effect::Checked => 'c',
-        Effect::Refused(_) => 'x',
-    };
     while !batch.is_done() && spelled.len() < limit {
-        if let Some(request) = batch.next_identity()
-            && let Some(record) = leader.repeated(&request, &ledger_of(&states.changes)).unwrap()
-        {
-            spelled.push("r".repeat(batch.repeat(&record).len()));
-            continue;
-        }
-        let mut deletions = Vec::new();
-        let sub_batch = leader.decide_sub_batch(1, &mut batch, &mut deletions).unwrap();
-        for deletion in &deletions {
-            states.stage(deletion);
-        }
-        let entries: String = match sub_batch {
-            SubBatch::Written(decided) => {
-                states.stage(&decided);
-                decided.items.iter().map(letter).collect()
-            }
-            SubBatch::Unwritten(items) => items.iter().map(letter).collect(),
-        };
-        spelled.push("d".repeat(deletions.len()) + &entries);
+        spelled.push(next(leader, states, &mut batch, UNLIMITED));
     }
     spelled.join(" ")
+}
+
+#[test]
+fn two_attempts_that_alternate_between_slices_write_each_entry_once() {
+    let mut a = upgraded("a");
+    let mut states = States::new();
+    let n = TableId(define(&mut a, "n", DataType::Counter).dot);
+    let items = (0..7).map(|nth| command(n, &nth.to_string(), Operation::Increment(1)));
+    let write = WriteCommand { request: Some(identity()), ..batch(items) };
+    let mut attempts = [begin(&write), begin(&write)];
+    let spelled = [0, 1, 1, 0, 0, 1]
+        .map(|nth| next(&mut a, &mut states, &mut attempts[nth], entries_per_slice(2 + nth)));
+    assert_eq!(spelled, ["ww", "rr", "www", "rrr", "ww", "rr"]);
+    assert!(attempts.iter().all(SlicedBatch::is_done));
+}
+
+#[test]
+fn a_slice_without_a_write_is_recorded_with_the_next_change() {
+    let mut a = upgraded("a");
+    let mut states = States::new();
+    let n = TableId(define(&mut a, "n", DataType::Counter).dot);
+    let add = |key| command(n, key, Operation::Increment(1));
+    let items =
+        [on(Condition::Present, add("k")), on(Condition::Present, add("m")), add("k"), add("m")];
+    let write = WriteCommand { request: Some(identity()), ..batch(items) };
+    let mut attempts = [begin(&write), begin(&write)];
+    let spelled = [0, 1, 0, 0, 1, 1]
+        .map(|nth| next(&mut a, &mut states, &mut attempts[nth], entries_per_slice(1)));
+    assert_eq!(spelled, ["x", "x", "x", "w", "rrr", "w"]);
+    // The conditions hold by now, and the record still has their refusals.
+    assert_eq!(sub_batches(&mut a, &mut states, &write, 9), "rrr r");
+    let record = LedgerRecord::of(&states.changes[0]).unwrap();
+    let refused: Vec<_> =
+        record.responses().iter().map(|response| response.body.refusal().is_some()).collect();
+    assert_eq!(refused, [true, true, false]);
+}
+
+#[test]
+fn a_slice_exceeds_a_turn_only_with_distinct_items_and_reads_each_once() {
+    let mut a = upgraded("a");
+    let n = TableId(define(&mut a, "n", DataType::Counter).dot);
+    let limits = TurnLimits { slice: entries_per_slice(4).slice, ..entries_per_slice(2) };
+    for (keys, slicing, entries, reads) in [
+        ("abcdef", Slicing::ByWork, 4, 5),
+        ("abcaef", Slicing::ByWork, 3, 3),
+        ("aaaaaa", Slicing::ByWork, 2, 1),
+        ("abcaef", Slicing::Never, 6, 5),
+    ] {
+        let items = keys.chars().map(|key| command(n, &key.to_string(), Operation::Increment(1)));
+        let mut sliced = SlicedBatch::new(vec![batch(items)], slicing);
+        let mut read = 0;
+        let count_read = |item: &ItemKey| {
+            read += 1;
+            no_state(item)
+        };
+        a.plan_slice(&mut sliced, limits, count_read).unwrap();
+        assert_eq!([sliced.tables[0].slice_states().len(), read], [entries, reads], "{keys}");
+    }
+}
+
+#[test]
+fn a_transaction_stops_at_the_entry_that_passes_the_size_of_a_change() {
+    let mut a =
+        upgraded("a").with_limits(ItemLimits { value_bytes_max: 1_000, ..ItemLimits::default() });
+    let t = TableId(define(&mut a, "t", DataType::Document).dot);
+    let wide = put(&format!(r#"{{"{}":{{"a":1,"b":1,"c":1,"d":1,"e":1}}}}"#, "n".repeat(900)));
+    // The last entry would be refused for another cause.
+    let write = batch([
+        command(t, "k", wide.clone()),
+        command(t, "m", wide),
+        command(t, "none", Operation::Delete),
+    ]);
+    assert_eq!(
+        a.decide(1, write.clone(), &[None; 3]),
+        Err(OperationError::TooLarge { bytes_max: 8_000 }.into())
+    );
+    assert_eq!(sub_batches(&mut a, &mut States::new(), &write, 9), "w wx");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_datatypes::{Operation, TextEdit, TextOperation};
-use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand};
+use tombolo_replication::leader::{ItemCommand, PerItem, Slicing, WriteCommand};
 use tombolo_replication::request::{EntryResult, ItemValue, ItemWrite, Returns, Ttl, WriteOptions};
 use tombolo_replication::{ItemKey, TableId};
 
@@ -90,16 +90,16 @@ impl Client<'_> {
         let command = WriteCommand { request, ..empty_command(options) };
         // The update follows the edits as one more entry.
         let tables = vec![TableEntries::new(table, command, (0..=entries.len()).collect())];
-        let part = PartMessage { tables, deadline };
+        let part = PartMessage { tables, slicing: Slicing::Never, deadline };
         let mut joined = JoinedEdits { item, entries, part, values: TextValues::default() };
 
         let mut call = self.call(options.guarantees, None)?;
         // A table of texts is always `multi_leader`, so this region decides.
-        let Routing::Here(mut answer) = call.send(strategy, &mut joined).await? else {
+        let Routing::Here(()) = call.send(strategy, &mut joined).await? else {
             return Err(SubmitError::Unknown.into());
         };
-        let sub_batches = answer.pop().ok_or(SubmitError::Unknown)?;
-        let mut results = joined.part.tables[0].results(&mut call, sub_batches);
+        let results = joined.part.tables.into_iter().flat_map(TableEntries::into_results);
+        let (_, mut results): (Vec<_>, Vec<_>) = results.unzip();
         let mut update = results.pop().ok_or(SubmitError::Unknown)?;
         joined.values.fill(self.region, update.iter_mut()).await;
         share(update, &mut results);
@@ -132,13 +132,19 @@ impl WriteMessage for JoinedEdits<'_> {
         command.items = verdicts.chain([update]).map(on_text).collect();
         let values = self.values.wanted(command.returns);
 
-        let answer = self.part.submit(call, home_tables).await?;
-        if let Some(AnsweredSubBatch::Written(write)) = answer.iter().flatten().next()
-            && let AnsweredItems::Decided(items) = &write.items
-        {
-            editor.finish(&items[self.entries.len()], values).await;
+        let mut updated = None;
+        let mut keep_update = |sub_batch: &AnsweredSubBatch| {
+            if let AnsweredSubBatch::Written(write) = sub_batch
+                && let AnsweredItems::Decided(items) = &write.items
+            {
+                updated = items.last().cloned();
+            }
+        };
+        self.part.submit_slices(call, home_tables, &mut keep_update).await?;
+        if let Some(updated) = updated {
+            editor.finish(&updated, values).await;
         }
-        Ok(answer)
+        Ok(())
     }
 
     async fn confirm(
