@@ -155,13 +155,9 @@ fn oversized_commands_are_refused_and_the_connection_goes_on() {
             .starts_with("OK; ERR key exceeds 512 bytes")
     );
 
-    let pairs: Vec<_> = (0..65_537).map(|nth| format!("{nth} 1")).collect();
+    let pairs: Vec<_> = (0..4_097).map(|nth| format!("{nth} 1")).collect();
     assert_eq!(
-        client.ask(&format!("MSET {}", pairs.join(" "))),
-        "ERR 65537 keys do not fit one write; split it into smaller writes"
-    );
-    assert_eq!(
-        client.ask(&format!("MSET {}; DBSIZE; FLUSHDB; DBSIZE", pairs[..4_097].join(" "))),
+        client.ask(&format!("MSET {}; DBSIZE; FLUSHDB; DBSIZE", pairs.join(" "))),
         "OK; 4100; OK; 0"
     );
 }

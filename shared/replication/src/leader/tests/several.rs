@@ -211,4 +211,7 @@ fn many_redis_keys_share_a_change_once_all_members_read_it() {
     catalog.upgrade(5);
     assert_eq!(write.governing_table(&catalog).unwrap().id, t);
     assert_eq!(catalog.gate().restrict(ItemLimits::default()), ItemLimits::default());
+    let count = Change::DELTAS_MAX + 1;
+    let too_many = several(vec![command(t, "k", set); count]);
+    assert_eq!(too_many.governing_table(&catalog), Err(WriteRefusal::TooManyKeys { count }));
 }
