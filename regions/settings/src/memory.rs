@@ -11,6 +11,10 @@ use super::{Origin, Settings, SettingsError};
 pub const MEMORY_BYTES_MIN: usize = 192 << 20;
 /// From this bound on, every default fits.
 const AMPLE_BYTES: usize = 4 << 30;
+/// The program, its threads and its buffers of a fixed size.
+const PROGRAM_BYTES: usize = 32 << 20;
+/// The caches of [`MemoryShares::cache_bytes`].
+const SMALL_CACHES: usize = 3;
 /// The part of the bound that allows no connections.
 const BASE_BYTES: usize = 64 << 20;
 /// The part of the rest that allows one connection.
@@ -32,7 +36,7 @@ pub struct MemoryShares {
     pub arriving_bytes: usize,
     /// For decoded requests until they are answered.
     pub decoded_bytes: usize,
-    /// For the results of custom resolvers, and as much for the feed's newest entries.
+    /// For the results of custom resolvers, and as much for texts and for the feed's newest entries.
     pub cache_bytes: usize,
     /// For the buffers of all Redis clients.
     pub redis_bytes: usize,
@@ -49,7 +53,7 @@ struct MemoryConsumer<'a> {
     key: &'static str,
     value: &'a mut usize,
     share: usize,
-    /// The bytes of memory that one unit of the value can take.
+    /// The bytes of memory that one unit of the value can take. With 0, another share counts them.
     weight: usize,
 }
 
@@ -93,20 +97,28 @@ impl Settings {
             self.overlay.collections_bytes_max = self.collections_share();
             origins.0.insert(COLLECTIONS, Origin::Derived);
         }
-        let mut total_bytes = 0;
         let mut excessive = Vec::new();
-        for MemoryConsumer { key, value, share, weight } in self.consumers() {
+        for MemoryConsumer { key, value, share, .. } in self.consumers() {
             if *value > share && origins.0.contains_key(key) {
                 excessive.push(key);
             } else if *value > share {
                 *value = share;
                 origins.0.insert(key, Origin::Derived);
             }
-            total_bytes += *value * weight;
         }
         self.origins = origins;
-        // The program and the running requests need the last quarter.
-        if total_bytes > self.bound() / 4 * 3 { excessive } else { Vec::new() }
+        if self.planned_memory_bytes() > self.bound() { excessive } else { Vec::new() }
+    }
+
+    /// Returns the resident memory with every share full.
+    pub fn planned_memory_bytes(&self) -> usize {
+        let shares = self.memory_shares();
+        // Nothing refuses a peer's changes, so they can exceed the budget that counts them.
+        let budget = shares.budget_bytes.max(self.replication.held_back_bytes_max);
+        let light_requests = shares.budget_bytes / 8;
+        let allocator = self.bound() / 16;
+        let of_settings: usize = self.clone().consumers().iter().map(|consumer| *consumer.value * consumer.weight).sum();
+        PROGRAM_BYTES + allocator + budget + light_requests + SMALL_CACHES * shares.cache_bytes + of_settings
     }
 
     pub(super) fn check_memory(&self) -> Result<(), SettingsError> {
@@ -143,9 +155,9 @@ impl Settings {
             ("overlay.seal_bytes", &mut overlay.seal_bytes, bound / 64, layers),
             ("overlay.recent_bytes_max", &mut overlay.recent_bytes_max, bound / 32, 1),
             (COLLECTIONS, &mut overlay.collections_bytes_max, collections, 1),
-            ("requests.idempotency_bytes_max", &mut requests.idempotency_bytes_max, bound / 8, 1),
-            ("replication.held_back_bytes_max", &mut replication.held_back_bytes_max, held_back, 1),
-            ("http.unsent_bytes_max", &mut http.unsent_bytes_max, bound / 16, 1),
+            ("requests.idempotency_bytes_max", &mut requests.idempotency_bytes_max, bound / 8, 0),
+            ("replication.held_back_bytes_max", &mut replication.held_back_bytes_max, held_back, 0),
+            ("http.unsent_bytes_max", &mut http.unsent_bytes_max, bound / 16, 0),
             (
                 "http.connections_max",
                 &mut http.connections_max,

@@ -32,6 +32,17 @@ fn ample_memory_changes_no_default() {
 }
 
 #[test]
+fn the_shares_of_every_bound_sum_to_at_most_that_bound() {
+    let defaults = load("", &[]).unwrap();
+    for mib in (192..=8_192).step_by(8).chain([1 << 16, 1 << 20]) {
+        let mut settings = defaults.clone();
+        settings.region.memory_bytes_max = mib << 20;
+        settings.fit_memory(None);
+        assert!(settings.planned_memory_bytes() <= mib << 20, "{mib} MiB");
+    }
+}
+
+#[test]
 fn a_bound_below_the_minimum_is_refused() {
     assert_eq!(
         load("memory_bytes_max = 512", &[]).unwrap_err().to_string(),
@@ -62,7 +73,9 @@ fn the_table_for_sizing_shows_every_share() {
     };
     assert_row("`region.memory_bytes_max`", &|it| it.region.memory_bytes_max >> 20);
     assert_row("bodies that are arriving", &|it| it.memory_shares().arriving_bytes >> 20);
-    assert_row("decoded requests", &|it| it.memory_shares().decoded_bytes >> 20);
+    assert_row("the budget of requests", &|settings| settings.memory_shares().budget_bytes >> 20);
+assert_row("rooms of editors", &|settings| settings.memory_shares().rooms_bytes >> 20);
+assert_row("the sum", &|settings| settings.planned_memory_bytes() >> 20);
     assert_row("buffers of Redis clients", &|it| it.memory_shares().redis_bytes >> 20);
     for (index, setting) in columns[0].effective().into_iter().enumerate() {
         if setting.origin == Origin::Derived {

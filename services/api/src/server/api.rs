@@ -11,6 +11,7 @@ mod follower;
 mod forwarded;
 mod mounts;
 mod peer_calls;
+mod retained;
 mod watch;
 
 use core::pin::pin;
@@ -272,6 +273,7 @@ impl Api {
         tokio::join!(
             series.run(&cx.region, requests),
             self.sample_capacity(),
+            retained::charge(&cx.region),
             counts.run(&cx.region),
             events::changes::record(&cx.region, &self.0.events),
             self.record_alarms(),
