@@ -11,6 +11,7 @@ mod access;
 mod answer;
 mod batch;
 mod call;
+mod change_memory;
 mod changes;
 mod claim;
 mod commands;

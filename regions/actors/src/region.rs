@@ -241,10 +241,17 @@ impl Region {
         &self,
         command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
+        self.submit_with(command, Ticket::default())
+    }
+
+    pub(crate) fn submit_with(
+        &self,
+        command: WriteCommand,
+        ticket: Ticket,
+    ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
         let command = WriteCommand { clock_ms: self.clock_ms(), ..command };
         let items = command.items.iter().map(|entry| &entry.item);
         let prefetched = self.prefetch(items, command.request.into_iter());
-        let ticket = Ticket::default();
         let enqueued = self.enqueue(|enqueued, reply| Submit {
             command,
             prefetched,
@@ -260,6 +267,7 @@ impl Region {
     pub(crate) async fn submit_slice(
         &self,
         mut batch: SlicedBatch,
+        ticket: Ticket,
     ) -> Result<AnsweredSlice, SubmitError> {
         let clock_ms = self.clock_ms();
         for entries in &mut batch.tables {
@@ -267,7 +275,6 @@ impl Region {
         }
         let requests = batch.tables.iter().filter_map(BatchEntries::next_identity);
         let prefetched = self.prefetch(batch.next_items(), requests);
-        let ticket = Ticket::default();
         let enqueued = self.enqueue(|enqueued, reply| SubmitSlice {
             batch,
             prefetched,

@@ -16,7 +16,7 @@ const INLINE_BYTES: usize = 256 << 10;
 
 /// Returns the memory to reserve before the value of `state` is built, or 0 if that is quick and small.
 pub fn rendering_bytes(state: &ItemState) -> usize {
-    let bytes = 3 * state.footprint().bytes;
+    let bytes = state.rendering_bytes();
     if bytes > INLINE_BYTES { bytes } else { 0 }
 }
 

@@ -28,6 +28,11 @@ impl Meter {
         Self(Arc::new(Mutex::new(MeterState { reservation, used_bytes: 0, refused_bytes: None })))
     }
 
+    /// Returns the reserved size.
+    pub fn bytes(&self) -> usize {
+        self.lock().reservation.bytes()
+    }
+
     /// Returns the owner of the reservation.
     pub fn account(&self) -> Account {
         self.lock().reservation.account().clone()

@@ -117,8 +117,14 @@ impl Settings {
         let budget = shares.budget_bytes.max(self.replication.held_back_bytes_max);
         let light_requests = shares.budget_bytes / 8;
         let allocator = self.bound() / 16;
-        let of_settings: usize = self.clone().consumers().iter().map(|consumer| *consumer.value * consumer.weight).sum();
-        PROGRAM_BYTES + allocator + budget + light_requests + SMALL_CACHES * shares.cache_bytes + of_settings
+        let of_settings: usize =
+            self.clone().consumers().iter().map(|consumer| *consumer.value * consumer.weight).sum();
+        PROGRAM_BYTES
+            + allocator
+            + budget
+            + light_requests
+            + SMALL_CACHES * shares.cache_bytes
+            + of_settings
     }
 
     pub(super) fn check_memory(&self) -> Result<(), SettingsError> {

@@ -97,6 +97,18 @@ impl View {
         self.is_state_behind
     }
 
+    /// Finds an item that is in a layer, or has been in the cache of large items. It never loads, and never waits
+    /// for a database. Any other item costs no lock and no read.
+    pub fn find_if_large(&self, item: &ItemKey) -> Result<Option<Found>, StorageError> {
+        let key = item_bytes(item);
+        if let Some(state) = Layer::find(self.layers.iter(), &key, self.commit) {
+            return Ok(Some(Found::State(state)));
+        }
+        let is_known = self.snapshot.collections().may_contain(&key)
+            && self.missing([(&item.table, &item.key)]).is_none();
+        if is_known { self.snapshot.find(&key) } else { Ok(None) }
+    }
+
     /// Returns the size and the counters of the cache of large items.
     pub fn collection_use(&self) -> CollectionUse {
         self.snapshot.collections().usage()

@@ -54,6 +54,11 @@ impl DataType {
         dispatch!(self, DataType::<T> => T::HAS_FIELDS)
     }
 
+    /// True if one operation can write or remove any number of cells.
+    pub fn is_collection(self) -> bool {
+        matches!(self, Self::Set | Self::Document | Self::Redis)
+    }
+
     /// True if its items have a floor and shares.
     pub fn has_floor(self) -> bool {
         dispatch!(self, DataType::<T> => T::HAS_FLOOR)

@@ -86,6 +86,14 @@ impl Fields {
         JsonText::from_checked(&object(all.map(|it| (it.pointer.as_str(), it.to_json()))))
     }
 
+    /// Estimates the memory of the declarations.
+    pub fn memory_bytes(&self) -> usize {
+        let bytes = |field: &Declaration| {
+            size_of::<Declaration>() + 2 * field.pointer.as_str().len() + size_of_val(&*field.names)
+        };
+        self.declarations().iter().map(bytes).sum()
+    }
+
     /// Returns true if no field is declared.
     pub fn is_empty(&self) -> bool {
         self.0.is_none()

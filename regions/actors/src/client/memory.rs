@@ -7,6 +7,7 @@ use tombolo_memory::{Account, MemoryBudget, Meter, NoMemory, Purpose, Reservatio
 
 use super::{Client, ClientContext};
 use crate::error::RequestError;
+use crate::leader::Ticket;
 
 /// A forwarded request is held as the body, the operations and the message.
 const FORWARDED_COPIES: usize = 3;
@@ -24,6 +25,20 @@ impl ClientMemory {
         if let Some(request) = &self.request {
             request.reduce(Purpose::Arriving, FORWARDED_COPIES * message_bytes);
         }
+    }
+
+    /// Returns the ticket of a message to the leader. It keeps the reservations if the client hangs up.
+    pub(super) fn ticket(&self) -> Ticket {
+        Ticket::holding([self.request.clone(), self.result.clone()])
+    }
+
+    /// Returns the size of both reservations.
+    pub(super) fn bytes(&self) -> usize {
+        self.request.iter().chain(&self.result).map(Meter::bytes).sum()
+    }
+
+    pub(super) fn release_result(&mut self) {
+        self.result = None;
     }
 
     pub(super) fn hold_result(&mut self, reservation: Reservation) {
@@ -72,7 +87,7 @@ impl Client<'_> {
         expected_bytes: usize,
         read: impl AsyncFn(&mut Self) -> Result<T, RequestError>,
     ) -> Result<T, RequestError> {
-        self.context.memory.result = None;
+        self.context.memory.release_result();
         loop {
             let error = match read(self).await {
                 Ok(result) => return Ok(result),

@@ -24,6 +24,7 @@ use tombolo_replication::{ItemKey, Quorum, Strategy, TableDefinition, TableId};
 
 pub(super) use self::confirm::Confirmation;
 use super::call::{ClientCall, Routing};
+use super::change_memory::Building;
 use super::claim::ONLY_SINGLE;
 use super::home::{HomeTable, HomeTables};
 use super::session::named_by;
@@ -41,6 +42,10 @@ pub(super) trait WriteMessage {
     /// Returns the operations that are known before the leader has the message.
     fn items(&self) -> impl Iterator<Item = &ItemCommand> {
         core::iter::empty()
+    }
+
+    fn building(&self) -> Building {
+        Building::InSlices
     }
 
     /// Returns the only item that the decision depends on. Without one, reads from other regions cover all items.
@@ -107,6 +112,7 @@ impl ClientCall<'_> {
             return Err(RequestError::Unsupported(ONLY_SINGLE));
         }
         let sent = if strategy == Strategy::MultiLeader && self.write_concern(strategy) <= 1 {
+            self.reserve_change(message).await?;
             message.submit(self, &[]).await.map(Routing::Here)
         } else {
             Box::pin(self.coordinate(strategy, message)).await
@@ -147,6 +153,7 @@ impl ClientCall<'_> {
             }
         }
 
+        self.reserve_change(message).await?;
         // The permit comes first, because a write that is made can no longer be refused.
         let will_wait = strategy.home().is_some() || self.write_concern(strategy) > 1;
         let _permit = if will_wait { Some(self.wait_permit()?) } else { None };

@@ -58,10 +58,14 @@ impl ClientCall<'_> {
         items: AnsweredItems,
         bytes: usize,
     ) -> Result<Vec<WrittenItem>, RequestError> {
-        let account = self.context.account(self.region.memory());
-        // The write is made, so it is answered even if the wait fails.
-        let reserved = account.reserve(Purpose::Work, bytes).await;
-        self.context.memory.hold_result(reserved.unwrap_or_else(|_| account.charge(bytes)));
+        // The write has reserved for the items as they were. Only a much larger value waits again.
+        if self.context.memory.bytes() < bytes - bytes / 4 {
+            self.context.memory.release_result();
+            let account = self.context.account(self.region.memory());
+            let reserved = account.reserve(Purpose::Work, bytes).await;
+            // The write is made, so it is answered even if the wait fails.
+            self.context.memory.hold_result(reserved.unwrap_or_else(|_| account.charge(bytes)));
+        }
         let region = self.region.clone();
         let guarantees = self.guarantees;
         let mut context = self.context.clone();

@@ -10,6 +10,7 @@ use tombolo_replication::request::{ItemWrite, WriteOptions, Written};
 use tombolo_replication::{Change, ItemKey, Strategy, TableId};
 
 use super::call::{ClientCall, ConfirmedWrite, Routing, Served};
+use super::change_memory::Building;
 use super::data_types::TypeSteps;
 use super::find_table;
 use super::folds::resolve_written;
@@ -38,6 +39,10 @@ impl WriteMessage for ChangeMessage<'_, '_> {
 
     fn items(&self) -> impl Iterator<Item = &ItemCommand> {
         self.command.items.iter()
+    }
+
+    fn building(&self) -> Building {
+        Building::AtOnce(self.command.returns)
     }
 
     fn only_item(&self) -> Option<&ItemKey> {
@@ -111,6 +116,7 @@ impl<'a> ClientCall<'a> {
             let strategy = self.strategy(&change.command)?;
             let sent = if self.guarantees.is_global && strategy.home().is_none() {
                 self.check_level(strategy)?;
+                self.reserve_change(&change).await?;
                 Box::pin(self.claim(change.command)).await
             } else {
                 let sent = self.send(strategy, &mut change).await;
@@ -172,7 +178,7 @@ impl<'a> ClientCall<'a> {
         command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, RequestError>> {
         let items: PerItem<_> = command.items.iter().map(|entry| entry.item.clone()).collect();
-        let submitted = self.region.submit(command);
+        let submitted = self.region.submit_with(command, self.context.memory.ticket());
         async move {
             match submitted.await {
                 Ok(answer) => {

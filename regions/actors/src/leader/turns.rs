@@ -20,6 +20,7 @@ use std::time::Instant;
 
 use actix::prelude::*;
 use tombolo_datatypes::Work;
+use tombolo_memory::Meter;
 use tombolo_replication::leader::Preparer;
 use tombolo_replication::{Key, TableId};
 
@@ -54,6 +55,14 @@ pub(super) trait TakesTurns: ReadsItems + Send {
 pub(crate) struct Ticket {
     has_turn: bool,
     preparations: u8,
+    /// The reservations of the message's request and of its change.
+    _memory: [Option<Meter>; 2],
+}
+
+impl Ticket {
+    pub(crate) fn holding(memory: [Option<Meter>; 2]) -> Self {
+        Self { _memory: memory, ..Self::default() }
+    }
 }
 
 /// The next step for a message.

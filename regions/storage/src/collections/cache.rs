@@ -221,7 +221,7 @@ impl CollectionCache {
         self.change(|entries| entries.remove_all(prefix));
     }
 
-    fn may_contain(&self, key: &[u8]) -> bool {
+    pub(crate) fn may_contain(&self, key: &[u8]) -> bool {
         self.filter.may_contain(KeyHash::of(key))
     }
 

@@ -15,6 +15,7 @@ use actix_web::web::Bytes;
 use futures_util::stream::{LocalBoxStream, StreamExt as _};
 use tokio::sync::{Semaphore, watch};
 use tombolo_actors::SubmitError;
+use tombolo_actors::memory::Purpose;
 use tombolo_console::{
     Backend, Console, ConsoleAccess, ConsoleRequest, ConsoleResponse, ENDED_EVENT, ResponseContent,
 };
@@ -29,6 +30,8 @@ use crate::request::context::ApiContext;
 use crate::request::guard::set_farewell;
 
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
+/// Only a form with a long value exceeds this size, and waits for memory.
+const SHORT_FORM_BYTES: usize = 128 << 10;
 
 /// The space in a form beside one percent-encoded value.
 const FIELDS_BYTES_MAX: usize = 1 << 20;
@@ -189,7 +192,16 @@ async fn read_form(
     if media.is_some_and(|media| !media.trim().eq_ignore_ascii_case(FORM)) {
         return Err(Problem::MediaType { expected: FORM });
     }
-    Ok(request.unreserved_body(BodyLimits { bytes_max, ..limits }).await?.into())
+    let length = text(headers, &header::CONTENT_LENGTH).and_then(|length| length.parse().ok());
+    if length.unwrap_or(bytes_max) <= SHORT_FORM_BYTES {
+        return Ok(request.unreserved_body(BodyLimits { bytes_max, ..limits }).await?.into());
+    }
+    let form = request.body(cx, BodyLimits { bytes_max, is_upload: true, ..limits }).await?;
+    if let Some(memory) = request.context.request_memory() {
+        // The console's calls reserve their own work, and must not wait for this.
+        memory.reduce(Purpose::Uploading, 2 * form.len());
+    }
+    Ok(form.into())
 }
 
 fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {

@@ -28,6 +28,7 @@ mod items;
 mod keys;
 mod large_answers;
 mod members;
+mod memory;
 mod metrics;
 mod openapi;
 mod operators;

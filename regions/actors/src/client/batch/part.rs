@@ -178,14 +178,16 @@ impl PartMessage {
                 entries.set_commit_point(call.region.commit_point(table));
             }
             let submitted = Instant::now();
-            let AnsweredSlice { batch, outcome } = match call.region.submit_slice(rest).await {
-                Ok(answered) => answered,
-                Err(error) if !has_begun => return Err(error.into()),
-                Err(error) => {
-                    self.tables.iter_mut().for_each(|entries| entries.fail_rest(call, &error));
-                    break;
-                }
-            };
+            let ticket = call.context.memory.ticket();
+            let AnsweredSlice { batch, outcome } =
+                match call.region.submit_slice(rest, ticket).await {
+                    Ok(answered) => answered,
+                    Err(error) if !has_begun => return Err(error.into()),
+                    Err(error) => {
+                        self.tables.iter_mut().for_each(|entries| entries.fail_rest(call, &error));
+                        break;
+                    }
+                };
             rest = batch;
             match outcome {
                 SliceOutcome::Decided(sub_batches) => {

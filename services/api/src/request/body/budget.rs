@@ -1,6 +1,6 @@
 //! A body takes memory while it arrives, and many times its length once it is parsed.
 //!
-//! So it reserves its length before it is read, and its decoded size before it is parsed. The second reservation
+//! So it reserves its length before its bytes are kept, and its decoded size before it is parsed. The second reservation
 //! waits for no client, so other requests can wait for it.
 
 use actix_web::dev::Payload;
