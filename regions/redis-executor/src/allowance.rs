@@ -11,6 +11,9 @@ const REDIS_STEPS_MAX: usize = 20_000_000;
 /// The size of its replies and writes, and the memory of a script.
 const REDIS_RESULT_BYTES_MAX: usize = 32 << 20;
 
+/// The size of the replies of one that only reads, if half the memory for requests is that large.
+const REDIS_READ_BYTES_MAX: usize = 1 << 30;
+
 /// The memory of the collections that it opens, before the last one.
 const REDIS_OPENED_BYTES_MAX: usize = 512 << 20;
 
@@ -66,6 +69,14 @@ impl Allowance {
         store_work: REDIS_OPENED_BYTES_MAX,
         scripts: ScriptLimits::LONG,
     };
+
+    /// Returns the allowance on a blocking thread for replies that need not fit a frame.
+    pub(crate) fn long_read(budget_bytes: usize) -> Self {
+        Self {
+            bytes: (budget_bytes / 2).clamp(REDIS_RESULT_BYTES_MAX, REDIS_READ_BYTES_MAX),
+            ..Self::LONG
+        }
+    }
 }
 
 impl ScriptLimits {

@@ -16,6 +16,7 @@ use tombolo_resp::Reply;
 use crate::allowance::{Allowance, ScriptLimits};
 use crate::channel::ChannelMessage;
 use crate::executor::PipelineJob;
+use crate::memory::SHORT_REPLIES_BYTES;
 use crate::store::{AttemptStore, RowSource};
 use crate::unit::Unit;
 
@@ -27,7 +28,7 @@ const REPLIES_BYTES: usize = 1 << 20;
 pub(crate) enum Attempt {
     /// The first units, at least one, have their replies. A reply may be an error.
     Done(UnitEffects),
-    /// The first unit exceeds the allowance. Nothing is written.
+    /// The first unit exceeds the allowance, or must wait for memory. Nothing is written.
     TooLong,
     /// The keys have changed since a blocking thread read them. Nothing is written.
     Overtaken,
@@ -54,7 +55,7 @@ impl From<Result<UnitEffects, Abort>> for Attempt {
         match result {
             Ok(effects) => Self::Done(effects),
             Err(Abort::Failed(error)) => Self::Done(UnitEffects::reply(error)),
-            Err(Abort::Exhausted) => Self::TooLong,
+            Err(Abort::Exhausted | Abort::NeedsMemory) => Self::TooLong,
         }
     }
 }
@@ -69,12 +70,21 @@ impl PipelineJob {
         allowance: Allowance,
     ) -> Result<UnitEffects, Abort> {
         let Allowance { steps, bytes, store_work, scripts, .. } = allowance;
+        // A thread runs one short attempt at a time, and the allowance bounds its memory.
+        let is_metered = matches!(source, RowSource::Background { .. });
         // All scripts of the attempt share their time.
         let scripts_began = OnceCell::new();
         let eval = |script: Script<'_>| {
             let spent = scripts_began.get_or_init(Instant::now).elapsed();
             let time = scripts.time.checked_sub(spent).ok_or(Abort::Exhausted)?;
-            (self.executor.run_script)(script, ScriptLimits { time, ..scripts })
+            let run = |memory_bytes| {
+                (self.executor.run_script)(script, ScriptLimits { memory_bytes, time, ..scripts })
+            };
+            if is_metered {
+                self.memory.run_script(scripts.memory_bytes, run)
+            } else {
+                run(scripts.memory_bytes)
+            }
         };
         let value_bytes_max = self.executor.region.settings().http.value_bytes_max;
         let limits = BudgetLimits { value_bytes_max, steps, bytes };
@@ -82,6 +92,9 @@ impl PipelineJob {
         let mut transaction =
             Transaction::new(&mut store, &eval, limits, now_ms, host::fast_random())
                 .with_element_cursors(&*self.executor);
+        if is_metered {
+            transaction.set_meter(self.memory.clone());
+        }
 
         let mut replies = Vec::with_capacity(units.len());
         let mut reply_bytes = 0;
@@ -95,6 +108,7 @@ impl PipelineJob {
                 break;
             }
         }
+        self.memory.cover_replies(reply_bytes)?;
         let writes = transaction.finish();
         Ok(UnitEffects { replies, writes, seen: store.seen, messages: store.messages })
     }
@@ -123,7 +137,8 @@ pub(crate) fn together_or_singly(
         all.replies.extend(effects.replies);
         all.seen.join(&effects.seen);
         all.messages.extend(effects.messages);
-        if needs_steps || reply_bytes >= REPLIES_BYTES || began.elapsed() > time {
+        // No attempt has reserved the sum of these replies.
+        if needs_steps || reply_bytes >= SHORT_REPLIES_BYTES || began.elapsed() > time {
             break;
         }
     }

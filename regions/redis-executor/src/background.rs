@@ -18,6 +18,7 @@ use crate::attempt::{Attempt, UnitEffects};
 use crate::error::with_remedy;
 use crate::executor::PipelineJob;
 use crate::key_locks::KeyLocks;
+use crate::memory::Interruption;
 use crate::pipeline::{DATABASES, table_of};
 use crate::procedure::RedisProcedure;
 use crate::read_set::ReadSet;
@@ -71,7 +72,7 @@ impl PipelineJob {
         &self,
         view: CheckedView,
         now_ms: u64,
-    ) -> Result<UnitEffects, RequestError> {
+    ) -> Result<UnitEffects, Interruption> {
         let permit = self.take_turn().await?;
         Ok(self.draft(permit, view, now_ms).await?.effects)
     }
@@ -80,7 +81,7 @@ impl PipelineJob {
     pub(crate) async fn write_long(
         &self,
         context: &mut ClientContext,
-    ) -> Result<UnitEffects, RequestError> {
+    ) -> Result<UnitEffects, Interruption> {
         let has_script = self.pipeline.first_unit().has_script();
         let script_lock = &self.executor.turns.script_locks[self.pipeline.table];
         let mut key_guard = None;
@@ -142,22 +143,28 @@ impl PipelineJob {
         permit: OwnedSemaphorePermit,
         view: CheckedView,
         now_ms: u64,
-    ) -> Result<Drafted, RequestError> {
+    ) -> Result<Drafted, Interruption> {
         let job = self.clone();
         let drafted = run_blocking(permit, move || {
             let mut reads = ReadSet::new(now_ms);
             let source =
                 RowSource::Background { view: &view, reads: &mut reads, began: Instant::now() };
             let unit = job.pipeline.first_unit();
-            let effects = match job.attempt(source, now_ms, &[unit], Allowance::LONG) {
+            let allowance = if job.pipeline.is_forwarded || unit.writes() {
+                Allowance::LONG
+            } else {
+                Allowance::long_read(job.executor.region.memory().total().bytes_max)
+            };
+            let effects = match job.attempt(source, now_ms, &[unit], allowance) {
                 Ok(effects) => effects,
                 Err(Abort::Failed(error)) => UnitEffects::reply(error),
                 Err(Abort::Exhausted) => {
                     UnitEffects::reply(with_remedy(Reply::error(EXCEEDED), unit))
                 }
+                Err(Abort::NeedsMemory) => return Err(Interruption::NeedsMemory),
             };
-            Drafted { reads: Arc::new(reads), effects }
+            Ok(Drafted { reads: Arc::new(reads), effects })
         });
-        Ok(drafted.await?)
+        drafted.await?
     }
 }

@@ -23,6 +23,7 @@ use crate::channel::ChannelMessage;
 use crate::combining::Combiner;
 use crate::error::error_reply;
 use crate::executor::Executor;
+use crate::memory::UnitMemory;
 use crate::pipeline::Pipeline;
 use crate::unit::Unit;
 
@@ -47,6 +48,7 @@ pub trait Frontend {
 pub struct RedisClient<F> {
     executor: Arc<Executor>,
     combiner: Combiner,
+    memory: Arc<UnitMemory>,
     frontend: F,
     /// The protocol of its replies.
     pub protocol: Protocol,
@@ -63,13 +65,15 @@ pub struct RedisClient<F> {
 impl<F: Frontend> RedisClient<F> {
     /// Creates the state of a new connection.
     pub fn new(executor: Arc<Executor>, combiner: Combiner, frontend: F) -> Self {
+        let mut context = ClientContext::new(Hop::First, Session::new());
         Self {
+            memory: executor.unit_memory(&mut context),
             executor,
             combiner,
             frontend,
             protocol: Protocol::Resp2,
             database: 0,
-            context: ClientContext::new(Hop::First, Session::new()),
+            context,
             history: ConnectionHistory::default(),
             watched: WatchedKeys::default(),
         }
@@ -117,8 +121,10 @@ impl<F: Frontend> RedisClient<F> {
         if let Some(table) = &table {
             self.context.session = self.history.take_session(table, region);
         }
-        let executed =
-            self.executor.execute(&mut self.context, Some(&self.combiner), pipeline).await;
+        let executed = self
+            .executor
+            .execute(&mut self.context, &self.memory, Some(&self.combiner), pipeline)
+            .await;
         let session = core::mem::take(&mut self.context.session);
         if let Some(table) = &table {
             let failure = executed.as_ref().err().map(|error| error.failure().outcome);
@@ -154,6 +160,11 @@ impl<F: Frontend> RedisClient<F> {
             }
             table => Ok(table),
         }
+    }
+
+    /// Releases the memory of the last units. The caller first counts the replies that it still holds.
+    pub fn release_memory(&self) {
+        self.memory.release();
     }
 
     /// Returns the definition of a table.

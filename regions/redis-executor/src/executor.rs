@@ -6,8 +6,9 @@
 use std::sync::Arc;
 
 use tombolo_actors::host::permits::ReadPermits;
+use tombolo_actors::memory::NoMemory;
 use tombolo_actors::{
-    CheckedView, ClientContext, Commands, Executed, RequestError, RestrictedRegion,
+    CheckedView, ClientContext, Commands, Executed, RequestError, RestrictedRegion, SubmitError,
 };
 use tombolo_keyspace::{Abort, Script};
 use tombolo_replication::access::Principal;
@@ -19,12 +20,16 @@ use crate::background::BackgroundTurns;
 use crate::channel::Subscribers;
 use crate::combining::{Combined, Combiner};
 use crate::cursors::{CursorNames, Cursors};
+use crate::memory::{Interruption, UnitMemory};
 use crate::observer::ExecutionObserver;
 use crate::pipeline::Pipeline;
 use crate::procedure::RedisProcedure;
 use crate::store::RowSource;
 
-/// Runs a script. It fails with [`Abort::Exhausted`] if the script exceeds the limits.
+/// The times that a pipeline waits for more memory before it is refused.
+const MEMORY_WAITS: usize = 8;
+
+/// Runs a script. It fails with [`Abort::NeedsMemory`] at the limit of memory, and with [`Abort::Exhausted`] at the others.
 pub type ScriptEngine = fn(Script<'_>, ScriptLimits) -> Result<Reply, Abort>;
 
 /// The state that all Redis clients of a region share.
@@ -45,6 +50,7 @@ pub(crate) struct PipelineJob {
     pub(crate) executor: Arc<Executor>,
     pub(crate) principal: Option<Arc<Principal>>,
     pub(crate) pipeline: Pipeline,
+    pub(crate) memory: Arc<UnitMemory>,
 }
 
 impl Executor {
@@ -66,25 +72,40 @@ impl Executor {
         &self.turns.command_permits
     }
 
+    pub(crate) fn unit_memory(&self, context: &mut ClientContext) -> Arc<UnitMemory> {
+        UnitMemory::new(
+            context.account(self.region.memory()),
+            self.region.settings().region.memory_bytes_max,
+        )
+    }
+
     /// Executes the first units of `pipeline`, at least one. An error concerns all its units. The caller publishes
     /// the messages.
     pub(crate) async fn execute(
         self: &Arc<Self>,
         context: &mut ClientContext,
+        memory: &Arc<UnitMemory>,
         combiner: Option<&Combiner>,
         pipeline: Pipeline,
     ) -> Result<UnitEffects, RequestError> {
+        memory.release();
         let job = PipelineJob {
+            memory: Arc::clone(memory),
             executor: Arc::clone(self),
             principal: context.principal.clone(),
             pipeline,
         };
-        let mut effects = if !job.pipeline.uses_keys() {
-            job.read_view(self.region.view(), self.region.expiry_ms()).await?
-        } else if job.pipeline.writes() {
-            job.write(context, combiner).await?
-        } else {
-            job.read(context).await?
+        let mut waits = 0;
+        let mut effects = loop {
+            match job.run(context, combiner).await {
+                Ok(effects) => break effects,
+                Err(Interruption::Failed(error)) => return Err(error),
+                Err(Interruption::NeedsMemory) => waits += 1,
+            }
+            if waits > MEMORY_WAITS {
+                return Err(SubmitError::from(NoMemory).into());
+            }
+            Box::pin(memory.wait(self.region.memory())).await.map_err(SubmitError::from)?;
         };
         // A repaired key can name changes that the log has not brought. The session need not wait for those.
         effects.seen.meet(self.region.view().vector());
@@ -94,11 +115,26 @@ impl Executor {
 }
 
 impl PipelineJob {
+    async fn run(
+        &self,
+        context: &mut ClientContext,
+        combiner: Option<&Combiner>,
+    ) -> Result<UnitEffects, Interruption> {
+        let region = &self.executor.region;
+        if !self.pipeline.uses_keys() {
+            self.read_view(region.view(), region.expiry_ms()).await
+        } else if self.pipeline.writes() {
+            self.write(context, combiner).await
+        } else {
+            self.read(context).await
+        }
+    }
+
     async fn write(
         &self,
         context: &mut ClientContext,
         combiner: Option<&Combiner>,
-    ) -> Result<UnitEffects, RequestError> {
+    ) -> Result<UnitEffects, Interruption> {
         let key_locks = &self.executor.turns.key_locks;
         if key_locks.is_in_use() {
             Box::pin(key_locks.wait(&self.pipeline)).await;
@@ -111,7 +147,7 @@ impl PipelineJob {
         Box::pin(self.write_alone(context)).await
     }
 
-    async fn write_alone(&self, context: &mut ClientContext) -> Result<UnitEffects, RequestError> {
+    async fn write_alone(&self, context: &mut ClientContext) -> Result<UnitEffects, Interruption> {
         let procedure = || RedisProcedure::execute(self, Allowance::SHORT);
         if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
             return Ok(effects);
@@ -134,7 +170,7 @@ impl PipelineJob {
         }
     }
 
-    async fn read(&self, context: &mut ClientContext) -> Result<UnitEffects, RequestError> {
+    async fn read(&self, context: &mut ClientContext) -> Result<UnitEffects, Interruption> {
         let commands = Commands { table: self.pipeline.table, encode: &|| self.encode() };
         let mut client = self.executor.region.client(context);
         let executed = if self.pipeline.needs_home {
@@ -146,7 +182,12 @@ impl PipelineJob {
         };
         let view = match executed {
             Executed::Here(view) => view,
-            Executed::Elsewhere(answer) => return Ok(self.read_answer(&answer)),
+            Executed::Elsewhere(answer) => {
+                // A read can be repeated, so its answer is dropped if it has no room.
+                let bytes = Reply::decoded_bytes(&answer);
+                self.memory.cover_replies(bytes).map_err(|_| Interruption::NeedsMemory)?;
+                return Ok(self.read_answer(&answer));
+            }
         };
         let now_ms = client.expiry_ms();
         if view.is_remote()
@@ -157,7 +198,7 @@ impl PipelineJob {
         self.read_view(view, now_ms).await
     }
 
-    async fn read_view(&self, view: CheckedView, now_ms: u64) -> Result<UnitEffects, RequestError> {
+    async fn read_view(&self, view: CheckedView, now_ms: u64) -> Result<UnitEffects, Interruption> {
         let attempt = self.pipeline.with_units(|units| {
             together_or_singly(units, |units| {
                 self.attempt(RowSource::Worker(&view), now_ms, units, Allowance::SHORT)

@@ -67,7 +67,8 @@ impl Executor {
                 return Err(RequestError::Unsupported("the home region cannot read the command"));
             };
             let protocol = pipeline.protocol;
-            let mut effects = self.execute(context, None, pipeline).await?;
+            let memory = self.unit_memory(context);
+            let mut effects = self.execute(context, &memory, None, pipeline).await?;
             if publisher == Publisher::Receiver {
                 publish(context.session.written(), core::mem::take(&mut effects.messages)).await;
             }
@@ -113,6 +114,7 @@ fn decode_pipeline(table: &str, body: &[u8]) -> Option<(Pipeline, Publisher)> {
     }
     let mut pipeline = Pipeline::new(database, protocol, units);
     pipeline.needs_home = body.first() == Some(&FOR_HOME);
+    pipeline.is_forwarded = true;
     Some((pipeline, publisher))
 }
 

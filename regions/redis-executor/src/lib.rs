@@ -24,6 +24,7 @@ mod error;
 mod executor;
 mod forwarding;
 mod key_locks;
+mod memory;
 mod observer;
 mod pipeline;
 mod procedure;
@@ -38,6 +39,7 @@ pub use self::client::{ConnectionHistory, DeletionProgress, Frontend, RedisClien
 pub use self::combining::Combiner;
 pub use self::error::error_reply;
 pub use self::executor::{Executor, ScriptEngine};
+pub use self::memory::REDIS_MEMORY_WAIT_MAX;
 pub use self::observer::ExecutionObserver;
 pub use self::pipeline::{DATABASES, Pipeline, table_of};
 pub use self::unit::{Invocation, Unit};

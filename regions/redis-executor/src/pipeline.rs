@@ -22,6 +22,8 @@ pub struct Pipeline {
     pub(crate) protocol: Protocol,
     /// True if the database's home must answer even if the pipeline only reads.
     pub(crate) needs_home: bool,
+    /// True if its client is in another region.
+    pub(crate) is_forwarded: bool,
     units: Arc<Vec<Unit>>,
     unanswered: Range<usize>,
 }
@@ -38,7 +40,14 @@ impl Pipeline {
     pub fn new(database: usize, protocol: Protocol, units: Vec<Unit>) -> Self {
         let table = table_of(database);
         let unanswered = 0..units.len();
-        Self { table, protocol, needs_home: false, units: Arc::new(units), unanswered }
+        Self {
+            table,
+            protocol,
+            needs_home: false,
+            is_forwarded: false,
+            units: Arc::new(units),
+            unanswered,
+        }
     }
 
     /// True once all units have their replies.

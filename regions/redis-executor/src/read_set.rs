@@ -2,9 +2,8 @@
 //!
 //! So a blocking thread records what it reads, and the leader compares that with the latest state.
 
-use std::sync::Arc;
-
 use tombolo_actors::{CheckedView, LeaderTable, RequestError, ViewMark};
+use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::Key;
 
@@ -13,7 +12,8 @@ use tombolo_replication::Key;
 pub(crate) struct ReadSet {
     /// The time by which the attempt judged deadlines.
     read_ms: u64,
-    items: Vec<(Key, Option<Arc<ItemState>>)>,
+    /// The version of each key. Its state may be large, and is not kept.
+    items: Vec<(Key, Option<VersionVector>)>,
     scanned: Option<(ViewMark, ScannedRange)>,
 }
 
@@ -35,8 +35,8 @@ impl ReadSet {
         self.items.iter().map(|(key, _)| key.clone()).collect()
     }
 
-    pub(crate) fn add_item(&mut self, key: Key, state: Option<Arc<ItemState>>) {
-        self.items.push((key, state));
+    pub(crate) fn add_item(&mut self, key: Key, state: Option<&ItemState>) {
+        self.items.push((key, state.map(|state| state.context().clone())));
     }
 
     pub(crate) fn add_scan(&mut self, view: &CheckedView, prefix: &str) -> &mut ScannedRange {
@@ -52,7 +52,7 @@ impl ReadSet {
         let now_ms = table.now_ms();
         for (key, read) in &self.items {
             let latest = table.get(key)?;
-            if self.has_changed(read.as_deref(), latest.as_deref(), now_ms) {
+            if self.has_changed(read.as_ref(), latest.as_deref(), now_ms) {
                 return Ok(true);
             }
         }
@@ -62,13 +62,13 @@ impl ReadSet {
 
     fn has_changed(
         &self,
-        read: Option<&ItemState>,
+        read: Option<&VersionVector>,
         latest: Option<&ItemState>,
         now_ms: u64,
     ) -> bool {
         let deadline = latest.and_then(ItemState::collectable_at);
         let has_expired = deadline.is_some_and(|at_ms| self.read_ms < at_ms && at_ms <= now_ms);
-        has_expired || latest.map(ItemState::context) != read.map(ItemState::context)
+        has_expired || latest.map(ItemState::context) != read
     }
 }
 
@@ -94,6 +94,8 @@ impl ScannedRange {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
     use tombolo_datatypes::redis::{Action, KeyWrite, Kind};
     use tombolo_datatypes::{DataType, Delta, RedisDelta};
@@ -121,7 +123,7 @@ mod tests {
         );
         for (read_ms, now_ms, expected) in [(8, 9, false), (9, 10, true), (10, 11, false)] {
             let reads = ReadSet::new(read_ms);
-            assert_eq!(reads.has_changed(Some(&state), Some(&state), now_ms), expected);
+            assert_eq!(reads.has_changed(Some(state.context()), Some(&state), now_ms), expected);
             let mut scanned = ScannedRange::new("", read_ms);
             scanned.add_row(&state);
             assert_eq!(scanned.deadline_ms <= now_ms, expected);

@@ -66,7 +66,7 @@ impl KeyStore for AttemptStore<'_, '_> {
             RowSource::Worker(view) => read(view, name, key).map_err(abort)?,
             RowSource::Background { view, reads, .. } => {
                 let state = read(view, name, key).map_err(abort)?;
-                reads.add_item(key.clone(), state.clone());
+                reads.add_item(key.clone(), state.as_deref());
                 state
             }
         };

@@ -19,7 +19,7 @@ use tombolo_redis_executor::channel::{ChannelMessage, Subscribers};
 use tombolo_resp::{Bytes, Reply};
 
 use self::outbox::OutboxMessage;
-pub(crate) use self::outbox::SubscriberOutbox;
+pub(crate) use self::outbox::{MessageMemory, SubscriberOutbox};
 use self::waiting::{PublishedMessage, WaitingMessages};
 use crate::{ServerState, lock};
 
@@ -226,9 +226,10 @@ impl ServerState {
             };
             parts.push(Reply::Bulk(channel.clone()));
             parts.push(Reply::Bulk(content.clone()));
-            let message = OutboxMessage::new(Reply::Push(parts), outboxes.len(), &self.budget);
+            let message =
+                OutboxMessage::new(Reply::Push(parts), outboxes.len(), &self.message_memory);
             for outbox in outboxes {
-                outbox.push(&message, &self.budget);
+                outbox.push(&message);
             }
         }
     }

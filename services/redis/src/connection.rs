@@ -5,6 +5,7 @@ mod dispatch;
 mod flush;
 mod handshake;
 mod information;
+mod memory;
 mod multi;
 #[cfg(test)]
 mod page_tests;
@@ -18,6 +19,7 @@ use core::pin::{Pin, pin};
 use core::sync::atomic::{AtomicUsize, Ordering};
 use core::task::Poll;
 use core::time::Duration;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use tokio::time::{Instant, sleep_until, timeout};
@@ -25,22 +27,17 @@ use tombolo_api::mount::{Admission, Refusal, Socket};
 use tombolo_redis_executor::RedisClient;
 use tombolo_resp::{Bytes, Reply, RespLimits, RespRequestError};
 
+use self::memory::{ConnectionMemory, InputState};
 use self::multi::Multi;
 use self::pipeline::PendingCommands;
 use self::subscriptions::Subscriptions;
 use crate::ServerState;
-use crate::budget::GaugeShare;
 use crate::frontend::ConnectionFrontend;
+use crate::metrics::GaugeShare;
 use crate::stream::BufferedSocket;
 
 /// The memory of one command or transaction, unless two of the longest values take more.
 const REDIS_REQUEST_BYTES_MAX: usize = 16 << 20;
-
-/// The memory of a connection's requests, replies, watched keys and subscriptions.
-const REDIS_CONNECTION_BYTES_MAX: usize = 64 << 20;
-
-/// The memory that a connection may always have, even before `AUTH`.
-const OWN_BYTES: usize = 128 << 10;
 
 /// The time in which a closing connection sends its last replies.
 const LINGER: Duration = Duration::from_secs(1);
@@ -54,7 +51,7 @@ struct RedisConnection<'a> {
     /// It is ready once the token has ended or the server stops.
     ended: Pin<&'a mut dyn Future<Output = Refusal>>,
     stream: BufferedSocket,
-    memory: GaugeShare,
+    memory: ConnectionMemory,
     id: usize,
     name: Option<Bytes>,
     /// The time by which a client without a token must have sent one.
@@ -74,26 +71,27 @@ struct Closed;
 enum Wakeup {
     /// The awaited event has come.
     Event,
-    /// Bytes or messages have moved.
+    /// Bytes, messages or memory have moved.
     Traffic,
 }
 
 pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: Admission) {
     static IDS: AtomicUsize = AtomicUsize::new(1);
-    let _open = GaugeShare::new(&server.metrics.connections, 1);
+    let _open = GaugeShare::new(&server.metrics.connections);
     let ended = pin!(admission.ended());
     let id = IDS.fetch_add(1, Ordering::Relaxed);
     let combiner = server.combiner_of_this_worker();
     let frontend = ConnectionFrontend { server: Arc::clone(&server), admission: &admission, id };
+    let mut client = RedisClient::new(Arc::clone(&server.executor), combiner, frontend);
     let mut connection = RedisConnection {
         admission: &admission,
         ended,
         stream: BufferedSocket::new(socket),
-        memory: server.budget.hold(0),
+        memory: ConnectionMemory::new(&client.context.account(server.region.memory())),
         id,
         name: None,
         login_deadline: Instant::now() + server.region.settings().http.keep_alive,
-        client: RedisClient::new(Arc::clone(&server.executor), combiner, frontend),
+        client,
         request_bytes: 0,
         pending: PendingCommands::default(),
         multi: None,
@@ -117,9 +115,10 @@ impl RedisConnection<'_> {
                 Err(error @ RespRequestError::Framing(_)) => {
                     self.execute_pending().await?;
                     self.server.metrics.closed_invalid.inc();
-                    self.send(&Reply::error(format!("ERR {error}")));
+                    self.send(Reply::error(format!("ERR {error}")));
                     return Err(Closed);
                 }
+                Err(RespRequestError::NoMemory) => self.refuse(memory::refusal()),
                 Err(error) => self.refuse(Reply::error(format!("ERR {error}"))),
             }
             if self.pending.is_full() || self.stream.is_congested() {
@@ -128,6 +127,10 @@ impl RedisConnection<'_> {
         }
         self.execute_pending().await?;
         if self.stream.has_input {
+            // A long request that has arrived takes more memory once it is parsed.
+            while self.is_queueing() && self.lacks_memory() {
+                self.wait(pin!(pending())).await?;
+            }
             self.pause().await
         } else if self.stream.has_ended {
             Err(Closed)
@@ -138,6 +141,7 @@ impl RedisConnection<'_> {
 
     /// Sends what it can and lets others run, but reads no more.
     async fn pause(&mut self) -> Result<(), Closed> {
+        self.count_replies();
         tokio::task::yield_now().await;
         poll_fn(|cx| {
             let is_closed = self.ended.as_mut().poll(cx).is_ready()
@@ -145,6 +149,12 @@ impl RedisConnection<'_> {
             Poll::Ready(if is_closed { Err(Closed) } else { Ok(()) })
         })
         .await
+    }
+
+    /// True within a request or a transaction.
+    fn is_queueing(&self) -> bool {
+        self.stream.parser.name().is_some()
+            || self.multi.as_ref().is_some_and(|multi| multi.bytes > 0)
     }
 
     fn needs_token(&self) -> bool {
@@ -160,15 +170,15 @@ impl RedisConnection<'_> {
     }
 
     /// Buffers a reply. The socket gets it when the connection next waits or pauses.
-    fn send(&mut self, reply: &Reply) {
-        if let Reply::Error(line) = reply {
+    fn send(&mut self, reply: Reply) {
+        if let Reply::Error(line) = &reply {
             self.server.metrics.errors.inc();
             // The rest of the line stays out of the log, because a script can choose it.
             if let Some((code @ ("NOAUTH" | "NOPERM"), _)) = line.split_once(' ') {
                 self.admission.record_denial(code);
             }
         }
-        self.stream.push(reply, self.client.protocol);
+        self.stream.push(Cow::Owned(reply), self.client.protocol);
     }
 
     /// Moves bytes and messages, until there is progress or `event` comes.
@@ -177,47 +187,57 @@ impl RedisConnection<'_> {
         mut event: Pin<&mut dyn Future<Output = ()>>,
     ) -> Result<Wakeup, Closed> {
         self.send_messages()?;
-        self.check_memory()?;
+        let lacked_memory = self.lacks_memory();
+        let input = self.reserve_memory()?;
+        if self.memory.is_used() {
+            // A fast client with a long request or reply never has to wait, and would keep the worker to itself.
+            tokio::task::yield_now().await;
+        }
+        if lacked_memory && input == InputState::Open {
+            return Ok(Wakeup::Traffic);
+        }
         let mut login_timer =
             self.needs_token().then(|| Box::pin(sleep_until(self.login_deadline)));
-        let mut message = pin!(self.subscriptions.outbox.changed.notified());
-        poll_fn(|cx| {
-            let is_late =
-                login_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready());
-            if is_late || self.ended.as_mut().poll(cx).is_ready() {
-                return Poll::Ready(Err(Closed));
-            }
-            match self.stream.poll(cx) {
-                Poll::Ready(Ok(())) => return Poll::Ready(Ok(Wakeup::Traffic)),
-                Poll::Ready(Err(_broken)) => return Poll::Ready(Err(Closed)),
-                Poll::Pending => {}
-            }
-            if self.subscriptions.count() > 0 && message.as_mut().poll(cx).is_ready() {
-                return Poll::Ready(Ok(Wakeup::Traffic));
-            }
-            event.as_mut().poll(cx).map(|()| Ok(Wakeup::Event))
-        })
-        .await
-    }
+        let budget = self.server.region.memory();
+        let is_in_transfer = self.stream.is_congested() || self.is_queueing();
+        let has_deadline = input != InputState::Open || is_in_transfer && self.memory.is_used();
+        let mut memory = has_deadline.then(|| Box::pin(self.memory.watch(input, budget)));
+        let mut timeout = None;
 
-    fn check_memory(&mut self) -> Result<(), Closed> {
-        let queued = self.request_bytes
-            + self.pending.bytes
-            + self.multi.as_ref().map_or(0, |multi| multi.bytes);
-        let bytes =
-            self.stream.bytes() + queued + self.client.watched.bytes() + self.subscriptions.bytes;
-        self.memory.resize(bytes.saturating_sub(OWN_BYTES));
-        if bytes <= OWN_BYTES {
-            return Ok(());
+        let wakeup = {
+            let mut message = pin!(self.subscriptions.outbox.changed.notified());
+            poll_fn(|cx| {
+                let is_late =
+                    login_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready());
+                if is_late || self.ended.as_mut().poll(cx).is_ready() {
+                    return Poll::Ready(Err(Closed));
+                }
+                let mut traffic = self.stream.poll_relief(cx);
+                if traffic.is_pending() && input == InputState::Open {
+                    traffic = self.stream.poll_receive(cx);
+                }
+                match traffic {
+                    Poll::Ready(Ok(())) => return Poll::Ready(Ok(Wakeup::Traffic)),
+                    Poll::Ready(Err(_broken)) => return Poll::Ready(Err(Closed)),
+                    Poll::Pending => {}
+                }
+                if self.subscriptions.count() > 0 && message.as_mut().poll(cx).is_ready() {
+                    return Poll::Ready(Ok(Wakeup::Traffic));
+                }
+                if let Some(Poll::Ready(watched)) =
+                    memory.as_mut().map(|watch| watch.as_mut().poll(cx))
+                {
+                    timeout = watched.err();
+                    return Poll::Ready(Ok(Wakeup::Traffic));
+                }
+                event.as_mut().poll(cx).map(|()| Ok(Wakeup::Event))
+            })
+            .await
+        };
+        drop(memory);
+        if let Some(timeout) = timeout {
+            self.give_up_memory(timeout)?;
         }
-        let may_use_budget = !self.needs_token() && !self.server.budget.is_exceeded();
-        if may_use_budget && bytes <= REDIS_CONNECTION_BYTES_MAX {
-            return Ok(());
-        }
-        self.server.metrics.closed_memory.inc();
-        self.send(&Reply::error(
-            "ERR the connection takes too much memory; send less before you read the replies",
-        ));
-        Err(Closed)
+        wakeup
     }
 }

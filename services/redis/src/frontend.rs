@@ -62,9 +62,10 @@ impl ForwardHandler for ServerState {
 
 pub(crate) fn run_lua(script: Script<'_>, limits: ScriptLimits) -> Result<Reply, Abort> {
     let Script { source, keys, arguments, call, lack } = script;
-    // Every limit has the same reply. If the transaction has stopped the script, it knows the cause.
-    tombolo_lua::run(source, keys, arguments, lua_limits(limits), call, lack)
-        .map_err(|_stop| Abort::Exhausted)
+    // If the transaction has stopped the script, it knows the cause.
+    tombolo_lua::run(source, keys, arguments, lua_limits(limits), call, lack).map_err(|stop| {
+        if stop == tombolo_lua::Stop::Memory { Abort::NeedsMemory } else { Abort::Exhausted }
+    })
 }
 
 pub(crate) fn lua_limits(limits: ScriptLimits) -> tombolo_lua::LuaLimits {

@@ -10,7 +10,6 @@
 //! a sync.
 
 mod blocked;
-mod budget;
 mod channels;
 mod connection;
 mod error;
@@ -25,14 +24,14 @@ use std::thread::{self, ThreadId};
 
 use futures_util::future::LocalBoxFuture;
 use tokio::task::{JoinHandle, spawn_local};
+use tombolo_actors::memory::Purpose;
 use tombolo_actors::metrics::{IntCounter, Page};
 use tombolo_actors::{ForwardHandler, RestrictedRegion};
-use tombolo_api::mount::{Admission, Resource, Socket, SocketService};
+use tombolo_api::mount::{Admission, Fills, Resource, Socket, SocketService};
 use tombolo_redis_executor::{Combiner, Executor};
 
 use self::blocked::BlockedClients;
-use self::budget::ClientsBudget;
-use self::channels::Channels;
+use self::channels::{Channels, MessageMemory};
 use self::frontend::{BackgroundCounter, run_lua};
 use self::metrics::RedisMetrics;
 use self::script_cache::ScriptCache;
@@ -48,7 +47,7 @@ pub struct Redis {
 #[derive(Debug)]
 struct ServerState {
     region: RestrictedRegion,
-    budget: ClientsBudget,
+    message_memory: Arc<MessageMemory>,
     metrics: RedisMetrics,
     channels: Arc<Channels>,
     blocked: BlockedClients,
@@ -61,18 +60,17 @@ struct ServerState {
 impl Redis {
     /// Starts the server's tasks in the current actix system. It answers forwarded commands until it is dropped.
     pub fn start(region: &RestrictedRegion) -> Arc<dyn SocketService> {
-        let shares = region.settings().memory_shares();
         let metrics = RedisMetrics::default();
         let channels = Arc::new(Channels::default());
         let observer = Box::new(BackgroundCounter(metrics.background_runs.clone()));
         let executor = Executor::new(region.clone(), run_lua, channels.clone(), observer);
         let server = Arc::new(ServerState {
             region: region.clone(),
-            budget: ClientsBudget::new(metrics.memory_bytes.clone(), shares.redis_bytes),
+            message_memory: MessageMemory::new(region.memory()),
             metrics,
             channels,
             blocked: BlockedClients::new(),
-            scripts: ScriptCache::default(),
+            scripts: ScriptCache::new(region.memory()),
             executor,
             combiners: Mutex::default(),
         });
@@ -98,6 +96,8 @@ impl SocketService for Redis {
     }
 
     fn report_metrics(&self, page: &mut Page) {
+        let usage = self.server.region.memory().usage(Purpose::RedisBuffers);
+        self.server.metrics.memory_bytes.set(usage.bytes.try_into().unwrap_or(i64::MAX));
         self.server.metrics.report(page);
     }
 
@@ -106,8 +106,17 @@ impl SocketService for Redis {
     }
 
     fn resources(&self) -> Vec<Resource> {
-        let ServerState { budget, blocked, channels, .. } = &*self.server;
-        [budget.resource(), blocked.resource()].into_iter().chain(channels.resources()).collect()
+        let ServerState { region, blocked, channels, .. } = &*self.server;
+        let usage = region.memory().usage(Purpose::RedisBuffers);
+        let memory = Resource::bytes(
+            "redis_memory",
+            "the buffers of Redis clients",
+            "Shorten pipelines, find the clients that read slowly, or give the region more memory.",
+        )
+        .set_by("region.memory_bytes_max")
+        .fills(Fills::InBursts)
+        .at(usage.bytes, usage.bytes_max);
+        [memory, blocked.resource()].into_iter().chain(channels.resources()).collect()
     }
 }
 

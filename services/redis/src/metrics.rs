@@ -32,3 +32,19 @@ metrics! {
             closed_memory { cause = "memory" };
     }
 }
+
+/// Adds one to a gauge, until it is dropped.
+pub(crate) struct GaugeShare(IntGauge);
+
+impl GaugeShare {
+    pub(crate) fn new(gauge: &IntGauge) -> Self {
+        gauge.inc();
+        Self(gauge.clone())
+    }
+}
+
+impl Drop for GaugeShare {
+    fn drop(&mut self) {
+        self.0.dec();
+    }
+}

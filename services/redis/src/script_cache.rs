@@ -4,6 +4,7 @@
 use std::sync::Mutex;
 
 use lru::LruCache;
+use tombolo_actors::memory::{MemoryBudget, Reservation};
 use tombolo_resp::Bytes;
 
 use crate::lock;
@@ -14,28 +15,37 @@ const REDIS_SCRIPTS_BYTES_MAX: usize = 8 << 20;
 /// The memory of a script beside its source.
 const SCRIPT_BYTES: usize = 128;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct ScriptCache(Mutex<CachedSources>);
 
 #[derive(Debug)]
 struct CachedSources {
     by_digest: LruCache<Vec<u8>, Bytes>,
-    bytes: usize,
+    memory: Reservation,
 }
 
 impl ScriptCache {
+    pub(crate) fn new(budget: &MemoryBudget) -> Self {
+        Self(Mutex::new(CachedSources {
+            by_digest: LruCache::unbounded(),
+            memory: budget.charge(0),
+        }))
+    }
+
     /// Remembers a script, and returns its digest.
     pub(crate) fn add(&self, source: &Bytes) -> String {
         let digest = tombolo_lua::sha1_hex(source);
-        let CachedSources { by_digest, bytes } = &mut *lock(&self.0);
+        let CachedSources { by_digest, memory } = &mut *lock(&self.0);
+        let mut bytes = memory.bytes();
         if by_digest.put(digest.clone().into(), source.clone()).is_none() {
-            *bytes += SCRIPT_BYTES + source.len();
+            bytes += SCRIPT_BYTES + source.len();
         }
-        while *bytes > REDIS_SCRIPTS_BYTES_MAX
+        while bytes > REDIS_SCRIPTS_BYTES_MAX
             && let Some((_, oldest)) = by_digest.pop_lru()
         {
-            *bytes -= SCRIPT_BYTES + oldest.len();
+            bytes -= SCRIPT_BYTES + oldest.len();
         }
+        memory.set(bytes);
         digest
     }
 
@@ -44,13 +54,9 @@ impl ScriptCache {
     }
 
     pub(crate) fn clear(&self) {
-        *lock(&self.0) = CachedSources::default();
-    }
-}
-
-impl Default for CachedSources {
-    fn default() -> Self {
-        Self { by_digest: LruCache::unbounded(), bytes: 0 }
+        let mut cached = lock(&self.0);
+        cached.by_digest.clear();
+        cached.memory.set(0);
     }
 }
 
@@ -60,7 +66,7 @@ mod tests {
 
     #[test]
     fn the_oldest_script_is_forgotten() {
-        let scripts = ScriptCache::default();
+        let scripts = ScriptCache::new(&MemoryBudget::unlimited());
         let digests =
             [0, 1, 2].map(|byte| scripts.add(&vec![byte; REDIS_SCRIPTS_BYTES_MAX / 3].into()));
         assert_eq!(

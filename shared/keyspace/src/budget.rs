@@ -1,11 +1,23 @@
 //! A short request can ask for endless work, as `SRANDMEMBER set -1000000000` does. This crate has no clock, so a
-//! transaction pays for time in steps, and for memory in bytes.
+//! transaction pays for time in steps, and for memory in bytes. A [`MemoryMeter`] learns of the memory before it is taken.
+
+use core::fmt::Debug;
+use std::sync::Arc;
 
 use crate::Abort;
 use crate::fault::Outcome;
 
 /// Handling this many bytes of a string costs one step.
 pub(crate) const STEP_BYTES: usize = 256;
+
+/// Beside its draft, a written value is held in the encoded change, in the journal's frame and in the stored row.
+const WRITTEN_COPIES: usize = 3;
+
+/// Reserves the memory of a transaction.
+pub trait MemoryMeter: Debug {
+    /// Lets the transaction, and the change that it becomes, take `bytes` in all.
+    fn cover(&self, bytes: usize) -> Result<(), Abort>;
+}
 
 /// The limits of one transaction.
 #[derive(Clone, Copy, Debug)]
@@ -18,9 +30,22 @@ pub struct BudgetLimits {
     pub bytes: usize,
 }
 
-impl BudgetLimits {
+/// What a transaction has spent, and may still spend.
+#[derive(Debug)]
+pub(crate) struct TransactionBudget {
+    left: BudgetLimits,
+    /// The estimated memory of the open keys, the writes and the replies.
+    held_bytes: usize,
+    pub(crate) meter: Option<Arc<dyn MemoryMeter>>,
+}
+
+impl TransactionBudget {
+    pub(crate) fn new(limits: BudgetLimits) -> Self {
+        Self { left: limits, held_bytes: 0, meter: None }
+    }
+
     pub(crate) fn spend_steps(&mut self, steps: usize) -> Result<(), Abort> {
-        self.steps = self.steps.checked_sub(steps).ok_or(Abort::Exhausted)?;
+        self.left.steps = self.left.steps.checked_sub(steps).ok_or(Abort::Exhausted)?;
         Ok(())
     }
 
@@ -31,20 +56,46 @@ impl BudgetLimits {
 
     pub(crate) fn spend_bytes(&mut self, bytes: usize) -> Result<(), Abort> {
         self.check_room(bytes)?;
-        self.bytes -= bytes;
+        self.left.bytes -= bytes;
+        self.held_bytes += bytes;
         Ok(())
+    }
+
+    /// Pays for written names and values.
+    pub(crate) fn spend_written(&mut self, bytes: usize) -> Result<(), Abort> {
+        self.spend_bytes(bytes)?;
+        self.hold(WRITTEN_COPIES * bytes)
+    }
+
+    /// Reserves memory that does not count against the limits.
+    pub(crate) fn hold(&mut self, bytes: usize) -> Result<(), Abort> {
+        self.cover(bytes)?;
+        self.held_bytes += bytes;
+        Ok(())
+    }
+
+    pub(crate) fn release(&mut self, bytes: usize) {
+        self.held_bytes -= bytes;
+    }
+
+    /// Reserves memory that is freed before the next payment.
+    pub(crate) fn cover(&self, bytes: usize) -> Result<(), Abort> {
+        self.meter.as_ref().map_or(Ok(()), |meter| meter.cover(self.held_bytes + bytes))
     }
 
     /// Checks for memory that is paid later, or freed at once.
     pub(crate) fn check_room(&self, bytes: usize) -> Result<(), Abort> {
-        if bytes <= self.bytes { Ok(()) } else { Err(Abort::Exhausted) }
+        if bytes <= self.left.bytes { self.cover(bytes) } else { Err(Abort::Exhausted) }
     }
 
     pub(crate) fn check_value(&self, bytes: usize) -> Outcome<()> {
-        if bytes <= self.value_bytes_max {
+        if bytes <= self.left.value_bytes_max {
             return Ok(());
         }
-        Err(format!("ERR string exceeds maximum allowed size ({} bytes)", self.value_bytes_max)
-            .into())
+        Err(format!(
+            "ERR string exceeds maximum allowed size ({} bytes)",
+            self.left.value_bytes_max
+        )
+        .into())
     }
 }

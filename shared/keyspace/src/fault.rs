@@ -10,6 +10,8 @@ use tombolo_resp::Reply;
 pub enum Abort {
     /// It exceeds its limits, or the store cannot do this here.
     Exhausted,
+    /// It needs more memory than is reserved for it.
+    NeedsMemory,
     /// It fails with this reply.
     Failed(Reply),
 }

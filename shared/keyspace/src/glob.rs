@@ -3,8 +3,9 @@
 //! This matcher retries only the latest star, and counts its comparisons. Patterns have `*`, `?`, `[a-z]`, `[^a]`
 //! and `\`.
 
+use crate::Abort;
 use crate::budget::STEP_BYTES;
-use crate::{Abort, BudgetLimits};
+use crate::budget::TransactionBudget;
 
 /// The comparisons after which a match gives up. That is four times the square of the longest key.
 const COMPARISONS: usize = 1 << 20;
@@ -26,7 +27,7 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     compare(pattern, text, &mut 0) == Ok(true)
 }
 
-impl BudgetLimits {
+impl TransactionBudget {
     /// Matches a key or an element. Only a long match costs steps.
     pub(crate) fn matches(&mut self, pattern: &[u8], text: &[u8]) -> Result<bool, Abort> {
         if pattern == b"*" {

@@ -17,7 +17,7 @@ mod store;
 mod tests;
 mod transaction;
 
-pub use budget::BudgetLimits;
+pub use budget::{BudgetLimits, MemoryMeter};
 pub use command::{Blocking, Command, KeyAccess, check_arity};
 pub use fault::Abort;
 pub use glob::matches;

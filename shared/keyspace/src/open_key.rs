@@ -4,10 +4,10 @@
 use core::ops::{Deref, Range};
 
 use tombolo_datatypes::redis::{Draft, Element, Kind};
-use tombolo_resp::Bytes;
+use tombolo_resp::{Bytes, Reply};
 
-use crate::BudgetLimits;
 use crate::arguments::ListEnd;
+use crate::budget::TransactionBudget;
 use crate::fault::Outcome;
 use crate::random::Random;
 
@@ -17,11 +17,17 @@ const BULK_ELEMENTS: usize = 1024;
 /// The steps that the leader takes to name one element of a deleted key.
 const DELETION_STEPS: usize = 4;
 
+/// The memory of a written element beside its bytes: in the draft, the change and the key.
+const WRITTEN_ELEMENT_BYTES: usize = 640;
+
+/// The memory of each write in a draft, even to the same element.
+const WRITE_BYTES: usize = 64;
+
 pub(crate) struct OpenKey<'a> {
     pub(crate) draft: &'a mut Draft,
     /// The kind that the key has, or gets with its first element.
     pub(crate) kind: Kind,
-    pub(crate) budget: &'a mut BudgetLimits,
+    pub(crate) budget: &'a mut TransactionBudget,
     pub(crate) random: &'a mut Random,
     pub(crate) now_ms: u64,
 }
@@ -43,7 +49,7 @@ impl OpenKey<'_> {
         if self.is_past(deadline) {
             self.draft.delete();
         } else {
-            self.budget.spend_bytes(value.len())?;
+            self.budget.spend_written(value.len())?;
             self.draft.set(value, deadline);
         }
         Ok(())
@@ -69,25 +75,35 @@ impl OpenKey<'_> {
 
     /// Returns true if the element is new.
     pub(crate) fn insert(&mut self, name: Bytes, value: Bytes) -> Outcome<bool> {
-        self.budget.spend_bytes(name.len() + value.len())?;
-        Ok(self.draft.insert(self.kind, name, value).is_none())
+        let kind = self.kind;
+        self.write(name.len() + value.len(), |draft| draft.insert(kind, name, value).is_none())
     }
 
     pub(crate) fn increment(&mut self, name: Bytes, result: Bytes) -> Outcome<()> {
-        self.budget.spend_bytes(name.len() + result.len())?;
-        self.draft.increment(self.kind, name, result);
-        Ok(())
+        let kind = self.kind;
+        self.write(name.len() + result.len(), |draft| draft.increment(kind, name, result))
     }
 
     /// Returns true if the element existed.
     pub(crate) fn remove(&mut self, name: &Bytes) -> Outcome<bool> {
-        self.budget.spend_bytes(name.len())?;
-        Ok(self.draft.remove(name).is_some())
+        self.write(name.len(), |draft| draft.remove(name).is_some())
+    }
+
+    /// Pays for a write of `bytes` to one element, and makes it.
+    fn write<T>(&mut self, bytes: usize, write: impl FnOnce(&mut Draft) -> T) -> Outcome<T> {
+        self.budget.spend_written(bytes)?;
+        let before = self.draft.written_elements();
+        let result = write(self.draft);
+        let added = self.draft.written_elements().saturating_sub(before);
+        self.budget.hold(WRITE_BYTES + added * WRITTEN_ELEMENT_BYTES)?;
+        Ok(result)
     }
 
     /// Pays for copies of `count` elements, before they are made.
     pub(crate) fn reserve(&mut self, count: usize) -> Outcome<()> {
         self.budget.check_room(count.saturating_mul(size_of::<Element>()))?;
+        // Each may become two replies.
+        self.budget.cover(count * (size_of::<Element>() + 2 * size_of::<Reply>()))?;
         Ok(self.budget.spend_steps(count)?)
     }
 

@@ -2,6 +2,7 @@
 
 mod large;
 mod memory;
+mod metering;
 
 use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Reply};

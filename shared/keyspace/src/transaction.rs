@@ -1,10 +1,11 @@
 //! In `SET a 1` and `INCR a`, the second command must see the first, though nothing is stored before both have run.
 //!
-//! So a transaction runs commands at one instant, on drafts of their keys. It reads each key once.
+//! So a transaction runs commands at one instant, on drafts of their keys. It reads each key once, or twice if it
+//! had to close the key: `EXISTS` of a thousand long values must not hold them all.
 
 use core::fmt;
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tombolo_causality::{ReplicaId, VersionVector};
@@ -14,6 +15,7 @@ use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
 use crate::arguments::Request;
+use crate::budget::{MemoryMeter, TransactionBudget};
 use crate::fault::{CommandFault, Outcome, ensure};
 use crate::open_key::OpenKey;
 use crate::random::Random;
@@ -22,16 +24,28 @@ use crate::{
     long_key_error,
 };
 
+/// The memory of an open key beside its state.
+const OPEN_KEY_BYTES: usize = 512;
+
+/// Once the open states have this size, the unchanged keys are closed.
+const OPEN_STATES_BYTES: usize = 8 << 20;
+
+/// A state counts for at most this size. The store's cache accounts for larger ones.
+const STATE_BYTES: usize = 2 << 20;
+
 /// A pipeline, a `MULTI` or a script on one database.
 pub struct Transaction<'a> {
     pub(crate) store: &'a mut dyn KeyStore,
     pub(crate) eval: Eval<'a>,
     pub(crate) element_cursors: Option<&'a dyn ElementCursors>,
-    /// What is left of the limits.
-    pub(crate) budget: BudgetLimits,
+    pub(crate) budget: TransactionBudget,
     pub(crate) now_ms: u64,
     pub(crate) random: Random,
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
+    /// The keys that were closed. One that is opened again stays open.
+    closed: BTreeSet<Key>,
+    /// The memory of the states that were first opened since the last closing.
+    closable_bytes: usize,
     /// While a script runs: the keys that it has opened, each with its draft from before the script.
     savepoint: Option<BTreeMap<Key, Option<Box<Draft>>>>,
 }
@@ -59,7 +73,9 @@ impl<'a> Transaction<'a> {
             store,
             eval,
             element_cursors: None,
-            budget: limits,
+            budget: TransactionBudget::new(limits),
+            closed: BTreeSet::new(),
+            closable_bytes: 0,
             now_ms,
             random: Random(seed),
             drafts: BTreeMap::new(),
@@ -71,6 +87,11 @@ impl<'a> Transaction<'a> {
     #[must_use]
     pub fn with_element_cursors(self, cursors: &'a dyn ElementCursors) -> Self {
         Self { element_cursors: Some(cursors), ..self }
+    }
+
+    /// Lets `meter` reserve the memory of the following commands.
+    pub fn set_meter(&mut self, meter: Arc<dyn MemoryMeter>) {
+        self.budget.meter = Some(meter);
     }
 
     /// Runs a request, which includes the name. A blocking command answers at once, as it does in `MULTI`.
@@ -181,15 +202,29 @@ impl<'a> Transaction<'a> {
         }
     }
 
+    fn close_unchanged_keys(&mut self) {
+        self.drafts.retain(|key, draft| draft.is_changed() || !self.closed.insert(key.clone()));
+        self.budget.release(core::mem::take(&mut self.closable_bytes));
+    }
+
     /// Opens a key of any kind.
     pub(crate) fn any(&mut self, key: &[u8]) -> Outcome<OpenKey<'_>> {
         let item = checked_key(key)?;
+        if self.closable_bytes > OPEN_STATES_BYTES && !self.drafts.contains_key(&item) {
+            self.close_unchanged_keys();
+        }
         self.save(&item);
         let draft = match self.drafts.entry(item) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
                 self.budget.spend_bytes(key.len())?;
                 let state = self.store.get(entry.key())?;
+                let bytes =
+                    state.as_ref().map_or(0, |state| state.footprint().bytes.min(STATE_BYTES));
+                self.budget.hold(OPEN_KEY_BYTES + bytes)?;
+                if !self.closed.contains(entry.key()) {
+                    self.closable_bytes += bytes;
+                }
                 entry.insert(Box::new(Draft::new(state, self.now_ms)))
             }
         };

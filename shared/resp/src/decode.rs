@@ -18,6 +18,11 @@ pub enum ReplyDecodeError {
 }
 
 impl Reply {
+    /// Estimates from above what [`Self::bytes`] gives for the replies in `encoded`.
+    pub fn decoded_bytes(encoded: &[u8]) -> usize {
+        encoded.len() + size_of::<Self>() * memchr::memchr_iter(b'\r', encoded).count()
+    }
+
     /// Takes one reply from the start of `input`. After an error, the position of `input` is undefined.
     pub fn decode(input: &mut &[u8]) -> Result<Self, ReplyDecodeError> {
         decode(input, Self::DEPTH_MAX + ENVELOPE_DEPTH)

@@ -4,12 +4,14 @@
 //! have not arrived.
 
 mod decode;
+mod encoder;
 mod inline;
 mod number;
 mod reply;
 mod request;
 
 pub use decode::ReplyDecodeError;
+pub use encoder::ReplyEncoder;
 pub use number::{format_double, parse_double, parse_integer};
 pub use reply::{Protocol, Reply};
 pub use request::{Parser, RespLimits, RespRequestError, encode_request};

@@ -88,12 +88,32 @@ impl Reply {
 
     /// Appends the encoded reply to `out`.
     pub fn encode(&self, protocol: Protocol, out: &mut Vec<u8>) {
-        let mut aggregate = |kind, count, elements: &[Self]| {
-            write_header(&[kind], count as u64, out);
-            for reply in elements {
-                reply.encode(protocol, out);
+        self.encode_head(protocol, out);
+        match self {
+            Self::Pairs(elements) if protocol == Protocol::Resp3 => {
+                for pair in elements.chunks(2) {
+                    write_header(b"*", 2, out);
+                    for part in pair {
+                        part.encode(protocol, out);
+                    }
+                }
             }
-        };
+            Self::Array(elements)
+            | Self::Set(elements)
+            | Self::Map(elements)
+            | Self::Pairs(elements)
+            | Self::Push(elements) => {
+                for element in elements {
+                    element.encode(protocol, out);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Appends all but the elements.
+    pub(crate) fn encode_head(&self, protocol: Protocol, out: &mut Vec<u8>) {
+        let mut aggregate = |kind, count| write_header(&[kind], count as u64, out);
         match (self, protocol) {
             (Self::Status(text), _) => write_line(b'+', text, out),
             (Self::Error(text), _) => write_line(b'-', text, out),
@@ -120,15 +140,10 @@ impl Reply {
             (Self::Null, Protocol::Resp2) => out.extend_from_slice(b"$-1\r\n"),
             (Self::NullArray, Protocol::Resp2) => out.extend_from_slice(b"*-1\r\n"),
             (Self::Null | Self::NullArray, Protocol::Resp3) => write_line(b'_', "", out),
-            (Self::Set(elements), Protocol::Resp3) => aggregate(b'~', elements.len(), elements),
-            (Self::Map(elements), Protocol::Resp3) => aggregate(b'%', elements.len() / 2, elements),
-            (Self::Push(elements), Protocol::Resp3) => aggregate(b'>', elements.len(), elements),
-            (Self::Pairs(elements), Protocol::Resp3) => {
-                aggregate(b'*', elements.len() / 2, &[]);
-                for pair in elements.chunks(2) {
-                    aggregate(b'*', 2, pair);
-                }
-            }
+            (Self::Set(elements), Protocol::Resp3) => aggregate(b'~', elements.len()),
+            (Self::Map(elements), Protocol::Resp3) => aggregate(b'%', elements.len() / 2),
+            (Self::Push(elements), Protocol::Resp3) => aggregate(b'>', elements.len()),
+            (Self::Pairs(elements), Protocol::Resp3) => aggregate(b'*', elements.len() / 2),
             (
                 Self::Array(elements)
                 | Self::Set(elements)
@@ -137,7 +152,7 @@ impl Reply {
                 | Self::Push(elements),
                 _,
             ) => {
-                aggregate(b'*', elements.len(), elements);
+                aggregate(b'*', elements.len());
             }
         }
     }

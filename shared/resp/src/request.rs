@@ -36,6 +36,9 @@ pub enum RespRequestError {
     /// The request is skipped, because it exceeds this many bytes.
     #[error("the command exceeds {0} bytes; split it")]
     RequestTooLarge(usize),
+    /// The request is skipped, because the server had no memory for it.
+    #[error("other requests hold the region's memory; send the command again")]
+    NoMemory,
 }
 
 /// The part of a request that has arrived.
@@ -61,6 +64,28 @@ impl Parser {
     /// Returns the memory that it holds.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Returns the input that the current argument needs in one piece.
+    pub fn awaited_bytes(&self) -> usize {
+        if self.refusal.is_some() { 0 } else { self.pending_bytes }
+    }
+
+    /// Returns a length of input with which [`Self::parse`] always makes progress.
+    pub fn window_bytes(&self) -> usize {
+        self.pending_bytes + INLINE_BYTES_MAX
+    }
+
+    /// Returns the name of the request that is arriving.
+    pub fn name(&self) -> Option<&Bytes> {
+        self.arguments.first()
+    }
+
+    /// Drops the request that is arriving. It ends with `refusal`.
+    pub fn skip(&mut self, refusal: RespRequestError) {
+        self.refusal = Some(refusal);
+        self.arguments = Vec::new();
+        self.bytes = 0;
     }
 
     /// Takes the next request, which is never empty. After `None`, the caller keeps the rest of `input` and adds to it.
@@ -105,13 +130,9 @@ impl Parser {
         self.missing_arguments -= 1;
         self.pending_bytes = length + LINE_BREAK.len();
         if length > limits.argument_bytes_max {
-            self.refusal = Some(RespRequestError::ArgumentTooLarge(limits.argument_bytes_max));
+            self.skip(RespRequestError::ArgumentTooLarge(limits.argument_bytes_max));
         } else if self.bytes + ARGUMENT_BYTES + length > limits.request_bytes_max {
-            self.refusal = Some(RespRequestError::RequestTooLarge(limits.request_bytes_max));
-        }
-        if self.refusal.is_some() {
-            self.arguments = Vec::new();
-            self.bytes = 0;
+            self.skip(RespRequestError::RequestTooLarge(limits.request_bytes_max));
         }
         Ok(())
     }

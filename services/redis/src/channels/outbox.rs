@@ -1,26 +1,37 @@
 //! An outbox holds the messages that a subscriber has yet to read. If it overflows, the connection closes.
 
+use core::sync::atomic::{AtomicUsize, Ordering};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
+use tombolo_actors::memory::{MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_resp::Reply;
 
-use crate::budget::{ClientsBudget, GaugeShare};
 use crate::lock;
 
 /// The unread messages of one subscriber.
 const REDIS_OUTBOX_BYTES_MAX: usize = 8 << 20;
 
-/// The unread messages of one subscriber while the budget is exceeded.
+/// The unread messages of one subscriber while messages alone fill the buffers of Redis clients.
 const SCARCE_BYTES: usize = 64 << 10;
+
+/// The memory of all unread messages. A publisher never waits for it.
+#[derive(Debug)]
+pub(crate) struct MessageMemory {
+    bytes: AtomicUsize,
+    bytes_max: usize,
+    reservation: Mutex<Reservation>,
+}
 
 /// A message that outboxes share.
 #[derive(Debug)]
 pub(crate) struct OutboxMessage {
     pub(crate) reply: Reply,
     bytes: usize,
-    _memory: GaugeShare,
+    /// Its memory with its places in the outboxes.
+    held_bytes: usize,
+    memory: Arc<MessageMemory>,
 }
 
 #[derive(Debug, Default)]
@@ -36,21 +47,50 @@ struct UnreadMessages {
     has_overflowed: bool,
 }
 
-impl OutboxMessage {
-    pub(super) fn new(reply: Reply, outboxes: usize, budget: &ClientsBudget) -> Arc<Self> {
-        let bytes = reply.bytes();
+impl MessageMemory {
+    pub(crate) fn new(budget: &MemoryBudget) -> Arc<Self> {
         Arc::new(Self {
-            reply,
-            bytes,
-            _memory: budget.hold(bytes + outboxes * size_of::<Arc<Self>>()),
+            bytes: AtomicUsize::new(0),
+            bytes_max: budget.usage(Purpose::RedisBuffers).bytes_max,
+            reservation: Mutex::new(budget.account().empty(Purpose::RedisBuffers)),
         })
+    }
+
+    /// Updates the reservation in coarse steps, so that short messages take no lock.
+    fn record(&self, before: usize, after: usize) {
+        if before / SMALL_BYTES != after / SMALL_BYTES {
+            let mut reservation = lock(&self.reservation);
+            reservation.set(self.bytes.load(Ordering::Relaxed) / SMALL_BYTES * SMALL_BYTES);
+        }
+    }
+
+    fn is_scarce(&self) -> bool {
+        self.bytes.load(Ordering::Relaxed) > self.bytes_max
+    }
+}
+
+impl OutboxMessage {
+    pub(super) fn new(reply: Reply, outboxes: usize, memory: &Arc<MessageMemory>) -> Arc<Self> {
+        let bytes = reply.bytes();
+        let held_bytes = bytes + outboxes * size_of::<Arc<Self>>();
+        let before = memory.bytes.fetch_add(held_bytes, Ordering::Relaxed);
+        memory.record(before, before + held_bytes);
+        Arc::new(Self { reply, bytes, held_bytes, memory: Arc::clone(memory) })
+    }
+}
+
+impl Drop for OutboxMessage {
+    fn drop(&mut self) {
+        let before = self.memory.bytes.fetch_sub(self.held_bytes, Ordering::Relaxed);
+        self.memory.record(before, before - self.held_bytes);
     }
 }
 
 impl SubscriberOutbox {
-    pub(super) fn push(&self, message: &Arc<OutboxMessage>, budget: &ClientsBudget) {
+    pub(super) fn push(&self, message: &Arc<OutboxMessage>) {
         let mut queue = lock(&self.queue);
-        let bytes_max = if budget.is_exceeded() { SCARCE_BYTES } else { REDIS_OUTBOX_BYTES_MAX };
+        let bytes_max =
+            if message.memory.is_scarce() { SCARCE_BYTES } else { REDIS_OUTBOX_BYTES_MAX };
         if queue.has_overflowed || queue.bytes > bytes_max {
             *queue = UnreadMessages { has_overflowed: true, ..UnreadMessages::default() };
         } else {

@@ -97,7 +97,7 @@ impl RedisConnection<'_> {
             AdmittedRequest::Other(action, request) => (action, request),
             AdmittedRequest::Data(invocation) => {
                 let reply = self.run_data_command(invocation).await?;
-                self.send(&reply);
+                self.send(reply);
                 return Ok(());
             }
         };
@@ -107,7 +107,7 @@ impl RedisConnection<'_> {
             CommandAction::Auth => self.auth(arguments).await,
             CommandAction::Hello => self.hello(arguments).await,
             CommandAction::Quit => {
-                self.send(&Reply::OK);
+                self.send(Reply::OK);
                 return Err(Closed);
             }
             CommandAction::Reset => self.reset(),
@@ -124,7 +124,7 @@ impl RedisConnection<'_> {
             CommandAction::Subscribe(by) => return self.subscribe(by, arguments).await,
             CommandAction::Unsubscribe(by) => return self.unsubscribe(by, arguments).await,
         };
-        self.send(&answer.unwrap_or_else(|error| error));
+        self.send(answer.unwrap_or_else(|error| error));
         Ok(())
     }
 }

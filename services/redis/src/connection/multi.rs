@@ -9,6 +9,8 @@ use super::commands::{CommandAction, CommandResult, PlainHandler};
 use super::dispatch::AdmittedRequest;
 use super::handshake::parse_database;
 
+const DISCARDED: &str = "EXECABORT Transaction discarded because of previous errors.";
+
 #[derive(Default)]
 pub(super) struct Multi {
     invocations: Vec<Invocation>,
@@ -17,7 +19,8 @@ pub(super) struct Multi {
     selected: usize,
     /// The database of the invocations.
     database: Option<usize>,
-    has_failed: bool,
+    /// The reply to `EXEC`, if the transaction has failed. It then keeps no commands.
+    failure: Option<Reply>,
     pub(super) bytes: usize,
 }
 
@@ -30,6 +33,10 @@ struct QueuedCommand {
 }
 
 impl Multi {
+    pub(super) fn fail(&mut self, failure: Reply) {
+        *self = Self { failure: Some(failure), ..Self::default() };
+    }
+
     fn add(&mut self, request: AdmittedRequest, bytes_max: usize) -> Result<(), Reply> {
         let (AdmittedRequest::Data(Invocation { request: words, .. })
         | AdmittedRequest::Other(_, words)) = &request;
@@ -62,6 +69,9 @@ impl Multi {
                 return Err(Reply::error("ERR Command not allowed inside a transaction"));
             }
         }
+        if let Some(failure) = self.failure.take() {
+            self.fail(failure);
+        }
         Ok(())
     }
 }
@@ -70,7 +80,7 @@ impl RedisConnection<'_> {
     /// Answers a request that is not executed. It fails the open transaction.
     pub(super) fn refuse(&mut self, error: Reply) {
         if let Some(multi) = &mut self.multi {
-            *multi = Multi { has_failed: true, ..Multi::default() };
+            multi.fail(Reply::error(DISCARDED));
         }
         self.pending.add_reply(error);
     }
@@ -90,7 +100,7 @@ impl RedisConnection<'_> {
             return Ok(None);
         };
         let has_watched = self.client.watched.bytes() > 0 || self.client.watched.is_incomplete();
-        let fits_pipeline = !multi.has_failed && multi.others.is_empty() && !has_watched;
+        let fits_pipeline = multi.failure.is_none() && multi.others.is_empty() && !has_watched;
         match request {
             AdmittedRequest::Other(CommandAction::Exec, _) if fits_pipeline => {
                 let invocations = core::mem::take(&mut multi.invocations);
@@ -110,11 +120,9 @@ impl RedisConnection<'_> {
 
     pub(super) async fn exec(&mut self) -> CommandResult {
         let multi = self.multi.take().ok_or_else(|| Reply::error("ERR EXEC without MULTI"))?;
-        if multi.has_failed || self.client.watched.is_incomplete() {
+        if multi.failure.is_some() || self.client.watched.is_incomplete() {
             self.unwatch()?;
-            return Err(Reply::error(
-                "EXECABORT Transaction discarded because of previous errors.",
-            ));
+            return Err(multi.failure.unwrap_or_else(|| Reply::error(DISCARDED)));
         }
         let database = multi.database.unwrap_or(self.client.database);
         let mut data_replies = self.client.exec(database, multi.invocations).await?.into_iter();

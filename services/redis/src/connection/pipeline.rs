@@ -50,9 +50,10 @@ impl RedisConnection<'_> {
                 self.wait_for_room().await?;
                 for reply in self.client.execute(&mut pipeline).await {
                     self.pending.replies.pop_front();
-                    self.send(&reply);
+                    self.send(reply);
                     self.send_known_replies();
                 }
+                self.count_replies();
                 if !pipeline.is_empty() {
                     self.pause().await?;
                 }
@@ -64,7 +65,7 @@ impl RedisConnection<'_> {
 
     fn send_known_replies(&mut self) {
         while let Some(reply) = self.pending.replies.pop_front_if(|slot| slot.is_some()).flatten() {
-            self.send(&reply);
+            self.send(reply);
         }
     }
 

@@ -2,7 +2,9 @@
 //!
 //! So the connection turns it into an `EVAL` with the source, before it is queued or forwarded.
 
+use tombolo_actors::SubmitError;
 use tombolo_actors::host::permits::run_blocking;
+use tombolo_actors::memory::{Purpose, SMALL_BYTES};
 use tombolo_keyspace::Command;
 use tombolo_redis_executor::{Invocation, ScriptLimits, error_reply};
 use tombolo_replication::access::Scope;
@@ -13,6 +15,9 @@ use super::commands::{CommandAction, CommandResult, subcommand, unknown_subcomma
 use super::dispatch::AdmittedRequest;
 use super::flush::check_mode;
 use crate::frontend::lua_limits;
+
+/// The memory that compiling takes for each byte of a script.
+const COMPILED_BYTES: usize = 16;
 
 pub(super) fn unknown() -> CommandResult {
     Err(Reply::error("NOSCRIPT No matching script. Please use EVAL."))
@@ -48,6 +53,10 @@ impl RedisConnection<'_> {
         let server = &self.server;
         match (name.as_str(), arguments) {
             ("load", [source]) => {
+                let account = self.client.context.account(server.region.memory());
+                let bytes = COMPILED_BYTES * source.len().saturating_sub(SMALL_BYTES);
+                let memory = account.reserve(Purpose::Work, bytes).await;
+                let _memory = memory.map_err(|cause| error_reply(SubmitError::from(cause)))?;
                 let permit =
                     server.executor.command_permits().acquire().await.map_err(error_reply)?;
                 let copy = source.clone();

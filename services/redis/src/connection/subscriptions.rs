@@ -1,5 +1,8 @@
 //! A connection subscribes to channels, and passes their messages on between its replies.
 
+use core::future::pending;
+use core::pin::pin;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -88,7 +91,7 @@ impl RedisConnection<'_> {
         while !self.stream.is_congested()
             && let Some(message) = self.subscriptions.outbox.pop()
         {
-            self.send(&message.reply);
+            self.stream.push(Cow::Borrowed(&message.reply), self.client.protocol);
         }
         if self.subscriptions.outbox.has_overflowed() {
             self.server.metrics.closed_slow.inc();
@@ -109,8 +112,11 @@ impl RedisConnection<'_> {
                 Ok(()) => self.subscriptions.confirmation(by, "subscribe", Some(name)),
                 Err(error) => error,
             };
-            self.send(&reply);
+            self.send(reply);
             self.wait_for_room().await?;
+            while self.lacks_memory() {
+                self.wait(pin!(pending())).await?;
+            }
         }
         Ok(())
     }
@@ -122,7 +128,7 @@ impl RedisConnection<'_> {
     ) -> Result<(), Closed> {
         let names = if names.is_empty() { self.subscriptions.all(by) } else { names.to_vec() };
         if names.is_empty() {
-            self.send(&self.subscriptions.confirmation(by, "unsubscribe", None));
+            self.send(self.subscriptions.confirmation(by, "unsubscribe", None));
         }
         for name in &names {
             self.end_subscription(by, name);
@@ -146,9 +152,9 @@ impl RedisConnection<'_> {
         self.subscriptions.remove(by, name);
         // After the confirmation, a client would take a message for a reply.
         for message in self.subscriptions.outbox.take() {
-            self.send(&message.reply);
+            self.stream.push(Cow::Borrowed(&message.reply), self.client.protocol);
         }
-        self.send(&self.subscriptions.confirmation(by, "unsubscribe", Some(name)));
+        self.send(self.subscriptions.confirmation(by, "unsubscribe", Some(name)));
     }
 
     /// Checks the grant for the names in a `PUBSUB` command.

@@ -11,8 +11,8 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::commands::CommandResult;
 use super::{Closed, RedisConnection, Wakeup};
-use crate::budget::GaugeShare;
 use crate::error::{integer, syntax};
+use crate::metrics::GaugeShare;
 
 /// The wait of a command without a timeout.
 const FOR_EVER: Duration = Duration::from_hours(24 * 365 * 30);
@@ -46,7 +46,7 @@ impl RedisConnection<'_> {
         let table = table_of(self.client.database);
         let deadline = deadline(blocking.timeout_ms);
         let mut waiter = None;
-        let mut counted = GaugeShare::new(&server.metrics.blocked, 0);
+        let mut counted = None;
         loop {
             let reply =
                 self.client.execute_one(self.client.database, Unit::One(invocation.clone())).await;
@@ -65,7 +65,7 @@ impl RedisConnection<'_> {
                 self.admission.record_shortage("overloaded", 1);
                 return Ok(Reply::error("TRYAGAIN too many clients are blocked"));
             };
-            counted.resize(1);
+            counted.get_or_insert_with(|| GaugeShare::new(&server.metrics.blocked));
             if Instant::now() >= deadline
                 || !self.wait_until(deadline, pin!(waiter.ready.notified())).await?
             {
@@ -88,7 +88,7 @@ impl RedisConnection<'_> {
         let replicated = region.await_progress(deadline, |view| {
             history.replicas(&region, view) >= replicas || history.is_final()
         });
-        let _counted = GaugeShare::new(&self.server.metrics.blocked, 1);
+        let _counted = GaugeShare::new(&self.server.metrics.blocked);
         self.wait_until(deadline, pin!(replicated)).await?;
         Ok(Ok(Reply::count(self.client.history.replicas(&region, &region.view()))))
     }

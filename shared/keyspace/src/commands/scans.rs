@@ -7,12 +7,13 @@ use tombolo_datatypes::redis::{Draft, key_bytes, key_prefix};
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
+use crate::Transaction;
 use crate::arguments::{
     Request, all_arguments, arguments, arguments_and_rest, integer, is, magnitude, word,
 };
+use crate::budget::TransactionBudget;
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::glob::literal_prefix;
-use crate::{BudgetLimits, Transaction};
 
 const NO_CURSOR: &str = "ERR invalid cursor";
 
@@ -23,7 +24,7 @@ const ROWS_PER_KEY: usize = 100;
 /// `RANDOMKEY` picks among this many keys.
 const RANDOM_KEYS: usize = 1000;
 
-type Visit<'a> = &'a mut dyn FnMut(&Key, &Draft, &mut BudgetLimits) -> Outcome<()>;
+type Visit<'a> = &'a mut dyn FnMut(&Key, &Draft, &mut TransactionBudget) -> Outcome<()>;
 
 pub(super) struct ScanOptions<'a> {
     pub(super) pattern: &'a [u8],

@@ -204,7 +204,7 @@ fn overwrite(tx: &mut Transaction, key: &[u8], offset: Option<usize>, part: &[u8
     let start = offset.unwrap_or(old.len());
     let len = start.saturating_add(part.len()).max(old.len());
     key.budget.check_value(len)?;
-    key.budget.spend_bytes(len)?;
+    key.budget.spend_written(len)?;
     let mut value = vec![0; len];
     value[..old.len()].copy_from_slice(&old);
     value[start..][..part.len()].copy_from_slice(part);

@@ -96,6 +96,11 @@ impl Draft {
         self.state.is_some()
     }
 
+    /// Counts the elements that commands have written or removed.
+    pub fn written_elements(&self) -> usize {
+        self.edit.elements.len()
+    }
+
     /// Returns the kind, or `None` if the key does not exist.
     pub fn kind(&self) -> Option<Kind> {
         self.edit.kind

@@ -1,0 +1,175 @@
+//! A thousand clients that each stay within their own limit could still exhaust the memory. So a connection reserves
+//! its buffers from the region's budget, and reads nothing while it waits for them.
+//!
+//! If the wait is too long, it refuses the request that is arriving. It closes only if no refusal would free its
+//! memory, or if its client has stalled while others wait.
+
+use core::time::Duration;
+
+use tokio::time::sleep;
+use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
+use tombolo_redis_executor::REDIS_MEMORY_WAIT_MAX;
+use tombolo_resp::{Reply, RespRequestError};
+
+use super::{Closed, RedisConnection};
+
+/// The memory of a connection's requests, watched keys and subscriptions.
+const REDIS_CONNECTION_BYTES_MAX: usize = 64 << 20;
+
+/// The time that a client may pause within a long request or reply, while others wait for memory.
+const REDIS_STALL_MAX: Duration = Duration::from_secs(8);
+
+/// The time in which the client of a full connection must read. It may be unable to before it has sent everything.
+const FULL_WAIT: Duration = Duration::from_secs(1);
+
+/// The memory that requests may always have, even before `AUTH`. Replies have as much.
+const OWN_BYTES: usize = 128 << 10;
+
+/// A long request reserves in such steps. With small ones, many would each hold a part and wait for the rest.
+const STEP_BYTES: usize = 2 << 20;
+
+pub(super) struct ConnectionMemory {
+    requests: Reservation,
+    replies: Reservation,
+}
+
+/// Whether a connection reads from its socket.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum InputState {
+    Open,
+    /// It first needs a reservation of this size.
+    Awaits(usize),
+    /// It has reached its own limit.
+    Full,
+}
+
+/// The wait that has taken too long.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum MemoryTimeout {
+    ForBudget,
+    ForClient,
+    /// The client has not relieved a full connection.
+    AtLimit,
+}
+
+impl ConnectionMemory {
+    pub(super) fn new(account: &Account) -> Self {
+        Self {
+            requests: account.empty(Purpose::RedisBuffers),
+            replies: account.empty(Purpose::RedisBuffers),
+        }
+    }
+
+    pub(super) fn is_used(&self) -> bool {
+        self.requests.bytes() + self.replies.bytes() > 0
+    }
+
+    /// Ends once the awaited memory is reserved, or a time is up. The caller drops it when bytes move.
+    pub(super) async fn watch(
+        &mut self,
+        input: InputState,
+        budget: &MemoryBudget,
+    ) -> Result<(), MemoryTimeout> {
+        match input {
+            InputState::Awaits(bytes) => {
+                let resized = self.requests.resize_within(bytes, REDIS_MEMORY_WAIT_MAX).await;
+                resized.map_err(|_| MemoryTimeout::ForBudget)
+            }
+            InputState::Full => {
+                sleep(FULL_WAIT).await;
+                Err(MemoryTimeout::AtLimit)
+            }
+            InputState::Open => {
+                sleep(REDIS_STALL_MAX).await;
+                while !budget.has_waiters() {
+                    sleep(FULL_WAIT).await;
+                }
+                Err(MemoryTimeout::ForClient)
+            }
+        }
+    }
+}
+
+pub(super) fn refusal() -> Reply {
+    Reply::error(format!("TRYAGAIN {}", RespRequestError::NoMemory))
+}
+
+impl RedisConnection<'_> {
+    /// Takes over the memory of the replies from the executor. They exist already, so it never fails.
+    pub(super) fn count_replies(&mut self) {
+        self.memory.replies.set(self.stream.output_bytes().saturating_sub(OWN_BYTES));
+        self.client.release_memory();
+    }
+
+    /// True if the connection must not parse more before it has waited.
+    pub(super) fn lacks_memory(&self) -> bool {
+        self.held_bytes() > self.memory.requests.bytes() + OWN_BYTES
+    }
+
+    /// Brings the reservations up to date, as far as that needs no wait.
+    pub(super) fn reserve_memory(&mut self) -> Result<InputState, Closed> {
+        self.count_replies();
+        let held = self.held_bytes();
+        if held <= OWN_BYTES {
+            self.memory.requests.set(0);
+            return Ok(InputState::Open);
+        }
+        if self.needs_token() {
+            return Err(self.close_for_memory());
+        }
+        let needed = held - OWN_BYTES;
+        let is_growing = self.stream.input_bytes() > 0 || self.multi.is_some();
+        let step = if is_growing && needed > OWN_BYTES { STEP_BYTES } else { SMALL_BYTES };
+        let wanted = needed.next_multiple_of(step);
+        if self.memory.requests.try_resize(wanted).is_err() && self.lacks_memory() {
+            return Ok(InputState::Awaits(wanted));
+        }
+        Ok(if held > self.bytes_max() { InputState::Full } else { InputState::Open })
+    }
+
+    /// Refuses the long request or transaction that is arriving, or else closes.
+    pub(super) fn give_up_memory(&mut self, timeout: MemoryTimeout) -> Result<(), Closed> {
+        let is_unread = timeout == MemoryTimeout::ForClient && self.stream.is_congested();
+        if is_unread || timeout == MemoryTimeout::AtLimit {
+            return Err(self.close_for_memory());
+        }
+        let parser = &self.stream.parser;
+        // Without its `WATCH`, the rest of a pipeline would run unguarded.
+        let can_skip = parser.name().is_some_and(|name| !name.eq_ignore_ascii_case(b"watch"));
+        if let Some(multi) = self.multi.as_mut().filter(|multi| multi.bytes > SMALL_BYTES) {
+            multi.fail(refusal());
+        } else if can_skip && parser.bytes() + parser.awaited_bytes() > SMALL_BYTES {
+            self.stream.skip_request();
+        } else {
+            return Err(self.close_for_memory());
+        }
+        self.admission.record_shortage("overloaded", 1);
+        Ok(())
+    }
+
+    /// Returns the memory of everything but replies.
+    fn held_bytes(&self) -> usize {
+        let queued = self.request_bytes
+            + self.pending.bytes
+            + self.multi.as_ref().map_or(0, |multi| multi.bytes);
+        self.stream.input_bytes() + queued + self.client.watched.bytes() + self.subscriptions.bytes
+    }
+
+    /// Returns the limit of this connection. The longest request always fits.
+    fn bytes_max(&self) -> usize {
+        let limits = self.limits();
+        let of_all = self.server.region.settings().memory_shares().redis_bytes;
+        of_all
+            .min(REDIS_CONNECTION_BYTES_MAX)
+            .max(limits.request_bytes_max + limits.argument_bytes_max)
+            + OWN_BYTES
+    }
+
+    fn close_for_memory(&mut self) -> Closed {
+        self.server.metrics.closed_memory.inc();
+        self.send(Reply::error(
+            "ERR the connection takes too much memory; send less before you read the replies",
+        ));
+        Closed
+    }
+}
