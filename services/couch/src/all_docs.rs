@@ -2,11 +2,11 @@
 //!
 //! Ids sort by code point. A long list is no snapshot, and `offset` only repeats the value of `skip`.
 
-use std::collections::BTreeMap;
+use core::ops::{ControlFlow, Range};
 
 use actix_web::HttpResponse;
 use actix_web::http::Method;
-use serde_json::Value;
+use serde::Serialize;
 use serde_json::value::RawValue;
 use tombolo_actors::KeyRange;
 use tombolo_api::mount::MountRequest;
@@ -16,9 +16,12 @@ use tombolo_replication::index::Direction;
 
 use crate::body;
 use crate::changes::{DatabaseSummary, Feeds};
+use crate::chunk::AnswerChunk;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
+use crate::memory::RequestMemory;
 use crate::query::CouchQuery;
+use crate::raw;
 use crate::render::{self, RenderOptions};
 use crate::reply::{CHUNK_BYTES, Remaining, push};
 use crate::selection::{DocumentSelection, SelectionSlice, SlicedAnswer};
@@ -34,7 +37,14 @@ struct AllDocs {
 /// The documents that are left to read.
 enum WantedIds {
     Range(KeyRange),
-    Keys(std::vec::IntoIter<Box<RawValue>>),
+    Keys(NamedKeys),
+}
+
+/// The JSON of the wanted keys, each after a zero byte, which no JSON has. A list would take ten times the memory.
+struct NamedKeys {
+    text: String,
+    unread: Range<usize>,
+    direction: Direction,
 }
 
 struct AllDocsRows {
@@ -54,11 +64,22 @@ pub(crate) async fn answer(
     request: &mut MountRequest<'_>,
     feeds: &Feeds,
 ) -> Result<HttpResponse, CouchError> {
-    if request.method() == Method::POST {
-        let posted: BTreeMap<String, Box<RawValue>> = body::json(request).await?;
-        query.extend(posted.into_iter().map(|(name, json)| (name, json.get().to_owned())));
-    }
-    let wanted = WantedIds::of(&query)?;
+    let mut selection = DocumentSelection::of(&db, None);
+    let wanted = if request.method() == Method::POST {
+        let read = body::list(&db, request, |body| {
+            raw::members(serde_json::from_slice(body)?, "The body", |name, json| {
+                query.add(name, json.get().to_owned());
+                Ok(())
+            })?;
+            Ok((WantedIds::of(&query)?, query))
+        });
+        let ((wanted, extended), memory) = read.await?;
+        query = extended;
+        selection = selection.with_memory(memory);
+        wanted
+    } else {
+        WantedIds::of(&query)?
+    };
     let skip = query.number("skip")?.unwrap_or(0);
     let limit = query.number("limit")?.unwrap_or(u64::MAX);
     let document = RenderOptions::of_included_documents(&query)?;
@@ -70,7 +91,7 @@ pub(crate) async fn answer(
     };
     let opening = Some(format!(r#"{{"total_rows":{live},"offset":{skip},{sequence}"rows":["#));
     let listing = AllDocs { wanted, rows: AllDocsRows { opening, skip, limit, document } };
-    DocumentSelection::of(&db, None).answer(Box::new(listing)).await
+    selection.answer(Box::new(listing)).await
 }
 
 impl WantedIds {
@@ -78,15 +99,14 @@ impl WantedIds {
         let start = bound(query, ["startkey", "start_key", "key"])?;
         let end = bound(query, ["endkey", "end_key", "key"])?;
         let is_descending = query.flag("descending")?;
-        if let Some(mut keys) = query.json::<Vec<_>>("keys")? {
+        if let Some(keys) = query.json::<Box<RawValue>>("keys")? {
             if start.is_some() || end.is_some() {
                 let reason = "`keys` is incompatible with `key`, `start_key` and `end_key`";
                 return Err(CouchError::invalid("query_parse_error", reason));
             }
-            if is_descending {
-                keys.reverse();
-            }
-            return Ok(Self::Keys(keys.into_iter()));
+            let direction =
+                if is_descending { Direction::Descending } else { Direction::Ascending };
+            return Ok(Self::Keys(NamedKeys::new(&keys, direction)?));
         }
         let includes_end = query.flag_or("inclusive_end", true)?;
         // A range includes its lower bound and excludes its upper one, whatever its direction.
@@ -98,6 +118,27 @@ impl WantedIds {
             between(start, upper).in_order(Direction::Ascending)
         };
         Ok(Self::Range(range))
+    }
+}
+
+impl NamedKeys {
+    fn new(array: &RawValue, direction: Direction) -> Result<Self, CouchError> {
+        let mut text = String::with_capacity(array.get().len());
+        raw::elements(array, "`keys`", |key| {
+            text.extend(["\0", key.get()]);
+            Ok(())
+        })?;
+        Ok(Self { unread: 0..text.len(), text, direction })
+    }
+
+    /// Returns the next key, and what is unread after it.
+    fn peek(&self) -> Option<(&str, Range<usize>)> {
+        let Range { start, end } = self.unread;
+        let mut keys = self.text[start..end].strip_prefix('\0')?.split('\0');
+        match self.direction {
+            Direction::Ascending => keys.next().map(|key| (key, start + 1 + key.len()..end)),
+            Direction::Descending => keys.next_back().map(|key| (key, start..end - 1 - key.len())),
+        }
     }
 }
 
@@ -119,23 +160,25 @@ fn bound(query: &CouchQuery, names: [&str; 3]) -> Result<Option<String>, CouchEr
     let Some(name) = names.into_iter().find(|name| query.text(name).is_some()) else {
         return Ok(None);
     };
-    Ok(query.json(name)?.map(|value| match value {
-        Value::String(id) => id,
-        Value::Array(_) | Value::Object(_) => char::MAX.to_string().repeat(Key::BYTES_MAX),
-        _ => String::new(),
-    }))
+    let Some(json) = query.json::<Box<RawValue>>(name)? else { return Ok(None) };
+    match json.get().as_bytes() {
+        [b'"', ..] => query.json(name),
+        [b'[' | b'{', ..] => Ok(Some(char::MAX.to_string().repeat(Key::BYTES_MAX))),
+        _ => Ok(Some(String::new())),
+    }
 }
 
 impl SlicedAnswer for AllDocs {
     fn fill(
         &mut self,
         slice: &SelectionSlice<'_>,
-        out: &mut Vec<u8>,
+        out: &mut AnswerChunk,
+        memory: &mut RequestMemory,
     ) -> Result<Remaining, CouchError> {
         let Self { wanted, rows } = self;
         let remaining = match wanted {
-            WantedIds::Range(range) => rows.add_range(slice, range, out)?,
-            WantedIds::Keys(keys) => rows.add_keys(slice, keys, out)?,
+            WantedIds::Range(range) => rows.add_range(slice, range, out, memory)?,
+            WantedIds::Keys(keys) => rows.add_keys(slice, keys, out, memory)?,
         };
         if remaining == Remaining::More && rows.limit > 0 {
             return Ok(Remaining::More);
@@ -152,17 +195,22 @@ impl AllDocsRows {
         &mut self,
         slice: &SelectionSlice<'_>,
         range: &mut KeyRange,
-        out: &mut Vec<u8>,
+        out: &mut AnswerChunk,
+        memory: &mut RequestMemory,
     ) -> Result<Remaining, CouchError> {
+        let mut last = None;
         for (read, document) in (1..).zip(slice.documents(range.clone())?) {
             let (head, item) = document?;
-            if !head.is_deleted && self.take_row() {
-                self.begin(out);
-                push(out, head.key.as_str());
-                self.end(out, head.key.as_str(), Some(&item))?;
+            let id = head.key.as_str();
+            let has_room =
+                head.is_deleted || self.add_row(out, memory, id, id, Some(&item))?.is_continue();
+            if has_room {
+                last = Some(head.key);
             }
-            if self.is_slice_full(read, out) {
-                *range = range.clone().after(head.key);
+            if !has_room || self.is_slice_full(read, out) {
+                if let Some(last) = last {
+                    *range = range.clone().after(last);
+                }
                 return Ok(Remaining::More);
             }
         }
@@ -173,20 +221,23 @@ impl AllDocsRows {
     fn add_keys(
         &mut self,
         slice: &SelectionSlice<'_>,
-        keys: impl Iterator<Item = Box<RawValue>>,
-        out: &mut Vec<u8>,
+        keys: &mut NamedKeys,
+        out: &mut AnswerChunk,
+        memory: &mut RequestMemory,
     ) -> Result<Remaining, CouchError> {
-        for (read, json) in (1..).zip(keys) {
-            if self.take_row() {
-                let id: String = serde_json::from_str(json.get()).unwrap_or_default();
-                let item = match Key::new(&id) {
-                    Ok(key) => slice.item(&key)?,
-                    Err(_) => None,
-                };
-                self.begin(out);
-                push(out, &json);
-                self.end(out, &id, item.as_deref())?;
+        let mut read = 0;
+        while let Some((json, unread)) = keys.peek() {
+            let id: String = serde_json::from_str(json).unwrap_or_default();
+            let item = match Key::new(&id) {
+                Ok(key) if self.skip == 0 => slice.item(&key)?,
+                _ => None,
+            };
+            let json: &RawValue = serde_json::from_str(json)?;
+            if self.add_row(out, memory, json, &id, item.as_deref())?.is_break() {
+                return Ok(Remaining::More);
             }
+            keys.unread = unread;
+            read += 1;
             if self.is_slice_full(read, out) {
                 return Ok(Remaining::More);
             }
@@ -194,28 +245,43 @@ impl AllDocsRows {
         Ok(Remaining::Nothing)
     }
 
-    fn is_slice_full(&self, documents: usize, out: &[u8]) -> bool {
-        self.limit == 0 || documents == SLICE_DOCUMENTS || out.len() >= CHUNK_BYTES
+    fn is_slice_full(&self, documents: usize, out: &AnswerChunk) -> bool {
+        self.limit == 0 || documents == SLICE_DOCUMENTS || out.length() >= CHUNK_BYTES
     }
 
-    /// Counts a row. Returns false if `skip` or `limit` leaves it out.
-    fn take_row(&mut self) -> bool {
+    /// Appends a row, unless `skip` or `limit` leaves it out. It breaks, and changes nothing, if `memory` has no room.
+    fn add_row(
+        &mut self,
+        out: &mut AnswerChunk,
+        memory: &mut RequestMemory,
+        key: &(impl Serialize + ?Sized),
+        id: &str,
+        item: Option<&ItemState>,
+    ) -> Result<ControlFlow<()>, CouchError> {
         if self.skip > 0 || self.limit == 0 {
             self.skip = self.skip.saturating_sub(1);
-            return false;
+            return Ok(ControlFlow::Continue(()));
+        }
+        let mut row = AnswerChunk::default();
+        self.end(&mut row, id, item)?;
+        if !memory.try_hold(out.length() + row.length()) {
+            return Ok(ControlFlow::Break(()));
         }
         self.limit -= 1;
-        true
-    }
-
-    /// Appends a row up to its key.
-    fn begin(&mut self, out: &mut Vec<u8>) {
         out.extend(self.opening.take().as_deref().unwrap_or(",").bytes());
         out.extend(b"\n{\"key\":");
+        push(out, key);
+        out.add(row);
+        Ok(ControlFlow::Continue(()))
     }
 
     /// Appends the rest of a row after its key.
-    fn end(&self, out: &mut Vec<u8>, id: &str, item: Option<&ItemState>) -> Result<(), CouchError> {
+    fn end(
+        &self,
+        out: &mut AnswerChunk,
+        id: &str,
+        item: Option<&ItemState>,
+    ) -> Result<(), CouchError> {
         let tree = item.and_then(ItemState::revisions);
         let winner = tree.and_then(RevisionsState::winner);
         let Some((tree, winner)) = tree.zip(winner) else {

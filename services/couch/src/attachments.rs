@@ -4,7 +4,6 @@
 //! sandbox, without scripts and outside our origin.
 
 use core::ops::RangeInclusive;
-use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::http::header::{
@@ -12,17 +11,18 @@ use actix_web::http::header::{
     HeaderMap, HeaderValue, IF_NONE_MATCH, IF_RANGE, RANGE, Range,
 };
 use actix_web::http::{Method, StatusCode};
-use actix_web::web::Bytes;
+use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{Attachment, DraftAttachment, RevisionDraft};
 use tombolo_replication::access::Scope;
 
+use crate::chunk::{AnswerChunk, ByteForm};
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::plan::WritePlan;
+use crate::memory::RequestMemory;
 use crate::query::CouchQuery;
 use crate::render::{self, StoredRevision};
-use crate::reply::BINARY;
+use crate::reply::{self, BINARY};
 use crate::submission::{self, RevisionMode, Submission};
 use crate::{body, documents};
 
@@ -33,16 +33,27 @@ pub(crate) async fn get(
     query: &CouchQuery,
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.fetch_one(id).await?;
-    let tree = db.tree(&db.view().await?, id)?;
-    let rev = query.revision("rev")?;
-    let document = StoredRevision::find(id, &tree, rev.as_ref())?;
-    let attachment = document.body.attachments.get(name).ok_or_else(missing)?;
-    serve(attachment, request.headers())
+    db.meet_read_level().await?;
+    let mut memory = db.memory(Purpose::Unsent);
+    loop {
+        memory.wait().await?;
+        let tree = db.load(Scope::Read, id).await?;
+        let rev = query.revision("rev")?;
+        let document = StoredRevision::find(id, &tree, rev.as_ref())?;
+        let attachment = document.body.attachments.get(name).ok_or_else(missing)?;
+        // A range keeps the whole attachment alive.
+        if memory.try_hold(render::bytes(attachment)?.len()) {
+            return serve(attachment, request.headers(), memory);
+        }
+    }
 }
 
-fn serve(attachment: &Attachment, headers: &HeaderMap) -> Result<HttpResponse, CouchError> {
-    let bytes = Bytes::from_owner(Arc::clone(render::bytes(attachment)?));
+fn serve(
+    attachment: &Attachment,
+    headers: &HeaderMap,
+    memory: RequestMemory,
+) -> Result<HttpResponse, CouchError> {
+    let mut bytes = render::bytes(attachment)?;
     let tag = format!("\"{}\"", attachment.digest.trim_start_matches("md5-"));
     let content_type = match HeaderValue::from_str(&attachment.content_type) {
         Ok(stored) if !stored.is_empty() => stored,
@@ -66,9 +77,12 @@ fn serve(attachment: &Attachment, headers: &HeaderMap) -> Result<HttpResponse, C
         let range = satisfiable(range, bytes.len())?;
         let content_range = format!("bytes {}-{}/{}", range.start(), range.end(), bytes.len());
         response.insert_header((CONTENT_RANGE, content_range));
-        return Ok(response.status(StatusCode::PARTIAL_CONTENT).body(bytes.slice(range)));
+        response.status(StatusCode::PARTIAL_CONTENT);
+        bytes = bytes.slice(range);
     }
-    Ok(response.body(bytes))
+    let mut chunk = AnswerChunk::default();
+    chunk.attach(bytes, ByteForm::Plain);
+    Ok(response.body(reply::whole(chunk, memory)))
 }
 
 /// Returns the offsets that `range` selects among `length` bytes.
@@ -93,34 +107,37 @@ pub(crate) async fn write(
 ) -> Result<HttpResponse, CouchError> {
     submission::check_name(&name)?;
     let rev = documents::named_revision(query, request)?;
-    db.fetch_one(&id).await?;
-    let mut draft = draft(&db, &id, rev.as_deref())?;
+    let mut draft = draft(&db, &id, rev.as_deref()).await?;
     let bytes_max = db.limits().attachments_bytes_max;
     if request.method() == Method::DELETE {
         if draft.attachments.remove(&name).is_none() {
             return Err(if rev.is_some() { missing() } else { CouchError::conflict() });
         }
-        let plan = WritePlan::single(db, Submission::new(id, rev, draft), RevisionMode::Edit)?;
-        return documents::write(plan, StatusCode::OK).await;
+        let submission = Submission::new(id, rev, draft);
+        return documents::write(db, submission, RevisionMode::Edit, StatusCode::OK).await;
     }
     let content_type = body::content_type(request).map(str::to_owned);
     let md5 = request.headers().get("content-md5");
     let digest = md5.map(|md5| format!("md5-{}", md5.as_bytes().escape_ascii()));
-    let plan = body::read(request, bytes_max, move |bytes| {
+    let read = body::read(request, bytes_max, move |bytes| {
         let attachment = submission::inline(&name, content_type, bytes, digest.as_deref())?;
         draft.attachments.insert(name, DraftAttachment::Inline(attachment));
-        WritePlan::single(db, Submission::new(id, rev, draft), RevisionMode::Edit)
+        Ok(Submission::new(id, rev, draft))
     });
-    let plan = plan.await.map_err(|error| match error.status {
+    let submission = read.await.map_err(|error| match error.status {
         StatusCode::PAYLOAD_TOO_LARGE => CouchError::attachments_too_large(bytes_max),
         _ => error,
     })?;
-    documents::write(plan, StatusCode::CREATED).await
+    documents::write(db, submission, RevisionMode::Edit, StatusCode::CREATED).await
 }
 
 /// Returns a live copy of the leaf `rev`, or an empty document.
-fn draft(db: &CouchDatabase, id: &str, rev: Option<&str>) -> Result<RevisionDraft, CouchError> {
-    let tree = db.tree(&db.latest_view(Scope::Write)?, id)?;
+async fn draft(
+    db: &CouchDatabase,
+    id: &str,
+    rev: Option<&str>,
+) -> Result<RevisionDraft, CouchError> {
+    let tree = db.load(Scope::Write, id).await?;
     let draft = match rev {
         Some(rev) => tree.leaf(&rev.parse()?).ok_or_else(CouchError::conflict)?.body.to_draft(),
         None => RevisionDraft::deletion(),
@@ -136,13 +153,15 @@ fn missing() -> CouchError {
 mod tests {
     use actix_web::body::MessageBody;
     use actix_web::http::header::HeaderName;
+    use tombolo_actors::memory::MemoryBudget;
 
     use super::*;
 
     fn served(headers: &[(HeaderName, &str)]) -> HttpResponse {
         let page = submission::inline("a", Some("text/html".into()), b"<script>", None).unwrap();
         let headers = headers.iter().map(|(name, value)| (name.clone(), value.parse().unwrap()));
-        serve(&page, &headers.collect()).unwrap_or_else(|error| error.response())
+        let memory = RequestMemory::new(MemoryBudget::unlimited().charge(0));
+        serve(&page, &headers.collect(), memory).unwrap_or_else(|error| error.response())
     }
 
     #[test]

@@ -5,11 +5,13 @@
 use actix_web::http::StatusCode;
 use actix_web::http::header::CONTENT_TYPE;
 use actix_web::web::Bytes;
-use serde::de::DeserializeOwned;
 use tombolo_actors::host::blocking;
+use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 
+use crate::database::CouchDatabase;
 use crate::error::CouchError;
+use crate::memory::RequestMemory;
 use crate::reply::JSON;
 
 /// The longest body with documents. Base64 makes their attachments a third longer.
@@ -21,12 +23,17 @@ const LIST_BYTES_MAX: usize = 4 << 20;
 /// A body up to this size is parsed faster than another thread could take it.
 const INLINE_BYTES: usize = 64 << 10;
 
-/// Reads a body of JSON that holds no documents.
-pub(crate) async fn json<T: DeserializeOwned + Send + 'static>(
+/// Reads a body of JSON that holds no documents. Also returns the memory with which the answer may keep its text.
+pub(crate) async fn list<T: Send + 'static>(
+    db: &CouchDatabase,
     request: &mut MountRequest<'_>,
-) -> Result<T, CouchError> {
+    parse: impl FnOnce(&Bytes) -> Result<T, CouchError> + Send + 'static,
+) -> Result<(T, RequestMemory), CouchError> {
     require_json(request)?;
-    read(request, LIST_BYTES_MAX, |bytes| Ok(serde_json::from_slice(bytes)?)).await
+    let bytes = request.body(LIST_BYTES_MAX).await?;
+    // A row of the answer may repeat all of it.
+    let memory = db.memory(Purpose::Unsent).holding(2 * bytes.len()).await?;
+    Ok((compute(bytes.len(), move || parse(&bytes)).await?, memory))
 }
 
 /// Reads a body, and returns what `parse` makes of it.
@@ -36,10 +43,18 @@ pub(crate) async fn read<T: Send + 'static>(
     parse: impl FnOnce(&Bytes) -> Result<T, CouchError> + Send + 'static,
 ) -> Result<T, CouchError> {
     let bytes = request.body(bytes_max).await?;
-    if bytes.len() <= INLINE_BYTES {
-        return parse(&bytes);
+    compute(bytes.len(), move || parse(&bytes)).await
+}
+
+/// Runs `work`, which handles about `bytes`. Long work leaves the HTTP worker.
+pub(crate) async fn compute<T: Send + 'static>(
+    bytes: usize,
+    work: impl FnOnce() -> Result<T, CouchError> + Send + 'static,
+) -> Result<T, CouchError> {
+    if bytes <= INLINE_BYTES {
+        return work();
     }
-    blocking(move || parse(&bytes)).await.map_err(CouchError::internal)?
+    blocking(work).await.map_err(CouchError::internal)?
 }
 
 pub(crate) fn content_type<'a>(request: &MountRequest<'a>) -> Option<&'a str> {

@@ -2,19 +2,22 @@
 //!
 //! So each document succeeds or fails alone, and gets a row in the answer. With `new_edits=false` only failures do.
 
+mod slices;
+
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
-use tombolo_actors::host::blocking;
+use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::{MountRequest, Shortage};
 use tombolo_replication::access::Scope;
 
+use self::slices::PushSlices;
 use crate::body::{self, DOCUMENTS_BYTES_MAX};
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::plan::{SubmissionResult, WritePlan};
-use crate::reply;
-use crate::submission::{RevisionMode, Submission, SubmissionParser};
+use crate::plan::SubmissionResult;
+use crate::reply::{self, JSON, JsonList};
+use crate::submission::RevisionMode;
 
 #[derive(Serialize)]
 struct ResultRow<'a> {
@@ -27,75 +30,112 @@ struct ResultRow<'a> {
     error: Option<&'a CouchError>,
 }
 
+/// The answer so far.
+#[derive(Default)]
+struct ResultRows {
+    /// The text of each row, after the place of its document in the body.
+    rows: Vec<(usize, Box<[u8]>)>,
+    has_new_revision: bool,
+    /// The first fault of the server.
+    fault: Option<CouchError>,
+    shortage: Option<Shortage>,
+}
+
 pub(crate) async fn answer(
     db: CouchDatabase,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.caller.check_scope(Scope::Write)?;
     body::require_json(request)?;
-    let parser = SubmissionParser::new(db.limits());
-    let (submissions, mode) =
-        body::read(request, DOCUMENTS_BYTES_MAX, |bytes| parser.bulk(bytes)).await?;
-    request.admit_entries(submissions.len())?;
-    let mut outcomes = write(&db, submissions, mode).await?;
-    if mode == RevisionMode::Replicate {
-        outcomes.retain(|outcome| outcome.error.is_some());
+    let mut memory = db.memory(Purpose::Work);
+    let mut slices =
+        body::read(request, DOCUMENTS_BYTES_MAX, |bytes| PushSlices::new(db, bytes)).await?;
+    request.admit_entries(slices.rest().len())?;
+    request.shrink_memory(slices.memory_bytes);
+    let places: Vec<_> = slices.rest().iter().map(|document| document.place).collect();
+    let mut places = places.into_iter();
+    let mut first = slices.next(&mut memory).await?;
+    if !slices.rest().is_empty() {
+        // A malformed document keeps all others out, so every slice is checked before the first is written.
+        drop(first);
+        while !slices.rest().is_empty() {
+            slices.next(&mut memory).await?;
+        }
+        slices.rewind();
+        first = slices.next(&mut memory).await?;
     }
-    if let Some(fault) = fault_of_request(&outcomes) {
-        return Err(fault.clone());
-    }
-    let rows = outcomes.iter().map(|SubmissionResult { id, rev, error, .. }| ResultRow {
-        ok: error.is_none(),
-        id,
-        rev: rev.as_deref(),
-        error: error.as_ref(),
-    });
-    let mut response = reply::json(StatusCode::CREATED, &rows.collect::<Vec<_>>());
-    let shortage = outcomes.iter().find_map(|outcome| outcome.error.as_ref()?.shortage);
-    Shortage::mark(&mut response, shortage);
-    Ok(response)
-}
-
-/// Returns the error that fails the whole request, if there is one.
-///
-/// A replicator never repeats a refused document. So a fault of the server must fail the request, unless that
-/// would hide a new revision.
-fn fault_of_request(outcomes: &[SubmissionResult]) -> Option<&CouchError> {
-    if outcomes.iter().any(|outcome| outcome.error.is_none()) {
-        return None;
-    }
-    let mut errors = outcomes.iter().filter_map(|outcome| outcome.error.as_ref());
-    errors.find(|error| error.status.is_server_error())
-}
-
-/// Writes the submissions in as many plans as they need, which is nearly always one.
-async fn write(
-    db: &CouchDatabase,
-    submissions: Vec<Submission>,
-    mode: RevisionMode,
-) -> Result<Vec<SubmissionResult>, CouchError> {
-    let ids: Vec<_> =
-        submissions.iter().map(|submission| submission.id.clone().unwrap_or_default()).collect();
-    db.fetch(&mut ids.iter().map(String::as_str)).await?;
-    let mut rest = submissions.into_iter();
-    let mut outcomes = Vec::new();
-    while outcomes.len() < ids.len() {
-        let db = db.clone();
-        let planned = blocking(move || (WritePlan::new(db, &mut rest, mode), rest));
-        let (plan, unplanned) = planned.await.map_err(CouchError::internal)?;
-        rest = unplanned;
-        match plan {
-            Ok(plan) => outcomes.extend(plan.execute().await),
-            Err(error) if outcomes.is_empty() || mode == RevisionMode::Replicate => {
-                return Err(error);
-            }
-            // The client must still learn the revisions that earlier plans have made.
+    let mode = slices.mode;
+    let mut rows = ResultRows::default();
+    rows.add(mode, first.execute().await, &mut places);
+    while !slices.rest().is_empty() {
+        match slices.next(&mut memory).await {
+            Ok(plan) => rows.add(mode, plan.execute().await, &mut places),
+            Err(error) if mode == RevisionMode::Replicate => return Err(error),
+            // The client must still learn the revisions that earlier slices have made.
             Err(error) => {
-                let skipped = ids[outcomes.len()..].iter();
-                outcomes
-                    .extend(skipped.map(|id| SubmissionResult::skipped(id.clone(), error.clone())));
+                let ids = slices.rest().iter().map(|document| document.id().unwrap_or_default());
+                rows.add(
+                    mode,
+                    ids.map(|id| SubmissionResult::skipped(id, error.clone())),
+                    &mut places,
+                );
+                break;
             }
         }
     }
-    Ok(outcomes)
+    drop(slices);
+    rows.into_response()
+}
+
+impl ResultRows {
+    fn add(
+        &mut self,
+        mode: RevisionMode,
+        outcomes: impl IntoIterator<Item = SubmissionResult>,
+        places: impl Iterator<Item = usize>,
+    ) {
+        for (SubmissionResult { id, rev, error, .. }, place) in outcomes.into_iter().zip(places) {
+            match &error {
+                None if mode == RevisionMode::Replicate => continue,
+                None => self.has_new_revision = true,
+                Some(error) => self.shortage = self.shortage.or(error.shortage),
+            }
+            let mut row = Vec::new();
+            reply::push(
+                &mut row,
+                &ResultRow {
+                    ok: error.is_none(),
+                    id: &id,
+                    rev: rev.as_deref(),
+                    error: error.as_ref(),
+                },
+            );
+            self.rows.push((place, row.into()));
+            if self.fault.is_none() {
+                self.fault = error.filter(|error| error.status.is_server_error());
+            }
+        }
+    }
+
+    /// A replicator never repeats a refused document. So a fault of the server must fail the request, unless that
+    /// would hide a new revision.
+    fn into_response(mut self) -> Result<HttpResponse, CouchError> {
+        if let Some(fault) = self.fault
+            && !self.has_new_revision
+        {
+            return Err(fault);
+        }
+        self.rows.sort_by_key(|(place, _)| *place);
+        let bytes: usize = self.rows.iter().map(|(_, row)| row.len() + 1).sum();
+        let mut out = Vec::with_capacity(bytes + "[]\n".len());
+        let mut list = JsonList::new("[", "]\n");
+        for (_, row) in self.rows {
+            list.separate(&mut out);
+            out.extend_from_slice(&row);
+        }
+        list.close(&mut out);
+        let mut response = HttpResponse::build(StatusCode::CREATED).content_type(JSON).body(out);
+        Shortage::mark(&mut response, self.shortage);
+        Ok(response)
+    }
 }

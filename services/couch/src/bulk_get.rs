@@ -2,26 +2,34 @@
 //!
 //! So the answer is rendered one revision at a time.
 
+use std::collections::BTreeSet;
 use std::vec::IntoIter;
 
 use actix_web::HttpResponse;
+use actix_web::web::Bytes;
 use serde::Deserialize;
 use serde_json::json;
+use serde_json::value::RawValue;
+use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{RevisionId, RevisionsState};
 use tombolo_replication::access::Scope;
 
 use crate::body;
-use crate::database::CouchDatabase;
+use crate::chunk::AnswerChunk;
+use crate::database::{CouchDatabase, FETCHED_DOCUMENTS};
 use crate::error::CouchError;
-use crate::query::{CouchQuery, revisions};
+use crate::memory::RequestMemory;
+use crate::query::CouchQuery;
+use crate::raw::{self, JsonValues};
 use crate::render::{self, RenderOptions, StoredRevision};
 use crate::reply::{self, JSON, JsonList, Remaining};
 
 #[derive(Deserialize)]
 #[serde(expecting = "an object with `docs`")]
-struct BulkGetBody {
-    docs: Vec<WantedDocument>,
+struct BulkGetBody<'a> {
+    #[serde(borrow)]
+    docs: &'a RawValue,
 }
 
 #[derive(Deserialize)]
@@ -29,7 +37,7 @@ struct BulkGetBody {
 struct WantedDocument {
     id: String,
     rev: Option<String>,
-    atts_since: Option<Vec<String>>,
+    atts_since: Option<Box<RawValue>>,
 }
 
 struct BulkGetAnswer {
@@ -37,7 +45,11 @@ struct BulkGetAnswer {
     options: RenderOptions,
     /// True if each named revision stands for the leaves that descend from it.
     is_latest: bool,
-    wanted: IntoIter<WantedDocument>,
+    wanted: JsonValues,
+    /// The number of entries so far.
+    answered: usize,
+    _wanted_memory: RequestMemory,
+    entry_memory: RequestMemory,
     list: JsonList,
     /// The last entry that was found. The next one often names the same document.
     entry: Option<FoundRevisions>,
@@ -57,23 +69,37 @@ pub(crate) async fn answer(
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.meet_read_level().await?;
-    let BulkGetBody { docs } = body::json(request).await?;
-    request.admit_entries(docs.len())?;
-    db.fetch(&mut docs.iter().map(|wanted| wanted.id.as_str())).await?;
+    let ((wanted, count), memory) = body::list(&db, request, parse).await?;
+    request.admit_entries(count)?;
     let mut results = BulkGetAnswer {
+        entry_memory: db.memory(Purpose::Unsent),
+        _wanted_memory: memory,
         db,
         options: RenderOptions::of(query)?,
         is_latest: query.flag("latest")?,
-        wanted: docs.into_iter(),
+        wanted,
+        answered: 0,
         list: JsonList::new(r#"{"results":["#, "]}\n"),
         entry: None,
     };
-    reply::chunked(JSON, move |out| results.write_next(out))
+    reply::chunked(JSON, async move |out| results.write_next(out).await).await
+}
+
+/// Checks and counts the entries. They stay text, which takes a tenth of the memory.
+fn parse(body: &Bytes) -> Result<(JsonValues, usize), CouchError> {
+    let BulkGetBody { docs } = serde_json::from_slice(body)?;
+    let mut count = 0;
+    raw::elements(docs, "`docs`", |entry| {
+        count += 1;
+        let Some(known) = WantedDocument::deserialize(entry)?.atts_since else { return Ok(()) };
+        raw::elements(&known, "`atts_since`", |rev| Ok(String::deserialize(rev).map(drop)?))
+    })?;
+    Ok((JsonValues::of(body, docs), count))
 }
 
 impl BulkGetAnswer {
     /// Appends the next revision of the current entry, or else begins the next entry.
-    fn write_next(&mut self, out: &mut Vec<u8>) -> Result<Remaining, CouchError> {
+    async fn write_next(&mut self, out: &mut AnswerChunk) -> Result<Remaining, CouchError> {
         if let Some(FoundRevisions { id, tree, options, revs }) = &mut self.entry
             && let Some(rev) = revs.next()
         {
@@ -83,15 +109,25 @@ impl BulkGetAnswer {
             self.db.metrics.read.inc();
             return Ok(Remaining::More);
         }
+        if self.answered.is_multiple_of(FETCHED_DOCUMENTS) {
+            let next = self
+                .wanted
+                .clone()
+                .take(FETCHED_DOCUMENTS)
+                .flat_map(|text| serde_json::from_slice(&text));
+            self.db.fetch(next.map(|wanted: WantedDocument| wanted.id)).await?;
+        }
+        self.answered += 1;
         let Some(wanted) = self.wanted.next() else {
             self.list.close(out);
             return Ok(Remaining::Nothing);
         };
+        let wanted: WantedDocument = serde_json::from_slice(&wanted)?;
         self.list.separate(out);
         out.push(b'{');
         reply::member(out, "id", &wanted.id);
         out.extend_from_slice(br#","docs":["#);
-        match self.find(&wanted) {
+        match self.find(&wanted).await {
             Ok(entry) => self.entry = Some(entry),
             // After an error in a row, a replicator would skip the document for good.
             Err(error) if error.status.is_server_error() => return Err(error),
@@ -107,13 +143,13 @@ impl BulkGetAnswer {
     }
 
     /// Returns an entry with at least one revision.
-    fn find(
+    async fn find(
         &mut self,
         WantedDocument { id, rev, atts_since }: &WantedDocument,
     ) -> Result<FoundRevisions, CouchError> {
-        let tree = match self.entry.take() {
-            Some(last) if last.id == *id => last.tree,
-            _ => self.db.tree(&self.db.latest_view(Scope::Read)?, id)?,
+        let tree = match self.entry.take().filter(|last| last.id == *id) {
+            Some(last) => last.tree,
+            None => self.db.load_into(&mut self.entry_memory, Scope::Read, id).await?,
         };
         let revs = match rev {
             Some(rev) if self.is_latest => render::latest(&tree, rev.parse()?),
@@ -127,8 +163,26 @@ impl BulkGetAnswer {
         if let Some(known) = &mut options.attachments_since
             && let Some(sent) = atts_since
         {
-            *known = revisions(sent)?;
+            let sent = sent.clone();
+            let tree = tree.clone();
+            *known = body::compute(sent.get().len(), move || known_revisions(&tree, &sent)).await?;
         }
         Ok(FoundRevisions { id: id.clone(), tree, options, revs: revs.into_iter() })
     }
+}
+
+/// Returns the distinct revisions of `atts_since` that `tree` has. Only those can be ancestors.
+fn known_revisions(
+    tree: &RevisionsState,
+    atts_since: &RawValue,
+) -> Result<Vec<RevisionId>, CouchError> {
+    let mut known = BTreeSet::new();
+    raw::elements(atts_since, "`atts_since`", |rev| {
+        let rev = String::deserialize(rev)?.parse()?;
+        if tree.contains(&rev) {
+            known.insert(rev);
+        }
+        Ok(())
+    })?;
+    Ok(known.into_iter().collect())
 }

@@ -5,17 +5,22 @@
 
 use std::sync::Arc;
 
+use tombolo_actors::memory::{Account, Purpose};
 use tombolo_actors::{CheckedView, Guarantees};
 use tombolo_api::mount::Caller;
-use tombolo_datatypes::{Checkpoint, DataType, ItemState, Revise, RevisionsState};
+use tombolo_datatypes::{Checkpoint, Crdt, DataType, ItemState, Revise, RevisionsState};
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::{ErrorCode, ItemWrite, Returns, Ttl, WriteOptions};
 use tombolo_replication::{Key, TableDefinition, TableId};
 
 use crate::error::CouchError;
+use crate::memory::RequestMemory;
 use crate::metrics::CouchMetrics;
 use crate::sequence::SequenceCodec;
 use crate::submission::RevisionLimits;
+
+/// The documents that are fetched from the region's database at once.
+pub(crate) const FETCHED_DOCUMENTS: usize = 128;
 
 /// A handle on a database. It holds no view, so a stream may keep it.
 #[derive(Clone, Debug)]
@@ -23,6 +28,7 @@ pub(crate) struct CouchDatabase {
     pub(crate) caller: Caller,
     pub(crate) metrics: Arc<CouchMetrics>,
     pub(crate) table: Arc<TableDefinition>,
+    account: Account,
 }
 
 impl CouchDatabase {
@@ -33,7 +39,7 @@ impl CouchDatabase {
     ) -> Result<Self, CouchError> {
         let table = caller.client().table(name)?;
         match table.shape.data_type {
-            DataType::Revisions => Ok(Self { caller, metrics, table }),
+            DataType::Revisions => Ok(Self { account: caller.account(), caller, metrics, table }),
             other => Err(CouchError::bad_request(format!(
                 "Table {name:?} has the type {other}; a database needs the type revisions"
             ))),
@@ -79,19 +85,35 @@ impl CouchDatabase {
     /// Fetches the documents `ids` in one batch, so that reading them does not wait for the region's database.
     pub(crate) async fn fetch(
         &self,
-        ids: &mut dyn Iterator<Item = &str>,
+        ids: impl Iterator<Item = impl AsRef<str>>,
     ) -> Result<(), CouchError> {
         let view = self.latest_view(Scope::Read)?;
+        Ok(view.fetch(&self.table, &self.keys_to_fetch(&view, ids)).await?)
+    }
+
+    /// Works like [`Self::fetch`], for a thread that may block.
+    pub(crate) fn fetch_blocking(
+        &self,
+        ids: impl Iterator<Item = String>,
+    ) -> Result<(), CouchError> {
+        let view = self.latest_view(Scope::Read)?;
+        Ok(view.fetch_blocking(&self.table, &self.keys_to_fetch(&view, ids))?)
+    }
+
+    fn keys_to_fetch(
+        &self,
+        view: &CheckedView,
+        ids: impl Iterator<Item = impl AsRef<str>>,
+    ) -> Vec<Key> {
         if !view.is_remote() {
-            return Ok(());
+            return Vec::new();
         }
         // An invalid id is skipped here, and refused when it is read.
-        let keys: Vec<_> = ids.filter_map(|id| self.key(id).ok()).collect();
-        Ok(view.fetch(&self.table, &keys).await?)
+        ids.filter_map(|id| self.key(id.as_ref()).ok()).collect()
     }
 
     pub(crate) async fn fetch_one(&self, id: &str) -> Result<(), CouchError> {
-        self.fetch(&mut core::iter::once(id)).await
+        self.fetch(core::iter::once(id)).await
     }
 
     /// Returns the state of the document `id`. It fails if the caller may not read it.
@@ -120,6 +142,35 @@ impl CouchDatabase {
     /// Returns the revisions of a document. An unknown document has none.
     pub(crate) fn tree(&self, view: &CheckedView, id: &str) -> Result<RevisionsState, CouchError> {
         self.tree_at(view, &self.key(id)?)
+    }
+
+    /// Works like [`Self::tree`] on the latest view, without holding up a worker.
+    pub(crate) async fn load(&self, scope: Scope, id: &str) -> Result<RevisionsState, CouchError> {
+        self.fetch_one(id).await?;
+        self.tree(&self.latest_view(scope)?, id)
+    }
+
+    /// Loads a document that the caller keeps. `memory` then covers it, and the text of one revision.
+    pub(crate) async fn load_into(
+        &self,
+        memory: &mut RequestMemory,
+        scope: Scope,
+        id: &str,
+    ) -> Result<RevisionsState, CouchError> {
+        memory.shrink_to(0);
+        loop {
+            memory.wait().await?;
+            let tree = self.load(scope, id).await?;
+            let bytes = tree.footprint().bytes;
+            if memory.try_hold(bytes + bytes.min(self.limits().json_bytes_max)) {
+                return Ok(tree);
+            }
+        }
+    }
+
+    /// Returns an empty part of this request's memory.
+    pub(crate) fn memory(&self, purpose: Purpose) -> RequestMemory {
+        RequestMemory::new(self.account.empty(purpose))
     }
 
     /// Returns the revisions at a key from [`Self::key`].

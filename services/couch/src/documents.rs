@@ -8,20 +8,23 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{ACCEPT, IF_MATCH};
 use serde_json::json;
+use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{RevisionDraft, RevisionId, RevisionsState};
 use tombolo_replication::access::Scope;
 
 use crate::body::{self, DOCUMENTS_BYTES_MAX};
 use crate::checkpoints;
+use crate::chunk::AnswerChunk;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
+use crate::memory::RequestMemory;
 use crate::multipart::{self, MultipartWriter};
-use crate::plan::{SubmissionResult, WritePlan};
+use crate::plan::{Planner, SubmissionResult, WRITTEN_COPIES};
 use crate::query::CouchQuery;
 use crate::render::{self, RenderOptions, StoredRevision, TypedBody};
 use crate::reply::{self, JSON, JsonList, Remaining};
-use crate::submission::{RevisionMode, Submission, SubmissionParser};
+use crate::submission::{self, RevisionMode, Submission, SubmissionParser};
 
 pub(crate) async fn get(
     db: CouchDatabase,
@@ -29,69 +32,80 @@ pub(crate) async fn get(
     query: &CouchQuery,
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.fetch_one(&id).await?;
     if id.starts_with("_local/") {
+        db.fetch_one(&id).await?;
         let checkpoint = checkpoints::read(&db, &id).await?.ok_or_else(CouchError::missing)?;
         return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, &checkpoint)));
     }
-    let tree = db.tree(&db.view().await?, &id)?;
+    db.meet_read_level().await?;
+    let mut memory = db.memory(Purpose::Unsent);
     let options = RenderOptions::of(query)?;
     let metrics = &db.metrics;
-    if let Some(revs) = open_revisions(&tree, query)? {
+    if query.text("open_revs").is_some() {
+        let tree = db.load_into(&mut memory, Scope::Read, &id).await?;
+        let revs = open_revisions(&tree, query)?;
         let stored = revs.iter().filter(|rev| tree.body(rev).is_some());
         metrics.read.inc_by(stored.count() as u64);
         if accepts(request, "multipart/mixed") {
-            return as_parts(id, tree, revs, options);
+            return as_parts(id, tree, memory, revs, options).await;
         }
-        return as_array(id, tree, revs, options);
+        return as_array(id, tree, memory, revs, options).await;
     }
-    let mut rev = query.revision("rev")?;
-    if query.flag("latest")? {
-        rev = rev.and_then(|rev| render::latest(&tree, rev).into_iter().next());
+    loop {
+        memory.wait().await?;
+        let tree = db.load(Scope::Read, &id).await?;
+        let mut rev = query.revision("rev")?;
+        if query.flag("latest")? {
+            rev = rev.and_then(|rev| render::latest(&tree, rev).into_iter().next());
+        }
+        let document = StoredRevision::find(&id, &tree, rev.as_ref())?;
+        let TypedBody { content_type, bytes } = if accepts(request, "multipart/related") {
+            document.related(&options)?
+        } else {
+            let mut out = AnswerChunk::default();
+            document.json(&mut out, &options)?;
+            TypedBody::json(out)
+        };
+        if memory.try_hold(bytes.length()) {
+            metrics.read.inc();
+            let response =
+                HttpResponse::Ok().content_type(content_type).body(reply::whole(bytes, memory));
+            return Ok(reply::tagged(response, &document.rev.to_string()));
+        }
     }
-    let document = StoredRevision::find(&id, &tree, rev.as_ref())?;
-    let TypedBody { content_type, bytes } = if accepts(request, "multipart/related") {
-        document.related(&options)?
-    } else {
-        let mut out = Vec::new();
-        document.json(&mut out, &options)?;
-        TypedBody::json(out)
-    };
-    metrics.read.inc();
-    let response = HttpResponse::Ok().content_type(content_type).body(bytes);
-    Ok(reply::tagged(response, &document.rev.to_string()))
 }
 
 /// Returns the distinct revisions that `open_revs` asks for.
 fn open_revisions(
     tree: &RevisionsState,
     query: &CouchQuery,
-) -> Result<Option<Vec<RevisionId>>, CouchError> {
+) -> Result<Vec<RevisionId>, CouchError> {
     if query.text("open_revs") == Some("all") {
         if tree.winner().is_none() {
             return Err(CouchError::missing());
         }
-        return Ok(Some(tree.leaves().map(|leaf| leaf.id.clone()).collect()));
+        return Ok(tree.leaves().map(|leaf| leaf.id.clone()).collect());
     }
     let is_latest = query.flag("latest")?;
-    let Some(mut revs) = query.revisions("open_revs")? else { return Ok(None) };
-    if is_latest {
-        revs = revs.into_iter().flat_map(|rev| render::latest(tree, rev)).collect();
-    }
+    let named = query.revisions("open_revs")?.unwrap_or_default();
+    let revs = named
+        .into_iter()
+        .flat_map(|rev| if is_latest { render::latest(tree, rev) } else { vec![rev] });
     let mut seen = BTreeSet::new();
-    revs.retain(|rev| seen.insert(rev.clone()));
-    Ok(Some(revs))
+    Ok(revs.filter(|rev| seen.insert(rev.clone())).collect())
 }
 
-fn as_array(
+async fn as_array(
     id: String,
     tree: RevisionsState,
+    memory: RequestMemory,
     revs: Vec<RevisionId>,
     options: RenderOptions,
 ) -> Result<HttpResponse, CouchError> {
     let mut revs = revs.into_iter();
     let mut list = JsonList::new("[", "]\n");
-    reply::chunked(JSON, move |out| {
+    reply::chunked(JSON, async move |out| {
+        let _kept = &memory;
         let Some(rev) = revs.next() else {
             list.close(out);
             return Ok(Remaining::Nothing);
@@ -106,11 +120,13 @@ fn as_array(
         }
         Ok(Remaining::More)
     })
+    .await
 }
 
-fn as_parts(
+async fn as_parts(
     id: String,
     tree: RevisionsState,
+    memory: RequestMemory,
     revs: Vec<RevisionId>,
     mut options: RenderOptions,
 ) -> Result<HttpResponse, CouchError> {
@@ -118,21 +134,27 @@ fn as_parts(
     options.attachments_since.get_or_insert_default();
     let mut revs = revs.into_iter();
     let writer = MultipartWriter::new();
-    reply::chunked(&format!("multipart/mixed; boundary=\"{}\"", writer.boundary()), move |out| {
-        let Some(rev) = revs.next() else {
-            writer.finish(out);
-            return Ok(Remaining::Nothing);
-        };
-        let TypedBody { content_type, bytes } = match StoredRevision::find(&id, &tree, Some(&rev)) {
-            Ok(document) => document.related(&options)?,
-            Err(_) => TypedBody {
-                content_type: format!("{JSON}; error=\"true\""),
-                bytes: json!({"missing": rev.to_string()}).to_string().into(),
-            },
-        };
-        writer.part(out, &[("Content-Type", &content_type)], &bytes);
-        Ok(Remaining::More)
-    })
+    reply::chunked(
+        &format!("multipart/mixed; boundary=\"{}\"", writer.boundary()),
+        async move |out| {
+            let _kept = &memory;
+            let Some(rev) = revs.next() else {
+                writer.finish(out);
+                return Ok(Remaining::Nothing);
+            };
+            let TypedBody { content_type, bytes } =
+                match StoredRevision::find(&id, &tree, Some(&rev)) {
+                    Ok(document) => document.related(&options)?,
+                    Err(_) => TypedBody {
+                        content_type: format!("{JSON}; error=\"true\""),
+                        bytes: json!({"missing": rev.to_string()}).to_string().into_bytes().into(),
+                    },
+                };
+            writer.part(out, &[("Content-Type", &content_type)], bytes);
+            Ok(Remaining::More)
+        },
+    )
+    .await
 }
 
 /// Writes a document. Without `id`, it is posted to the database.
@@ -154,17 +176,24 @@ pub(crate) async fn put(
         }
         _ => None,
     };
-    let plan = body::read(request, DOCUMENTS_BYTES_MAX, move |bytes| {
-        let mut parser = SubmissionParser::new(db.limits());
-        let sent = match boundary {
-            Some(boundary) => parser.related(bytes, &boundary)?,
-            None => parser.single(bytes)?,
-        };
-        let id = id.or(sent.id);
-        let rev = agreed(rev, sent.rev)?;
-        WritePlan::single(db, Submission { id, rev, ..sent }, mode)
-    });
-    write(plan.await?, StatusCode::CREATED).await
+    let limits = db.limits();
+    let mut parser = SubmissionParser::new(limits);
+    let bytes = request.body(DOCUMENTS_BYTES_MAX).await?;
+    let length = bytes.len();
+    let mut memory = db.memory(Purpose::Work);
+    let sent = if let Some(boundary) = boundary {
+        let parts = body::compute(length, move || multipart::parse(&bytes, &boundary)).await?;
+        let inflated = submission::inflated_bytes(&parts).min(limits.attachments_bytes_max);
+        memory = memory.holding(WRITTEN_COPIES * inflated).await?;
+        body::compute(length + inflated, move || parser.related(parts)).await?
+    } else {
+        body::compute(length, move || parser.single(&bytes)).await?
+    };
+    let id = id.or(sent.id);
+    let rev = agreed(rev, sent.rev)?;
+    let written = write(db, Submission { id, rev, ..sent }, mode, StatusCode::CREATED).await;
+    drop(memory);
+    written
 }
 
 pub(crate) async fn delete(
@@ -174,19 +203,24 @@ pub(crate) async fn delete(
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     let rev = named_revision(query, request)?;
-    db.fetch_one(&id).await?;
-    let tree = db.tree(&db.latest_view(Scope::Write)?, &id)?;
+    let tree = db.load(Scope::Write, &id).await?;
     if tree.checkpoint().is_none() && (rev.is_none() || tree.winner().is_none()) {
         // A document that is missing or deleted gets 404, and no conflict.
         StoredRevision::find(&id, &tree, None)?;
     }
+    drop(tree);
     let deletion = Submission::new(id, rev, RevisionDraft::deletion());
-    write(WritePlan::single(db, deletion, RevisionMode::Edit)?, StatusCode::OK).await
+    write(db, deletion, RevisionMode::Edit, StatusCode::OK).await
 }
 
-/// Executes a plan for one document, and answers with its revision.
-pub(crate) async fn write(plan: WritePlan, status: StatusCode) -> Result<HttpResponse, CouchError> {
-    match plan.execute().await.pop() {
+/// Writes one document, and answers with its revision.
+pub(crate) async fn write(
+    db: CouchDatabase,
+    submission: Submission,
+    mode: RevisionMode,
+    status: StatusCode,
+) -> Result<HttpResponse, CouchError> {
+    match Planner::new(db, mode).write_one(submission).await?.pop() {
         Some(SubmissionResult { error: Some(error), .. }) => Err(error),
         Some(SubmissionResult { id, rev: Some(rev), .. }) => {
             let response = reply::json(status, &json!({"ok": true, "id": id, "rev": rev}));

@@ -6,7 +6,8 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderValue, RETRY_AFTER};
 use serde::Serialize;
-use tombolo_actors::RequestError;
+use tombolo_actors::memory::NoMemory;
+use tombolo_actors::{RequestError, SubmitError};
 use tombolo_api::mount::{Refusal, Shortage};
 use tombolo_datatypes::RevisionError;
 use tombolo_replication::access::Denial;
@@ -156,5 +157,11 @@ impl From<serde_json::Error> for CouchError {
 impl From<Denial> for CouchError {
     fn from(denial: Denial) -> Self {
         RequestError::from(denial).into()
+    }
+}
+
+impl From<NoMemory> for CouchError {
+    fn from(cause: NoMemory) -> Self {
+        RequestError::from(SubmitError::from(cause)).into()
     }
 }

@@ -19,11 +19,14 @@ pub fn parse_all(bytes: &[u8]) -> Vec<String> {
     selector::fuzz(bytes);
     sequence::fuzz(bytes);
     let text = String::from_utf8_lossy(bytes);
+    let body = Bytes::copy_from_slice(bytes);
     let results = [
         RenderOptions::of(&CouchQuery::parse(&text)).map(drop),
         parser().single(bytes).map(check),
-        parser().related(&Bytes::copy_from_slice(bytes), "b").map(check),
-        parser().bulk(bytes).map(|(submissions, _)| submissions.into_iter().for_each(check)),
+        multipart::parse(&body, "b").and_then(|parts| parser().related(parts)).map(check),
+        SubmissionParser::split(&body).and_then(|(documents, _)| {
+            documents.iter().try_for_each(|text| parser().single(text).map(check))
+        }),
         CouchRoute::parse(&text).map(drop),
     ];
     let mut reasons = Vec::new();

@@ -9,6 +9,7 @@ use actix_web::http::header::{ContentDisposition, HeaderValue};
 use actix_web::web::Bytes;
 use memchr::memmem::Finder;
 
+use crate::chunk::AnswerChunk;
 use crate::error::CouchError;
 
 const MULTIPART_PARTS_MAX: usize = 10_000;
@@ -16,7 +17,7 @@ const PART_HEADERS_MAX: usize = 16;
 const CRLF: &[u8] = b"\r\n";
 
 /// One part of a request's body.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MimePart {
     pub(crate) filename: Option<String>,
     pub(crate) body: Bytes,
@@ -104,14 +105,14 @@ impl MultipartWriter {
     }
 
     /// Appends a part. It drops control characters from the headers' values, which users choose.
-    pub(crate) fn part(&self, out: &mut Vec<u8>, headers: &[(&str, &str)], body: &[u8]) {
+    pub(crate) fn part(&self, out: &mut AnswerChunk, headers: &[(&str, &str)], body: AnswerChunk) {
         out.extend(format!("--{}\r\n", self.boundary).bytes());
         for (name, value) in headers {
             out.extend(format!("{name}: {}\r\n", value.replace(char::is_control, "")).bytes());
         }
-        for piece in [CRLF, body, CRLF] {
-            out.extend_from_slice(piece);
-        }
+        out.extend(CRLF);
+        out.add(body);
+        out.extend(CRLF);
     }
 
     pub(crate) fn finish(&self, out: &mut Vec<u8>) {
@@ -123,12 +124,16 @@ impl MultipartWriter {
 pub(crate) fn fuzz(bytes: &[u8]) {
     let Ok(mut parts) = parse(&Bytes::copy_from_slice(bytes), "b") else { return };
     let writer = MultipartWriter::new();
-    let mut out = Vec::new();
+    let mut out = AnswerChunk::default();
     for part in &mut parts {
-        writer.part(&mut out, &[("Name", &part.filename.take().unwrap_or_default())], &part.body);
+        writer.part(
+            &mut out,
+            &[("Name", &part.filename.take().unwrap_or_default())],
+            part.body.to_vec().into(),
+        );
     }
     writer.finish(&mut out);
-    assert_eq!(parse(&out.into(), writer.boundary()), Ok(parts));
+    assert_eq!(parse(&out.into_vec().into(), writer.boundary()), Ok(parts));
 }
 
 #[cfg(test)]
@@ -161,9 +166,9 @@ mod tests {
     #[test]
     fn a_header_s_value_cannot_end_its_line() {
         let writer = MultipartWriter { boundary: "b".into() };
-        let mut out = Vec::new();
-        writer.part(&mut out, &[("A", "x\r\nB: y")], b"body");
+        let mut out = AnswerChunk::default();
+        writer.part(&mut out, &[("A", "x\r\nB: y")], b"body".to_vec().into());
         writer.finish(&mut out);
-        assert_eq!(out, b"--b\r\nA: xB: y\r\n\r\nbody\r\n--b--");
+        assert_eq!(*out, b"--b\r\nA: xB: y\r\n\r\nbody\r\n--b--");
     }
 }

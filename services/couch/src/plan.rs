@@ -1,17 +1,18 @@
 //! In one `_bulk_docs`, a malformed document must keep all others out, but a conflict must fail only its own.
 //!
-//! So a plan first checks its submissions against a view and turns them into writes. It then makes them in batches.
+//! So a plan first checks its submissions against a view and turns them into writes. It then makes them in one batch.
 //! A foreign id fails alone too. The leader checks each parent again, so a stale view loses no update.
 
-use core::iter::once;
 use std::collections::BTreeMap;
 
 use actix_web::http::StatusCode;
 use tombolo_actors::CheckedView;
-use tombolo_datatypes::{Checkpoint, Revise, Revision, RevisionError, RevisionId, RevisionsState};
+use tombolo_actors::memory::Purpose;
+use tombolo_datatypes::{
+    Checkpoint, Crdt, Revise, Revision, RevisionError, RevisionId, RevisionsState,
+};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
-use tombolo_replication::request::ENTRIES_MAX;
 
 use crate::checkpoints;
 use crate::database::CouchDatabase;
@@ -20,10 +21,16 @@ use crate::server::random_id;
 use crate::submission::{RevisionMode, Submission};
 
 /// Replicated revisions of one document share a write up to this size.
-const MERGE_BYTES: usize = 4 << 20;
+const MERGE_BYTES: usize = 256 << 10;
 
-/// A plan is full at this size. No body is that long, but stubs bring their stored bytes along.
-const PLAN_BYTES: usize = 128 << 20;
+/// A plan is full at this size. Stubs bring their stored bytes along.
+pub(crate) const PLAN_BYTES: usize = 2 << 20;
+
+/// A written byte is held in its revision, the encoded change, the journal's frame and the stored row.
+pub(crate) const WRITTEN_COPIES: usize = 4;
+
+/// The memory of a revision or an ancestor beside its text.
+const REVISION_BYTES: usize = 128;
 
 /// The result of one submission.
 #[derive(Debug)]
@@ -70,52 +77,100 @@ struct PlannedRevision {
 }
 
 /// The document that was read last. The next submission often names it again.
+#[derive(Clone)]
 struct LastRead {
     key: Key,
     tree: RevisionsState,
 }
 
-impl WritePlan {
-    pub(crate) fn single(
-        db: CouchDatabase,
-        submission: Submission,
-        mode: RevisionMode,
-    ) -> Result<Self, CouchError> {
-        Self::new(db, &mut once(submission), mode)
+/// Makes the plans of one request. Consecutive submissions of one document see it as it was before the first.
+#[derive(Clone)]
+pub(crate) struct Planner {
+    db: CouchDatabase,
+    mode: RevisionMode,
+    last: Option<LastRead>,
+}
+
+impl Planner {
+    pub(crate) fn new(db: CouchDatabase, mode: RevisionMode) -> Self {
+        Self { db, mode, last: None }
     }
 
-    /// Takes submissions until the plan is full.
-    pub(crate) fn new(
-        db: CouchDatabase,
-        submissions: &mut dyn Iterator<Item = Submission>,
-        mode: RevisionMode,
-    ) -> Result<Self, CouchError> {
-        let view = db.latest_view(Scope::Write)?;
-        let mut plan = Self {
-            db,
-            mode,
+    /// Plans and writes one submission, from an HTTP worker.
+    pub(crate) async fn write_one(
+        mut self,
+        submission: Submission,
+    ) -> Result<Vec<SubmissionResult>, CouchError> {
+        let mut memory = self.db.memory(Purpose::Work);
+        if let Some(id) = &submission.id {
+            let loaded = if submission.has_stubs() {
+                self.db.load_into(&mut memory, Scope::Write, id).await
+            } else {
+                self.db.load(Scope::Write, id).await
+            };
+            match loaded {
+                Ok(tree) => self.last = Some(LastRead { key: self.db.key(id)?, tree }),
+                // The plan meets this refusal too, and counts it.
+                Err(error) if error.status == StatusCode::FORBIDDEN => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let plan = self.plan([Ok(submission)])?;
+        drop(self);
+        Ok(plan.execute().await)
+    }
+
+    /// Takes submissions until the plan is full. They must not be more than a batch takes.
+    pub(crate) fn plan(
+        &mut self,
+        submissions: impl IntoIterator<Item = Result<Submission, CouchError>>,
+    ) -> Result<WritePlan, CouchError> {
+        let view = self.db.latest_view(Scope::Write)?;
+        let mut plan = WritePlan {
+            db: self.db.clone(),
+            mode: self.mode,
             outcomes: Vec::new(),
             writes: Vec::new(),
             bytes: 0,
             merges: BTreeMap::new(),
         };
-        let mut last = None;
-        while plan.bytes < PLAN_BYTES
-            && let Some(submission) = submissions.next()
-        {
-            let outcome = plan.take(&view, &mut last, submission)?;
+        for submission in submissions {
+            let outcome = plan.take(&view, &mut self.last, submission?)?;
             plan.outcomes.push(outcome);
+            if plan.bytes >= PLAN_BYTES {
+                break;
+            }
         }
         Ok(plan)
     }
 
+    /// Returns the memory of the document that it has read last.
+    pub(crate) fn bytes(&self) -> usize {
+        self.last.as_ref().map_or(0, |last| last.tree.footprint().bytes)
+    }
+
+    pub(crate) fn forget_document(&mut self) {
+        self.last = None;
+    }
+}
+
+impl WritePlan {
+    /// Returns the number of submissions that it has taken.
+    pub(crate) fn submissions(&self) -> usize {
+        self.outcomes.len()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Makes the writes, and returns an outcome for each submission, in order.
     pub(crate) async fn execute(mut self) -> Vec<SubmissionResult> {
-        let mut results = Vec::with_capacity(self.writes.len());
-        let mut writes = self.writes.into_iter();
-        while writes.len() > 0 {
-            results.extend(self.db.write(writes.by_ref().take(ENTRIES_MAX)).await);
-        }
+        let results = if self.writes.is_empty() {
+            Vec::new()
+        } else {
+            self.db.write(self.writes.into_iter()).await
+        };
         let metrics = &self.db.metrics;
         for outcome in &mut self.outcomes {
             if let Some(write) = outcome.write
@@ -185,6 +240,7 @@ impl WritePlan {
         };
         let tree = &last.insert(LastRead { key: key.clone(), tree }).tree;
         if Checkpoint::is_key(key.as_str()) {
+            self.bytes += submission.draft.json.as_str().len();
             let (number, revise) = revise_local(&self.db, tree, submission, self.mode)?;
             let write = Some(self.push(key, revise));
             return Ok(PlannedRevision { rev: format!("0-{number}"), write });
@@ -208,22 +264,23 @@ impl WritePlan {
         if tree.contains(newest) {
             return Ok(PlannedRevision { rev, write: None });
         }
+        let path_ids = path.len();
         let revision = tree.replicated(path, draft).map_err(named)?;
-        Ok(PlannedRevision { rev, write: Some(self.merge(key, revision)) })
+        Ok(PlannedRevision { rev, write: Some(self.merge(key, revision, path_ids)) })
     }
 
     /// Adds a write, and returns its place.
     fn push(&mut self, key: Key, revise: Revise) -> usize {
         if let Revise::Create(revision) | Revise::Edit(revision) = &revise {
-            self.bytes += revision.bytes();
+            self.bytes += revision.bytes() + REVISION_BYTES;
         }
         self.writes.push((key, revise));
         self.writes.len() - 1
     }
 
     /// Adds a replicated revision, and returns the place of its write.
-    fn merge(&mut self, key: Key, revision: Revision) -> usize {
-        let bytes = revision.bytes();
+    fn merge(&mut self, key: Key, revision: Revision, path_ids: usize) -> usize {
+        let bytes = revision.bytes() + REVISION_BYTES * path_ids;
         self.bytes += bytes;
         if let Some(open) = self.merges.get_mut(&key)
             && open.bytes + bytes <= MERGE_BYTES

@@ -17,9 +17,9 @@ impl CouchQuery {
         Self(form_urlencoded::parse(raw.as_bytes()).into_owned().collect())
     }
 
-    /// Adds parameters from a body.
-    pub(crate) fn extend(&mut self, parameters: impl Iterator<Item = (String, String)>) {
-        self.0.extend(parameters);
+    /// Adds a parameter from a body.
+    pub(crate) fn add(&mut self, name: String, value: String) {
+        self.0.push((name, value));
     }
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
@@ -50,7 +50,7 @@ impl CouchQuery {
 
     pub(crate) fn revisions(&self, name: &str) -> Result<Option<Vec<RevisionId>>, CouchError> {
         let Some(texts) = self.json::<Vec<String>>(name)? else { return Ok(None) };
-        revisions(&texts).map(Some)
+        Ok(Some(texts.iter().map(|text| text.parse()).collect::<Result<_, _>>()?))
     }
 
     fn parsed<T: core::str::FromStr>(
@@ -63,10 +63,6 @@ impl CouchQuery {
             CouchError::invalid("query_parse_error", format!("`{name}` must be {expected}"))
         })
     }
-}
-
-pub(crate) fn revisions(texts: &[String]) -> Result<Vec<RevisionId>, CouchError> {
-    texts.iter().map(|text| Ok(text.parse()?)).collect()
 }
 
 #[cfg(test)]

@@ -4,11 +4,36 @@
 
 use core::fmt;
 
+use actix_web::web::Bytes;
 use serde::Deserializer;
 use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
 use crate::error::CouchError;
+
+/// The texts of an array's elements, or of an object's names and values in turn. They share the memory of the body.
+#[derive(Clone, Debug)]
+pub(crate) struct JsonValues(Bytes);
+
+impl JsonValues {
+    /// Begins at the first value of `container`, an array or an object that lies within `body`.
+    pub(crate) fn of(body: &Bytes, container: &RawValue) -> Self {
+        Self(body.slice_ref(container.get().as_bytes()))
+    }
+}
+
+impl Iterator for JsonValues {
+    type Item = Bytes;
+
+    fn next(&mut self) -> Option<Bytes> {
+        // The text is valid. So a bracket, a comma or a colon precedes each value, and only its end fails to parse.
+        let (_, rest) = self.0.trim_ascii_start().split_first()?;
+        let mut values = serde_json::Deserializer::from_slice(rest).into_iter::<&RawValue>();
+        let value = self.0.slice_ref(values.next()?.ok()?.get().as_bytes());
+        self.0 = self.0.slice_ref(&rest[values.byte_offset()..]);
+        Some(value)
+    }
+}
 
 /// Calls `visit` with the name and the value of each member. `what` names the object in an error.
 pub(crate) fn members<'a>(
@@ -76,5 +101,23 @@ impl<'a> Visitor<'a> for &mut JsonWalk<'a, '_> {
             self.step(String::new(), value)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_come_one_at_a_time_with_their_text() {
+        for (text, expected) in [
+            (" [ ] ", &[][..]),
+            (r#"[1.10,null , "]",[2],1e999]"#, &["1.10", "null", r#""]""#, "[2]", "1e999"]),
+            (r#"{"a" : {},"b":3}"#, &[r#""a""#, "{}", r#""b""#, "3"]),
+        ] {
+            let body = Bytes::from(text);
+            let values = JsonValues::of(&body, serde_json::from_slice(&body).unwrap());
+            assert_eq!(values.collect::<Vec<_>>(), expected);
+        }
     }
 }

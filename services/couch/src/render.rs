@@ -5,14 +5,14 @@
 use std::io;
 use std::sync::Arc;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use actix_web::web::Bytes;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::json;
 use tombolo_datatypes::{
     Attachment, Checkpoint, JsonText, RevisionBody, RevisionId, RevisionsState,
 };
 
+use crate::chunk::{AnswerChunk, ByteForm};
 use crate::error::CouchError;
 use crate::multipart::MultipartWriter;
 use crate::query::CouchQuery;
@@ -65,11 +65,11 @@ fn attachments_since(query: &CouchQuery) -> Result<Option<Vec<RevisionId>>, Couc
 /// The body of an answer, or of one of its parts.
 pub(crate) struct TypedBody {
     pub(crate) content_type: String,
-    pub(crate) bytes: Vec<u8>,
+    pub(crate) bytes: AnswerChunk,
 }
 
 impl TypedBody {
-    pub(crate) fn json(bytes: Vec<u8>) -> Self {
+    pub(crate) fn json(bytes: AnswerChunk) -> Self {
         Self { content_type: JSON.to_owned(), bytes }
     }
 }
@@ -113,7 +113,7 @@ impl<'a> StoredRevision<'a> {
 
     pub(crate) fn json(
         &self,
-        out: &mut Vec<u8>,
+        out: &mut AnswerChunk,
         options: &RenderOptions,
     ) -> Result<(), CouchError> {
         self.write(out, options, AttachmentEncoding::Base64)
@@ -121,7 +121,7 @@ impl<'a> StoredRevision<'a> {
 
     /// Returns `multipart/related` if the client needs the bytes of an attachment, or else JSON.
     pub(crate) fn related(&self, options: &RenderOptions) -> Result<TypedBody, CouchError> {
-        let mut json = Vec::new();
+        let mut json = AnswerChunk::default();
         self.write(&mut json, options, AttachmentEncoding::Parts)?;
         let known = self.known_generation(options);
         let attachments = self.body.attachments.iter();
@@ -130,8 +130,8 @@ impl<'a> StoredRevision<'a> {
             return Ok(TypedBody::json(json));
         }
         let writer = MultipartWriter::new();
-        let mut out = Vec::new();
-        writer.part(&mut out, &[("Content-Type", JSON)], &json);
+        let mut out = AnswerChunk::default();
+        writer.part(&mut out, &[("Content-Type", JSON)], json);
         for (name, attachment) in due {
             let disposition =
                 format!("attachment; filename=\"{}\"", utf8_percent_encode(name, UNQUOTABLE));
@@ -139,7 +139,9 @@ impl<'a> StoredRevision<'a> {
                 ("Content-Disposition", &*disposition),
                 ("Content-Type", &attachment.content_type),
             ];
-            writer.part(&mut out, &headers, bytes(attachment)?);
+            let mut part = AnswerChunk::default();
+            part.attach(bytes(attachment)?, ByteForm::Plain);
+            writer.part(&mut out, &headers, part);
         }
         writer.finish(&mut out);
         let content_type = format!("multipart/related; boundary=\"{}\"", writer.boundary());
@@ -148,7 +150,7 @@ impl<'a> StoredRevision<'a> {
 
     fn write(
         &self,
-        out: &mut Vec<u8>,
+        out: &mut AnswerChunk,
         options: &RenderOptions,
         encoding: AttachmentEncoding,
     ) -> Result<(), CouchError> {
@@ -207,7 +209,7 @@ impl<'a> StoredRevision<'a> {
 
     fn attachments(
         &self,
-        out: &mut Vec<u8>,
+        out: &mut AnswerChunk,
         known: u64,
         encoding: AttachmentEncoding,
     ) -> Result<(), CouchError> {
@@ -229,7 +231,10 @@ impl<'a> StoredRevision<'a> {
                 member(out, "length", &attachment.data.length());
                 member(out, "follows", &true);
             } else {
-                member(out, "data", &STANDARD.encode(bytes(attachment)?));
+                name(out, "data");
+                out.push(b'"');
+                out.attach(bytes(attachment)?, ByteForm::Base64);
+                out.push(b'"');
             }
             out.push(b'}');
         }
@@ -251,7 +256,7 @@ impl<'a> StoredRevision<'a> {
 
 /// Appends the winning revision, even if it is deleted.
 pub(crate) fn winner(
-    out: &mut Vec<u8>,
+    out: &mut AnswerChunk,
     id: &str,
     tree: &RevisionsState,
     options: &RenderOptions,
@@ -266,7 +271,7 @@ pub fn replicated_revision(
     rev: &RevisionId,
     body: &RevisionBody,
 ) -> io::Result<Vec<u8>> {
-    let mut out = Vec::new();
+    let mut out = AnswerChunk::default();
     let options = RenderOptions { revs: true, ..RenderOptions::default() };
     let written = StoredRevision { id, tree, rev, body }.write(
         &mut out,
@@ -274,7 +279,7 @@ pub fn replicated_revision(
         AttachmentEncoding::Base64IfStored,
     );
     written.map_err(io::Error::other)?;
-    Ok(out)
+    Ok(out.into_vec())
 }
 
 pub(crate) fn local(id: &str, checkpoint: &Checkpoint) -> Vec<u8> {
@@ -290,8 +295,9 @@ pub(crate) fn latest(tree: &RevisionsState, rev: RevisionId) -> Vec<RevisionId> 
     if leaves.is_empty() { vec![rev] } else { leaves.iter().map(|leaf| leaf.id.clone()).collect() }
 }
 
-pub(crate) fn bytes(attachment: &Attachment) -> Result<&Arc<[u8]>, CouchError> {
-    attachment.data.bytes().ok_or_else(|| CouchError::internal("The stored attachment is damaged"))
+pub(crate) fn bytes(attachment: &Attachment) -> Result<Bytes, CouchError> {
+    let shared = attachment.data.bytes().map(|bytes| Bytes::from_owner(Arc::clone(bytes)));
+    shared.ok_or_else(|| CouchError::internal("The stored attachment is damaged"))
 }
 
 /// Appends a document without its closing brace.

@@ -2,38 +2,30 @@
 //!
 //! For `{"a":["1-x","2-y"]}` the answer may be `{"a":{"missing":["2-y"],"possible_ancestors":["1-x"]}}`.
 
-use std::collections::BTreeMap;
-
 use actix_web::HttpResponse;
-use serde::{Deserialize, Serialize};
+use actix_web::web::Bytes;
+use serde::Deserialize;
+use serde_json::value::RawValue;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{RevisionId, RevisionsState};
 use tombolo_replication::access::Scope;
 
 use crate::body;
-use crate::database::CouchDatabase;
+use crate::chunk::AnswerChunk;
+use crate::database::{CouchDatabase, FETCHED_DOCUMENTS};
 use crate::error::CouchError;
-use crate::query::revisions;
+use crate::memory::RequestMemory;
+use crate::raw::{self, JsonValues};
 use crate::reply::{self, JSON, JsonList, Remaining};
 
-#[derive(Deserialize)]
-#[serde(try_from = "Vec<String>")]
-struct OfferedRevisions(Vec<RevisionId>);
-
-impl TryFrom<Vec<String>> for OfferedRevisions {
-    type Error = String;
-
-    fn try_from(texts: Vec<String>) -> Result<Self, String> {
-        revisions(&texts).map(Self).map_err(|error| error.reason)
-    }
-}
-
-#[derive(Serialize)]
-struct MissingRevisions {
-    missing: Vec<String>,
-    /// The leaves whose attachments the replicator need not send again.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    possible_ancestors: Vec<String>,
+struct RevsDiffAnswer {
+    db: CouchDatabase,
+    /// Ids and their lists of revisions in turn. They stay text, which takes a tenth of the memory.
+    offered: JsonValues,
+    _offered_memory: RequestMemory,
+    /// The number of ids so far.
+    answered: usize,
+    list: JsonList,
 }
 
 pub(crate) async fn answer(
@@ -41,39 +33,82 @@ pub(crate) async fn answer(
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.meet_read_level().await?;
-    let offered: BTreeMap<String, OfferedRevisions> = body::json(request).await?;
-    request.admit_entries(offered.len())?;
-    db.fetch(&mut offered.keys().map(String::as_str)).await?;
-    let mut offered = offered.into_iter();
-    let mut list = JsonList::new("{", "}\n");
-    reply::chunked(JSON, move |out| {
-        let Some((id, OfferedRevisions(revs))) = offered.next() else {
-            list.close(out);
+    let ((offered, count), memory) = body::list(&db, request, parse).await?;
+    request.admit_entries(count)?;
+    let list = JsonList::new("{", "}\n");
+    let mut answer = RevsDiffAnswer { db, offered, _offered_memory: memory, answered: 0, list };
+    reply::chunked(JSON, async move |out| answer.write_next(out).await).await
+}
+
+/// Checks and counts the entries.
+fn parse(body: &Bytes) -> Result<(JsonValues, usize), CouchError> {
+    let offered = serde_json::from_slice(body)?;
+    let mut count = 0;
+    raw::members(offered, "The body", |_, revs| {
+        count += 1;
+        visit_revisions(revs, drop)
+    })?;
+    Ok((JsonValues::of(body, offered), count))
+}
+
+fn visit_revisions(revs: &RawValue, mut visit: impl FnMut(RevisionId)) -> Result<(), CouchError> {
+    raw::elements(revs, "A document's list of revisions", |rev| {
+        visit(String::deserialize(rev)?.parse()?);
+        Ok(())
+    })
+}
+
+impl RevsDiffAnswer {
+    async fn write_next(&mut self, out: &mut AnswerChunk) -> Result<Remaining, CouchError> {
+        if self.answered.is_multiple_of(FETCHED_DOCUMENTS) {
+            let ids = self.offered.clone().step_by(2).take(FETCHED_DOCUMENTS);
+            self.db.fetch(ids.flat_map(|id| serde_json::from_slice::<String>(&id))).await?;
+        }
+        self.answered += 1;
+        let Some((id, revs)) = self.offered.next().zip(self.offered.next()) else {
+            self.list.close(out);
             return Ok(Remaining::Nothing);
         };
-        let tree = match db.tree(&db.latest_view(Scope::Read)?, &id) {
+        let id: String = serde_json::from_slice(&id)?;
+        let tree = match self.db.load(Scope::Read, &id).await {
+            Err(error) if error == CouchError::no_database() => return Err(error),
             // A foreign or invalid id counts as missing, which reveals nothing.
             // The client learns the cause when it writes.
             Err(error) if error.status.is_client_error() => RevisionsState::default(),
             found => found?,
         };
-        if let Some(difference) = difference(&tree, revs) {
-            list.separate(out);
+        if let Some(difference) =
+            body::compute(revs.len(), move || difference(&tree, &revs)).await?
+        {
+            self.list.separate(out);
             reply::push(out, &id);
             out.push(b':');
-            reply::push(out, &difference);
+            out.extend(difference);
         }
         Ok(Remaining::More)
-    })
+    }
 }
 
-/// Returns `None` if `tree` has all of `revs`.
-fn difference(tree: &RevisionsState, mut revs: Vec<RevisionId>) -> Option<MissingRevisions> {
-    revs.retain(|rev| !tree.contains(rev));
-    let newest = revs.iter().map(RevisionId::generation).max()?;
+/// Returns a document's entry in the answer, or `None` if `tree` has all of `revs`.
+fn difference(tree: &RevisionsState, revs: &[u8]) -> Result<Option<Vec<u8>>, CouchError> {
+    let mut out = Vec::new();
+    let mut missing = JsonList::new(r#"{"missing":["#, "]");
+    let mut newest = None;
+    visit_revisions(serde_json::from_slice(revs)?, |rev| {
+        if !tree.contains(&rev) {
+            newest = newest.max(Some(rev.generation()));
+            missing.separate(&mut out);
+            reply::push(&mut out, &rev.to_string());
+        }
+    })?;
+    let Some(newest) = newest else { return Ok(None) };
+    missing.close(&mut out);
+    // The replicator need not send the attachments of these leaves again.
     let older = tree.leaves().filter(|leaf| leaf.id.generation() < newest);
-    Some(MissingRevisions {
-        missing: revs.iter().map(RevisionId::to_string).collect(),
-        possible_ancestors: older.map(|leaf| leaf.id.to_string()).collect(),
-    })
+    let older: Vec<_> = older.map(|leaf| leaf.id.to_string()).collect();
+    if !older.is_empty() {
+        reply::member(&mut out, "possible_ancestors", &older);
+    }
+    out.push(b'}');
+    Ok(Some(out))
 }

@@ -10,8 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
-use actix_web::web::Bytes;
-use futures_util::{StreamExt, stream};
+use tombolo_actors::memory::Purpose;
 use tombolo_actors::{CheckedView, FeedAccess, FeedRange, KeyRange};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
@@ -19,9 +18,11 @@ use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 
 use crate::checkpoints;
+use crate::chunk::AnswerChunk;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
-use crate::reply::{JSON, Remaining};
+use crate::memory::RequestMemory;
+use crate::reply::{self, JSON, Remaining};
 use crate::sequence::{DocumentHead, DocumentSource, JournalPart, STEP_ENTRIES};
 
 /// The most documents of a small selection. Scanning them costs about as much as one read of the journal.
@@ -40,6 +41,8 @@ pub(crate) struct DocumentSelection {
     ids: Option<Arc<BTreeSet<Key>>>,
     /// An estimate of the number of documents.
     size: Option<u64>,
+    /// The memory of the ids that the request names.
+    memory: Option<Arc<RequestMemory>>,
 }
 
 /// A selection in one view. Its calls block.
@@ -51,23 +54,51 @@ pub(crate) struct SelectionSlice<'a> {
 
 /// An answer that is written in slices.
 pub(crate) trait SlicedAnswer: Send + 'static {
-    /// Appends the next rows, if a short search finds some.
+    /// Appends the next rows, if a short search finds some. It stops before a row for which `memory` has no room.
     fn fill(
         &mut self,
         slice: &SelectionSlice<'_>,
-        out: &mut Vec<u8>,
+        out: &mut AnswerChunk,
+        memory: &mut RequestMemory,
     ) -> Result<Remaining, CouchError>;
+}
+
+type FillChunk<L> = fn(
+    &mut L,
+    &SelectionSlice<'_>,
+    &mut AnswerChunk,
+    &mut RequestMemory,
+) -> Result<Remaining, CouchError>;
+
+/// The result of one slice.
+pub(crate) struct FilledChunk<L: ?Sized> {
+    pub(crate) listing: Box<L>,
+    pub(crate) chunk: AnswerChunk,
+    pub(crate) memory: RequestMemory,
+    pub(crate) remaining: Remaining,
 }
 
 impl DocumentSelection {
     /// Selects all documents that the caller may read. `size` estimates their number.
     pub(crate) fn of(db: &CouchDatabase, size: Option<u64>) -> Self {
-        Self { db: Arc::new(db.clone()), prefix: db.key_prefix().to_owned(), ids: None, size }
+        Self {
+            db: Arc::new(db.clone()),
+            prefix: db.key_prefix().to_owned(),
+            ids: None,
+            size,
+            memory: None,
+        }
     }
 
     pub(crate) fn with_ids(self, ids: &[String]) -> Self {
         let ids: BTreeSet<_> = ids.iter().filter_map(|id| Key::new(id).ok()).collect();
         Self { size: Some(ids.len() as u64), ids: Some(Arc::new(ids)), ..self }
+    }
+
+    /// Keeps `memory` for as long as the selection is read.
+    pub(crate) fn with_memory(mut self, memory: RequestMemory) -> Self {
+        self.memory = Some(Arc::new(memory));
+        self
     }
 
     /// Replaces the estimate of the number of documents. The count of named ids is exact, and stays.
@@ -112,39 +143,40 @@ impl DocumentSelection {
         self,
         listing: Box<dyn SlicedAnswer>,
     ) -> Result<HttpResponse, CouchError> {
-        let (first, rest) = self.next_chunk(listing).await?;
-        let mut response = HttpResponse::Ok();
-        response.content_type(JSON);
-        if rest.is_none() {
-            return Ok(response.body(first));
-        }
-        let rest = stream::try_unfold((self, rest), async |(selection, rest)| {
-            let Some(listing) = rest else { return Ok(None) };
-            let (chunk, rest) = selection.next_chunk(listing).await?;
-            Ok::<_, CouchError>(Some((chunk, (selection, rest))))
-        });
-        Ok(response.streaming(stream::iter([Ok(first)]).chain(rest)))
+        let memory = self.db.memory(Purpose::Unsent);
+        reply::streamed(
+            JSON,
+            (self, listing, memory),
+            async |(selection, mut listing, mut memory)| loop {
+                let filled = selection.fill(listing, memory, SlicedAnswer::fill).await?;
+                listing = filled.listing;
+                memory = filled.memory;
+                if filled.remaining == Remaining::Nothing || filled.chunk.length() > 0 {
+                    return Ok(((selection, listing, memory), filled.chunk, filled.remaining));
+                }
+            },
+        )
+        .await
     }
 
-    /// Reads slices until one gives bytes. Returns them, and the listing unless it has ended.
-    async fn next_chunk(
+    /// Lets `fill` make a chunk of one slice. The chunk before it must be sent.
+    pub(crate) async fn fill<L: Send + ?Sized + 'static>(
         &self,
-        mut listing: Box<dyn SlicedAnswer>,
-    ) -> Result<(Bytes, Option<Box<dyn SlicedAnswer>>), CouchError> {
-        loop {
-            let read = self.read(move |slice| {
-                let mut out = Vec::new();
-                let remaining = listing.fill(slice, &mut out)?;
-                Ok((listing, out, remaining))
-            });
-            let (rest, out, remaining) = read.await?;
-            self.db.caller.check_running()?;
-            match remaining {
-                Remaining::More if out.is_empty() => listing = rest,
-                Remaining::More => return Ok((out.into(), Some(rest))),
-                Remaining::Nothing => return Ok((out.into(), None)),
-            }
-        }
+        mut listing: Box<L>,
+        mut memory: RequestMemory,
+        fill: FillChunk<L>,
+    ) -> Result<FilledChunk<L>, CouchError> {
+        memory.shrink_to(0);
+        memory.wait().await?;
+        let read = self.read(move |slice| {
+            let mut chunk = AnswerChunk::default();
+            let remaining = fill(&mut listing, slice, &mut chunk, &mut memory)?;
+            memory.shrink_to(chunk.length());
+            Ok(FilledChunk { listing, chunk, memory, remaining })
+        });
+        let filled = read.await?;
+        self.db.caller.check_running()?;
+        Ok(filled)
     }
 
     /// Returns the bytes of the journal that cost as much as a scan, if the selection is known to be small.

@@ -13,11 +13,12 @@ use std::collections::{BTreeMap, VecDeque};
 use actix_web::web::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use tombolo_datatypes::{JsonText, RevisionDraft, RevisionId};
+use tombolo_datatypes::{DraftAttachment, JsonText, RevisionDraft, RevisionId, RevisionsState};
 
 pub(crate) use self::attachment::{check_name, inline};
+pub(crate) use self::gzip::inflated_bytes;
 use crate::error::CouchError;
-use crate::multipart::{self, MimePart};
+use crate::multipart::MimePart;
 use crate::{raw, reply};
 
 /// The most documents of one request.
@@ -54,6 +55,14 @@ impl Submission {
     pub(crate) fn new(id: String, rev: Option<String>, draft: RevisionDraft) -> Self {
         Self { id: Some(id), rev, ancestry: Vec::new(), draft }
     }
+
+    /// True if it builds on stored attachments.
+    pub(crate) fn has_stubs(&self) -> bool {
+        self.draft
+            .attachments
+            .values()
+            .any(|attachment| matches!(attachment, DraftAttachment::Stub { .. }))
+    }
 }
 
 /// The limits of one revision.
@@ -64,6 +73,7 @@ pub(crate) struct RevisionLimits {
 }
 
 /// The parser of one request's body.
+#[derive(Clone)]
 pub(crate) struct SubmissionParser {
     limits: RevisionLimits,
     /// The ancestors and attachments so far.
@@ -114,12 +124,8 @@ impl SubmissionParser {
     }
 
     /// Parses `multipart/related`: a document, and then its attachments.
-    pub(crate) fn related(
-        mut self,
-        body: &Bytes,
-        boundary: &str,
-    ) -> Result<Submission, CouchError> {
-        self.parts = multipart::parse(body, boundary)?.into();
+    pub(crate) fn related(mut self, parts: Vec<MimePart>) -> Result<Submission, CouchError> {
+        self.parts = parts.into();
         let Some(first) = self.parts.pop_front() else {
             return Err(CouchError::bad_request("The body has no parts"));
         };
@@ -130,11 +136,8 @@ impl SubmissionParser {
         Ok(submission)
     }
 
-    /// Parses the body of `_bulk_docs`.
-    pub(crate) fn bulk(
-        mut self,
-        body: &[u8],
-    ) -> Result<(Vec<Submission>, RevisionMode), CouchError> {
+    /// Splits the body of `_bulk_docs` into the texts of its documents.
+    pub(crate) fn split(body: &Bytes) -> Result<(Vec<Bytes>, RevisionMode), CouchError> {
         #[derive(Deserialize)]
         #[serde(expecting = "an object with `docs`")]
         struct Bulk<'a> {
@@ -147,32 +150,44 @@ impl SubmissionParser {
         if bulk.all_or_nothing == Some(true) {
             return Err(CouchError::not_implemented("all_or_nothing is not supported"));
         }
-        let mut submissions = Vec::new();
+        let mut documents = Vec::new();
         raw::elements(bulk.docs, "`docs`", |document| {
-            if submissions.len() == BULK_DOCUMENTS_MAX {
+            if documents.len() == BULK_DOCUMENTS_MAX {
                 return Err(too_many(BULK_DOCUMENTS_MAX, "documents"));
             }
-            submissions.push(self.document(document)?);
+            documents.push(body.slice_ref(document.get().as_bytes()));
             Ok(())
         })?;
-        Ok((submissions, RevisionMode::from_new_edits(bulk.new_edits.unwrap_or(true))))
+        Ok((documents, RevisionMode::from_new_edits(bulk.new_edits.unwrap_or(true))))
     }
 
     fn document(&mut self, document: &RawValue) -> Result<Submission, CouchError> {
         let mut special = SpecialMembers::default();
         let mut body = vec![b'{'];
+        let mut is_too_long = false;
         raw::members(document, "Document", |name, value| {
             if name.starts_with('_') {
                 return special.set(&name, value);
             }
-            reply::member(&mut body, &name, value);
+            // The id for the error may still follow, so the walk goes on without copying.
+            is_too_long |= body.len() + name.len() + value.get().len() > self.limits.json_bytes_max;
+            if !is_too_long {
+                reply::member(&mut body, &name, value);
+            }
             Ok(())
         })?;
         body.push(b'}');
 
         let SpecialMembers { id, rev, is_deleted, revisions, attachments } = special;
         let named = |error: CouchError| error.in_document(id.as_deref());
-        let json = self.body(&body).map_err(named)?;
+        let max = self.limits.json_bytes_max;
+        if is_too_long || body.len() > max {
+            let reason = format!("The body is longer than {max} bytes");
+            return Err(named(CouchError::too_large("document_too_large", reason)));
+        }
+        let json = JsonText::parse(&body).map_err(|error| {
+            named(CouchError::bad_request(format!("Invalid JSON: {}", error.fault)))
+        })?;
         let attachments = match attachments {
             Some(object) => self.attachments(object).map_err(named)?,
             None => BTreeMap::new(),
@@ -184,18 +199,6 @@ impl SubmissionParser {
         };
         let draft = RevisionDraft { is_deleted: is_deleted.unwrap_or(false), json, attachments };
         Ok(Submission { id, rev, ancestry, draft })
-    }
-
-    fn body(&self, json: &[u8]) -> Result<JsonText, CouchError> {
-        let max = self.limits.json_bytes_max;
-        if json.len() > max {
-            return Err(CouchError::too_large(
-                "document_too_large",
-                format!("The body is longer than {max} bytes"),
-            ));
-        }
-        JsonText::parse(json)
-            .map_err(|error| CouchError::bad_request(format!("Invalid JSON: {}", error.fault)))
     }
 
     fn ancestry(&mut self, revisions: &RawValue) -> Result<Vec<RevisionId>, CouchError> {
@@ -215,7 +218,10 @@ impl SubmissionParser {
                 CouchError::invalid("doc_validation", "_revisions has more ids than `start`")
             })?;
             self.count_reference()?;
-            path.push(RevisionId::new(generation, &hash)?);
+            let id = RevisionId::new(generation, &hash)?;
+            if path.len() < RevisionsState::PATH_IDS_MAX {
+                path.push(id);
+            }
             Ok(())
         })?;
         if path.is_empty() {

@@ -8,6 +8,8 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::task::yield_now;
+use tombolo_actors::memory::Purpose;
 use tombolo_actors::{NewToken, Region};
 use tombolo_api::Listeners;
 use tombolo_causality::RegionId;
@@ -287,6 +289,66 @@ async fn lists_jump_over_the_checkpoints_of_other_devices() {
         let listed = db.get("/_all_docs?descending=true").await;
         let ids = listed["rows"].as_array().unwrap().iter().map(|row| row["id"].as_str().unwrap());
         assert!(ids.eq(["2", "1", "0", "\0"]), "{listed}");
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn a_push_in_slices_is_checked_whole_and_sees_each_document_as_it_was() {
+    with_database(async |db| {
+        let first = db.call("PUT /a/f", json!("x")).await.body;
+        let (_, parent) = first["rev"].as_str().unwrap().split_once('-').unwrap();
+        let child = |hash| json!({"_id": "a", "_revisions": {"start": 2, "ids": [hash, parent]}});
+        let mut docs = vec![child("without")];
+        docs.extend(vec![json!({"_id": "b", "_rev": "1-b"}); 1_000]);
+        docs.push(child("with"));
+        docs[1_001]["_attachments"] = json!({"f": {"stub": true}});
+        docs.push(json!({"_id": "_malformed", "_rev": "1-c"}));
+        let refusal = db.call("POST /_bulk_docs", json!({"new_edits": false, "docs": docs})).await;
+        assert_eq!(refusal.status, 400);
+        assert_eq!(db.get("/a").await["_rev"], first["rev"]);
+
+        docs.pop();
+        let rows = db.call("POST /_bulk_docs", json!({"new_edits": false, "docs": docs})).await;
+        assert_eq!(rows.body, json!([]));
+        assert_eq!(db.get("/a/f?rev=2-with").await, "x");
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn a_long_read_waits_for_memory_and_then_misses_nothing() {
+    with_database(async |db| {
+        db.call("PUT /a", json!({})).await;
+        db.call("PUT /b/f", json!("x".repeat(1_200_000))).await;
+        db.call("PUT /c", json!({})).await;
+        let budget = db.region.memory();
+        for (line, body) in [
+            ("GET /b/f?", json!({})),
+            ("GET /b?", json!({})),
+            ("GET /b?open_revs=all", json!({})),
+            ("POST /_all_docs?", json!({})),
+            ("POST /_all_docs?descending=true", json!({"keys": ["a", "b", 7, "c"]})),
+            ("POST /_changes?", json!({})),
+            ("POST /_changes?feed=longpoll", json!({})),
+            ("POST /_changes?descending=true", json!({})),
+            ("POST /_bulk_get?", json!({"docs": [{"id": "a"}, {"id": "b"}, {"id": "c"}]})),
+        ] {
+            let line = format!("{line}&include_docs=true&attachments=true");
+            let alone = db.call(&line, body.clone()).await;
+            assert_eq!(alone.status, 200, "{line}");
+            let mut others = budget.account().empty(Purpose::Unsent);
+            others.set(budget.usage(Purpose::Unsent).bytes_max);
+            let make_room = async {
+                while !budget.has_waiters() {
+                    yield_now().await;
+                }
+                assert_eq!(db.get("/a").await["_id"], "a");
+                drop(others);
+            };
+            let (waited, ()) = tokio::join!(db.call(&line, body), make_room);
+            assert!(waited.body == alone.body, "{line}");
+        }
     })
     .await;
 }

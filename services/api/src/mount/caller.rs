@@ -3,6 +3,7 @@
 use core::fmt;
 
 use tokio::sync::watch;
+use tombolo_actors::memory::Account;
 use tombolo_actors::{
     CheckedView, Client, ClientContext, RequestError, RestrictedRegion, SubmitError,
 };
@@ -23,6 +24,16 @@ impl Caller {
     /// Returns the region.
     pub fn region(&self) -> &RestrictedRegion {
         &self.region
+    }
+
+    /// Returns the account on which its memory is reserved.
+    pub fn account(&mut self) -> Account {
+        self.context.account(self.region.memory())
+    }
+
+    /// Reserves its memory on `account` from now on. A task that writes for many callers must not wait for itself.
+    pub fn set_account(&mut self, account: Account) {
+        self.context.set_account(account);
     }
 
     /// Returns the start of the caller's keys.

@@ -69,6 +69,8 @@ impl<'a> MountRequest<'a> {
         if region.is_catching_up() {
             return Err(SubmitError::CatchingUp.into());
         }
+        // The caller must share the account on which the body is reserved.
+        self.inner.context.account(region.memory());
         Ok(Caller {
             region: region.restricted(),
             context: self.inner.context.clone(),
@@ -85,6 +87,13 @@ impl<'a> MountRequest<'a> {
     pub async fn body(&mut self, bytes_max: usize) -> Result<Bytes, Refusal> {
         let limits = BodyLimits { bytes_max, is_upload: true, ..self.cx.body_limits };
         self.inner.body(self.cx, limits).await.map_err(|problem| self.refuse(problem))
+    }
+
+    /// Releases all but `bytes` of the body's memory, for a request that never parses all of it at once.
+    pub fn shrink_memory(&mut self, bytes: usize) {
+        if let Some(reservation) = &mut self.inner.reservation {
+            reservation.set(bytes.min(reservation.bytes()));
+        }
     }
 
     /// Fails once the credential has ended. Only a request that writes in many steps must ask.

@@ -9,8 +9,10 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::Key;
 
 use super::page::SLICE_TIME;
-use super::rows::FeedRows;
+use super::rows::{FeedRows, RowOutcome};
+use crate::chunk::AnswerChunk;
 use crate::error::CouchError;
+use crate::memory::RequestMemory;
 use crate::reply::{CHUNK_BYTES, Remaining};
 use crate::selection::{SelectionSlice, SlicedAnswer};
 use crate::sequence::{DocumentSource, PassPosition, STEP_ENTRIES, Sequence};
@@ -49,7 +51,11 @@ impl DescendingFeed {
         }
     }
 
-    fn scan(&mut self, slice: &SelectionSlice<'_>) -> Result<(), CouchError> {
+    fn scan(
+        &mut self,
+        slice: &SelectionSlice<'_>,
+        memory: &mut RequestMemory,
+    ) -> Result<(), CouchError> {
         let heads = slice.scan(self.after.as_ref(), STEP_ENTRIES)?;
         let began = Instant::now();
         self.is_scanning = !heads.is_empty();
@@ -57,7 +63,11 @@ impl DescendingFeed {
             if began.elapsed() >= SLICE_TIME {
                 break;
             }
-            if self.rows.has_row(slice, &head.key)? {
+            let outcome = self.rows.test(memory, slice, &head.key)?;
+            if outcome == RowOutcome::NeedsMemory {
+                break;
+            }
+            if outcome == RowOutcome::Listed {
                 self.latest.insert(head.place_by_update(&self.now));
             }
             if self.latest.len() > self.limit {
@@ -79,19 +89,25 @@ impl SlicedAnswer for DescendingFeed {
     fn fill(
         &mut self,
         slice: &SelectionSlice<'_>,
-        out: &mut Vec<u8>,
+        out: &mut AnswerChunk,
+        memory: &mut RequestMemory,
     ) -> Result<Remaining, CouchError> {
         if self.is_scanning {
-            self.scan(slice)?;
+            self.scan(slice, memory)?;
             return Ok(Remaining::More);
         }
         let began = Instant::now();
-        while out.len() < CHUNK_BYTES && began.elapsed() < SLICE_TIME {
+        while out.length() < CHUNK_BYTES && began.elapsed() < SLICE_TIME {
             let Some(place) = self.latest.pop_last() else {
                 out.extend(self.rows.ending(&self.last, self.older)?.bytes());
                 return Ok(Remaining::Nothing);
             };
-            if self.rows.begin_row(out, slice, &place.key)? {
+            let outcome = self.rows.begin_row(out, memory, slice, &place.key)?;
+            if outcome == RowOutcome::NeedsMemory {
+                self.latest.insert(place);
+                break;
+            }
+            if outcome == RowOutcome::Listed {
                 if self.rows.count > 1 {
                     self.last =
                         Sequence::after_update(place, self.now.clone(), slice.vector().clone());

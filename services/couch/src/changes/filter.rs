@@ -7,6 +7,7 @@ use actix_web::http::Method;
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
+use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 
 use crate::body;
@@ -19,6 +20,9 @@ use crate::selector::Selector;
 /// The longest body. A feed holds its filter for as long as it waits.
 const FILTER_BYTES_MAX: usize = 1 << 20;
 const SELECTOR_BYTES_MAX: usize = 64 << 10;
+
+/// The memory of a selected id beside its text.
+const ID_BYTES: usize = 48;
 
 #[derive(Default, Deserialize)]
 struct Posted {
@@ -38,7 +42,11 @@ pub(super) async fn apply(
         "" => Ok((all, None)),
         "_design" => Ok((all.with_prefix("_design/"), None)),
         "_doc_ids" => match posted.doc_ids.or(query.json("doc_ids")?) {
-            Some(ids) => Ok((all.with_ids(&ids), None)),
+            Some(ids) => {
+                let bytes = ids.iter().map(|id| ID_BYTES + id.len()).sum();
+                let all = all.with_memory(db.memory(Purpose::Unsent).holding(bytes).await?);
+                body::compute(bytes, move || Ok((all.with_ids(&ids), None))).await
+            }
             None => {
                 Err(CouchError::bad_request("`doc_ids` filter parameter is not a list of doc ids."))
             }

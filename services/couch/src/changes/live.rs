@@ -5,8 +5,7 @@
 
 use core::cell::RefCell;
 use core::convert::Infallible;
-use core::future::ready;
-use core::mem::take;
+use core::mem::{replace, take};
 use core::time::Duration;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -16,15 +15,18 @@ use actix_web::web::Bytes;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, sleep_until};
 use tombolo_actors::ConsumerPermit;
+use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::set_farewell;
 
 use super::page::ChangesPage;
 use super::watcher::{FeedWatch, Watcher};
+use crate::chunk::AnswerChunk;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
+use crate::memory::RequestMemory;
 use crate::query::CouchQuery;
-use crate::reply::{JSON, Remaining};
-use crate::selection::DocumentSelection;
+use crate::reply::{self, JSON, Remaining};
+use crate::selection::{DocumentSelection, FilledChunk};
 
 /// The longest `timeout` and `heartbeat`, as in CouchDB. Only a write to its socket shows that a client has vanished.
 const FEED_SILENCE_MAX: Duration = Duration::from_mins(1);
@@ -42,11 +44,13 @@ pub(super) struct LiveFeed {
     is_waiting: bool,
     /// The text that ends the answer after the chunks so far.
     ending: String,
+    /// The memory of the chunk that is being sent.
+    memory: RequestMemory,
     _permit: ConsumerPermit,
 }
 
 struct FeedChunk {
-    bytes: Vec<u8>,
+    bytes: AnswerChunk,
     /// The page that continues the feed, or `None` if this chunk is the last.
     rest: Option<Box<ChangesPage>>,
 }
@@ -64,6 +68,7 @@ impl LiveFeed {
         Ok(Self {
             _permit: db.caller.region().consumer_permit()?,
             watch: watcher.watch(&db),
+            memory: db.memory(Purpose::Unsent),
             db,
             selection,
             silence: silence.min(FEED_SILENCE_MAX),
@@ -82,7 +87,7 @@ impl LiveFeed {
         let mut response = HttpResponse::Ok();
         response.content_type(JSON);
         if first.rest.is_none() {
-            return Ok(response.body(first.bytes));
+            return Ok(response.body(reply::whole(first.bytes, self.memory)));
         }
         // If the credential ends, the farewell replaces the next chunk. So it holds the ending from before that chunk.
         let farewell = Rc::new(RefCell::new(None));
@@ -92,12 +97,20 @@ impl LiveFeed {
             let chunk = feed.next_chunk(page?).await;
             Some((chunk.bytes, (feed, chunk.rest, farewell)))
         });
-        let chunks =
-            stream::iter([first.bytes]).chain(rest).filter(|bytes| ready(!bytes.is_empty()));
+        let pieces = stream::iter([first.bytes])
+            .chain(rest)
+            .flat_map(|chunk| stream::iter(chunk.into_pieces().enumerate()));
+        let ending = Rc::clone(&farewell);
+        let pieces = pieces.map(move |(nth, piece)| {
+            // A later piece continues a row, and cannot be replaced.
+            if nth > 0 {
+                ending.take();
+            }
+            Ok::<_, Infallible>(piece)
+        });
         // The header keeps nginx from holding rows back.
         response.insert_header(("x-accel-buffering", "no"));
-        let mut response =
-            response.streaming(chunks.map(|chunk| Ok::<_, Infallible>(Bytes::from(chunk))));
+        let mut response = response.streaming(pieces);
         set_farewell(&mut response, move |_| farewell.take());
         Ok(response)
     }
@@ -106,12 +119,13 @@ impl LiveFeed {
     async fn next_chunk(&mut self, page: Box<ChangesPage>) -> FeedChunk {
         self.advance(page).await.unwrap_or_else(|error| {
             tracing::debug!(%error, "a CouchDB feed has ended early");
-            FeedChunk { bytes: take(&mut self.ending).into_bytes(), rest: None }
+            FeedChunk { bytes: take(&mut self.ending).into_bytes().into(), rest: None }
         })
     }
 
     /// Waits for rows, for the time of a heartbeat, or for the timeout.
     async fn advance(&mut self, mut page: Box<ChangesPage>) -> Result<FeedChunk, CouchError> {
+        self.memory.shrink_to(0);
         let due = self.sent_at + self.silence;
         if self.is_waiting && Instant::now() < due {
             tokio::select! {
@@ -127,26 +141,23 @@ impl LiveFeed {
         }
         if self.has_heartbeat && Instant::now() >= due {
             self.sent_at = Instant::now();
-            return Ok(FeedChunk { bytes: b"\n".into(), rest: Some(page) });
+            return Ok(FeedChunk { bytes: b"\n".to_vec().into(), rest: Some(page) });
         }
         if self.is_waiting {
             page.extend(&self.watch.reset());
-            return Ok(FeedChunk { bytes: page.ending()?.into_bytes(), rest: None });
+            return Ok(FeedChunk { bytes: page.ending()?.into_bytes().into(), rest: None });
         }
         self.read(page).await
     }
 
-    async fn read(&mut self, mut page: Box<ChangesPage>) -> Result<FeedChunk, CouchError> {
-        let read = self.selection.read(move |slice| {
-            let mut bytes = Vec::new();
-            let remaining = page.add_rows(slice, &mut bytes)?;
-            Ok((page, bytes, remaining))
-        });
-        let (page, mut bytes, remaining) = read.await?;
-        self.db.caller.check_running()?;
+    async fn read(&mut self, page: Box<ChangesPage>) -> Result<FeedChunk, CouchError> {
+        let memory = replace(&mut self.memory, self.db.memory(Purpose::Unsent));
+        let FilledChunk { listing: page, chunk: mut bytes, memory, remaining } =
+            self.selection.fill(page, memory, ChangesPage::add_rows).await?;
+        self.memory = memory;
         self.ending = page.ending()?;
         self.is_waiting = remaining == Remaining::Nothing;
-        if !bytes.is_empty() {
+        if bytes.length() > 0 {
             self.sent_at = Instant::now();
         }
         if remaining == Remaining::More || page.wants_more() {

@@ -10,8 +10,10 @@ use std::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_replication::Key;
 
-use super::rows::{FeedMode, FeedRows};
+use super::rows::{FeedMode, FeedRows, RowOutcome};
+use crate::chunk::AnswerChunk;
 use crate::error::CouchError;
+use crate::memory::RequestMemory;
 use crate::reply::{CHUNK_BYTES, Remaining};
 use crate::selection::{SelectionSlice, SlicedAnswer};
 use crate::sequence::{DocumentSource, FeedStep, Sequence};
@@ -46,7 +48,8 @@ impl ChangesPage {
     pub(super) fn add_rows(
         &mut self,
         slice: &SelectionSlice<'_>,
-        out: &mut Vec<u8>,
+        out: &mut AnswerChunk,
+        memory: &mut RequestMemory,
     ) -> Result<Remaining, CouchError> {
         let began = Instant::now();
         if self.goal.is_none() {
@@ -54,16 +57,25 @@ impl ChangesPage {
         }
         let goal = self.goal.get_or_insert_with(|| slice.vector().clone()).clone();
         let mut last_sequence_at = None;
-        while self.has_more(&goal) && out.len() < CHUNK_BYTES && began.elapsed() < SLICE_TIME {
-            let Some(head) = self.step.next() else {
+        while self.has_more(&goal) && out.length() < CHUNK_BYTES && began.elapsed() < SLICE_TIME {
+            let Some(key) = self.step.peek().map(|head| head.key.clone()) else {
                 self.next_step(slice, &goal)?;
                 continue;
             };
-            if !self.listed.contains(&head.key) && self.rows.begin_row(out, slice, &head.key)? {
+            let outcome = if self.listed.contains(&key) {
+                RowOutcome::LeftOut
+            } else {
+                self.rows.begin_row(out, memory, slice, &key)?
+            };
+            if outcome == RowOutcome::NeedsMemory {
+                break;
+            }
+            self.step.next();
+            if outcome == RowOutcome::Listed {
                 last_sequence_at = Some(out.len());
                 self.rows.end_row(out, self.step.sequence())?;
                 if self.listed.len() < LISTED_IDS_MAX {
-                    self.listed.insert(head.key);
+                    self.listed.insert(key);
                 }
             }
         }
@@ -118,9 +130,10 @@ impl SlicedAnswer for ChangesPage {
     fn fill(
         &mut self,
         slice: &SelectionSlice<'_>,
-        out: &mut Vec<u8>,
+        out: &mut AnswerChunk,
+        memory: &mut RequestMemory,
     ) -> Result<Remaining, CouchError> {
-        let remaining = self.add_rows(slice, out)?;
+        let remaining = self.add_rows(slice, out, memory)?;
         if remaining == Remaining::Nothing {
             out.extend(self.ending()?.bytes());
         }

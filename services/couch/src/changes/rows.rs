@@ -7,7 +7,9 @@ use serde_json::Value;
 use tombolo_datatypes::{RevisionId, RevisionsState};
 use tombolo_replication::Key;
 
+use crate::chunk::AnswerChunk;
 use crate::error::CouchError;
+use crate::memory::RequestMemory;
 use crate::query::CouchQuery;
 use crate::render::{self, RenderOptions, StoredRevision};
 use crate::reply::{JsonList, push};
@@ -17,12 +19,25 @@ use crate::sequence::{Sequence, SequenceCodec};
 
 const OPENING: &str = "{\"results\":[\n";
 
+/// The memory of a parsed object, and of any other value.
+const OBJECT_BYTES: usize = 640;
+const VALUE_BYTES: usize = 64;
+
 /// The value of `feed`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FeedMode {
     Normal,
     LongPoll,
     Continuous,
+}
+
+/// The outcome of reading one document.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RowOutcome {
+    Listed,
+    LeftOut,
+    /// Nothing has changed. The slice must end before this document.
+    NeedsMemory,
 }
 
 /// The writer of one answer.
@@ -68,14 +83,40 @@ impl FeedRows {
         Ok(Self { mode, count: 0, codec, selector, shows_all_leaves, document })
     }
 
-    pub(super) fn has_row(
+    /// Finds out whether a document has a row.
+    pub(super) fn test(
         &self,
+        memory: &mut RequestMemory,
         slice: &SelectionSlice<'_>,
         key: &Key,
-    ) -> Result<bool, CouchError> {
+    ) -> Result<RowOutcome, CouchError> {
         let item = slice.item(key)?;
-        let Some(tree) = item.as_ref().and_then(|item| item.revisions()) else { return Ok(false) };
-        Ok(!self.revisions(key, tree)?.is_empty())
+        let Some(tree) = item.as_ref().and_then(|item| item.revisions()) else {
+            return Ok(RowOutcome::LeftOut);
+        };
+        if !memory.try_hold(self.selector_bytes(tree)) {
+            return Ok(RowOutcome::NeedsMemory);
+        }
+        Ok(if self.revisions(key, tree)?.is_empty() {
+            RowOutcome::LeftOut
+        } else {
+            RowOutcome::Listed
+        })
+    }
+
+    /// Estimates the memory of the largest body that the selector parses.
+    fn selector_bytes(&self, tree: &RevisionsState) -> usize {
+        if self.selector.is_none() {
+            return 0;
+        }
+        let bodies = tree.leaves().map(|leaf| leaf.body.json.as_str());
+        bodies
+            .map(|json| {
+                OBJECT_BYTES * json.matches('{').count()
+                    + VALUE_BYTES * json.matches([',', '[']).count()
+            })
+            .max()
+            .unwrap_or(0)
     }
 
     /// Returns the revisions that the document's row names. It has no row if the selector matches none.
@@ -100,7 +141,7 @@ impl FeedRows {
         options: &RenderOptions,
     ) -> Result<bool, CouchError> {
         let Some(selector) = &self.selector else { return Ok(true) };
-        let mut json = Vec::new();
+        let mut json = AnswerChunk::default();
         StoredRevision::find(key.as_str(), tree, Some(rev))?.json(&mut json, options)?;
         match serde_json::from_slice::<Value>(&json) {
             Ok(document) => selector.matches(&document),
@@ -109,24 +150,31 @@ impl FeedRows {
         }
     }
 
-    /// Appends a document's row up to its sequence, which [`Self::end_row`] adds. Returns false if it has no row.
+    /// Appends a document's row up to its sequence, which [`Self::end_row`] adds.
     pub(super) fn begin_row(
         &mut self,
-        out: &mut Vec<u8>,
+        chunk: &mut AnswerChunk,
+        memory: &mut RequestMemory,
         slice: &SelectionSlice<'_>,
         key: &Key,
-    ) -> Result<bool, CouchError> {
+    ) -> Result<RowOutcome, CouchError> {
         let item = slice.item(key)?;
-        let Some(tree) = item.as_ref().and_then(|item| item.revisions()) else { return Ok(false) };
+        let Some(tree) = item.as_ref().and_then(|item| item.revisions()) else {
+            return Ok(RowOutcome::LeftOut);
+        };
+        if !memory.try_hold(self.selector_bytes(tree)) {
+            return Ok(RowOutcome::NeedsMemory);
+        }
         let revisions = self.revisions(key, tree)?;
         if revisions.is_empty() {
-            return Ok(false);
+            return Ok(RowOutcome::LeftOut);
         }
+        let mut row = AnswerChunk::default();
+        let out = &mut row;
         if self.mode != FeedMode::Continuous {
             let separator = if self.count == 0 { OPENING } else { ",\n" };
             out.extend(separator.as_bytes());
         }
-        self.count += 1;
         out.extend(b"{\"id\":");
         push(out, key.as_str());
         let mut changes = JsonList::new(r#","changes":["#, "]");
@@ -144,7 +192,12 @@ impl FeedRows {
             out.extend(b",\"doc\":");
             render::winner(out, key.as_str(), tree, options)?;
         }
-        Ok(true)
+        if !memory.try_hold(chunk.length() + row.length()) {
+            return Ok(RowOutcome::NeedsMemory);
+        }
+        chunk.add(row);
+        self.count += 1;
+        Ok(RowOutcome::Listed)
     }
 
     pub(super) fn end_row(&self, out: &mut Vec<u8>, sequence: &Sequence) -> Result<(), CouchError> {

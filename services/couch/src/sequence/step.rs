@@ -283,6 +283,11 @@ impl FeedPass {
 }
 
 impl FeedStep {
+    /// Returns the next document, without passing it.
+    pub(crate) fn peek(&self) -> Option<&DocumentHead> {
+        self.heads.as_slice().first()
+    }
+
     /// Returns the step that has ended at `sequence`.
     pub(crate) fn empty(sequence: Sequence) -> Self {
         Self { heads: Vec::new().into_iter(), at: sequence.clone(), end: sequence }

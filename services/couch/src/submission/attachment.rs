@@ -68,7 +68,7 @@ impl SubmissionParser {
             let attachment = if sent.stub {
                 DraftAttachment::Stub { digest }
             } else {
-                let bytes = self.bytes(&name, &sent)?;
+                let bytes = self.bytes(&name, &sent, bytes_max - bytes_total)?;
                 bytes_total += bytes.len();
                 if bytes_total > bytes_max {
                     return Err(CouchError::attachments_too_large(bytes_max));
@@ -84,12 +84,21 @@ impl SubmissionParser {
         Ok(attachments)
     }
 
-    fn bytes(&mut self, name: &str, sent: &SentAttachment<'_>) -> Result<Bytes, CouchError> {
+    /// Decodes an attachment, unless that would clearly take more than `room` bytes.
+    fn bytes(
+        &mut self,
+        name: &str,
+        sent: &SentAttachment<'_>,
+        room: usize,
+    ) -> Result<Bytes, CouchError> {
         let invalid = |fault| CouchError::bad_request(format!("Attachment {name:?} {fault}"));
         if !sent.follows {
             let Some(Base64(text)) = &sent.data else {
                 return Err(invalid("needs `data`, `stub` or `follows`"));
             };
+            if text.len() / 4 > room.div_ceil(3) {
+                return Err(CouchError::attachments_too_large(self.limits.attachments_bytes_max));
+            }
             let decoded = STANDARD.decode(text.as_bytes());
             return decoded.map(Bytes::from).map_err(|_| invalid("is not valid base64"));
         }

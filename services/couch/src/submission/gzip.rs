@@ -2,9 +2,12 @@
 //!
 //! The attachment's digest protects the bytes, so their CRC is not checked.
 
-use miniz_oxide::inflate::{TINFLStatus, decompress_to_vec_with_limit};
+use miniz_oxide::inflate::TINFLStatus;
+use miniz_oxide::inflate::core::inflate_flags::TINFL_FLAG_USING_NON_WRAPPING_OUTPUT_BUF;
+use miniz_oxide::inflate::core::{DecompressorOxide, decompress as inflate};
 
 use crate::error::CouchError;
+use crate::multipart::MimePart;
 
 /// The two bytes that identify gzip, and the number of the method "deflate".
 const MAGIC: [u8; 3] = [0x1f, 0x8b, 8];
@@ -19,6 +22,11 @@ const HAS_EXTRA: u8 = 4;
 const HAS_NAME: u8 = 8;
 const HAS_COMMENT: u8 = 16;
 
+/// Adds up the lengths that the gzip streams among `parts` declare. None inflates beyond its own.
+pub(crate) fn inflated_bytes(parts: &[MimePart]) -> usize {
+    parts.iter().filter_map(|part| unframe(&part.body)).map(|(_, length)| length as usize).sum()
+}
+
 pub(super) fn decompress(
     name: &str,
     bytes: &[u8],
@@ -26,21 +34,18 @@ pub(super) fn decompress(
 ) -> Result<Vec<u8>, CouchError> {
     let invalid = || CouchError::bad_request(format!("Attachment {name:?} is not one gzip stream"));
     let (deflated, length) = unframe(bytes).ok_or_else(invalid)?;
-    let plain = match decompress_to_vec_with_limit(deflated, bytes_max) {
-        Ok(plain) => plain,
-        Err(error) if error.status == TINFLStatus::HasMoreOutput => {
-            return Err(CouchError::attachments_too_large(bytes_max));
+    let length = length as usize;
+    let mut plain = vec![0; length.min(bytes_max)];
+    let flags = TINFL_FLAG_USING_NON_WRAPPING_OUTPUT_BUF;
+    match inflate(&mut DecompressorOxide::new(), deflated, &mut plain, 0, flags) {
+        (TINFLStatus::Done, read, written) if read == deflated.len() && written == length => {
+            Ok(plain)
         }
-        Err(_) => return Err(invalid()),
-    };
-    if u32::try_from(plain.len()) != Ok(length) {
-        return Err(invalid());
+        (TINFLStatus::HasMoreOutput, ..) if length >= bytes_max => {
+            Err(CouchError::attachments_too_large(bytes_max))
+        }
+        _ => Err(invalid()),
     }
-    // If the stream is whole without the last byte, other bytes follow it.
-    if decompress_to_vec_with_limit(&deflated[..deflated.len() - 1], bytes_max).is_ok() {
-        return Err(invalid());
-    }
-    Ok(plain)
 }
 
 /// Returns the bytes between header and trailer, and the length that the trailer declares.
@@ -76,5 +81,11 @@ mod tests {
         assert_eq!(decompress("a", gzip, 99).unwrap_err().error, "attachment_too_large");
         assert!((0..gzip.len()).all(|end| decompress("a", &gzip[..end], 100).is_err()));
         assert!(decompress("a", &gzip.repeat(2), 200).is_err());
+        let understated = [&gzip[..gzip.len() - 4], &[1, 0, 0, 0]].concat();
+        assert!(decompress("a", &understated, 100).is_err());
+        assert_eq!(
+            decompress("a", b"\x1f\x8b\x08\0\0\0\0\0\0\xff\x03\0\0\0\0\0\0\0\0\0", 100),
+            Ok(Vec::new())
+        );
     }
 }

@@ -64,7 +64,7 @@ fn a_revision_s_body_and_attachments_are_limited() {
 #[test]
 fn a_bulk_is_limited_in_documents_and_references() {
     let bulk = |count| {
-        parser().bulk(format!(r#"{{"docs":[{}]}}"#, vec!["{}"; count].join(",")).as_bytes())
+        SubmissionParser::split(&format!(r#"{{"docs":[{}]}}"#, vec!["{}"; count].join(",")).into())
     };
     let (submissions, _) = bulk(BULK_DOCUMENTS_MAX).unwrap();
     assert_eq!(submissions.len(), BULK_DOCUMENTS_MAX);
@@ -80,7 +80,11 @@ fn a_bulk_is_limited_in_documents_and_references() {
 fn parts_follow_in_the_order_of_the_document() {
     let document = r#"{"_attachments":{"z":{"follows":true,"length":3},"a":{"follows":true}}}"#;
     let body = format!("--b\r\n\r\n{document}\r\n--b\r\n\r\nabc\r\n--b\r\n\r\nd\r\n--b--");
-    let attachments = parser().related(&body.into(), "b").unwrap().draft.attachments;
+    let attachments = parser()
+        .related(crate::multipart::parse(&body.into(), "b").unwrap())
+        .unwrap()
+        .draft
+        .attachments;
     let DraftAttachment::Inline(first) = &attachments["z"] else { panic!("a stub") };
     assert_eq!(first.digest, "md5-kAFQmDzST7DWlj99KOF/cg==");
 }

@@ -12,9 +12,6 @@ use super::{
 };
 use crate::{JsonText, json};
 
-/// The most ids of a replicated path that count. Those beyond the tree's depth only find the leaf that it continues.
-const PATH_IDS_MAX: usize = 10_000;
-
 /// An error quotes this much of a name.
 const QUOTED_CHARS: usize = 80;
 
@@ -63,6 +60,9 @@ impl RevisionBody {
 }
 
 impl RevisionsState {
+    /// The most ids of a replicated path that count. Those beyond the tree's depth only find the leaf that it continues.
+    pub const PATH_IDS_MAX: usize = 10_000;
+
     /// Builds a local edit of the leaf `parent`. Without one, it creates the document, or continues a deleted one.
     pub fn edit(
         &self,
@@ -87,7 +87,7 @@ impl RevisionsState {
         mut path: Vec<RevisionId>,
         draft: RevisionDraft,
     ) -> Result<Revision, RevisionError> {
-        path.truncate(PATH_IDS_MAX);
+        path.truncate(Self::PATH_IDS_MAX);
         let is_consecutive =
             path.is_sorted_by(|child, parent| child.generation() == parent.generation() + 1);
         if path.is_empty() || !is_consecutive {

@@ -1,0 +1,77 @@
+//! `GET /db/a?attachments=true` may hold 20 bytes or 16 MiB, and only reading the document tells which.
+//!
+//! So a request reads first, and tries to reserve what it would keep. If there is no room, it drops what it has read,
+//! waits for that much memory, and reads again. Requests that wait thus hold no documents.
+
+use core::time::Duration;
+
+use tombolo_actors::memory::Reservation;
+
+use crate::error::CouchError;
+
+/// The longest wait for memory. An answer that has begun cannot be refused, so it is longer than REST's.
+const COUCH_MEMORY_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// This much counts as part of the connection. It covers a chunk of ordinary rows.
+pub(crate) const OWN_BYTES: usize = 96 << 10;
+
+/// The memory of one part of a request.
+#[derive(Debug)]
+pub(crate) struct RequestMemory {
+    reservation: Reservation,
+    /// The size that last found no room.
+    lacking: Option<usize>,
+}
+
+impl RequestMemory {
+    pub(crate) fn new(reservation: Reservation) -> Self {
+        Self { reservation, lacking: None }
+    }
+
+    /// Returns true if it now holds at least `bytes`. Otherwise the caller drops them, and calls [`Self::wait`].
+    pub(crate) fn try_hold(&mut self, bytes: usize) -> bool {
+        let bytes = bytes.saturating_sub(OWN_BYTES).max(self.reservation.bytes());
+        self.lacking = self.reservation.try_resize(bytes).is_err().then_some(bytes);
+        self.lacking.is_none()
+    }
+
+    /// Waits for the memory that has found no room, if any.
+    pub(crate) async fn wait(&mut self) -> Result<(), CouchError> {
+        let Some(bytes) = self.lacking.take() else { return Ok(()) };
+        // A document may grow during the wait.
+        Ok(self.reservation.resize_within(bytes + OWN_BYTES, COUCH_MEMORY_WAIT_MAX).await?)
+    }
+
+    /// Waits until it holds `bytes`, for a size that is known beforehand.
+    pub(crate) async fn holding(mut self, bytes: usize) -> Result<Self, CouchError> {
+        if !self.try_hold(bytes) {
+            self.wait().await?;
+        }
+        Ok(self)
+    }
+
+    /// Releases all but `bytes`.
+    pub(crate) fn shrink_to(&mut self, bytes: usize) {
+        self.reservation.set(bytes.saturating_sub(OWN_BYTES).min(self.reservation.bytes()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_actors::memory::{MemoryBudget, Purpose};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_request_without_room_waits_for_the_size_that_it_has_found() {
+        let budget = MemoryBudget::new(8 << 20);
+        let other = budget.account().try_reserve(Purpose::Work, 8 << 20).unwrap();
+        let mut memory = RequestMemory::new(budget.account().empty(Purpose::Unsent));
+        assert!(memory.try_hold(OWN_BYTES));
+        assert!(!memory.try_hold(4 << 20));
+        let (waited, ()) = tokio::join!(biased; memory.wait(), async { drop(other) });
+        waited.unwrap();
+        assert!(memory.try_hold(1));
+        assert_eq!(budget.total().bytes, 4 << 20);
+    }
+}
