@@ -5,16 +5,19 @@
 //! failure or a cancellation the next caller loads it again, with a new client id.
 
 mod cache;
+mod memory;
 
 use std::sync::{Arc, OnceLock};
 
 use tokio::sync::Semaphore;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemState, JsonText, UpdateKind};
+use tombolo_memory::{MemoryBudget, Reservation, SMALL_BYTES};
 use tombolo_resolvers::{TextDocument, TextEngine, TextError};
 
 use self::cache::TextCache;
 pub(crate) use self::cache::Turn;
+pub(crate) use self::memory::LoadMemory;
 use crate::error::SubmitError;
 use crate::host::{self, clock};
 use crate::status::metrics::{IntCounter, metrics};
@@ -31,6 +34,7 @@ pub(crate) struct Texts {
     pub(crate) cache: TextCache,
     pub(crate) metrics: TextMetrics,
     threads: Arc<Semaphore>,
+    budget: MemoryBudget,
 }
 
 metrics! {
@@ -51,6 +55,8 @@ metrics! {
 #[derive(Debug)]
 pub(crate) struct Loaded {
     document: Box<dyn TextDocument>,
+    /// The memory of a long document, as measured when it was loaded. It counts until the document is freed.
+    memory: Reservation,
     /// The document has all updates of this state.
     state: Arc<ItemState>,
     /// The document has no update outside this version.
@@ -58,8 +64,9 @@ pub(crate) struct Loaded {
 }
 
 impl Texts {
-    pub(crate) fn new(cache_bytes: usize) -> Self {
+    pub(crate) fn new(cache_bytes: usize, budget: MemoryBudget) -> Self {
         Self {
+            budget,
             engine: OnceLock::new(),
             cache: TextCache::new(cache_bytes),
             metrics: TextMetrics::default(),
@@ -68,26 +75,34 @@ impl Texts {
     }
 
     /// Runs `work` on the document of `state`, which is empty if the text is deleted. `input_bytes` is the size
-    /// of what it adds.
+    /// of what it adds. It does not return a document that is too large to keep.
     pub(crate) async fn with_document<T: Send + 'static>(
         &self,
         cached: Option<Loaded>,
         state: &Arc<ItemState>,
         input_bytes: usize,
         work: impl FnOnce(&mut dyn TextDocument) -> Result<T, TextError> + Send + 'static,
-    ) -> Result<(Loaded, T), SubmitError> {
+    ) -> Result<(Option<Loaded>, T), SubmitError> {
         let state = Arc::clone(state);
+        let budget = self.budget.clone();
         let loads = self.metrics.loads.clone();
         let random = clock::random()
             .map_err(|error| SubmitError::Unreadable { detail: error.to_string() })?;
         let text = state.text().filter(|text| text.exists()).cloned().unwrap_or_default();
         self.run(text.updates.bytes() + input_bytes, move |engine| {
-            let mut document = match cached.and_then(|cached| cached.advance(&state)) {
-                Some(document) => document,
-                None => engine.load(&text, random).inspect(|_| loads.inc())?,
+            let (mut document, memory) = if let Some(advanced) =
+                cached.and_then(|cached| cached.advance(&state))
+            {
+                advanced
+            } else {
+                let is_long = text.updates.bytes() > SMALL_BYTES;
+                let memory = budget.charge(if is_long { engine.memory_bytes(&text) } else { 0 });
+                (engine.load(&text, random).inspect(|_| loads.inc())?, memory)
             };
             let result = work(&mut *document)?;
-            Ok((Loaded { document, version: state.context().clone(), state }, result))
+            let is_kept = memory.bytes() == 0 || memory.bytes() <= budget.total().bytes_max / 2;
+            let loaded = Loaded { document, memory, version: state.context().clone(), state };
+            Ok((is_kept.then_some(loaded), result))
         })
         .await
     }
@@ -102,7 +117,7 @@ impl Texts {
             Ok(JsonText::string(&document.string()?))
         });
         let (loaded, value) = read.await?;
-        *slot = Some(loaded);
+        *slot = loaded;
         Ok(value)
     }
 
@@ -146,7 +161,7 @@ impl Loaded {
     }
 
     /// Applies the edits that lead to `state`. Returns `None` if more than edits has happened.
-    fn advance(mut self, state: &Arc<ItemState>) -> Option<Box<dyn TextDocument>> {
+    fn advance(mut self, state: &Arc<ItemState>) -> Option<(Box<dyn TextDocument>, Reservation)> {
         let text = state.text()?;
         if !text.exists() || !self.state.text()?.exists() {
             return None;
@@ -163,6 +178,6 @@ impl Loaded {
             edits.push(&*update.bytes);
         }
         // After a failure the caller loads the document again, and that load reports the error.
-        self.document.apply(&edits).is_ok().then_some(self.document)
+        self.document.apply(&edits).is_ok().then_some((self.document, self.memory))
     }
 }

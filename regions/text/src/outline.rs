@@ -86,7 +86,13 @@ impl Outline {
 
     /// Finds what `updates` add to this outline. They may overlap, and have any order.
     pub fn difference(&self, updates: &[&[u8]]) -> Difference {
-        Difference::new(self, updates)
+        Difference::new(self, updates, usize::MAX)
+    }
+
+    /// Works like [`Self::difference`], but stops and returns `None` once the new part takes more than `bytes_max`.
+    pub fn difference_within(&self, updates: &[&[u8]], bytes_max: usize) -> Option<Difference> {
+        let difference = Difference::new(self, updates, bytes_max);
+        (!difference.is_cut_short).then_some(difference)
     }
 
     /// Adds a difference that was taken from the outline as it is now. Returns its update.

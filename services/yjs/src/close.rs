@@ -6,6 +6,7 @@
 use actix_http::ws::{CloseCode, CloseReason};
 use actix_web::http::StatusCode;
 use tombolo_actors::RequestError;
+use tombolo_actors::memory::NoMemory;
 use tombolo_api::mount::Refusal;
 use tombolo_text::InvalidUpdate;
 
@@ -102,5 +103,11 @@ fn final_code(status: StatusCode) -> CloseCode {
 impl From<RequestError> for CloseCause {
     fn from(error: RequestError) -> Self {
         Self::Refused(error.into())
+    }
+}
+
+impl From<NoMemory> for CloseCause {
+    fn from(_: NoMemory) -> Self {
+        Self::Full("memory for editors")
     }
 }

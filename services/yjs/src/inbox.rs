@@ -5,10 +5,12 @@
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::task::JoinHandle;
+use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_api::mount::Caller;
 
-use crate::budget::{Budget, Reservation};
 use crate::close::CloseCause;
+use crate::memory::EDITOR_MEMORY_WAIT_MAX;
 use crate::message::YjsMessage;
 use crate::outbox::EditorOutbox;
 
@@ -18,6 +20,8 @@ pub(crate) const ROOM_EVENTS_MAX: usize = 4_096;
 const ROOM_EVENTS_BYTES_MAX: u32 = 1 << 20;
 /// The memory of an event beside its message.
 const EVENT_BYTES: usize = 128;
+/// A longer message is reserved while it arrives. A shorter one counts as part of its connection until then.
+pub(crate) const SHORT_MESSAGE_BYTES: usize = 128 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct EditorId(pub(crate) u64);
@@ -37,6 +41,8 @@ pub(crate) struct Editor {
     pub(crate) role: EditorRole,
     /// True while the editor has not yet answered the room's state vector.
     pub(crate) is_asked: bool,
+    /// The task that answers its last state vector, if the document is long.
+    pub(crate) answer: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug)]
@@ -59,22 +65,32 @@ pub(crate) struct InboxPermit {
 pub(crate) struct RoomInbox {
     events: mpsc::Sender<RoomEvent>,
     space: Arc<Semaphore>,
-    pub(crate) memory: Budget,
+    budget: MemoryBudget,
+    /// The room's account. Messages move to it, so that the room never waits for their memory.
+    pub(crate) account: Account,
 }
 
 impl RoomInbox {
-    pub(crate) fn new(memory: Budget) -> (Self, mpsc::Receiver<RoomEvent>) {
+    pub(crate) fn new(budget: &MemoryBudget) -> (Self, mpsc::Receiver<RoomEvent>) {
         let (events, receiver) = mpsc::channel(ROOM_EVENTS_MAX);
         let space = Arc::new(Semaphore::new(ROOM_EVENTS_BYTES_MAX as usize));
-        (Self { events, space, memory }, receiver)
+        (Self { events, space, budget: budget.clone(), account: budget.account() }, receiver)
     }
 
     /// Waits for space for a message.
     pub(crate) async fn reserve(&self, bytes: usize) -> Result<InboxPermit, CloseCause> {
-        let memory = self.memory.reserve(bytes + EVENT_BYTES)?;
-        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(ROOM_EVENTS_BYTES_MAX);
-        let permit = Arc::clone(&self.space).acquire_many_owned(bytes).await;
+        let permits =
+            u32::try_from(bytes + EVENT_BYTES).unwrap_or(u32::MAX).min(ROOM_EVENTS_BYTES_MAX);
+        let permit = Arc::clone(&self.space).acquire_many_owned(permits).await;
         let permit = permit.map_err(|_| CloseCause::RoomEnded)?;
+        let mut memory = self.account.empty(Purpose::Arriving);
+        let queued = ROOM_EVENTS_BYTES_MAX as usize - self.space.available_permits();
+        if queued > SMALL_BYTES && bytes <= SHORT_MESSAGE_BYTES {
+            // On the account of a large room, a keystroke would wait behind long requests.
+            let mut own = self.budget.account().empty(Purpose::Arriving);
+            own.resize_within(bytes + EVENT_BYTES, EDITOR_MEMORY_WAIT_MAX).await?;
+            memory.set(own.bytes());
+        }
         Ok(InboxPermit { _bytes: permit, memory })
     }
 
@@ -92,7 +108,7 @@ impl RoomInbox {
     fn try_reserve(&self, bytes: usize) -> Option<InboxPermit> {
         let permits = u32::try_from(bytes).ok()?;
         let permit = Arc::clone(&self.space).try_acquire_many_owned(permits).ok()?;
-        let memory = self.memory.reserve(bytes + EVENT_BYTES).ok()?;
+        let memory = self.account.try_reserve(Purpose::Rooms, bytes + EVENT_BYTES).ok()?;
         Some(InboxPermit { _bytes: permit, memory })
     }
 
@@ -104,5 +120,6 @@ impl RoomInbox {
 impl Drop for Editor {
     fn drop(&mut self) {
         self.outbox.close(CloseCause::RoomEnded);
+        self.answer.iter().for_each(JoinHandle::abort);
     }
 }

@@ -9,9 +9,10 @@
 //! Each socket and each room is a task on an HTTP worker. A room sends only what is durable. The protocol has no
 //! acknowledgement, so a failure closes the socket: the client then reconnects and sends what the region lacks.
 
-mod budget;
 mod close;
+mod count;
 mod inbox;
+mod memory;
 mod message;
 mod metrics;
 mod outbox;
@@ -26,6 +27,7 @@ use actix_web::http::StatusCode;
 use futures_util::future::LocalBoxFuture;
 use percent_encoding::percent_decode_str;
 use tombolo_actors::RestrictedRegion;
+use tombolo_actors::memory::Purpose;
 use tombolo_actors::metrics::Page;
 use tombolo_api::mount::{Mount, MountRequest, Refusal, Resource};
 use tombolo_replication::Key;
@@ -58,6 +60,7 @@ impl Yjs {
         }
         let (response, incoming) = request.upgrade()?;
         let room = self.rooms.enter(&table, key)?;
+        caller.set_account(room.inbox.account.clone());
         Ok(socket::open(room, caller, role, response, incoming))
     }
 }
@@ -74,6 +77,8 @@ impl Mount for Yjs {
     }
 
     fn report_metrics(&self, page: &mut Page) {
+        let usage = self.rooms.region.memory().usage(Purpose::Rooms);
+        self.rooms.metrics.memory_bytes.set(usage.bytes as u64);
         self.rooms.metrics.report(page);
     }
 

@@ -11,14 +11,15 @@ use actix_http::ws::{OpCode, Parser};
 use actix_web::web::{Bytes, BytesMut};
 use futures_util::{Stream, stream};
 use tokio::sync::{Notify, SetOnce};
+use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 
-use crate::budget::{Budget, Reservation};
 use crate::close::CloseCause;
+use crate::memory::counted;
 use crate::message::YjsMessage;
 
 /// The most bytes that wait for an editor. The frame being sent and the largest frame do not count.
 const EDITOR_BACKLOG_BYTES_MAX: usize = 8 << 20;
-/// That limit once half the memory is used. Slow editors are then cut off before others are refused.
+/// That limit once half the memory of unsent answers is used. Slow editors are then cut off before others are refused.
 const EDITOR_SCARCE_BACKLOG_BYTES_MAX: usize = 256 << 10;
 /// A server masks no frame (RFC 6455, 5.1).
 const IS_MASKED: bool = false;
@@ -29,7 +30,7 @@ const CHUNK_BYTES: usize = 32 << 10;
 
 #[derive(Debug)]
 pub(crate) struct EditorOutbox {
-    memory: Budget,
+    budget: MemoryBudget,
     backlog: Mutex<Backlog>,
     changed: Notify,
     closed: SetOnce<CloseCause>,
@@ -41,12 +42,9 @@ struct Backlog {
     bytes: usize,
     /// The largest frame since the backlog was last empty.
     largest_bytes: usize,
-}
-
-/// An encoded frame, with the reservation of its memory.
-struct ReservedFrame {
-    bytes: BytesMut,
-    _memory: Reservation,
+    /// The size of the short frames, and their memory once they are many. A long frame has its own.
+    short_bytes: usize,
+    memory: Option<Reservation>,
 }
 
 /// The connection's progress through an outbox.
@@ -58,25 +56,24 @@ struct ChunkReader {
     has_ended: bool,
 }
 
-impl AsRef<[u8]> for ReservedFrame {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
-/// Encodes a frame that counts against `memory` until every editor has read it.
-pub(crate) fn frame(memory: &Budget, code: OpCode, payload: &[u8]) -> Result<Bytes, CloseCause> {
-    let reservation = memory.reserve(payload.len() + FRAME_BYTES)?;
+/// Encodes a frame. A long one counts on `account` until every editor has read it.
+pub(crate) fn frame(account: &Account, code: OpCode, payload: &[u8]) -> Bytes {
     let mut bytes = BytesMut::new();
     let is_last_fragment = true;
     Parser::write_message(&mut bytes, payload, code, is_last_fragment, IS_MASKED);
-    Ok(Bytes::from_owner(ReservedFrame { bytes, _memory: reservation }))
+    let bytes = bytes.freeze();
+    if bytes.len() > SMALL_BYTES { counted(bytes, account, Purpose::Unsent) } else { bytes }
+}
+
+/// Returns the memory of a queued frame that has no reservation of its own.
+fn short_bytes(frame: &Bytes) -> usize {
+    if frame.len() > SMALL_BYTES { 0 } else { frame.len() + FRAME_BYTES }
 }
 
 impl EditorOutbox {
-    pub(crate) fn new(memory: Budget) -> Arc<Self> {
+    pub(crate) fn new(budget: MemoryBudget) -> Arc<Self> {
         Arc::new(Self {
-            memory,
+            budget,
             backlog: Mutex::default(),
             changed: Notify::new(),
             closed: SetOnce::new(),
@@ -85,12 +82,19 @@ impl EditorOutbox {
 
     /// Sends a message in a frame of its own: y-websocket reads only the first message of a frame.
     pub(crate) fn send(&self, message: &YjsMessage) {
-        self.push(frame(&self.memory, OpCode::Binary, &message.encode()));
+        let payload = message.encode();
+        let account = self.budget.account();
+        let reserved =
+            account.try_reserve(Purpose::Unsent, payload.len().saturating_sub(SMALL_BYTES));
+        match reserved.map(|_covered| frame(&account, OpCode::Binary, &payload)) {
+            Ok(frame) => self.push(frame),
+            Err(cause) => self.close(cause.into()),
+        }
     }
 
     /// Queues a frame. An editor must miss none, so any failure closes its socket.
-    pub(crate) fn push(&self, frame: Result<Bytes, CloseCause>) {
-        if let Err(close) = frame.and_then(|frame| self.try_push(frame)) {
+    pub(crate) fn push(&self, frame: Bytes) {
+        if let Err(close) = self.try_push(frame) {
             self.close(close);
         }
     }
@@ -102,12 +106,32 @@ impl EditorOutbox {
         }
         backlog.bytes += frame.len() + FRAME_BYTES;
         backlog.largest_bytes = backlog.largest_bytes.max(frame.len());
+        backlog.short_bytes += short_bytes(&frame);
+        self.count(&mut backlog);
         backlog.frames.push_back(frame);
         self.changed.notify_one();
-        let is_scarce = self.memory.is_half_used();
-        let limit =
-            if is_scarce { EDITOR_SCARCE_BACKLOG_BYTES_MAX } else { EDITOR_BACKLOG_BYTES_MAX };
-        if backlog.bytes > limit + backlog.largest_bytes { Err(CloseCause::Slow) } else { Ok(()) }
+        let behind = backlog.bytes.saturating_sub(backlog.largest_bytes);
+        let is_slow = behind > EDITOR_BACKLOG_BYTES_MAX
+            || behind > EDITOR_SCARCE_BACKLOG_BYTES_MAX && self.is_memory_scarce();
+        if is_slow { Err(CloseCause::Slow) } else { Ok(()) }
+    }
+
+    fn is_memory_scarce(&self) -> bool {
+        let usage = self.budget.usage(Purpose::Unsent);
+        usage.bytes > usage.bytes_max / 2
+    }
+
+    /// Counts the short frames in coarse steps, so that few of them take the budget's lock.
+    fn count(&self, backlog: &mut Backlog) {
+        let bytes = backlog.short_bytes / SMALL_BYTES * SMALL_BYTES;
+        if bytes > 0 {
+            backlog
+                .memory
+                .get_or_insert_with(|| self.budget.account().empty(Purpose::Unsent))
+                .set(bytes);
+        } else {
+            backlog.memory = None;
+        }
     }
 
     /// Replaces the backlog by a close frame. The first reason counts.
@@ -145,6 +169,8 @@ impl EditorOutbox {
         let mut backlog = self.backlog();
         let frame = backlog.frames.pop_front()?;
         backlog.bytes -= frame.len() + FRAME_BYTES;
+        backlog.short_bytes -= short_bytes(&frame);
+        self.count(&mut backlog);
         if backlog.frames.is_empty() {
             *backlog = Backlog::default();
         }
@@ -187,13 +213,13 @@ mod tests {
     #[tokio::test]
     async fn a_backlog_ends_in_a_close_frame_and_sooner_if_memory_is_scarce() {
         for (memory_mib, frames) in [(64, 9), (5, 3)] {
-            let memory = Budget::of(memory_mib << 20);
+            let memory = MemoryBudget::new(memory_mib << 20);
             let outbox = EditorOutbox::new(memory.clone());
             for _ in 0..frames {
                 assert_eq!(outbox.closed.get(), None);
                 outbox.send(&YjsMessage::Update(vec![0; 1 << 20].into()));
             }
-            assert!(memory.reserve(memory_mib << 20).is_ok());
+            assert_eq!(memory.total().bytes, 0);
             let sent: Vec<_> = outbox.chunks(Rc::default()).collect().await;
             assert_eq!(sent, [&b"\x88\x1d\x03\xf0The editor reads too slowly"[..]]);
         }
@@ -201,7 +227,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_close_frame_may_replace_only_the_first_chunk_of_another_frame() {
-        let outbox = EditorOutbox::new(Budget::of(1 << 20));
+        let outbox = EditorOutbox::new(MemoryBudget::new(1 << 20));
         let may_close = Rc::new(Cell::new(false));
         outbox.send(&YjsMessage::Update(vec![0; CHUNK_BYTES].into()));
         let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));

@@ -16,6 +16,7 @@ use actix_http::ws::OpCode;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tombolo_actors::GrantedKey;
+use tombolo_actors::memory::{Account, Purpose};
 use tombolo_protocol::Publication;
 use tombolo_replication::TableDefinition;
 
@@ -32,9 +33,12 @@ use crate::rooms::{CHANNEL_PREFIX, Rooms};
 const ROOM_IDLE_MAX: Duration = Duration::from_secs(3);
 /// The interval at which a room checks its table, its awareness and its idle time.
 const TICK: Duration = Duration::from_secs(1);
+/// The memory of a room is reserved in such steps, so that few keystrokes take the budget's lock.
+const RESERVED_STEP_BYTES: usize = 2 << 10;
 
 pub(crate) struct Room {
     rooms: Arc<Rooms>,
+    account: Account,
     /// The channel to the rooms of this item in other regions.
     channel: String,
     document: SharedText,
@@ -49,12 +53,14 @@ impl Room {
         rooms: &Arc<Rooms>,
         table: &Arc<TableDefinition>,
         granted: GrantedKey,
+        account: &Account,
     ) -> Result<Self, CloseCause> {
         Ok(Self {
             rooms: Arc::clone(rooms),
             channel: format!("{CHANNEL_PREFIX}{}/{}", granted.table(), granted.key().as_str()),
-            document: SharedText::new(rooms, table, granted)?,
-            awareness: Awareness::new(rooms.memory.reserve(0)?),
+            document: SharedText::new(rooms, table, granted, account)?,
+            account: account.clone(),
+            awareness: Awareness::new(account.empty(Purpose::Rooms)),
             editors: BTreeMap::new(),
             last_left: Instant::now(),
         })
@@ -83,7 +89,7 @@ impl Room {
         events: &mut mpsc::Receiver<RoomEvent>,
     ) -> Result<Infallible, CloseCause> {
         self.publish(&YjsMessage::AwarenessQuery);
-        self.broadcast_changes(self.document.load().await?).await?;
+        self.broadcast_changes(self.document.source.load().await?).await?;
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -93,7 +99,7 @@ impl Room {
                     0 => return Err(CloseCause::RoomEnded),
                     _ => self.handle_round(round).await?,
                 },
-                () = self.document.changed() => self.broadcast_changes(self.document.read()?).await?,
+                () = self.document.changed() => { self.broadcast_changes(self.document.source.read()?).await?; }
                 now = tick.tick() => self.handle_tick(now, events)?,
             }
         }
@@ -104,7 +110,7 @@ impl Room {
         now: Instant,
         events: &mut mpsc::Receiver<RoomEvent>,
     ) -> Result<(), CloseCause> {
-        self.document.check_available()?;
+        self.document.source.check_available()?;
         let expired = self.awareness.expire(now);
         self.broadcast_states(&expired);
         if self.editors.is_empty() && now >= self.last_left + ROOM_IDLE_MAX {
@@ -227,7 +233,7 @@ impl Room {
     }
 
     fn broadcast(&self, message: &YjsMessage) {
-        let frame = frame(&self.rooms.memory, OpCode::Binary, &message.encode());
+        let frame = frame(&self.account, OpCode::Binary, &message.encode());
         for editor in self.editors.values() {
             editor.outbox.push(frame.clone());
         }

@@ -1,6 +1,6 @@
 //! Two editors of one text may connect to different HTTP workers, and must still meet in one room.
 //!
-//! So a registry opens one room for each item that has editors. It also holds the budgets that all rooms share.
+//! So a registry opens one room for each item that has editors. It also holds the limits that all rooms share.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::BTreeMap;
@@ -9,13 +9,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::spawn_local;
 use tombolo_actors::host::blocking;
+use tombolo_actors::memory::Purpose;
 use tombolo_actors::{GrantedKey, RestrictedRegion};
 use tombolo_api::mount::{Refusal, Resource};
 use tombolo_protocol::Publication;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 
-use crate::budget::{Budget, Reservation};
 use crate::close::CloseCause;
+use crate::count::{CountedPlace, LimitedCount};
 use crate::inbox::{EditorId, RoomEvent, RoomInbox};
 use crate::message::YjsMessage;
 use crate::metrics::YjsMetrics;
@@ -23,8 +24,6 @@ use crate::room::Room;
 
 /// The most open rooms, idle ones included.
 const ROOMS_MAX: usize = 10_000;
-/// The memory of all rooms and of their editors' messages.
-const ROOMS_BYTES_MAX: usize = 1 << 30;
 /// The threads that read large documents and updates at once.
 const ROOM_THREADS_MAX: usize = 4;
 /// Fewer bytes take less time to read than to hand to another thread.
@@ -35,10 +34,9 @@ pub(crate) const CHANNEL_PREFIX: &str = "yjs/";
 #[derive(Debug)]
 pub(crate) struct Rooms {
     pub(crate) region: RestrictedRegion,
-    pub(crate) memory: Budget,
     pub(crate) metrics: Arc<YjsMetrics>,
-    count: Budget,
-    sockets: Budget,
+    count: LimitedCount,
+    sockets: LimitedCount,
     threads: Semaphore,
     inboxes: Mutex<BTreeMap<ItemKey, RoomInbox>>,
     next_editor: AtomicU64,
@@ -49,23 +47,21 @@ pub(crate) struct RoomHandle {
     pub(crate) editor: EditorId,
     pub(crate) inbox: RoomInbox,
     pub(crate) metrics: Arc<YjsMetrics>,
-    _socket: Reservation,
+    _socket: CountedPlace,
 }
 
 impl Rooms {
     pub(crate) fn start(region: &RestrictedRegion) -> Arc<Self> {
         let settings = region.settings();
         let metrics = Arc::new(YjsMetrics::default());
-        let bytes = (2 * settings.memory_shares().decoded_bytes).min(ROOMS_BYTES_MAX);
         // Sockets stay open for long, so they must leave a quarter of the connections for requests.
         let sockets = settings.http.connections_max - settings.http.connections_max / 4;
         let rooms = Arc::new(Self {
             region: region.clone(),
-            memory: Budget::new("memory for editors", &metrics.memory_bytes, bytes),
-            count: Budget::new("rooms", &metrics.rooms, ROOMS_MAX),
-            sockets: Budget::new("sockets", &metrics.sockets, sockets),
+            count: LimitedCount::new("rooms", &metrics.rooms, ROOMS_MAX),
+            sockets: LimitedCount::new("sockets", &metrics.sockets, sockets),
             metrics,
-            threads: Semaphore::new(settings.memory_shares().pages.min(ROOM_THREADS_MAX)),
+            threads: Semaphore::new(ROOM_THREADS_MAX),
             inboxes: Mutex::default(),
             next_editor: AtomicU64::new(0),
         });
@@ -97,10 +93,11 @@ impl Rooms {
             "the memory of editors' rooms",
             "Spread the editors over more regions. A region with less than 8 GiB can also get more memory.",
         );
+        let usage = self.region.memory().usage(Purpose::Rooms);
         vec![
             self.sockets.report(sockets.set_by("http.connections_max")),
             self.count.report(rooms),
-            self.memory.report(memory.set_by("region.memory_bytes_max")),
+            memory.set_by("region.memory_bytes_max").at(usage.bytes, usage.bytes_max),
         ]
     }
 
@@ -110,7 +107,7 @@ impl Rooms {
         table: &Arc<TableDefinition>,
         granted: GrantedKey,
     ) -> Result<RoomHandle, Refusal> {
-        let socket = self.sockets.reserve(1).map_err(CloseCause::overloaded)?;
+        let socket = self.sockets.take().map_err(CloseCause::overloaded)?;
         let editor = EditorId(self.next_editor.fetch_add(1, Ordering::Relaxed));
         let item = ItemKey { table: table.id, key: granted.key().clone() };
         let mut inboxes = self.inboxes();
@@ -129,9 +126,9 @@ impl Rooms {
     ) -> Result<RoomInbox, CloseCause> {
         let item = ItemKey { table: table.id, key: granted.key().clone() };
         let rooms = Arc::clone(self);
-        let counted = self.count.reserve(1)?;
-        let (inbox, events) = RoomInbox::new(self.memory.clone());
-        let room = Room::new(self, table, granted)?;
+        let counted = self.count.take()?;
+        let (inbox, events) = RoomInbox::new(self.region.memory());
+        let room = Room::new(self, table, granted, &inbox.account)?;
         spawn_local(async move {
             room.run(events).await;
             let mut inboxes = rooms.inboxes();

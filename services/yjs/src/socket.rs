@@ -16,18 +16,22 @@ use actix_web::web::Bytes;
 use actix_web::{HttpResponse, HttpResponseBuilder};
 use futures_util::{StreamExt, stream};
 use tokio::task::spawn_local;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::{Caller, ClientBytes, set_farewell};
 
 use self::frames::{FrameDecoder, SocketMessage};
 use crate::close::CloseCause;
-use crate::inbox::{Editor, EditorRole, RoomEvent};
+use crate::inbox::{Editor, EditorRole, RoomEvent, SHORT_MESSAGE_BYTES};
+use crate::memory::{EDITOR_MEMORY_WAIT_MAX, counted};
 use crate::message::YjsMessage;
 use crate::outbox::{EditorOutbox, frame};
 use crate::rooms::RoomHandle;
 
 /// The time that an editor may send nothing, not even a pong.
 const EDITOR_SILENCE_MAX: Duration = Duration::from_mins(1);
+/// A long message holds memory while it arrives. It gets another millisecond for this many bytes.
+const UPLOAD_BYTES_PER_MS: usize = 8;
 /// y-websocket reconnects after 30 s without a message.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// A closed socket is read for this long, or until a pause. Unread bytes would reset it and lose the reason.
@@ -50,9 +54,14 @@ pub(crate) fn open(
     mut response: HttpResponseBuilder,
     incoming: ClientBytes,
 ) -> HttpResponse {
-    let outbox = EditorOutbox::new(room.inbox.memory.clone());
-    let editor =
-        Editor { caller: caller.clone(), outbox: Arc::clone(&outbox), role, is_asked: false };
+    let outbox = EditorOutbox::new(caller.region().memory().clone());
+    let editor = Editor {
+        caller: caller.clone(),
+        outbox: Arc::clone(&outbox),
+        role,
+        is_asked: false,
+        answer: None,
+    };
     let may_close = Rc::new(Cell::new(true));
     let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));
     let socket = EditorSocket { room, caller, outbox: Arc::clone(&outbox) };
@@ -89,7 +98,7 @@ impl EditorSocket {
     async fn keep_alive(&self) -> Infallible {
         loop {
             sleep(KEEPALIVE_INTERVAL).await;
-            self.outbox.push(frame(&self.room.inbox.memory, OpCode::Ping, &[]));
+            self.outbox.push(frame(&self.room.inbox.account, OpCode::Ping, &[]));
             // Browsers hide pings from scripts, so an empty message follows.
             self.outbox.send(&YjsMessage::Awareness(Bytes::from_static(EMPTY_AWARENESS)));
         }
@@ -102,20 +111,37 @@ impl EditorSocket {
     ) -> Result<Infallible, CloseCause> {
         let inbox = &self.room.inbox;
         let bytes_max = self.caller.region().settings().items.item_bytes_max;
-        let mut frames = FrameDecoder::new(bytes_max, inbox.memory.reserve(0)?);
+        let mut frames = FrameDecoder::new(bytes_max);
+        let mut arriving = self.caller.region().memory().account().empty(Purpose::Uploading);
+        let mut deadline = Instant::now();
         inbox.send(RoomEvent::Joined(self.room.editor, editor)).await?;
         loop {
-            let Ok(read) = timeout(EDITOR_SILENCE_MAX, bytes.read()).await else {
+            let began = Instant::now();
+            if frames.bytes() > SHORT_MESSAGE_BYTES {
+                arriving.resize_within(frames.bytes(), EDITOR_MEMORY_WAIT_MAX).await?;
+                deadline = deadline.min(began + EDITOR_SILENCE_MAX) + began.elapsed();
+            } else {
+                deadline = began + EDITOR_SILENCE_MAX;
+            }
+            let Ok(read) = timeout_at(deadline, bytes.read()).await else {
                 return Err(CloseCause::Silent);
             };
             let Some(chunk) = read? else { return Err(CloseCause::Left) };
-            frames.extend(&chunk)?;
+            frames.extend(&chunk);
+            deadline += Duration::from_millis((chunk.len() / UPLOAD_BYTES_PER_MS) as u64);
             while let Some(incoming) = frames.next()? {
                 match incoming {
                     SocketMessage::Ping(bytes) => {
-                        self.outbox.push(frame(&inbox.memory, OpCode::Pong, &bytes));
+                        self.outbox.push(frame(&inbox.account, OpCode::Pong, &bytes));
                     }
-                    SocketMessage::Binary(bytes) => self.pass_on(bytes).await?,
+                    SocketMessage::Binary(mut bytes) => {
+                        if bytes.len() > SHORT_MESSAGE_BYTES {
+                            bytes = counted(bytes, &inbox.account, Purpose::Uploading);
+                        }
+                        arriving.set(0);
+                        self.pass_on(bytes).await?;
+                        deadline = Instant::now() + EDITOR_SILENCE_MAX;
+                    }
                 }
             }
         }

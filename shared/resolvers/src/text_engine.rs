@@ -11,6 +11,9 @@ pub trait TextEngine: Debug + Send + Sync {
     /// The document's own edits take their client id from `random`.
     fn load(&self, text: &TextState, random: u64) -> Result<Box<dyn TextDocument>, TextError>;
 
+    /// Estimates the memory that loading `text` takes, in one pass over its updates. Compacting it takes twice that.
+    fn memory_bytes(&self, text: &TextState) -> usize;
+
     /// Merges all updates of `text` into one, without deleted content. It fails rather than lose any part.
     fn compact(&self, text: &TextState) -> Result<Vec<u8>, TextError>;
 }

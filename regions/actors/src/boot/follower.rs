@@ -94,12 +94,12 @@ pub(crate) fn parts(
     let tokens = Arc::new(Tokens::new(&settings, &links, &file, false));
     tokens.replace(&file);
     Ok(RegionParts {
-        memory: wiring.memory,
+        memory: wiring.memory.clone(),
         escrow: wiring.escrow,
         expired_conflicts: watch::channel(Arc::default()).1,
         text_status: wiring.text_status,
         home_clock: wiring.home_clock,
-        texts: Texts::new(shares.cache_bytes),
+        texts: Texts::new(shares.cache_bytes, wiring.memory),
         folding: Folding::new(engine, shares.cache_bytes),
         audit: Arc::new(Audit::start(&disk, &threads.links)),
         backups: Backups::new(&identity.cluster, own, None, &disk),

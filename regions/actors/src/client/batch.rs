@@ -227,7 +227,9 @@ impl Client<'_> {
         let mut call = self.call(options.guarantees, Some(&typed))?;
         match call.write_entries(writes, options, Slicing::ByWork, deadline).await? {
             Routing::Here(mut results) => {
-                TypeSteps::default().finish(self.region, results.iter_mut().flatten()).await;
+                TypeSteps::default()
+                    .finish(self.region, self.context, results.iter_mut().flatten())
+                    .await;
                 resolve_written(self.region, self.context, results.iter_mut().flatten()).await;
                 Ok(PartOutcome::Done(results))
             }

@@ -19,6 +19,7 @@ use self::bounded_counter::Borrower;
 pub(super) use self::bounded_counter::ClaimSteps;
 use self::text::TextValues;
 use super::Client;
+use super::ClientContext;
 use super::batch::PlacedWrite;
 use super::call::ClientCall;
 use crate::error::RequestError;
@@ -75,10 +76,11 @@ impl<'a> TypeSteps<'a> {
     pub(super) async fn finish(
         &mut self,
         region: &Region,
+        context: &mut ClientContext,
         items: impl Iterator<Item = &mut WrittenItem>,
     ) {
         self.borrower = None;
-        self.text_values.fill(region, items).await;
+        self.text_values.fill(region, context, items).await;
     }
 }
 

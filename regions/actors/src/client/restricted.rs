@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_memory::MemoryBudget;
+use tombolo_memory::{Account, MemoryBudget};
 use tombolo_replication::access::Scope;
 use tombolo_replication::feed::FeedBatch;
 use tombolo_replication::leader::WriteRefusal;
@@ -216,8 +216,12 @@ impl RestrictedRegion {
         self.0.watch_text(item)
     }
 
-    pub async fn compact_text(&self, item: &ItemKey) -> Result<bool, RequestError> {
-        self.0.compact_text(item).await
+    pub async fn compact_text(
+        &self,
+        item: &ItemKey,
+        account: &Account,
+    ) -> Result<bool, RequestError> {
+        self.0.compact_text(item, account).await
     }
 }
 

@@ -97,7 +97,7 @@ impl<'a> ClientCall<'a> {
                 Routing::Rerouted => {}
             }
         };
-        steps.finish(self.region, written.items.iter_mut()).await;
+        steps.finish(self.region, self.context, written.items.iter_mut()).await;
         resolve_written(self.region, self.context, written.items.iter_mut()).await;
         Ok(Served::Here(written))
     }

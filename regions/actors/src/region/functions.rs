@@ -46,7 +46,7 @@ impl Region {
                 *value = fold.value(Box::pin(self.fold(fold, account)).await?).or(value.take());
             }
             (Rendering::Text(state), Some(ItemValue::Json(value, _))) => {
-                let read = self.read_text(&item.id, state);
+                let read = self.read_text(&item.id, state, account);
                 *value = Box::pin(read).await?;
             }
             (Rendering::Text(_), _) => {}

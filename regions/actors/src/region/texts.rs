@@ -5,6 +5,7 @@ mod compactor;
 use std::sync::Arc;
 
 use tombolo_datatypes::{ItemState, JsonText, Operation, TextOperation};
+use tombolo_memory::{Account, Purpose};
 use tombolo_replication::ItemKey;
 use tombolo_replication::leader::ItemCommand;
 use tombolo_resolvers::TextEngine;
@@ -13,8 +14,9 @@ use self::compactor::TextCompactor;
 use super::Region;
 use crate::error::{RequestError, SubmitError};
 use crate::folding::in_time;
+use crate::host::reads::read_item;
 use crate::status::text_status::TextWatch;
-use crate::texts::TextMetrics;
+use crate::texts::{LoadMemory, TextMetrics};
 
 impl Region {
     /// Hands the region its text engine, and starts compaction. Without one it only stores and ships updates.
@@ -37,10 +39,18 @@ impl Region {
         &self,
         item: &ItemKey,
         state: &Arc<ItemState>,
+        account: &Account,
     ) -> Result<JsonText, SubmitError> {
         let texts = &self.0.texts;
         let read = async {
+            let mut memory = LoadMemory::new(account);
             let mut turn = texts.cache.turn(item).await;
+            let is_cached = turn.slot.as_ref().is_some_and(|cached| !cached.is_ahead_of(state));
+            if !is_cached && !memory.try_cover(texts, state).await? {
+                drop(turn);
+                memory.wait().await?;
+                turn = texts.cache.turn(item).await;
+            }
             if turn.slot.as_ref().is_some_and(|cached| cached.is_ahead_of(state)) {
                 // An older state is loaded apart, and delays no edit.
                 drop(turn);
@@ -54,10 +64,21 @@ impl Region {
     /// Replaces a text's updates by their merger. Returns false if there is nothing to merge.
     ///
     /// It loads them anew, so it delays no edit, and no fault of the cache can reach stored data.
-    pub async fn compact_text(&self, item: &ItemKey) -> Result<bool, RequestError> {
-        let Some(state) = self.feed_view()?.get(item)? else { return Ok(false) };
+    pub async fn compact_text(
+        &self,
+        item: &ItemKey,
+        account: &Account,
+    ) -> Result<bool, RequestError> {
+        let Some(state) = read_item(&self.feed_view()?, item).await? else { return Ok(false) };
         let text = state.text().filter(|text| text.exists() && text.updates.count() > 1);
         let Some(text) = text.cloned() else { return Ok(false) };
+        let bytes = 2 * self.0.texts.measure(&state).await?;
+        if self.settings().memory_bytes_max().is_some_and(|bound| bytes as u64 > bound) {
+            let detail =
+                format!("compacting the text takes {bytes} bytes; raise region.memory_bytes_max");
+            return Err(SubmitError::Unreadable { detail }.into());
+        }
+        let _memory = account.reserve(Purpose::Work, bytes).await.map_err(SubmitError::from)?;
         let merged = Box::new(text.updates.vector());
         let update = self.0.texts.run(text.updates.bytes(), move |it| it.compact(&text)).await?;
         let operation = Operation::Text(TextOperation::Compact(update.into(), merged));

@@ -145,8 +145,12 @@ impl<'a> Editors<'a> {
             let Some(table) = region.view().catalog().by_name(PAGES).map(|it| it.id) else {
                 return Ok((false, 0));
             };
-            let compacted =
-                region.compact_text(&ItemKey { table, key: short_key(&key.to_string()) }).await;
+            let compacted = region
+                .compact_text(
+                    &ItemKey { table, key: short_key(&key.to_string()) },
+                    &region.memory().account(),
+                )
+                .await;
             Ok((matches!(compacted, Ok(true)), region.text_metrics().failures.get()))
         });
         match answer.await {

@@ -4,8 +4,9 @@
 //! Each client's blocks are taken in the order of their clocks. A client whose next block names an unknown
 //! insertion waits until that has been taken. Blocks are copied as bytes, so their content never changes.
 
+use core::cmp::Reverse;
 use core::ops::Range;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::sync::Arc;
 
 use super::{BlockList, ENTRY_BYTES, InsertionSpan, Outline};
@@ -28,23 +29,29 @@ pub struct Difference {
     /// The invalid updates. Each is used up to its first error of syntax. A block with a wrong parent becomes a collected one.
     pub invalid: BTreeMap<usize, InvalidUpdate>,
     pub(super) added: Outline,
+    /// True if it has reached its limit of memory, and lacks the rest.
+    pub(super) is_cut_short: bool,
 }
 
 /// One client's blocks.
 #[derive(Default)]
 struct ClientBlocks<'a> {
-    /// The blocks that are not yet taken, the next one last.
-    offered: Vec<OfferedBlocks<'a>>,
+    /// The blocks that are not yet taken, the next one on top.
+    offered: BinaryHeap<Reverse<OfferedBlocks<'a>>>,
     /// The encoding of the taken blocks.
     taken: Vec<u8>,
     taken_count: u64,
 }
 
-#[derive(Clone, Copy)]
+/// Consecutive blocks of one update. A million keystrokes thus take one entry.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct OfferedBlocks<'a> {
     clock: u64,
-    bytes: &'a [u8],
     update: usize,
+    /// The clock after the last block.
+    end: u64,
+    /// The update from the first block on.
+    bytes: &'a [u8],
 }
 
 /// A range that an update deletes.
@@ -55,9 +62,9 @@ struct DeletedRange {
 }
 
 /// The outcome of an attempt to take a block.
-enum Progress {
-    /// The block's new part is taken, if it has one.
-    Done,
+enum Progress<'a> {
+    /// The block's new part is taken, if it has one. These blocks follow it.
+    Done(OfferedBlocks<'a>),
     /// The block depends on this unknown insertion.
     WaitsFor(Id),
 }
@@ -85,24 +92,47 @@ impl Difference {
         self.added.bytes()
     }
 
-    pub(super) fn new<'a>(known: &Outline, updates: &[&'a [u8]]) -> Self {
+    pub(super) fn new<'a>(known: &Outline, updates: &[&'a [u8]], bytes_max: usize) -> Self {
         let mut difference = Self::default();
         let mut deletions = Vec::new();
         let mut clients = BTreeMap::<u64, ClientBlocks<'a>>::new();
+        let entries_max = bytes_max / ENTRY_BYTES;
+        let mut runs = Vec::<(u64, OfferedBlocks<'a>)>::new();
         for (update, bytes) in updates.iter().enumerate() {
             let on_block = |block: &Block<'a>| {
-                if known.span(block.last()).is_none() {
-                    let offered =
-                        OfferedBlocks { clock: block.id.clock, bytes: block.bytes, update };
-                    clients.entry(block.id.client).or_default().offered.push(offered);
+                let Id { client, clock } = block.id;
+                if let Some((last_client, run)) = runs.last_mut()
+                    && *last_client == client
+                    && run.end == clock
+                {
+                    run.end = block.end;
+                } else if runs.len() <= entries_max && known.span(block.last()).is_none() {
+                    runs.push((
+                        client,
+                        OfferedBlocks { clock, update, end: block.end, bytes: block.onward },
+                    ));
                 }
             };
-            let on_deleted = |client, range| deletions.push(DeletedRange { client, range, update });
+            let on_deleted = |client, range| {
+                if deletions.len() <= entries_max && !known.deleted.covers(client, &range) {
+                    deletions.push(DeletedRange { client, range, update });
+                }
+            };
             if let Err(error) = read_update(bytes, on_block, on_deleted) {
                 difference.invalid.insert(update, error);
             }
+            if runs.len().max(clients.len()).max(deletions.len()) > entries_max {
+                return Self { is_cut_short: true, ..Self::default() };
+            }
+            for (client, run) in runs.drain(..) {
+                let offered = &mut clients.entry(client).or_default().offered;
+                // Most clients have one run, and a heap would begin with room for four.
+                offered.reserve_exact(usize::from(offered.is_empty()));
+                offered.push(Reverse(run));
+            }
         }
-        difference.take_blocks(known, &mut clients);
+        drop(runs);
+        difference.take_blocks(known, &mut clients, bytes_max);
         for deletion in deletions {
             difference.take_deletion(known, deletion);
         }
@@ -138,19 +168,29 @@ impl Difference {
         }
     }
 
-    fn take_blocks(&mut self, known: &Outline, clients: &mut BTreeMap<u64, ClientBlocks<'_>>) {
-        for blocks in clients.values_mut() {
-            blocks.offered.sort_by_key(|block| block.clock);
-            blocks.offered.reverse();
-        }
+    fn take_blocks(
+        &mut self,
+        known: &Outline,
+        clients: &mut BTreeMap<u64, ClientBlocks<'_>>,
+        bytes_max: usize,
+    ) {
         let mut ready: Vec<_> = clients.keys().copied().collect();
         let mut waiting = BTreeMap::<Id, Vec<u64>>::new();
         while let Some(client) = ready.pop() {
             let blocks = clients.entry(client).or_default();
-            while let Some(&offered) = blocks.offered.last() {
+            while let Some(Reverse(offered)) = blocks.offered.pop() {
+                if self.added.bytes() > bytes_max {
+                    self.is_cut_short = true;
+                    return;
+                }
                 match self.take_block(known, client, offered, blocks) {
-                    Ok(Progress::Done) => {}
+                    Ok(Progress::Done(rest)) => {
+                        if rest.clock < rest.end {
+                            blocks.offered.push(Reverse(rest));
+                        }
+                    }
                     Ok(Progress::WaitsFor(missing)) => {
+                        blocks.offered.push(Reverse(offered));
                         waiting.entry(missing).or_default().push(client);
                         break;
                     }
@@ -158,7 +198,6 @@ impl Difference {
                         self.invalid.insert(offered.update, error);
                     }
                 }
-                blocks.offered.pop();
             }
             let taken = Id { client, clock: 0 }..self.next_id(known, client);
             for (_, unblocked) in waiting.extract_if(taken, |_, _| true) {
@@ -166,17 +205,17 @@ impl Difference {
             }
         }
         let left_over = clients.values().flat_map(|blocks| &blocks.offered);
-        self.incomplete.extend(left_over.map(|block| block.update));
+        self.incomplete.extend(left_over.map(|Reverse(run)| run.update));
     }
 
-    /// Takes the new part of a block, or returns an insertion that it must wait for.
-    fn take_block(
+    /// Takes the new part of the first block, or returns an insertion that it must wait for.
+    fn take_block<'a>(
         &mut self,
         known: &Outline,
         client: u64,
-        offered: OfferedBlocks<'_>,
+        offered: OfferedBlocks<'a>,
         blocks: &mut ClientBlocks<'_>,
-    ) -> Result<Progress, InvalidUpdate> {
+    ) -> Result<Progress<'a>, InvalidUpdate> {
         let next = self.next_id(known, client);
         if offered.clock > next.clock {
             return Ok(Progress::WaitsFor(next));
@@ -184,8 +223,13 @@ impl Difference {
         let tail;
         let mut block =
             Block::read(&mut Reader(offered.bytes), Id { client, clock: offered.clock })?;
+        let rest = OfferedBlocks {
+            clock: block.end,
+            bytes: &offered.bytes[block.bytes.len()..],
+            ..offered
+        };
         if block.end <= next.clock {
-            return Ok(Progress::Done);
+            return Ok(Progress::Done(rest));
         }
         if offered.clock < next.clock {
             tail = block.tail(next.clock)?;
@@ -217,7 +261,7 @@ impl Difference {
         };
         blocks.taken_count += 1;
         self.added.push(block.last(), span);
-        Ok(Progress::Done)
+        Ok(Progress::Done(rest))
     }
 
     /// Finds the insertions that `block` names, or returns the first unknown one.

@@ -115,3 +115,14 @@ fn differences_carry_concurrent_edits_and_a_compaction_adds_nothing() {
     let vector = StateVector::decode_v1(&outline.state_vector()).unwrap();
     assert_eq!(vector, reference.transact().state_vector());
 }
+
+#[test]
+fn a_difference_stops_at_its_limit_of_memory() {
+    // Each of a hundred clients has one collected block.
+    let clients = (1..=100).flat_map(|client| [1, client, 0, 0, 1]);
+    let update: Vec<u8> = [100].into_iter().chain(clients).chain([0]).collect();
+    let empty = Outline::default();
+    let bytes = empty.difference(&[&update]).outline_bytes();
+    assert!(empty.difference_within(&[&update], bytes).is_some());
+    assert!(empty.difference_within(&[&update], bytes / 2).is_none());
+}

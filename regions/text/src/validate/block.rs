@@ -35,7 +35,9 @@ pub(crate) struct Block<'a> {
     pub(crate) key: Option<&'a str>,
     /// The whole encoding.
     pub(crate) bytes: &'a [u8],
-    content: Reader<'a>,
+    /// The rest of its update, from this block on.
+    pub(crate) onward: &'a [u8],
+    pub(crate) content: Reader<'a>,
 }
 
 impl Id {
@@ -75,7 +77,7 @@ impl<'a> Block<'a> {
         let content = *reader;
         let end = end_of(id.clock, read_content(reader, kind)?)?;
         let bytes = reader.since(start);
-        Ok(Self { id, end, kind, left, right, root, parent, key, bytes, content })
+        Ok(Self { id, end, kind, left, right, root, parent, key, bytes, onward: start.0, content })
     }
 
     /// Returns the id of its last insertion.

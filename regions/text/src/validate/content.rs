@@ -6,8 +6,8 @@ use crate::lib0::{Reader, utf16_length};
 // The kinds of content. Yjs no longer writes kind 2, and yrs misreads it.
 pub(crate) const COLLECTED: u8 = 0;
 pub(crate) const DELETED: u8 = 1;
-const BINARY: u8 = 3;
-pub(super) const STRING: u8 = 4;
+pub(crate) const BINARY: u8 = 3;
+pub(crate) const STRING: u8 = 4;
 pub(super) const EMBED: u8 = 5;
 const FORMAT: u8 = 6;
 pub(crate) const TYPE: u8 = 7;

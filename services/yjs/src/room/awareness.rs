@@ -9,9 +9,10 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use tokio::time::Instant;
+use tombolo_actors::memory::Reservation;
 use tombolo_text::AwarenessState;
 
-use crate::budget::Reservation;
+use super::RESERVED_STEP_BYTES;
 use crate::close::CloseCause;
 use crate::inbox::EditorId;
 use crate::message::YjsMessage;
@@ -117,7 +118,9 @@ impl Awareness {
         let bytes = ENTRY_BYTES + state.json.map_or(0, str::len);
         let replaced_bytes = self.entries.get(&state.client).map_or(0, |known| known.bytes);
         let total = self.bytes + bytes - replaced_bytes;
-        if total > AWARENESS_BYTES_MAX || self.memory.resize(total).is_err() {
+        if total > AWARENESS_BYTES_MAX
+            || self.memory.try_resize(total.next_multiple_of(RESERVED_STEP_BYTES)).is_err()
+        {
             return false;
         }
         self.bytes = total;
@@ -165,8 +168,7 @@ impl Awareness {
             }
         }
         self.bytes = self.entries.values().map(|entry| entry.bytes).sum();
-        // Shrinking cannot fail.
-        self.memory.resize(self.bytes).ok();
+        self.memory.set(self.bytes.next_multiple_of(RESERVED_STEP_BYTES));
         removed
     }
 
@@ -181,11 +183,12 @@ impl Awareness {
 
 #[cfg(test)]
 mod tests {
+    use tombolo_actors::memory::MemoryBudget;
+
     use super::*;
-    use crate::budget::Budget;
 
     fn empty() -> Awareness {
-        Awareness::new(Budget::of(usize::MAX).reserve(0).unwrap())
+        Awareness::new(MemoryBudget::unlimited().charge(0))
     }
 
     fn state(client: u64, json: &str) -> Vec<u8> {

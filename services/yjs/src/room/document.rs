@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use actix_web::http::StatusCode;
 use actix_web::web::Bytes;
+use tombolo_actors::memory::{Account, NoMemory, Purpose, Reservation};
 use tombolo_actors::{CheckedView, GrantedKey, TextWatch};
 use tombolo_api::mount::{Caller, Refusal};
 use tombolo_causality::VersionVector;
@@ -18,8 +19,9 @@ use tombolo_replication::request::{ItemWrite, Returns, Ttl, WriteOptions};
 use tombolo_replication::{ItemKey, TableDefinition};
 use tombolo_text::{Difference, Outline};
 
-use crate::budget::Reservation;
+use super::RESERVED_STEP_BYTES;
 use crate::close::CloseCause;
+use crate::memory::{StepMemory, StepSize};
 use crate::rooms::Rooms;
 
 /// The memory of a room with an empty document.
@@ -29,11 +31,26 @@ const ROOM_BYTES: usize = 16 << 10;
 #[derive(Clone)]
 pub(super) struct StoredText(Option<Arc<ItemState>>);
 
-pub(super) struct SharedText {
+/// The outcome of reading the item's new updates.
+pub(super) enum Advanced {
+    /// They add this for editors.
+    By(Bytes),
+    Nothing,
+    /// Nothing has changed. The room must drop the item, and wait for this.
+    NeedsMemory(StepSize),
+}
+
+/// The way to a room's item.
+#[derive(Clone)]
+pub(super) struct TextSource {
     rooms: Arc<Rooms>,
     table: Arc<TableDefinition>,
     /// The first editor's proof of access. Each later editor needs one of its own to enter.
     granted: GrantedKey,
+}
+
+pub(super) struct SharedText {
+    pub(super) source: TextSource,
     item: ItemKey,
     watch: TextWatch,
     outline: Outline,
@@ -56,39 +73,17 @@ impl StoredText {
         Some((text, state.context()))
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        self.text().map_or(0, |(text, _)| text.updates.bytes())
+    }
+
     fn updates(&self) -> Vec<Bytes> {
         let Some((text, _)) = self.text() else { return Vec::new() };
         text.updates_after(&VersionVector::new()).into_iter().map(update_bytes).collect()
     }
 }
 
-impl SharedText {
-    pub(super) fn new(
-        rooms: &Arc<Rooms>,
-        table: &Arc<TableDefinition>,
-        granted: GrantedKey,
-    ) -> Result<Self, CloseCause> {
-        let item = ItemKey { table: table.id, key: granted.key().clone() };
-        Ok(Self {
-            rooms: Arc::clone(rooms),
-            table: Arc::clone(table),
-            granted,
-            watch: rooms.region.watch_text(&item),
-            item,
-            outline: Outline::default(),
-            memory: rooms.memory.reserve(ROOM_BYTES)?,
-            exists: false,
-            seen_version: VersionVector::new(),
-            seen_updates: 0,
-            pending: Vec::new(),
-        })
-    }
-
-    /// Waits for a durable change of this item. Cancel safe.
-    pub(super) async fn changed(&self) {
-        self.watch.changed().await;
-    }
-
+impl TextSource {
     /// Fails if the table is dropped or a state transfer runs.
     pub(super) fn check_available(&self) -> Result<(), CloseCause> {
         self.view().map(drop)
@@ -96,7 +91,7 @@ impl SharedText {
 
     fn view(&self) -> Result<CheckedView, CloseCause> {
         let view = self.rooms.region.complete_view()?;
-        if view.catalog().by_id(&self.item.table).is_none() {
+        if view.catalog().by_id(&self.table.id).is_none() {
             return Err(CloseCause::Dropped);
         }
         Ok(view)
@@ -116,10 +111,6 @@ impl SharedText {
         Ok(StoredText(state?))
     }
 
-    pub(super) fn state_vector(&self) -> Bytes {
-        self.outline.state_vector().into()
-    }
-
     /// Returns what an editor with this state vector lacks.
     pub(super) async fn missing(
         &self,
@@ -129,18 +120,51 @@ impl SharedText {
         let updates = stored.updates();
         let missing = self.rooms.compute(total_bytes(&updates) + vector.len(), move || {
             let known = Outline::from_state_vector(&vector)?;
-            Ok(difference(&known, &updates).update.into())
+            Ok(known.difference(&slices(&updates)).update.into())
         });
         missing.await?
     }
+}
 
-    /// Adds the item's new updates. Returns what they add for editors.
+impl SharedText {
+    pub(super) fn new(
+        rooms: &Arc<Rooms>,
+        table: &Arc<TableDefinition>,
+        granted: GrantedKey,
+        account: &Account,
+    ) -> Result<Self, CloseCause> {
+        let item = ItemKey { table: table.id, key: granted.key().clone() };
+        Ok(Self {
+            source: TextSource { rooms: Arc::clone(rooms), table: Arc::clone(table), granted },
+            watch: rooms.region.watch_text(&item),
+            item,
+            outline: Outline::default(),
+            memory: account.try_reserve(Purpose::Rooms, ROOM_BYTES)?,
+            exists: false,
+            seen_version: VersionVector::new(),
+            seen_updates: 0,
+            pending: Vec::new(),
+        })
+    }
+
+    /// Waits for a durable change of this item. Cancel safe.
+    pub(super) async fn changed(&self) {
+        self.watch.changed().await;
+    }
+
+    pub(super) fn state_vector(&self) -> Bytes {
+        self.outline.state_vector().into()
+    }
+
+    /// Adds the item's new updates. `memory` then covers their message, if the room has `editors`.
     pub(super) async fn advance(
         &mut self,
         stored: &StoredText,
-    ) -> Result<Option<Bytes>, CloseCause> {
+        memory: &mut StepMemory,
+        editors: usize,
+    ) -> Result<Advanced, CloseCause> {
         let Some((text, version)) = stored.text() else {
-            return if self.exists { Err(CloseCause::Deleted) } else { Ok(None) };
+            return if self.exists { Err(CloseCause::Deleted) } else { Ok(Advanced::Nothing) };
         };
         let new = text.updates_after(&self.seen_version);
         // A repair can add updates within the version, and a creation replaces those of a deleted document.
@@ -148,21 +172,33 @@ impl SharedText {
             && text.updates.count() <= self.seen_updates + new.len()
             && new.iter().all(|update| update.kind == UpdateKind::Edit);
         let updates: Vec<_> = if has_only_grown {
-            take(&mut self.pending).into_iter().chain(new.into_iter().map(update_bytes)).collect()
+            self.pending.iter().cloned().chain(new.into_iter().map(update_bytes)).collect()
         } else {
-            self.check_continued(stored.updates()).await?;
             stored.updates()
         };
+        let mut size = StepSize { read_bytes: total_bytes(&updates), sent_bytes: 0 };
+        if !memory.try_cover(size) {
+            return Ok(Advanced::NeedsMemory(size));
+        }
+        if !has_only_grown {
+            self.check_continued(updates.clone()).await?;
+        }
+        let difference = self.difference(updates.clone()).await?.ok_or(NoMemory)?;
+        if editors > 0 {
+            size.sent_bytes = difference.update.len();
+        }
+        if !memory.try_cover(size) {
+            return Ok(Advanced::NeedsMemory(size));
+        }
         self.exists = true;
         self.seen_version = version.clone();
         self.seen_updates = text.updates.count();
-        let difference = self.difference(updates.clone()).await?;
         self.pending = difference.incomplete.iter().map(|&index| updates[index].clone()).collect();
         if difference.is_empty() {
-            return Ok(None);
+            return Ok(Advanced::Nothing);
         }
         self.reserve(&difference)?;
-        self.apply(difference).await.map(Some)
+        self.apply(difference).await.map(Advanced::By)
     }
 
     /// Fails if the item has lost insertions: it was deleted and created again between two reads.
@@ -171,17 +207,21 @@ impl SharedText {
             return Ok(());
         }
         let is_continued = self.with_outline(total_bytes(&updates), move |outline| {
-            difference(&Outline::default(), &updates).covers(outline)
+            Outline::default().difference(&slices(&updates)).covers(outline)
         });
         if is_continued.await? { Ok(()) } else { Err(CloseCause::Deleted) }
     }
 
-    /// Returns what `updates` add to the outline.
+    /// Returns what `updates` add to the outline, or `None` if no room could hold that.
     pub(super) async fn difference(
         &mut self,
         updates: Vec<Bytes>,
-    ) -> Result<Difference, CloseCause> {
-        self.with_outline(total_bytes(&updates), move |outline| difference(outline, &updates)).await
+    ) -> Result<Option<Difference>, CloseCause> {
+        let bytes_max = self.source.rooms.region.settings().memory_shares().rooms_bytes;
+        self.with_outline(total_bytes(&updates), move |outline| {
+            outline.difference_within(&slices(&updates), bytes_max)
+        })
+        .await
     }
 
     /// Stores a difference. Returns its update once that is durable.
@@ -191,13 +231,13 @@ impl SharedText {
         difference: Difference,
     ) -> Result<Bytes, CloseCause> {
         // A write names its table, and a new table may have taken that name.
-        self.check_available()?;
+        self.source.check_available()?;
         self.reserve(&difference)?;
         let update = difference.update.as_slice().into();
         let operation =
             if self.exists { TextOperation::Append(update) } else { TextOperation::Create(update) };
         let write = ItemWrite {
-            table: self.granted.table().to_owned(),
+            table: self.source.granted.table().to_owned(),
             key: self.item.key.clone(),
             operation: Operation::Text(operation),
             condition: None,
@@ -206,19 +246,25 @@ impl SharedText {
         if let Err(refusal) = submit(caller, &write).await {
             // A burst can fill the item before the compactor comes.
             let is_full = refusal.status == StatusCode::PAYLOAD_TOO_LARGE;
-            if !is_full || !Box::pin(self.rooms.region.compact_text(&self.item)).await? {
+            if !is_full
+                || !Box::pin(
+                    self.source.rooms.region.compact_text(&self.item, self.memory.account()),
+                )
+                .await?
+            {
                 return Err(refusal.into());
             }
             submit(caller, &write).await?;
         }
-        self.rooms.metrics.writes.inc();
+        self.source.rooms.metrics.writes.inc();
         self.exists = true;
         self.apply(difference).await
     }
 
     /// Reserves the memory that the outline will have with `difference`.
     fn reserve(&mut self, difference: &Difference) -> Result<(), CloseCause> {
-        self.memory.resize(ROOM_BYTES + self.outline.bytes() + difference.outline_bytes())
+        let bytes = ROOM_BYTES + self.outline.bytes() + difference.outline_bytes();
+        Ok(self.memory.try_resize(bytes.next_multiple_of(RESERVED_STEP_BYTES))?)
     }
 
     /// Adds `difference` to the outline, and returns its update.
@@ -234,7 +280,8 @@ impl SharedText {
         work: impl FnOnce(&mut Outline) -> T + Send + 'static,
     ) -> Result<T, CloseCause> {
         let mut outline = take(&mut self.outline);
-        let (result, outline) = self.rooms.compute(bytes, || (work(&mut outline), outline)).await?;
+        let (result, outline) =
+            self.source.rooms.compute(bytes, || (work(&mut outline), outline)).await?;
         self.outline = outline;
         Ok(result)
     }
@@ -255,6 +302,6 @@ fn total_bytes(updates: &[Bytes]) -> usize {
     updates.iter().map(Bytes::len).sum()
 }
 
-fn difference(outline: &Outline, updates: &[Bytes]) -> Difference {
-    outline.difference(&updates.iter().map(AsRef::as_ref).collect::<Vec<_>>())
+fn slices(updates: &[Bytes]) -> Vec<&[u8]> {
+    updates.iter().map(AsRef::as_ref).collect()
 }

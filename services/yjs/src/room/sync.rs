@@ -4,16 +4,22 @@
 //! it has. It also sends the item's changes to its editors, and answers their state vectors.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use actix_http::ws::OpCode;
 use actix_web::web::Bytes;
 use futures_util::FutureExt;
+use tokio::task::spawn_local;
+use tombolo_actors::memory::{Account, NoMemory, SMALL_BYTES};
 use tombolo_text::Difference;
 
 use super::Room;
-use super::document::StoredText;
+use super::document::{Advanced, StoredText, TextSource};
 use crate::close::CloseCause;
 use crate::inbox::{EditorId, EditorRole};
+use crate::memory::{StepMemory, StepSize};
 use crate::message::YjsMessage;
+use crate::outbox::frame;
 
 /// The requests of one round. An editor that repeats a question gets one answer.
 #[derive(Default)]
@@ -40,7 +46,7 @@ impl Room {
         if !edits.is_empty() {
             let has_item_changed = self.document.changed().now_or_never().is_some();
             if has_item_changed {
-                self.broadcast_changes(self.document.read()?).await?;
+                self.broadcast_changes(self.document.source.read()?).await?;
             }
             self.store(edits).await?;
         }
@@ -57,11 +63,28 @@ impl Room {
         &mut self,
         vectors: BTreeMap<EditorId, Bytes>,
     ) -> Result<(), CloseCause> {
-        let stored = self.document.load().await?;
-        self.broadcast_changes(stored.clone()).await?;
+        let stored = self.broadcast_changes(self.document.source.load().await?).await?;
         for (id, vector) in vectors {
-            let Some(editor) = self.editors.get(&id) else { continue };
-            match self.document.missing(&stored, vector).await {
+            let Some(editor) = self.editors.get_mut(&id) else { continue };
+            let size =
+                StepSize { read_bytes: stored.bytes() + vector.len(), sent_bytes: stored.bytes() };
+            if size.read_bytes > SMALL_BYTES {
+                // A long answer may have to wait for memory, and the other editors go on meanwhile.
+                let account = self.rooms.region.memory().account();
+                let answer = long_answer(self.document.source.clone(), account, size, vector);
+                let outbox = Arc::clone(&editor.outbox);
+                let task = spawn_local(async move {
+                    match answer.await {
+                        Ok(frame) => outbox.push(frame),
+                        Err(close) => outbox.close(close),
+                    }
+                });
+                if let Some(earlier) = editor.answer.replace(task) {
+                    earlier.abort();
+                }
+                continue;
+            }
+            match self.document.source.missing(&stored, vector).await {
                 Ok(update) => editor.outbox.send(&YjsMessage::Difference(update)),
                 Err(close) => self.remove(id, close),
             }
@@ -69,14 +92,26 @@ impl Room {
         Ok(())
     }
 
-    /// Sends the editors what `stored` adds to the document.
-    pub(super) async fn broadcast_changes(&mut self, stored: StoredText) -> Result<(), CloseCause> {
-        if let Some(update) = self.document.advance(&stored).await?
-            && !self.editors.is_empty()
-        {
-            self.broadcast(&YjsMessage::Update(update));
+    /// Sends the editors what `stored` adds to the document. Returns it, or a later state if it had to wait.
+    pub(super) async fn broadcast_changes(
+        &mut self,
+        mut stored: StoredText,
+    ) -> Result<StoredText, CloseCause> {
+        let mut memory = StepMemory::new(&self.account);
+        loop {
+            match self.document.advance(&stored, &mut memory, self.editors.len()).await? {
+                Advanced::By(update) if !self.editors.is_empty() => {
+                    self.broadcast(&YjsMessage::Update(update));
+                    return Ok(stored);
+                }
+                Advanced::By(_) | Advanced::Nothing => return Ok(stored),
+                Advanced::NeedsMemory(size) => {
+                    drop(stored);
+                    memory.cover(size).await?;
+                    stored = self.document.source.load().await?;
+                }
+            }
         }
-        Ok(())
     }
 
     /// Asks an editor for what the room lacks.
@@ -92,6 +127,14 @@ impl Room {
     async fn store(&mut self, mut edits: Vec<EditorUpdate>) -> Result<(), CloseCause> {
         self.rooms.metrics.updates.inc_by(edits.len() as u64);
         let mut refused = BTreeMap::new();
+        let mut memory = StepMemory::new(&self.account);
+        loop {
+            let bytes = edits.iter().map(|edit| edit.update.len()).sum();
+            if memory.cover(StepSize { read_bytes: bytes, sent_bytes: bytes }).await.is_ok() {
+                break;
+            }
+            refuse_long_updates(&mut edits, &mut refused);
+        }
         let difference = self.valid_difference(&mut edits, &mut refused).await?;
         let incomplete = difference.incomplete.iter().map(|&index| &edits[index]);
         let ahead: Vec<_> = incomplete.filter(|edit| !edit.is_answer).map(|edit| edit.id).collect();
@@ -120,7 +163,10 @@ impl Room {
     ) -> Result<Difference, CloseCause> {
         loop {
             let updates = edits.iter().map(|edit| edit.update.clone()).collect();
-            let difference = self.document.difference(updates).await?;
+            let Some(difference) = self.document.difference(updates).await? else {
+                refuse_long_updates(edits, refused);
+                continue;
+            };
             let Some((&invalid, &error)) = difference.invalid.first_key_value() else {
                 return Ok(difference);
             };
@@ -132,4 +178,28 @@ impl Room {
             edits.extend(rest.into_iter().filter(|edit| edit.id != editor));
         }
     }
+}
+
+/// Removes the editors with the longest updates from a round that has no memory. Keystrokes go last.
+fn refuse_long_updates(
+    edits: &mut Vec<EditorUpdate>,
+    refused: &mut BTreeMap<EditorId, CloseCause>,
+) {
+    let longest = edits.iter().map(|edit| edit.update.len()).max().unwrap_or(0);
+    let long = edits.iter().filter(|edit| edit.update.len() >= longest / 16);
+    refused.extend(long.map(|edit| (edit.id, NoMemory.into())));
+    edits.retain(|edit| !refused.contains_key(&edit.id));
+}
+
+/// Returns the frame with all that an editor lacks. It reads the item only once it has the memory.
+async fn long_answer(
+    source: TextSource,
+    account: Account,
+    size: StepSize,
+    vector: Bytes,
+) -> Result<Bytes, CloseCause> {
+    let mut memory = StepMemory::new(&account);
+    memory.cover(size).await?;
+    let update = source.missing(&source.load().await?, vector).await?;
+    Ok(frame(&account, OpCode::Binary, &YjsMessage::Difference(update).encode()))
 }

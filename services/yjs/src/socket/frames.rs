@@ -1,6 +1,7 @@
 //! A client can announce a frame of 4 GiB, or send fragments without end.
 //!
-//! So this decoder joins bytes into frames, and fragments into messages, within a limit and a budget.
+//! So this decoder joins bytes into frames, and fragments into messages, within a limit. It tells the memory that
+//! a message needs before that has arrived.
 
 use core::mem::take;
 
@@ -8,8 +9,8 @@ use actix_http::ws::{Codec, Frame, Item};
 use actix_web::web::{Bytes, BytesMut};
 use tokio_util::codec::Decoder;
 
-use crate::budget::Reservation;
 use crate::close::CloseCause;
+use crate::inbox::SHORT_MESSAGE_BYTES;
 
 /// The second byte of a masked frame whose length follows in 64 bits (RFC 6455, 5.2).
 const MASKED_AND_LONG: u8 = 0xff;
@@ -25,29 +26,31 @@ pub(super) struct FrameDecoder {
     bytes_max: usize,
     unread: BytesMut,
     fragments: BytesMut,
-    memory: Reservation,
 }
 
 impl FrameDecoder {
-    pub(super) fn new(bytes_max: usize, memory: Reservation) -> Self {
+    pub(super) fn new(bytes_max: usize) -> Self {
         let codec = Codec::new().max_size(bytes_max);
-        Self { codec, bytes_max, unread: BytesMut::new(), fragments: BytesMut::new(), memory }
+        Self { codec, bytes_max, unread: BytesMut::new(), fragments: BytesMut::new() }
     }
 
-    pub(super) fn extend(&mut self, chunk: &[u8]) -> Result<(), CloseCause> {
-        self.memory.resize(self.unread.len() + self.fragments.len() + chunk.len())?;
+    pub(super) fn extend(&mut self, chunk: &[u8]) {
         self.unread.extend_from_slice(chunk);
-        Ok(())
+    }
+
+    /// Returns the size of the unfinished message, with all of its current frame.
+    pub(super) fn bytes(&self) -> usize {
+        self.fragments.len() + long_frame_length(&self.unread).unwrap_or(self.unread.len())
     }
 
     /// Returns the next ping or whole message, or `None` if that needs more bytes.
     pub(super) fn next(&mut self) -> Result<Option<SocketMessage>, CloseCause> {
         let incoming = self.decode()?;
-        if self.unread.is_empty() {
-            // An idle socket keeps no buffer.
-            self.unread = BytesMut::new();
+        let is_long = matches!(&incoming, Some(SocketMessage::Binary(bytes)) if bytes.len() > SHORT_MESSAGE_BYTES);
+        if is_long || self.unread.is_empty() {
+            // An idle socket keeps no buffer, and the next message does not keep that of a long one.
+            self.unread = BytesMut::from(&self.unread[..]);
         }
-        self.memory.resize(self.unread.len() + self.fragments.len())?;
         Ok(incoming)
     }
 
@@ -104,14 +107,13 @@ fn long_frame_length(bytes: &[u8]) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::budget::Budget;
 
     /// Decodes messages of up to three bytes, which arrive a byte at a time.
     fn decode(bytes: &[u8]) -> Result<Vec<SocketMessage>, CloseCause> {
-        let mut frames = FrameDecoder::new(3, Budget::of(20).reserve(0)?);
+        let mut frames = FrameDecoder::new(3);
         let mut decoded = Vec::new();
         for &byte in bytes {
-            frames.extend(&[byte])?;
+            frames.extend(&[byte]);
             decoded.extend(frames.next()?);
         }
         Ok(decoded)

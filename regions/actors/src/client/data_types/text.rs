@@ -16,6 +16,7 @@ use tombolo_replication::request::{ItemValue, Returns, WrittenItem};
 
 use self::editor::TextEditor;
 use super::has_type;
+use crate::client::ClientContext;
 use crate::client::call::ClientCall;
 use crate::client::folds::FOLDED_BYTES_MAX;
 use crate::error::{RequestError, SubmitError};
@@ -69,9 +70,10 @@ impl ClientCall<'_> {
         edited.retain(|(_, entry)| needs_engine(region, entry));
         // All writers take their turns in one order, so they cannot deadlock.
         edited.sort_by(|(_, one), (_, other)| one.item.cmp(&other.item));
+        let account = self.context.account(region.memory());
         let mut editors = Vec::new();
         for (index, entry) in edited {
-            let mut editor = TextEditor::begin(region, &entry.item).await?;
+            let mut editor = TextEditor::begin(region, &entry.item, &account).await?;
             // The client of a put knows the value.
             let returns = if matches!(entry.operation, Operation::Put(_)) {
                 Returns::Version
@@ -91,14 +93,15 @@ impl ClientCall<'_> {
     }
 
     /// Returns true if a text was deleted during its edit, or was full and is compacted now.
-    async fn is_worth_retrying(&self, command: &WriteCommand, error: &RequestError) -> bool {
+    async fn is_worth_retrying(&mut self, command: &WriteCommand, error: &RequestError) -> bool {
         let item = &command.items[error.failure().index.unwrap_or(0)].item;
         let Some(WriteRefusal::Operation(cause)) = error.refusal() else { return false };
         match cause {
             OperationError::NoSuchItem => true,
             // An error is not reported here, because the background compactor meets it too.
             OperationError::TextTooLarge { .. } => {
-                !matches!(self.region.compact_text(item).await, Ok(false))
+                let account = self.context.account(self.region.memory());
+                !matches!(self.region.compact_text(item, &account).await, Ok(false))
             }
             _ => false,
         }
@@ -115,6 +118,7 @@ impl TextValues {
     pub(super) async fn fill(
         &mut self,
         region: &Region,
+        context: &mut ClientContext,
         items: impl Iterator<Item = &mut WrittenItem>,
     ) {
         for written in items {
@@ -127,7 +131,8 @@ impl TextValues {
                 && self.bytes <= FOLDED_BYTES_MAX
                 && let Ok(Some(state)) = { region.view().get(&item.id) }
             {
-                let read = region.read_text(&item.id, &state);
+                let account = context.account(region.memory());
+                let read = region.read_text(&item.id, &state, &account);
                 self.add(&item.id, Box::pin(read).await);
             }
             item.value = self.values.remove(&item.id).map(|value| ItemValue::Json(value, write));

@@ -95,7 +95,9 @@ impl TextCompactor {
         due.sort_unstable();
         for (_, item) in due.into_iter().take_while(|_| now.elapsed() < INTERVAL) {
             self.waiting.remove(&item);
-            let Err(error) = region.compact_text(&item).await else { continue };
+            let Err(error) = region.compact_text(&item, &region.memory().account()).await else {
+                continue;
+            };
             let failure = error.failure();
             // A deletion or another compaction has come first.
             if matches!(failure.code, ErrorCode::NoSuchItem | ErrorCode::NoSuchTable) {

@@ -101,7 +101,7 @@ impl Client<'_> {
         let results = joined.part.tables.into_iter().flat_map(TableEntries::into_results);
         let (_, mut results): (Vec<_>, Vec<_>) = results.unzip();
         let mut update = results.pop().ok_or(SubmitError::Unknown)?;
-        joined.values.fill(self.region, update.iter_mut()).await;
+        joined.values.fill(self.region, self.context, update.iter_mut()).await;
         share(update, &mut results);
         Ok(results)
     }
@@ -123,7 +123,8 @@ impl WriteMessage for JoinedEdits<'_> {
         call: &mut ClientCall<'_>,
         home_tables: &[HomeTable],
     ) -> Result<Self::Answer, RequestError> {
-        let mut editor = TextEditor::begin(call.region, &self.item).await?;
+        let account = call.context.account(call.region.memory());
+        let mut editor = TextEditor::begin(call.region, &self.item, &account).await?;
         let edits = self.entries.iter().filter_map(plain_edit).cloned().collect();
         let (update, fits) = editor.edit(edits).await?;
         let verdicts = fits.into_iter().map(|fit| fit.map_or_else(refusal, |()| Operation::Check));

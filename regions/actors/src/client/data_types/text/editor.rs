@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use tombolo_datatypes::{EditError, ItemState, Operation, OperationError, TextEdit, TextOperation};
+use tombolo_memory::Account;
 use tombolo_replication::ItemKey;
 use tombolo_replication::leader::{DecidedItem, Effect, WriteRefusal};
 use tombolo_resolvers::Edited;
@@ -15,7 +16,7 @@ use crate::error::{RequestError, SubmitError};
 use crate::folding::in_time;
 use crate::host::reads::read_item;
 use crate::region::Region;
-use crate::texts::{Loaded, Turn};
+use crate::texts::{LoadMemory, Loaded, Turn};
 
 /// One call's turn to edit a text.
 pub(super) struct TextEditor<'a> {
@@ -23,8 +24,10 @@ pub(super) struct TextEditor<'a> {
     turn: Turn<'a>,
     /// The stored state when the turn began.
     state: Arc<ItemState>,
-    /// The document with the edits that are not stored yet.
+    /// The document with the edits that are not stored yet, unless it is too large to keep.
     edited: Option<Loaded>,
+    is_edited: bool,
+    _memory: LoadMemory,
 }
 
 /// Returns the operation that the leader refuses with `error`.
@@ -34,18 +37,38 @@ pub(super) fn refusal(error: impl Into<OperationError>) -> Operation {
 
 impl<'a> TextEditor<'a> {
     /// Waits for the earlier edits of `item`.
-    pub(super) async fn begin(region: &'a Region, item: &ItemKey) -> Result<Self, RequestError> {
-        let turn =
-            in_time(async { Ok::<_, SubmitError>(region.0.texts.cache.turn(item).await) }).await?;
-        let view = region.feed_view()?;
-        let table = view
-            .catalog()
-            .by_id(&item.table)
-            .ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))?;
-        let state = read_item(&view, item)
-            .await?
-            .unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
-        Ok(Self { region, turn, state, edited: None })
+    pub(super) async fn begin(
+        region: &'a Region,
+        item: &ItemKey,
+        account: &Account,
+    ) -> Result<Self, RequestError> {
+        let mut memory = LoadMemory::new(account);
+        loop {
+            let turn =
+                in_time(async { Ok::<_, SubmitError>(region.0.texts.cache.turn(item).await) })
+                    .await?;
+            let view = region.feed_view()?;
+            let table = view
+                .catalog()
+                .by_id(&item.table)
+                .ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))?;
+            let state = read_item(&view, item)
+                .await?
+                .unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
+            drop(view);
+            if turn.slot.is_some() || memory.try_cover(&region.0.texts, &state).await? {
+                return Ok(Self {
+                    region,
+                    turn,
+                    state,
+                    edited: None,
+                    is_edited: false,
+                    _memory: memory,
+                });
+            }
+            drop((turn, state));
+            memory.wait().await?;
+        }
     }
 
     /// Returns the leader's form of a client's operation.
@@ -84,10 +107,11 @@ impl<'a> TextEditor<'a> {
             });
         let (loaded, Edited { update, results, is_shorter }) = in_time(edited).await?;
         if results.iter().all(Result::is_err) {
-            *self.turn.slot = Some(loaded);
+            *self.turn.slot = loaded;
             return Ok((Operation::Check, results));
         }
-        self.edited = Some(loaded);
+        self.edited = loaded;
+        self.is_edited = true;
         let operation = if !self.state.has_live_data() {
             self.creation(update.into()).await?
         } else if is_shorter {
@@ -119,11 +143,10 @@ impl<'a> TextEditor<'a> {
 
     /// Keeps the document if the leader has written its edits, and adds its value to `values`.
     pub(super) async fn finish(mut self, decided: &DecidedItem, values: Option<&mut TextValues>) {
-        let Some(edited) = self.edited else { return };
-        if decided.effect != Effect::Written {
+        if !self.is_edited || decided.effect != Effect::Written {
             return;
         }
-        *self.turn.slot = Some(edited.stored_in(&decided.state));
+        *self.turn.slot = self.edited.map(|edited| edited.stored_in(&decided.state));
         if let Some(values) = values {
             let value =
                 in_time(self.region.0.texts.value(&mut self.turn.slot, &decided.state)).await;

@@ -1,0 +1,81 @@
+//! An update of 8 MiB is held several times over while its room checks, stores and sends it.
+//!
+//! So each step of a room reserves its memory first. The protocol cannot refuse a message, so the room waits long
+//! before it closes a socket. Keystrokes reserve nothing, and never wait.
+
+use core::time::Duration;
+
+use actix_web::web::Bytes;
+use tombolo_actors::memory::{Account, Purpose, Reservation, SMALL_BYTES};
+
+use crate::close::CloseCause;
+
+/// The longest wait for memory.
+pub(crate) const EDITOR_MEMORY_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// The memory of each byte of updates that are compared with an outline, stored and encoded.
+const WORK_PER_BYTE: usize = 12;
+
+/// The memory of one step of a room.
+#[derive(Debug)]
+pub(crate) struct StepMemory {
+    work: Reservation,
+    frame: Reservation,
+}
+
+/// The size of a step.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StepSize {
+    /// The updates that it reads.
+    pub(crate) read_bytes: usize,
+    /// The message that it sends.
+    pub(crate) sent_bytes: usize,
+}
+
+struct ReservedBytes {
+    bytes: Bytes,
+    _memory: Reservation,
+}
+
+impl StepMemory {
+    pub(crate) fn new(account: &Account) -> Self {
+        Self { work: account.empty(Purpose::Work), frame: account.empty(Purpose::Unsent) }
+    }
+
+    /// Returns true if it now covers `size`.
+    pub(crate) fn try_cover(&mut self, size: StepSize) -> bool {
+        self.parts(size)
+            .into_iter()
+            .all(|(part, bytes)| bytes <= part.bytes() || part.try_resize(bytes).is_ok())
+    }
+
+    /// Waits until it covers `size`. It holds nothing for work while it waits for slow readers.
+    pub(crate) async fn cover(&mut self, size: StepSize) -> Result<(), CloseCause> {
+        self.work.set(0);
+        for (part, bytes) in self.parts(size) {
+            // The text may grow during the wait.
+            part.resize_within(bytes + bytes / 64, EDITOR_MEMORY_WAIT_MAX).await?;
+        }
+        Ok(())
+    }
+
+    fn parts(&mut self, size: StepSize) -> [(&mut Reservation, usize); 2] {
+        [
+            (&mut self.frame, size.sent_bytes.saturating_sub(SMALL_BYTES)),
+            (&mut self.work, WORK_PER_BYTE * size.read_bytes.saturating_sub(SMALL_BYTES)),
+        ]
+    }
+}
+
+/// Counts `bytes` on `account`, until all that share them are dropped. It takes over from an earlier reservation.
+pub(crate) fn counted(bytes: Bytes, account: &Account, purpose: Purpose) -> Bytes {
+    let mut memory = account.empty(purpose);
+    memory.set(bytes.len());
+    Bytes::from_owner(ReservedBytes { bytes, _memory: memory })
+}
+
+impl AsRef<[u8]> for ReservedBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
