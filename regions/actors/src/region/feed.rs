@@ -11,13 +11,13 @@ use tombolo_datatypes::ItemState;
 use tombolo_replication::ItemKey;
 use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, Since};
 use tombolo_replication::read_router::Hop;
-use tombolo_replication::request::Item;
+use tombolo_replication::request::{Item, ItemValue};
 use tombolo_storage::{FeedRead, FeedReader, View};
 
 use super::Region;
 use crate::error::{RequestError, RouteError, SubmitError};
 use crate::host;
-use crate::rendering::Rendering;
+use crate::rendering::{Rendering, rendering_bytes};
 use crate::status::feed_status::FeedExtent;
 
 /// The least wait before changes count as lost. The peers' reports of them may be on their way.
@@ -149,9 +149,26 @@ impl Region {
         let table = view.catalog().by_id(&id.table)?;
         let Some(state) = state else { return Some((Item::absent(id.clone()), None)) };
         let now_ms = expiry_ms.unwrap_or_else(|| self.expiry_ms_for(state));
-        let item = Item::at(id.clone(), state, table.shape.resolver, now_ms);
+        let resolver = table.shape.resolver;
+        // Otherwise each push to a long queue would send the whole queue to every consumer.
+        if let Some((summary, written)) = state.summary_above(self.settings().items.item_bytes_max)
+            && !resolver.resolver().is_expired(state, now_ms)
+        {
+            let value = Some(ItemValue::Json(summary, written));
+            return Some((
+                Item { value, ..Item::without_value(id.clone(), state, resolver) },
+                None,
+            ));
+        }
+        let item = Item::at(id.clone(), state, resolver, now_ms);
         let fold = Rendering::of(view.catalog(), table, &item, state);
         Some((item, fold))
+    }
+
+    /// Returns the [`rendering_bytes`] of [`Self::feed_item`].
+    pub fn feed_rendering_bytes(&self, state: Option<&ItemState>) -> usize {
+        let bytes_max = self.settings().items.item_bytes_max;
+        state.filter(|state| state.summary_above(bytes_max).is_none()).map_or(0, rendering_bytes)
     }
 
     /// Waits until this region has a change outside `position`. Cancel safe.

@@ -83,6 +83,9 @@ struct ChangeEntry {
     encoding: RedisEncoding,
     #[schema(required = false, value_type = Json)]
     value: Json,
+    /// For a Redis collection above `items.item_bytes_max`: its number of elements. Its `value` is then null.
+    #[schema(required = false)]
+    length: u64,
     /// Concurrent values, in place of `value`.
     #[schema(required = false, min_items = 2)]
     siblings: Vec<Sibling>,

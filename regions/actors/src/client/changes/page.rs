@@ -16,7 +16,7 @@ use crate::client::folds::Renderings;
 use crate::error::RequestError;
 use crate::host::permits::run_blocking;
 use crate::region::Region;
-use crate::rendering::{Rendering, rendering_bytes};
+use crate::rendering::Rendering;
 
 /// The largest page, unless its first change alone is larger.
 const FEED_PAGE_BYTES_MAX: usize = 4 << 20;
@@ -83,7 +83,7 @@ impl LoadedPage {
                 let mut item = None;
                 if let Some(id) = id {
                     let state = view.get(&id)?;
-                    meter.fit(state.as_deref().map_or(0, rendering_bytes))?;
+                    meter.fit(region.feed_rendering_bytes(state.as_deref()))?;
                     let Some((found, rendering)) =
                         region.feed_item(view, &id, state.as_deref(), expiry_ms)
                     else {

@@ -9,7 +9,7 @@ use actix_web::web::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tombolo_actors::host::reads::read_item;
 use tombolo_actors::memory::{Meter, Purpose, Reservation, SMALL_BYTES};
-use tombolo_actors::{Region, render, rendering_bytes};
+use tombolo_actors::{Region, render};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::WriteId;
 use tombolo_protocol::encode_version;
@@ -124,7 +124,7 @@ impl SharedEntry {
         if let Some(id) = id {
             let view = region.feed_view()?;
             let state = read_item(&view, &id).await?;
-            let bytes = state.as_deref().map_or(0, rendering_bytes);
+            let bytes = region.feed_rendering_bytes(state.as_deref());
             let reader = region.clone();
             let read = move || reader.feed_item(&view, &id, state.as_deref(), None);
             let Some((mut found, rendering)) = render(bytes, meter, read).await? else {

@@ -6,7 +6,7 @@ use base64::prelude::BASE64_STANDARD;
 
 use super::{Kind, RedisState, Reset, Share, score_of};
 use crate::json::escaped;
-use crate::{JsonText, Pointer};
+use crate::{ItemState, JsonText, Pointer, WriteId};
 
 /// A Redis key, or a part of one.
 #[derive(Clone, Copy, Debug, Eq)]
@@ -17,6 +17,21 @@ pub enum Value<'a> {
     Element(Kind, &'a [u8]),
     /// One replica's increments to an element.
     Increments(Kind, &'a Share, Option<&'a Reset>),
+}
+
+impl ItemState {
+    /// Returns the type and the length of a Redis collection that has more than `bytes_max`, and its latest write.
+    pub fn summary_above(&self, bytes_max: usize) -> Option<(JsonText, WriteId)> {
+        let key = self.redis()?;
+        let kind = key.kind()?;
+        if kind == Kind::String || Value::Key(kind, key).bytes() <= bytes_max {
+            return None;
+        }
+        let (_, written) = self.visible(crate::Presence::Added)?;
+        let json =
+            format!(r#"{{"type":"{}","length":{},"value":null}}"#, kind.name(), key.len(kind));
+        Some((JsonText::from_checked(&json), written))
+    }
 }
 
 impl Value<'_> {
