@@ -27,6 +27,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
+use crate::repair::reindex_if_changed;
 use crate::{Content, Crdt, Delta, Horizon, ItemState, Portion};
 
 /// The removed leaves that a write collects, beside as many as it touches.
@@ -154,12 +155,13 @@ fn collect_unshared<T: Crdt>(
     let Some((leaves, their_leaves)) = ours.cells_mut().1.zip(theirs.cells().1) else {
         return false;
     };
+    let before = leaves.clone();
     if other_seen.strictly_descends(seen) {
         // Nothing can have replaced these tombstones here, so they were collected.
         leaves.recover_tombstones(their_leaves, |dot| horizon.contains(dot) && seen.contains(dot));
     }
     let shares_tombstones = leaves.shares_tombstones(their_leaves);
-    ours.reindex(None);
+    reindex_if_changed(ours, &before);
     if shares_tombstones {
         ours.collect(horizon, Portion::UpTo(usize::MAX), Some(theirs));
     }

@@ -59,6 +59,7 @@ pub use loss::{CellConflict, LossReason};
 pub use operation::{ItemLimits, Operation, OperationError, SettleAction, Settlement};
 pub use patch::{Patch, PatchError};
 pub use pointer::{Pointer, PointerError};
+pub use repair::ItemDiff;
 pub use summary::Footprint;
 pub use types::bounded_counter::{
     Account, BoundedCounterDelta, BoundedCounterState, Bounds, CounterId, Demand, Stock, Transfer,

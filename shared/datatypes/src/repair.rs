@@ -7,10 +7,13 @@
 //! A write that only one side holds needs no repair: the join decides by the contexts, unless they prove that
 //! the other side has lost it.
 
+mod diff;
+
 use tombolo_causality::ReplicaId;
 
+pub use self::diff::ItemDiff;
 use crate::cell::repair::RepairRule;
-use crate::{CellEntry, Crdt, Disputed, ItemState, Repair, Side, WriteId};
+use crate::{CellEntry, CellMap, Crdt, Disputed, ItemState, Repair, Side, WriteId};
 
 impl ItemState {
     /// Makes both states agree on the writes that both hold. `authority` returns the side that is right about
@@ -48,12 +51,14 @@ impl ItemState {
 
     /// Extends the context to cover the state's own entries. Otherwise a join would duplicate them.
     fn repair_context(&mut self) {
-        self.write_ids().into_iter().for_each(|written| self.context.learn(written.dot));
+        dispatch!(&self.value, TypeState(state) => {
+            write_ids(state).for_each(|written| self.context.learn(written.dot));
+        });
     }
 
     /// Returns the changes behind the state's writes and decisions, in no order.
     pub fn write_ids(&self) -> Vec<WriteId> {
-        dispatch!(&self.value, TypeState(state) => write_ids(state))
+        dispatch!(&self.value, TypeState(state) => write_ids(state).collect())
     }
 }
 
@@ -64,22 +69,28 @@ impl Repair<'_> {
         let (their_root, their_leaves) = theirs.cells_mut();
         self.cell(root, their_root, [None, None])?;
         let Some((leaves, their_leaves)) = leaves.zip(their_leaves) else { return Ok(()) };
+        let before = leaves.clone();
+        let their_before = their_leaves.clone();
         // A dispute may leave some leaves repaired.
         let repaired = self.leaves(leaves, their_leaves);
-        ours.reindex(None);
-        theirs.reindex(None);
+        reindex_if_changed(ours, &before);
+        reindex_if_changed(theirs, &their_before);
         repaired
     }
 }
 
-fn write_ids<T: Crdt>(state: &T) -> Vec<WriteId> {
-    let (root, leaves) = state.cells();
-    let mut write_ids: Vec<_> =
-        root.write_ids().chain(state.kept().map(CellEntry::written)).collect();
-    if let Some(leaves) = leaves {
-        write_ids.extend(leaves.iter().flat_map(|(_, cell)| cell.write_ids()));
+/// Reindexes `state`, unless it has leaves and they are as `before`. Comparing them costs far less.
+pub(crate) fn reindex_if_changed<T: Crdt>(state: &mut T, before: &CellMap<T::Leaf>) {
+    if before.is_empty() || state.cells().1 != Some(before) {
+        state.reindex(None);
     }
-    write_ids
+}
+
+fn write_ids<T: Crdt>(state: &T) -> impl Iterator<Item = WriteId> {
+    let (root, leaves) = state.cells();
+    let of_leaves =
+        leaves.into_iter().flat_map(CellMap::iter).flat_map(|(_, cell)| cell.write_ids());
+    root.write_ids().chain(state.kept().map(CellEntry::written)).chain(of_leaves)
 }
 
 #[cfg(test)]

@@ -27,6 +27,18 @@ pub struct TentativeWrite {
     pub increment: i64,
 }
 
+impl UndoLog {
+    /// Returns the base after the writes, with this log. It asks no resolver, and collects no tombstones.
+    pub fn redo(self) -> ItemState {
+        let mut state = ItemState::clone(&self.base);
+        for write in &self.writes {
+            state.apply(write.written.dot, write.written.stamp, &write.delta);
+        }
+        state.set_undo_log(self);
+        state
+    }
+}
+
 impl ItemState {
     /// Returns the undo log, if the item has tentative writes.
     pub fn undo_log(&self) -> Option<&UndoLog> {

@@ -5,19 +5,19 @@
 //!
 //! A cell that holds only tombstones is *removed*. Such cells lie in a tree of their own, so readers never meet them.
 
+mod joining;
 mod renaming;
 #[cfg(test)]
 mod tests;
 mod tombstones;
 mod totals;
 
-use core::cmp::Ordering;
 use core::fmt;
 use core::iter::Peekable;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp};
 
 pub use self::tombstones::Portion;
 use self::totals::Totals;
@@ -198,31 +198,6 @@ impl<T: Content> CellMap<T> {
         self.refresh_latest_stamp();
     }
 
-    /// Joins another state's cells.
-    pub(crate) fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        for (path, mut ours, theirs) in self.differences(other) {
-            ours.join(seen, &theirs, other_seen);
-            self.put(&path, ours);
-        }
-        self.refresh_latest_stamp();
-    }
-
-    /// Lets `change` rewrite both versions of each cell in which two maps differ, until it fails.
-    pub(crate) fn update_differences<E>(
-        &mut self,
-        other: &mut Self,
-        change: impl Fn(&mut Live<T>, &mut Live<T>) -> Result<(), E>,
-    ) -> Result<(), E> {
-        for (path, mut ours, mut theirs) in self.differences(other) {
-            change(&mut ours, &mut theirs)?;
-            self.put(&path, ours);
-            other.put(&path, theirs);
-        }
-        self.refresh_latest_stamp();
-        other.refresh_latest_stamp();
-        Ok(())
-    }
-
     /// Consumes the leading `decisions` that match these cells in order.
     pub(crate) fn load_decisions(
         &mut self,
@@ -242,26 +217,6 @@ impl<T: Content> CellMap<T> {
     pub(crate) fn diff(&self, other: &Self, visit: &mut dyn FnMut(&Path)) {
         self.cells.diff(&other.cells, visit);
         self.removed.diff(&other.removed, visit);
-    }
-
-    /// Returns each path at which the two maps differ, with our cell and theirs.
-    fn differences(&self, other: &Self) -> Vec<(Path, Live<T>, Live<T>)> {
-        let (mut ours, mut theirs) = (self.iter().peekable(), other.iter().peekable());
-        let mut differences = Vec::new();
-        loop {
-            let (path, order) = match (ours.peek(), theirs.peek()) {
-                (Some((path, _)), Some((other, _))) => (*path.min(other), path.cmp(other)),
-                (Some((path, _)), None) => (*path, Ordering::Less),
-                (None, Some((path, _))) => (*path, Ordering::Greater),
-                (None, None) => return differences,
-            };
-            let our = ours.next_if(|_| order.is_le()).map(|(_, cell)| cell);
-            let their = theirs.next_if(|_| order.is_ge()).map(|(_, cell)| cell);
-            if our != their {
-                let [our, their] = [our, their].map(|cell| cell.cloned().unwrap_or_default());
-                differences.push((path.clone(), our, their));
-            }
-        }
     }
 
     fn find(&self, path: &Path) -> Option<&Arc<Live<T>>> {

@@ -2,6 +2,7 @@
 
 use tombolo_causality::VersionVector;
 
+use crate::repair::reindex_if_changed;
 use crate::{CellEntry, Content, Crdt, Horizon, ItemState, Outcome, WriteId};
 
 impl ItemState {
@@ -67,9 +68,10 @@ fn normalize<T: Crdt>(state: &mut T, horizon: &VersionVector) {
     let (root, leaves) = state.cells_mut();
     root.retain(|entry| !is_covered_removal(entry, horizon));
     if let Some(leaves) = leaves {
+        let before = leaves.clone();
         leaves.retain(|_, entry| !is_covered_removal(entry, horizon));
+        reindex_if_changed(state, &before);
     }
-    state.reindex(None);
 }
 
 /// A region that dropped the conflict before seeing it settled has collected such a tombstone.
