@@ -155,6 +155,7 @@ pub(crate) fn join(
         Some(UndoLog { base, writes }) => (Arc::unwrap_or_clone(base), writes),
         None => (state.clone(), Vec::new()),
     };
+    let oldest = writes.first().map(|write| write.written);
     for write in writes.extract_if(.., |write| is_committed(write)) {
         rejoin(resolver, &mut base, &write, &horizon);
     }
@@ -167,8 +168,24 @@ pub(crate) fn join(
     } else {
         resolver.join(&mut base, written, delta);
     }
+    if base.footprint().shared_bytes > 0 && is_replay_due(oldest, &writes) {
+        *state = replay(resolver, base, writes, &horizon);
+        return true;
+    }
     state.set_undo_log(UndoLog { base: Arc::new(base), writes });
     resolver.join(state, written, delta)
+}
+
+/// Returns true if a state should be built from its base again, now that only `pending` writes are left of a log
+/// that began with `oldest`.
+///
+/// A write makes its own cells in the state and, once committed, in the base. Without a replay, a large item that is
+/// always being written would end up in memory twice. With one at each commit, a write would cost as much as the whole
+/// log. So one is due about once in as many changes as are pending.
+fn is_replay_due(oldest: Option<WriteId>, pending: &[Arc<TentativeWrite>]) -> bool {
+    let stride = pending.len().next_power_of_two() as u64;
+    let both = oldest.zip(pending.first());
+    both.is_some_and(|(oldest, next)| oldest.dot.seq / stride != next.written.dot.seq / stride)
 }
 
 /// Commits or undoes the tentative writes of `state` according to `fate`. Returns the new state and the void
@@ -179,16 +196,31 @@ pub fn resolve(
     fate: impl Fn(WriteId) -> Fate,
     horizon: &VersionVector,
 ) -> (ItemState, Vec<Arc<TentativeWrite>>) {
+    let writes = state.undo_log().map_or(&[][..], |undo| &undo.writes);
+    let stays = |write: &Arc<TentativeWrite>| {
+        matches!(fate(write.written), Fate::Committed | Fate::Tentative)
+    };
+    let may_keep_state = state.footprint().shared_bytes > 0 && writes.iter().all(stays);
+    if may_keep_state && writes.iter().all(|write| fate(write.written) == Fate::Committed) {
+        let mut committed = state.clone();
+        committed.take_undo_log();
+        return (committed, Vec::new());
+    }
     let mut base = state.committed().clone();
     let mut tentative = Vec::new();
     let mut void = Vec::new();
-    for write in state.undo_log().into_iter().flat_map(|undo| &undo.writes) {
+    for write in writes {
         match fate(write.written) {
             Fate::Committed => drop(rejoin(resolver, &mut base, write, horizon)),
             Fate::Tentative => tentative.push(Arc::clone(write)),
             Fate::Void => void.push(Arc::clone(write)),
             Fate::Forgotten => {}
         }
+    }
+    if may_keep_state && !is_replay_due(writes.first().map(|write| write.written), &tentative) {
+        let mut kept = state.clone();
+        kept.set_undo_log(UndoLog { base: Arc::new(base), writes: tentative });
+        return (kept, void);
     }
     (replay(resolver, base, tentative, horizon), void)
 }
