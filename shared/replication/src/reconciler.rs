@@ -126,7 +126,7 @@ impl Reconciler {
                 let request = self.next_request();
                 let authority = self.authority.clone();
                 let round = self.round.as_mut().ok_or(unexpected)?;
-                outputs.push(round.loaded(request, authority, vector, horizon, items)?);
+                outputs.extend(round.loaded(request, authority, vector, horizon, items)?);
             }
             Input::Offered(offered) => {
                 let round = self.round.as_mut().ok_or(unexpected)?;
@@ -230,7 +230,11 @@ impl Reconciler {
                 let (keys, compared) = differing(&listing.items[..ours], &items);
                 self.findings.compared_items += compared;
                 let keys = keys.into();
-                self.suspects.push_back(SuspectItems { table, keys, vector, rounds: 0 });
+                let common = vector
+                    .iter()
+                    .map(|(replica, seq)| (replica, seq.min(listing.vector.get(&replica))))
+                    .collect();
+                self.suspects.push_back(SuspectItems { table, keys, vector, common, rounds: 0 });
             }
         }
         Ok(None)

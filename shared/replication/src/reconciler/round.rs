@@ -9,6 +9,9 @@ use super::verdict::common_horizon;
 use super::{Findings, ItemCopy, ItemVerdict, Offer, Offered, Output, UnexpectedResponse, verdict};
 use crate::{Key, TableId};
 
+/// An item with this much memory takes long to send, so it is sent only if no write explains its difference.
+pub(super) const SLOW_ITEM_BYTES: usize = 32 << 20;
+
 /// Items of one table that may differ.
 #[derive(Debug)]
 pub(super) struct SuspectItems {
@@ -16,6 +19,8 @@ pub(super) struct SuspectItems {
     pub(super) keys: VecDeque<Key>,
     /// The peer's visible changes.
     pub(super) vector: VersionVector,
+    /// The changes that both regions had applied when their digests differed.
+    pub(super) common: VersionVector,
     /// The number of completed rounds.
     pub(super) rounds: u32,
 }
@@ -70,18 +75,33 @@ impl RepairRound {
         vector: VersionVector,
         horizon: VersionVector,
         items: Vec<ItemCopy>,
-    ) -> Result<Output, UnexpectedResponse> {
+    ) -> Result<Option<Output>, UnexpectedResponse> {
         let fit = matches!(self.stage, RoundStage::Loading)
             && (1..=self.suspects.keys.len()).contains(&items.len());
         if !fit {
             return Err(UnexpectedResponse { what: "the list of loaded items" });
         }
-        let keys = self.suspects.keys.drain(..items.len());
-        let items = keys.zip(items).collect();
+        let mut offered = Vec::new();
+        for (key, copy) in self.suspects.keys.drain(..items.len()).zip(items) {
+            let is_slow_and_busy = copy.state().is_some_and(|state| {
+                state.footprint().bytes >= SLOW_ITEM_BYTES
+                    && vector.descends(state.context())
+                    && !self.suspects.common.descends(state.context())
+            });
+            if is_slow_and_busy {
+                self.deferred.push((key, ItemVerdict::InFlight));
+            } else {
+                offered.push((key, copy));
+            }
+        }
+        if offered.is_empty() {
+            self.stage = RoundStage::Next;
+            return Ok(None);
+        }
         let table = self.suspects.table;
-        let offer = Offer { request, vector, horizon, table, authority, items };
+        let offer = Offer { request, vector, horizon, table, authority, items: offered };
         self.stage = RoundStage::Offered(offer.clone());
-        Ok(Output::Offer(offer))
+        Ok(Some(Output::Offer(offer)))
     }
 
     /// Handles the peer's states. The peer has joined no state that may include a change in
@@ -149,7 +169,8 @@ impl RepairRound {
         let Self { suspects, deferred, .. } = self;
         let rounds = suspects.rounds + 1;
         if rounds < rounds_max && !deferred.is_empty() {
-            let keys = deferred.into_iter().map(|(key, _)| key).collect();
+            let mut keys: VecDeque<_> = deferred.into_iter().map(|(key, _)| key).collect();
+            keys.make_contiguous().sort_unstable();
             return Some(SuspectItems { keys, rounds, ..suspects });
         }
         for (_, verdict) in deferred {

@@ -1,5 +1,7 @@
 //! These tests check the exact outputs of the reconciler.
 
+mod large_items;
+
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp};
