@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use tombolo_protocol::{
-    JoinedItem, JournalFrame, JournalRecord, TokenFile, change_dot, decode_catalog, decode_change,
-    decode_exceptions, decode_joined_item, decode_ledger_record, decode_position, decode_row,
-    decode_void_write, decode_voter_record, encode_catalog, encode_exceptions, encode_joined_item,
-    encode_ledger_record, encode_position, encode_row, encode_void_write, encode_voter_record,
-    row_is_contested,
+    JoinedItem, JournalFrame, JournalRecord, Protocols, TokenFile, change_dot, decode_catalog,
+    decode_change, decode_exceptions, decode_item_diff, decode_joined_item, decode_ledger_record,
+    decode_position, decode_row, decode_void_write, decode_voter_record, encode_catalog,
+    encode_exceptions, encode_item_diff, encode_joined_item, encode_ledger_record, encode_position,
+    encode_row, encode_void_write, encode_voter_record, row_is_contested,
 };
 use tombolo_simulation::disk::SimulatedDisk;
 use tombolo_storage::disk::Disk;
@@ -87,6 +87,14 @@ fn stored(bytes: &[u8]) {
         }
         Err(error) => check_error(&error),
     }
+    match decode_item_diff(bytes) {
+        Ok(diff) => check_round_trip(
+            &diff,
+            |(item, diff)| encode_item_diff(item, diff),
+            |bytes| decode_item_diff(bytes),
+        ),
+        Err(error) => check_error(&error),
+    }
     match decode_row(bytes) {
         Ok(state) => {
             assert_eq!(row_is_contested(bytes), state.is_contested(), "a row's flag is wrong");
@@ -115,7 +123,7 @@ fn payload(bytes: &[u8]) {
                 match decode_joined_item(record) {
                     Ok(JoinedItem { item, state }) => check_round_trip(
                         &(item, state),
-                        |(item, state)| encode_joined_item(item, state),
+                        |(item, state)| encode_joined_item(item, state, Protocols::SUPPORTED.max),
                         |bytes| decode_joined_item(bytes).map(|joined| (joined.item, joined.state)),
                     ),
                     Err(error) => check_error(&error),
@@ -128,6 +136,7 @@ fn payload(bytes: &[u8]) {
                 | JournalRecord::Request(bytes)
                 | JournalRecord::Position(bytes)
                 | JournalRecord::Exceptions(bytes)
+                | JournalRecord::ItemDiff(bytes)
                 | JournalRecord::Dropped(bytes)
                 | JournalRecord::Unknown { bytes, .. },
             ) => bytes,

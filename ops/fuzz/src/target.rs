@@ -52,6 +52,7 @@ impl Target {
                 "catalog",
                 "exceptions",
                 "joined-item",
+                "item-diff",
                 "void-write",
                 "token-file",
             ],

@@ -14,8 +14,10 @@ mod deliveries;
 mod drafts;
 mod fetching;
 mod group_commit;
+mod importing;
 pub(crate) mod intake;
 pub(crate) mod journal;
+mod large_join;
 mod layers;
 pub(crate) mod materializer;
 mod messages;
@@ -53,7 +55,9 @@ pub(crate) use self::drafts::{CheckWritable, DraftChange, DraftedChange};
 use self::fetching::FetchQueue;
 use self::group_commit::PendingGroup;
 pub(crate) use self::group_commit::ReleaseSegments;
+pub(crate) use self::importing::ImportError;
 use self::journal::LeaderJournal;
+pub(crate) use self::large_join::join_beside;
 use self::materializer::{CloseState, MaterializerActor};
 pub(crate) use self::messages::{
     ApplyDelivery, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision,
@@ -63,9 +67,9 @@ pub(crate) use self::open_delivery::OpenDelivery;
 pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
 pub use self::procedures::{LeaderTable, Procedure, ProcedureWrite, ViewMark};
 pub(crate) use self::pruning::Prune;
-pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
+pub(crate) use self::repair::RepairItems;
 pub(crate) use self::requests::Recall;
-pub(crate) use self::transfer::{RunTransferStep, TransferStep, TransferStepError};
+pub(crate) use self::transfer::{RunTransferStep, TransferStep};
 pub(crate) use self::turns::Ticket;
 use self::turns::Turns;
 use crate::error::SubmitError;
@@ -304,6 +308,7 @@ impl LeaderActor {
         let is_long = encoded.is_some();
         let staged = seal_with(change, encoded).map_err(StorageError::from).and_then(|sealed| {
             self.overlay.stage(&sealed, states)?;
+            self.overlay.record_catalog(self.machine.catalog());
             if is_long {
                 prepared::free_elsewhere(sealed);
             }

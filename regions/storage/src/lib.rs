@@ -56,7 +56,8 @@ pub use state::redb_backend::{RedbBackend, WriteBufferOptions};
 pub use state::{DatabaseReads, OpenMode, allow_database_reads};
 pub use store::{Followed, Follower, OverlayOptions, Store, StoreOptions};
 pub use threads::{lower_thread_priority, name_thread};
-pub use transfer::importer::{Repaired, StateImportError, StateImporter};
+pub use transfer::importer::large_join::{BegunJoin, JoinedState, LargeJoin};
+pub use transfer::importer::{Imported, StateImportError, StateImporter};
 pub use transfer::spool::{Spool, SpoolError};
 pub use view::read_alarm::ReadAlarm;
 pub use view::{

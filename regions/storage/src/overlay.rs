@@ -10,6 +10,7 @@ mod announcements;
 mod changed_items;
 mod indexing;
 mod readers;
+mod recordings;
 mod requests;
 mod sealing;
 mod staging;
@@ -30,10 +31,13 @@ use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 pub use self::changed_items::ChangedItems;
 use self::indexing::StaleHints;
 use self::readers::Readers;
+pub(crate) use self::recordings::Recording;
+use self::recordings::Recordings;
 use self::requests::LedgerClock;
 use self::sealing::PendingLayer;
 pub use self::sealing::RetiredLayer;
 use self::tentative::TentativeItems;
+pub(crate) use self::transfer::JoinRecord;
 use self::write_cache::WriteCache;
 use crate::journal::JournalPosition;
 use crate::keys::indexes::Indexes;
@@ -134,6 +138,8 @@ pub struct Overlay {
     /// The items that have changed without a change, and are not yet announced.
     unannounced: BTreeSet<ItemKey>,
     ledger_clock: LedgerClock,
+    recordings: Recordings,
+    tentative_bytes_max: usize,
 }
 
 impl Overlay {
@@ -174,6 +180,8 @@ impl Overlay {
             unannounced: BTreeSet::new(),
             ledger_clock: LedgerClock::resume(&*snapshot, requests),
             view: Arc::new(ArcSwap::from_pointee(view)),
+            recordings: Recordings::default(),
+            tentative_bytes_max: Self::TENTATIVE_BYTES_MAX,
             readers: Readers::default(),
             oldest_read: 1,
             cache: WriteCache::new(options.recent_bytes_max),

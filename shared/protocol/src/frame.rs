@@ -24,7 +24,9 @@ use tombolo_replication::reconciler::{Compare, Compared, Offer, Offered};
 use tombolo_replication::state_transfer::{Pull, PullAll, Pulled, TransferProgress};
 use tombolo_replication::{RunningHash, StreamPosition};
 
-pub use self::codec::{FRAME_HEADER_BYTES, FrameError, FrameHeader, decode_frame, encode_frame};
+pub use self::codec::{
+    FRAME_HEADER_BYTES, FrameError, FrameHeader, decode_frame, encode_frame, encode_frame_for,
+};
 pub use self::forward::{Forward, Forwarded};
 pub use self::members::{MemberAction, MemberReply};
 pub use self::part::{FrameAssembler, FramePart, split_frame};

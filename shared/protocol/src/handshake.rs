@@ -50,6 +50,10 @@ impl Protocols {
     /// The first protocol in which a donor [streams](crate::Frame::PullAll) its state and its log.
     pub const WITH_STREAMED_TRANSFER: u8 = 5;
 
+    /// The first protocol with [short rows](crate::encode_row_for), [item diffs](crate::encode_item_diff) and
+    /// keepalives in a comparison.
+    pub const WITH_LARGE_JOINS: u8 = 5;
+
     /// Refuses a region that cannot read what `gate` lets into the log.
     pub fn require(region: RegionId, protocol: u8, gate: Gate) -> Result<(), HandshakeRefusal> {
         let needed = gate.protocol();

@@ -32,6 +32,7 @@ mod record_kind {
     pub(super) const POSITION: u8 = 5;
     pub(super) const EXCEPTIONS: u8 = 6;
     pub(super) const DROPPED: u8 = 7;
+    pub(super) const ITEM_DIFF: u8 = 8;
 }
 
 /// A stream's position just before a frame.
@@ -50,6 +51,8 @@ pub enum JournalRecord<'a> {
     Change(&'a [u8]),
     /// An encoded [`JoinedItem`](crate::JoinedItem).
     Joined(&'a [u8]),
+    /// An [encoded diff](crate::encode_item_diff) from an item's previous state.
+    ItemDiff(&'a [u8]),
     /// An encoded catalog that replaces the previous one.
     Catalog(&'a [u8]),
     /// The encoded response to an idempotent request whose change is not in the journal.
@@ -106,6 +109,16 @@ impl JournalFrameBuilder {
     pub fn add_joined(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
         at_most("bytes of joined items", self.bytes() + bytes.len(), JOINED_BYTES_MAX)?;
         self.record(record_kind::JOINED, bytes)
+    }
+
+    /// Adds an encoded diff, after the `joined` item that it changes, if one is given. On error, the frame is unchanged.
+    pub fn add_item_diff(&mut self, joined: Option<&[u8]>, diff: &[u8]) -> Result<(), EncodeError> {
+        let bytes = joined.map_or(0, <[u8]>::len) + diff.len();
+        at_most("bytes of joined items", self.bytes() + bytes, JOINED_BYTES_MAX)?;
+        if let Some(joined) = joined {
+            self.record(record_kind::JOINED, joined)?;
+        }
+        self.record(record_kind::ITEM_DIFF, diff)
     }
 
     /// Adds an encoded catalog. On error, the frame is unchanged.
@@ -219,6 +232,7 @@ fn split_record(bytes: &[u8]) -> Result<(JournalRecord<'_>, &[u8]), DecodeError>
     let record = match *kind {
         record_kind::CHANGE => JournalRecord::Change(bytes),
         record_kind::JOINED => JournalRecord::Joined(bytes),
+        record_kind::ITEM_DIFF => JournalRecord::ItemDiff(bytes),
         record_kind::CATALOG => JournalRecord::Catalog(bytes),
         record_kind::REQUEST => JournalRecord::Request(bytes),
         record_kind::POSITION => JournalRecord::Position(bytes),

@@ -68,7 +68,8 @@ pub use exceptions::{decode_exceptions, encode_exceptions};
 pub use frame::{
     BatchFrame, Echo, FRAME_HEADER_BYTES, Forward, Forwarded, Frame, FrameAssembler, FrameError,
     FrameHeader, FramePart, Hello, MemberAction, MemberReply, Publication, Purpose, RefusalCode,
-    TableAction, TableReply, TableRequest, Welcome, decode_frame, encode_frame, split_frame,
+    TableAction, TableReply, TableRequest, Welcome, decode_frame, encode_frame, encode_frame_for,
+    split_frame,
 };
 pub use handshake::{
     HandshakeRefusal, Protocols, evidence_from_refusal, initial_donor, peer_requiring_transfer,
@@ -76,7 +77,9 @@ pub use handshake::{
 pub use head::{StoredHead, row_is_head};
 pub use item_request::{ForwardedRequest, IndexQuery, ItemRequest, ScanRange};
 pub use item_response::{ForwardedResponse, ItemResponse, Page};
-pub use joined_item::{JoinedItem, decode_joined_item, encode_joined_item};
+pub use joined_item::{
+    JoinedItem, decode_item_diff, decode_joined_item, encode_item_diff, encode_joined_item,
+};
 pub use journal::{
     FrameBase, JournalFrame, JournalFrameBuilder, JournalRecord, RelativeFrame, StreamStart,
 };
@@ -85,7 +88,9 @@ pub use page::{EncodedPage, PageDecoder, PathRange, encode_page, encode_root_row
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use probe::{Probe, ProbeReply};
 pub use redis_message::RedisMessage;
-pub use row::{decode_row, encode_row, row_has_deadline, row_is_contested, row_is_tentative};
+pub use row::{
+    decode_row, encode_row, encode_row_for, row_has_deadline, row_is_contested, row_is_tentative,
+};
 pub use session::{
     SessionKey, SessionToken, SessionTokenError, TOKEN_BYTES_MAX, decode_session, encode_session,
 };

@@ -12,16 +12,18 @@ use crate::head::{HAS_UNDO_LOG, HEAD};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
 use crate::settled::{decode_row_decisions, encode_row_decisions, load_decisions};
-use crate::tentative::{decode_undo_log, encode_writes};
+use crate::tentative::{decode_and_apply, decode_undo_log, encode_writes};
 use crate::types::{self, RowOrigin};
 use crate::wire::{RowV1, raw};
-use crate::{DecodeError, EncodeError, deadline};
+use crate::{DecodeError, EncodeError, Protocols, deadline};
 
 const VERSION: u8 = 1;
 /// The version of a row that uses its file's shared replica table.
 pub(crate) const COMPACT: u8 = 2;
 /// The version of a row with an undo log.
 const TENTATIVE: u8 = 3;
+/// The version of a row that is only its undo log. No state file has one.
+const BASE_AND_WRITES: u8 = 4;
 /// The flags of the second byte.
 pub(crate) const CONTESTED: u8 = 1;
 pub(crate) const EXPIRES: u8 = 2;
@@ -37,6 +39,25 @@ pub fn encode_row(state: &ItemState) -> Result<Vec<u8>, EncodeError> {
         writes,
     )
 }
+
+/// Works like [`encode_row`], for a peer or a journal of `protocol`. An item with an undo log is encoded once and not
+/// twice, if the reader gets exactly its state by applying the writes.
+pub fn encode_row_for(state: &ItemState, protocol: u8) -> Result<Vec<u8>, EncodeError> {
+    match state.undo_log() {
+        Some(undo) if protocol >= Protocols::WITH_LARGE_JOINS && undo.clone().redo() == *state => {
+            let base = encode_without_undo_log(&undo.base)?;
+            encode_writes(
+                append(WHAT, header(BASE_AND_WRITES, state), &BaseRow(&base))?,
+                &undo.writes,
+            )
+        }
+        _ => encode_row(state),
+    }
+}
+
+/// A row of version 1, which tentative writes follow.
+#[derive(Serialize, Deserialize)]
+struct BaseRow<'a>(#[serde(borrow, serialize_with = "raw")] &'a [u8]);
 
 /// The head of a row with an undo log. Both fields are rows of version 1, and the writes follow.
 #[derive(Serialize, Deserialize)]
@@ -117,6 +138,13 @@ pub(crate) fn decode_compact_row(
 }
 
 fn decode(bytes: &[u8], source: RowOrigin) -> Result<ItemState, DecodeError> {
+    if let [BASE_AND_WRITES, flag, rest @ ..] = bytes {
+        let (BaseRow(base), writes) = take(WHAT, rest)?;
+        let state = decode_and_apply(decode_without_undo_log(base, source)?, writes)?;
+        types::check_state(state.value())?;
+        require(WHAT, *flag == flags(&state))?;
+        return Ok(state);
+    }
     if !row_is_tentative(bytes) {
         return decode_without_undo_log(bytes, source);
     }
@@ -166,16 +194,16 @@ fn decode_state(
 
 /// True if an encoded row holds a contested item (see [`ItemState::is_contested`]).
 pub fn row_is_contested(bytes: &[u8]) -> bool {
-    matches!(bytes, [VERSION | COMPACT | TENTATIVE | HEAD, flags, ..] if flags & CONTESTED > 0)
+    matches!(bytes, [VERSION | COMPACT | TENTATIVE | BASE_AND_WRITES | HEAD, flags, ..] if flags & CONTESTED > 0)
 }
 
 /// True if an encoded row holds an item that expires (see [`ItemState::collectable_at`]).
 pub fn row_has_deadline(bytes: &[u8]) -> bool {
-    matches!(bytes, [VERSION | COMPACT | TENTATIVE | HEAD, flags, ..] if flags & EXPIRES > 0)
+    matches!(bytes, [VERSION | COMPACT | TENTATIVE | BASE_AND_WRITES | HEAD, flags, ..] if flags & EXPIRES > 0)
 }
 
 /// True if an encoded row has an undo log.
 pub fn row_is_tentative(bytes: &[u8]) -> bool {
-    matches!(bytes, [TENTATIVE, ..])
+    matches!(bytes, [TENTATIVE | BASE_AND_WRITES, ..])
         || matches!(bytes, [HEAD, flags, ..] if flags & HAS_UNDO_LOG > 0)
 }

@@ -88,6 +88,12 @@ pub(crate) fn decode_undo_log(
     Ok(state)
 }
 
+/// Returns `base` after the encoded `writes`, with their undo log.
+pub(crate) fn decode_and_apply(base: ItemState, writes: &[u8]) -> Result<ItemState, DecodeError> {
+    let mut state = decode_undo_log(base.clone(), base, writes)?;
+    state.take_undo_log().map(UndoLog::redo).ok_or(DecodeError::Malformed { what: WHAT })
+}
+
 /// Encodes a void write for the state file.
 pub fn encode_void_write(VoidWrite { item, write }: &VoidWrite) -> Result<Vec<u8>, EncodeError> {
     require(VOID, item.table.0.seq > 0)?;

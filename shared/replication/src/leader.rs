@@ -48,7 +48,7 @@ pub use self::prune::ExpiredConflicts;
 pub use self::pruning::{Pruned, Pruning};
 pub use self::reigns::ReignStep;
 pub use self::slice::{SlicedBatch, Slicing};
-pub use self::state_join::{JoinScope, MergeAuthority, StateJoinError};
+pub use self::state_join::{ItemUpdate, JoinScope, MergeAuthority, StateJoinError};
 pub use self::tables::{TableCommand, TableOperation};
 pub use self::work::TurnLimits;
 use crate::idempotency::{LedgerLookup, LedgerRecord, RequestIdentity};

@@ -7,39 +7,20 @@ use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::leader::MergeAuthority;
 use tombolo_replication::{Key, TableId};
-use tombolo_storage::StateImporter;
+use tombolo_storage::Imported;
 
-use super::LeaderActor;
 use super::fetching::{Items, ReadsItems};
+use super::{ImportError, LeaderActor};
 use crate::error::SubmitError;
 
-/// Joins a peer's states of distinct items. `reply` fires once the result is durable, and `capacity` once the
-/// leader can take more.
+/// Joins a peer's states of distinct items, apart from large ones.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct RepairItems {
     pub(crate) table: TableId,
     pub(crate) items: Vec<(Key, Arc<ItemState>)>,
     pub(crate) authority: MergeAuthority,
-    pub(crate) reply: oneshot::Sender<Result<RepairCounts, ItemRepairError>>,
-    pub(crate) capacity: oneshot::Sender<()>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub(crate) struct RepairCounts {
-    pub(crate) changed: u64,
-    /// The number of items that could not be joined.
-    pub(crate) left_over: u64,
-}
-
-#[derive(Debug, Clone, thiserror::Error)]
-pub(crate) enum ItemRepairError {
-    #[error(transparent)]
-    Closed(#[from] SubmitError),
-    #[error("refused the peer's copy of an item: {detail}")]
-    Refused { detail: String },
-    #[error("cannot read stored data: {detail}")]
-    Unreadable { detail: String },
+    pub(crate) reply: oneshot::Sender<Result<Imported, ImportError>>,
 }
 
 impl Handler<RepairItems> for LeaderActor {
@@ -66,57 +47,21 @@ impl LeaderActor {
     fn repair_items(&mut self, repair: RepairItems, ctx: &mut Context<Self>) {
         if self.disk_space.is_short() {
             // The region may not write now, and a repair must be durable together with its announcement.
-            let (wake, has_space) = oneshot::channel();
-            self.when_capacity_available(move || super::send_reply(wake, ()), ctx);
-            return Self::spawn_then(ctx, has_space, |leader, _, ctx| leader.handle(repair, ctx));
+            return self.handle_with_capacity(repair, ctx);
         }
-        let RepairItems { table, items, authority, reply, capacity } = repair;
-        match self.repair(table, items, &authority) {
-            Ok(joined) => {
-                self.schedule_flush(ctx);
-                self.when_durable(move |result| {
-                    super::send_reply(
-                        reply,
-                        result.map(|()| joined).map_err(ItemRepairError::from),
-                    );
-                });
-            }
-            Err(error) => super::send_reply(reply, Err(error)),
+        let RepairItems { table, items, authority, reply } = repair;
+        let is_open = self.check_repairable().map_err(ImportError::from);
+        let repaired = is_open.and_then(|()| Ok(self.states().repair(table, items, &authority)?));
+        if let Ok(repaired) = &repaired {
+            self.metrics.states_joined.inc_by(repaired.changed);
         }
-        self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
+        self.reply_to_import(repaired, reply, ctx);
     }
 
-    /// Joins and stages `items`. Stages none if one is refused.
-    fn repair(
-        &mut self,
-        table: TableId,
-        items: Vec<(Key, Arc<ItemState>)>,
-        authority: &MergeAuthority,
-    ) -> Result<RepairCounts, ItemRepairError> {
-        // A full disk or overlay delays the sender instead of failing, as for shipped changes.
-        let is_full = |error: &SubmitError| {
-            matches!(error, SubmitError::StorageFull | SubmitError::Overloaded)
-        };
-        if let Some(error) = self.admission_error().filter(|error| !is_full(error)) {
-            return Err(error.into());
+    pub(super) fn check_repairable(&self) -> Result<(), SubmitError> {
+        match self.admission_error() {
+            None | Some(SubmitError::StorageFull | SubmitError::Overloaded) => Ok(()),
+            Some(error) => Err(error),
         }
-        let repaired = self.states().repair(table, items, authority).map_err(|error| {
-            if !error.is_refused() {
-                return ItemRepairError::Unreadable { detail: error.to_string() };
-            }
-            self.metrics.states_refused.inc();
-            tracing::warn!(%table, %error, "refused a peer's copy of an item");
-            ItemRepairError::Refused { detail: error.to_string() }
-        })?;
-        for error in &repaired.skipped {
-            tracing::info!(%table, %error, "skipped a peer's copy of an item");
-        }
-        self.metrics.states_joined.inc_by(repaired.changed);
-        Ok(RepairCounts { changed: repaired.changed, left_over: repaired.skipped.len() as u64 })
-    }
-
-    /// Returns the interface that joins peers' states into the overlay.
-    pub(super) fn states(&mut self) -> StateImporter<'_> {
-        StateImporter { leader: &mut self.machine, overlay: &mut self.overlay }
     }
 }

@@ -6,6 +6,7 @@
 //! [`Survey`] chooses the next peer and this region's merge authority.
 
 mod initiator;
+mod keepalive;
 mod local_data;
 mod responder;
 mod results;

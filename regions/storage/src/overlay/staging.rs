@@ -68,6 +68,7 @@ impl Overlay {
         self.active_journaled_bytes += sealed.bytes.len();
         let mut changes_items = false;
         for (item, state) in states {
+            self.recordings.record_write(&item, &sealed.change);
             self.stage_state(&item, state);
             changes_items = true;
         }

@@ -11,7 +11,6 @@ use tombolo_replication::tentative::{CommitPoint, Fate, VoidWrite, resolve};
 use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition, TableId};
 
 use super::Overlay;
-use crate::layer::weight;
 use crate::{Fetch, StorageError};
 
 /// The index of the items that have tentative writes.
@@ -20,7 +19,7 @@ pub(super) struct TentativeItems(BTreeMap<TableId, TableIndex>);
 
 #[derive(Debug, Default)]
 struct TableIndex {
-    /// Each item's earliest tentative write, and its size.
+    /// Each item's earliest tentative write, and the size of its undo log.
     by_key: BTreeMap<Key, (WriteId, usize)>,
     /// The items by the epoch and the sequence of that write. Writes are decided in this order.
     by_write: BTreeSet<(u32, u64, Key)>,
@@ -39,7 +38,7 @@ impl TentativeItems {
         }
         if let Some(earliest) = state.undo_log().and_then(|undo| undo.writes.first()) {
             let index = self.0.entry(item.table).or_default();
-            let bytes = weight(state);
+            let bytes = undo_bytes(state);
             index.by_key.insert(item.key.clone(), (earliest.written, bytes));
             index.by_write.insert(place(earliest.written));
             index.bytes += bytes;
@@ -56,9 +55,31 @@ impl TentativeItems {
     }
 }
 
+/// Estimates what the undo log of `state` adds to it: the writes, and the part of the base that is not shared.
+fn undo_bytes(state: &ItemState) -> usize {
+    const WRITE_BYTES: usize = 256;
+    let base = state.committed().footprint();
+    let writes = state.undo_log().into_iter().flat_map(|undo| &undo.writes);
+    base.bytes - base.shared_bytes
+        + writes.map(|write| WRITE_BYTES + write.delta.bytes()).sum::<usize>()
+}
+
 impl Overlay {
-    /// A table takes no write while its items with tentative writes have this size.
-    pub const TENTATIVE_BYTES_MAX: usize = 256 << 20;
+    /// A table takes no write while its undo logs have this size, or a sixteenth of the memory bound.
+    pub(super) const TENTATIVE_BYTES_MAX: usize = 256 << 20;
+
+    /// Returns the limit of one table's undo logs in a region with this memory bound.
+    pub fn tentative_limit(memory_bytes_max: Option<u64>) -> usize {
+        let share = memory_bytes_max.and_then(|bound| usize::try_from(bound / 16).ok());
+        share.unwrap_or(usize::MAX).min(Self::TENTATIVE_BYTES_MAX)
+    }
+
+    /// Applies the [limit](Self::tentative_limit) of this memory bound.
+    #[must_use]
+    pub fn with_memory_bound(mut self, memory_bytes_max: Option<u64>) -> Self {
+        self.tentative_bytes_max = Self::tentative_limit(memory_bytes_max);
+        self
+    }
 
     /// Indexes the tentative writes of the state file. Call it before anything is staged.
     pub(crate) fn load_tentative(&mut self) -> Result<(), StorageError> {
@@ -77,10 +98,10 @@ impl Overlay {
 
     /// Returns true if `table` has as many tentative writes as it may have.
     pub fn is_full_of_tentative(&self, table: &TableId) -> bool {
-        self.tentative.0.get(table).is_some_and(|index| index.bytes >= Self::TENTATIVE_BYTES_MAX)
+        self.tentative.0.get(table).is_some_and(|index| index.bytes >= self.tentative_bytes_max)
     }
 
-    /// Returns the size of the items with tentative writes, in the table that has the most.
+    /// Returns the size of the undo logs, in the table that has the most.
     pub fn tentative_bytes(&self) -> usize {
         self.tentative.0.values().map(|index| index.bytes).max().unwrap_or(0)
     }
@@ -96,10 +117,11 @@ impl Overlay {
     }
 
     /// Commits and undoes the tentative writes that `catalog` decides.
-    pub(super) fn follow_catalog(&mut self, catalog: &Arc<Catalog>) -> Result<(), StorageError> {
+    pub(crate) fn follow_catalog(&mut self, catalog: &Arc<Catalog>) -> Result<(), StorageError> {
         if Arc::ptr_eq(&self.catalog, catalog) {
             return Ok(());
         }
+        self.recordings.record_catalog(catalog);
         self.follow_indexes(catalog)?;
         self.follow_horizon(catalog);
         self.follow_drops(catalog);

@@ -13,7 +13,20 @@ use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::{Catalog, Exceptions, ItemKey, Streams};
 
 use super::Overlay;
+use super::recordings::Recording;
 use crate::StorageError;
+
+/// The memory from which an item is joined beside the leader, in pages.
+const SLOW_JOIN_PAGES: usize = 64;
+
+/// The encoded result of a join.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum JoinRecord<'a> {
+    /// The whole item.
+    Whole(&'a [u8]),
+    /// A diff from the whole item `after` which it comes, or else from the item's latest state.
+    Diff { after: Option<&'a [u8]>, diff: &'a [u8] },
+}
 
 impl Overlay {
     /// Stages the result of joining a peer's item state. Stages nothing on error.
@@ -22,12 +35,46 @@ impl Overlay {
         item: &ItemKey,
         state: Arc<ItemState>,
     ) -> Result<(), StorageError> {
-        let record = encode_joined_item(item, &state)?;
-        self.frame.add_joined(&record)?;
-        self.active_journaled_bytes += record.len();
+        let record = encode_joined_item(item, &state, self.catalog.protocol())?;
+        self.stage_encoded(item, state, JoinRecord::Whole(&record))
+    }
+
+    /// Works like [`Self::stage_joined`], with a record from which a replay gets `state`.
+    pub(crate) fn stage_encoded(
+        &mut self,
+        item: &ItemKey,
+        state: Arc<ItemState>,
+        record: JoinRecord<'_>,
+    ) -> Result<(), StorageError> {
+        let bytes_before = self.frame.bytes();
+        match record {
+            JoinRecord::Whole(whole) => self.frame.add_joined(whole)?,
+            JoinRecord::Diff { after, diff } => self.frame.add_item_diff(after, diff)?,
+        }
+        self.active_journaled_bytes += self.frame.bytes() - bytes_before;
         self.joined.join(state.context());
+        self.recordings.interrupt(item);
         self.stage_state(item, state);
         Ok(())
+    }
+
+    /// Returns true if a join with `state` takes too long for the leader.
+    pub(crate) fn is_slow_to_join(&self, state: &ItemState) -> bool {
+        let bytes = state.footprint().bytes.max(state.committed().footprint().bytes);
+        bytes >= self.options.page_bytes.saturating_mul(SLOW_JOIN_PAGES)
+    }
+
+    /// Records the updates of `item` from now on. They may take as much memory as a full layer.
+    pub(crate) fn record_updates(&mut self, item: &ItemKey) -> Arc<Recording> {
+        self.recordings.begin(item.clone(), self.options.seal_bytes.saturating_mul(2))
+    }
+
+    /// Passes running joins the catalog after a local change. The overlay itself follows it only when the group closes,
+    /// and writes may come between.
+    pub fn record_catalog(&mut self, catalog: &Arc<Catalog>) {
+        if !Arc::ptr_eq(&self.catalog, catalog) {
+            self.recordings.record_catalog(catalog);
+        }
     }
 
     /// Stages a catalog received from a peer. It becomes visible when the caller closes a group with it.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tombolo_protocol::{
     JoinedItem, JournalFrame, JournalRecord, Protocols, RegionPosition, decode_catalog,
-    decode_exceptions, decode_joined_item, decode_ledger_record, decode_position,
+    decode_exceptions, decode_item_diff, decode_joined_item, decode_ledger_record, decode_position,
 };
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::leader::{Applier, ApplyError};
@@ -17,8 +17,9 @@ use super::{OverflowPolicy, OverlayOptions, StoreOptions};
 use crate::journal::{JournalPosition, JournalReader, StoredFrame};
 use crate::log::malformed;
 use crate::materializer::{Materializer, SealedLayer};
-use crate::overlay::Overlay;
+use crate::overlay::{JoinRecord, Overlay};
 use crate::state::{StateCheckpoint, StateSource, StateStore, ledger};
+use crate::transfer::importer::large_join::diff_base;
 use crate::{Prefetched, StorageError};
 
 fn replay_from(
@@ -131,6 +132,7 @@ impl Replay {
                         .try_for_each(|sealed| self.apply_change(&sealed, prefetched))?;
                 }
                 JournalRecord::Joined(bytes) => self.apply_joined(bytes)?,
+                JournalRecord::ItemDiff(bytes) => self.apply_diff(bytes)?,
                 JournalRecord::Catalog(bytes) => {
                     self.has_imported = true;
                     let catalog = Arc::new(decode_catalog(bytes).map_err(malformed)?);
@@ -186,9 +188,24 @@ impl Replay {
         self.has_imported = true;
         let JoinedItem { item, state } = decode_joined_item(bytes).map_err(malformed)?;
         if self.applier.catalog().by_id(&item.table).is_some() {
-            self.overlay.stage_joined(&item, Arc::new(state))?;
+            self.overlay.stage_encoded(&item, Arc::new(state), JoinRecord::Whole(bytes))?;
         }
         Ok(())
+    }
+
+    fn apply_diff(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
+        self.has_imported = true;
+        let (item, diff) = decode_item_diff(bytes).map_err(malformed)?;
+        let catalog = self.applier.catalog();
+        let Some(table) = catalog.by_id(&item.table) else { return Ok(()) };
+        let latest = self.overlay.latest(&item)?;
+        let state =
+            diff.apply_to(&diff_base(catalog, &item, latest.as_deref(), table.shape.data_type));
+        self.overlay.stage_encoded(
+            &item,
+            Arc::new(state),
+            JoinRecord::Diff { after: None, diff: bytes },
+        )
     }
 
     fn materialize(&mut self, materializer: &mut Materializer) -> Result<(), StorageError> {

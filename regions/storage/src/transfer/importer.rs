@@ -2,8 +2,9 @@
 //! overlay's open group.
 //!
 //! The results become durable with that group. After an error, records that were already staged remain staged
-//! and valid.
+//! and valid. A large item is only listed, and its caller [joins it beside the leader](large_join).
 
+pub(crate) mod large_join;
 mod stale_copy;
 
 use std::sync::Arc;
@@ -17,6 +18,8 @@ use tombolo_replication::state_transfer::{
 };
 use tombolo_replication::{AgreedHorizon, Catalog, ItemKey, Key, StreamPosition, Streams, TableId};
 
+use self::large_join::LargeJoin;
+use self::stale_copy::prune_item;
 use crate::{Overlay, StorageError};
 
 /// A failure to import a peer's state.
@@ -32,6 +35,9 @@ pub enum StateImportError {
     /// The import would exceed the stream limit.
     #[error("the peer's snapshot would exceed the limit on replica ids")]
     TooManyStreams,
+    /// A large item has changed in a way that its join could not follow.
+    #[error("the item changed faster than it could be merged with the peer's copy")]
+    Overtaken,
     /// Reading the local state or staging the result failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
@@ -54,13 +60,53 @@ impl StateImportError {
     }
 }
 
-/// The result of a repair.
+/// The result of a repair, or of a part of a state transfer.
 #[derive(Debug, Default)]
-pub struct Repaired {
+pub struct Imported {
     /// The number of items that changed.
     pub changed: u64,
     /// One error for each skipped item.
     pub skipped: Vec<StateImportError>,
+    /// The joins that the caller must still run; see [`StateImporter::begin_join`].
+    pub large: Vec<LargeJoin>,
+}
+
+/// The terms under which a peer's states are joined.
+#[derive(Clone, Debug)]
+struct JoinRule {
+    authority: MergeAuthority,
+    scope: JoinScope,
+    /// The local collection horizon, if the donor is behind it.
+    local_horizon: Option<VersionVector>,
+}
+
+impl JoinRule {
+    /// Returns the item's new state, or `None` if it is unchanged.
+    fn join(
+        &self,
+        leader: &Leader,
+        item: &ItemKey,
+        ours: Option<&Arc<ItemState>>,
+        mut theirs: Arc<ItemState>,
+    ) -> Result<Option<Arc<ItemState>>, StateJoinError> {
+        let Self { authority, scope, local_horizon } = self;
+        let our_state = ours.map(Arc::as_ref);
+        if *scope == JoinScope::Applied {
+            return Ok(leader.join(item, our_state, &theirs, authority, *scope)?.map(Arc::new));
+        }
+        if let Some(horizon) = local_horizon {
+            theirs =
+                Arc::new(leader.without_removed_writes(&item.table, (&theirs, our_state), horizon));
+        }
+        // Discard superseded writes only together with joining their replacements.
+        let pruned = ours.map(|ours| {
+            prune_item(leader, &item.table, (Arc::clone(ours), Some(&theirs)), &authority.horizon)
+        });
+        // A missing table is an error even if it was dropped: the log and the donor may reflect different
+        // moments, and no item may be skipped.
+        let joined = leader.join(item, pruned.as_deref(), &theirs, authority, *scope)?;
+        Ok(joined.map(Arc::new).or(pruned).filter(|next| Some(next) != ours))
+    }
 }
 
 /// The importer of peers' states into a leader and its overlay.
@@ -80,14 +126,23 @@ impl StateImporter<'_> {
         table: TableId,
         items: Vec<(Key, Arc<ItemState>)>,
         authority: &MergeAuthority,
-    ) -> Result<Repaired, StateImportError> {
-        let mut repaired = Repaired::default();
+    ) -> Result<Imported, StateImportError> {
+        let mut repaired = Imported::default();
+        let rule = JoinRule {
+            authority: authority.clone(),
+            scope: JoinScope::Applied,
+            local_horizon: None,
+        };
         let mut states = Vec::new();
         for (key, theirs) in items {
             let item = ItemKey { table, key };
             let ours = self.overlay.latest(&item)?;
-            match self.leader.join(&item, ours.as_deref(), &theirs, authority, JoinScope::Applied) {
-                Ok(Some(state)) => states.push((item, Arc::new(state))),
+            if ours.iter().chain([&theirs]).any(|state| self.overlay.is_slow_to_join(state)) {
+                repaired.large.push(LargeJoin { item, theirs, rule: rule.clone() });
+                continue;
+            }
+            match rule.join(self.leader, &item, ours.as_ref(), theirs) {
+                Ok(Some(state)) => states.push((item, state)),
                 Ok(None) => {}
                 Err(error) if error.is_refused() => return Err(error.into()),
                 Err(error) => repaired.skipped.push(error.into()),
@@ -105,8 +160,12 @@ impl StateImporter<'_> {
         Ok(repaired)
     }
 
-    /// Imports one part of a state transfer from `donor`. Returns the number of listed items that changed.
-    pub fn import(&mut self, part: PartContent, donor: &Donor) -> Result<u64, StateImportError> {
+    /// Imports one part of a state transfer from `donor`.
+    pub fn import(
+        &mut self,
+        part: PartContent,
+        donor: &Donor,
+    ) -> Result<Imported, StateImportError> {
         match part {
             PartContent::StateHead(head) => {
                 let ours = &self.overlay.position().streams;
@@ -131,7 +190,8 @@ impl StateImporter<'_> {
                     quarantined: donor.quarantined.clone(),
                     horizon,
                 };
-                return self.import_items(table, items, &authority, local_horizon.as_ref());
+                let rule = JoinRule { authority, scope: JoinScope::Ahead, local_horizon };
+                return self.import_items(table, items, &rule);
             }
             PartContent::Requests(records) => {
                 for record in records {
@@ -140,39 +200,27 @@ impl StateImporter<'_> {
             }
             PartContent::NoSuchTable => {}
         }
-        Ok(0)
+        Ok(Imported::default())
     }
 
     fn import_items(
         &mut self,
         table: TableId,
         items: Vec<(Key, Arc<ItemState>)>,
-        authority: &MergeAuthority,
-        local_horizon: Option<&VersionVector>,
-    ) -> Result<u64, StateImportError> {
-        let mut changed = 0;
-        for (key, mut theirs) in items {
+        rule: &JoinRule,
+    ) -> Result<Imported, StateImportError> {
+        let mut imported = Imported::default();
+        for (key, theirs) in items {
             let item = ItemKey { table, key };
             let ours = self.overlay.latest(&item)?;
-            if let Some(horizon) = local_horizon {
-                let both = (&*theirs, ours.as_deref());
-                theirs = Arc::new(self.leader.without_removed_writes(&table, both, horizon));
-            }
-            // Discard superseded writes only together with joining their replacements.
-            let pruned = ours
-                .clone()
-                .map(|ours| self.prune_item(&table, (ours, Some(&theirs)), &authority.horizon));
-            // A missing table is an error even if it was dropped: the log and the donor may reflect different
-            // moments, and no item may be skipped.
-            let joined =
-                self.leader.join(&item, pruned.as_deref(), &theirs, authority, JoinScope::Ahead)?;
-            let next = joined.map(Arc::new).or(pruned);
-            if let Some(state) = next.filter(|next| Some(next) != ours.as_ref()) {
+            if ours.iter().chain([&theirs]).any(|state| self.overlay.is_slow_to_join(state)) {
+                imported.large.push(LargeJoin { item, theirs, rule: rule.clone() });
+            } else if let Some(state) = rule.join(self.leader, &item, ours.as_ref(), theirs)? {
                 self.overlay.stage_joined(&item, state)?;
-                changed += 1;
+                imported.changed += 1;
             }
         }
-        Ok(changed)
+        Ok(imported)
     }
 
     /// Adopts the stream positions of `head` after all its states have arrived. Returns the streams that

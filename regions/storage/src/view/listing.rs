@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
-use tombolo_protocol::encode_row;
+use tombolo_protocol::{encode_row, encode_row_for};
 use tombolo_replication::reconciler::{ItemCopy, Listing, Span};
 use tombolo_replication::{Digest, ItemKey, Key, TableId};
 
@@ -13,6 +13,9 @@ use crate::{KeyRange, StorageError};
 
 /// The cost charged for a row that has nothing to compare.
 const SKIPPED_ROW_BYTES: usize = 64;
+
+/// An item with this much memory fills a page alone, so its exact size rarely matters.
+const ESTIMATED_BYTES_MIN: usize = 4 << 20;
 
 /// The limits of one page.
 #[derive(Clone, Copy, Debug)]
@@ -73,7 +76,9 @@ impl View {
             let item = ItemKey { table, key };
             let state =
                 self.get(&item)?.filter(|it| !self.catalog.horizon_in(&table).has_expired(it));
-            let row_bytes = state.as_deref().map_or(Ok(0), row_bytes)?;
+            let row_bytes = state
+                .as_deref()
+                .map_or(Ok(0), |state| self.row_bytes(state, limits.row_bytes_max))?;
             let fits = row_bytes <= limits.row_bytes_max;
             bytes += if fits { row_bytes } else { 0 };
             let is_full = held.len() >= limits.items_max || bytes > limits.bytes_max;
@@ -114,7 +119,7 @@ impl View {
         let mut bytes = 0;
         for entry in self.scan(&span.table, &range(span))? {
             let (key, state) = entry?;
-            bytes += row_bytes(&state)?;
+            bytes += self.row_bytes(&state, usize::MAX)?;
             let is_full = items.len() >= limits.items_max || bytes > limits.bytes_max;
             if is_full && !items.is_empty() {
                 return Ok(Some((items, false)));
@@ -123,10 +128,17 @@ impl View {
         }
         Ok(Some((items, true)))
     }
-}
 
-fn row_bytes(state: &ItemState) -> Result<usize, StorageError> {
-    Ok(encode_row(state)?.len())
+    /// Returns the size of the row in which `state` is sent. For a huge item that is surely below `bytes_max`, it
+    /// returns the memory instead, which spares an encoding.
+    pub fn row_bytes(&self, state: &ItemState, bytes_max: usize) -> Result<usize, StorageError> {
+        let base_bytes = state.undo_log().map_or(0, |undo| undo.base.footprint().bytes);
+        let memory_bytes = state.footprint().bytes + base_bytes;
+        if (ESTIMATED_BYTES_MIN..bytes_max / 2).contains(&memory_bytes) {
+            return Ok(memory_bytes);
+        }
+        Ok(encode_row_for(state, self.catalog.protocol())?.len())
+    }
 }
 
 pub(super) fn range(span: &Span) -> KeyRange {

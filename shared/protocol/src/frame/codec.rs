@@ -22,7 +22,7 @@ use crate::limits::HOLDERS_MAX;
 use crate::rules::{ascending, at_most};
 use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector};
 use crate::wire::{HelloV1, HolderV1, WelcomeV1};
-use crate::{DecodeError, EncodeError};
+use crate::{DecodeError, EncodeError, Protocols};
 
 const VERSION: u8 = 1;
 
@@ -109,6 +109,11 @@ mod kind {
 
 /// Encodes a frame with its header.
 pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
+    encode_frame_for(frame, Protocols::SUPPORTED.min)
+}
+
+/// Works like [`encode_frame`], with the shortest rows that a peer of `protocol` reads.
+pub fn encode_frame_for(frame: &Frame, protocol: u8) -> Result<Vec<u8>, EncodeError> {
     let mut out = match frame {
         Frame::Hello(hello) => append("hello", begin(kind::HELLO), &encode_hello(hello)?),
         Frame::Welcome(welcome) => {
@@ -156,10 +161,11 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
         Frame::Offer(offer) => encode_offer(
             begin(kind_for(&offer.horizon, [kind::OFFER, kind::OFFER_WITH_HORIZON])),
             offer,
+            protocol,
         ),
         Frame::Offered(offered) => {
             let kind = kind_for(&offered.horizon, [kind::OFFERED, kind::OFFERED_WITH_HORIZON]);
-            encode_offered(begin(kind), offered)
+            encode_offered(begin(kind), offered, protocol)
         }
         Frame::Agreement(packet) => encode_packet(begin(kind::AGREEMENT), packet),
         Frame::Part(part) => encode_part(begin(kind::PART), part),
@@ -176,7 +182,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
                 }
                 _ => kind::PULLED,
             };
-            encode_pulled(begin(kind), pulled)
+            encode_pulled(begin(kind), pulled, protocol)
         }
         Frame::PullAll(pulls) => encode_pull_all(begin(kind::PULL_ALL), pulls),
         Frame::Follow { after } => append("follow", begin(kind::FOLLOW), &encode_vector(after)?),

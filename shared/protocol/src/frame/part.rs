@@ -18,6 +18,8 @@ use crate::{DecodeError, EncodeError};
 
 const WHAT: &str = "part of a frame";
 const WHOLE_BYTES: &str = "bytes of a frame in parts";
+/// The assembler combines shorter parts.
+const PIECE_BYTES: usize = 64 << 10;
 
 /// A piece of a larger frame's payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +51,9 @@ pub fn split_frame(
 #[derive(Debug, Default)]
 pub struct FrameAssembler {
     header: Option<[u8; FRAME_HEADER_BYTES]>,
-    payload: Vec<u8>,
+    /// The pieces stay apart, because one growing buffer would be copied on the thread that reads the socket.
+    pieces: Vec<Vec<u8>>,
+    bytes: usize,
 }
 
 impl FrameAssembler {
@@ -57,18 +61,26 @@ impl FrameAssembler {
     pub fn add(&mut self, part: &FramePart) -> Result<bool, DecodeError> {
         let whole_bytes = FrameHeader::decode(part.header, usize::MAX)?.payload_bytes;
         at_most(WHOLE_BYTES, whole_bytes, SPLIT_BYTES_MAX)?;
-        let is_next = *self.header.get_or_insert(part.header) == part.header
-            && part.offset == self.payload.len();
+        let is_next =
+            *self.header.get_or_insert(part.header) == part.header && part.offset == self.bytes;
         require("sequence of parts", is_next)?;
-        require(WHAT, self.payload.len() + part.bytes.len() <= whole_bytes)?;
-        self.payload.extend_from_slice(&part.bytes);
-        Ok(self.payload.len() == whole_bytes)
+        require(WHAT, self.bytes + part.bytes.len() <= whole_bytes)?;
+        match self.pieces.last_mut().filter(|piece| piece.len() < PIECE_BYTES) {
+            Some(piece) => piece.extend_from_slice(&part.bytes),
+            None => self.pieces.push(part.bytes.clone()),
+        }
+        self.bytes += part.bytes.len();
+        Ok(self.bytes == whole_bytes)
     }
 
     /// Checks and decodes the whole frame, which must not be a part itself.
     pub fn finish(self) -> Result<Frame, FrameError> {
         let header = self.header.ok_or(DecodeError::EndsEarly)?;
-        match decode_frame(FrameHeader::decode(header, SPLIT_BYTES_MAX)?, &self.payload)? {
+        let mut payload = Vec::with_capacity(self.bytes);
+        for piece in self.pieces {
+            payload.extend_from_slice(&piece);
+        }
+        match decode_frame(FrameHeader::decode(header, SPLIT_BYTES_MAX)?, &payload)? {
             Frame::Part(_) => Err(DecodeError::Malformed { what: WHAT }.into()),
             frame => Ok(frame),
         }

@@ -10,6 +10,7 @@ mod documents;
 mod expiry;
 mod frames;
 mod functions;
+mod large_joins;
 mod protocol_4;
 mod protocol_5;
 mod redis;
@@ -171,7 +172,7 @@ fn journal_frames() {
 #[test]
 fn joined_items() {
     let joined = stored::joined_item();
-    let encoded = encode_joined_item(&joined.item, &joined.state).unwrap();
+    let encoded = encode_joined_item(&joined.item, &joined.state, 4).unwrap();
     let bytes = golden("joined-item", &encoded);
     assert_eq!(decode_joined_item(&bytes), Ok(joined));
     let mut builder = JournalFrameBuilder::default();
@@ -381,6 +382,9 @@ fn every_golden_file_is_checked() {
         "stored-row-replicas",
         "exceptions",
         "joined-item",
+        "item-diff",
+        "journal-frame-item-diff",
+        "row-base-and-writes",
         "journal-frame-dropped",
         "journal-frame-joined",
         "journal-frame-taken",

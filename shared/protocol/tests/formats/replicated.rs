@@ -201,7 +201,7 @@ proptest! {
             }
             // A state transfer carries the state, and a forwarded read the value.
             let state = &*sites[at].state;
-            let joined = decode_joined_item(&encode_joined_item(&item, state).unwrap()).unwrap();
+            let joined = decode_joined_item(&encode_joined_item(&item, state, 5).unwrap()).unwrap();
             prop_assert_eq!(&joined.state, state);
             if let Some(value) = ResolverKind::Merge.resolver().visible(state).value() {
                 prop_assert_eq!(json(value.to_json().as_str()), value.to_json());

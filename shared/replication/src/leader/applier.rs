@@ -184,7 +184,7 @@ impl Applier {
         Ok(())
     }
 
-    fn join<E>(
+    pub(super) fn join<E>(
         &self,
         change: &Change,
         ItemDelta { table, key, delta }: &ItemDelta,

@@ -4,9 +4,12 @@
 //! therefore joins only states whose changes are applied here. Any other write would be visible before its
 //! causes.
 
+mod updates;
+
 use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{Disputed, Horizon, ItemState, Side};
 
+pub use self::updates::ItemUpdate;
 use super::Leader;
 use crate::{ItemKey, TableDefinition, TableId, tentative};
 

@@ -27,6 +27,14 @@ struct ReceivedPart {
 #[derive(Debug, Default)]
 pub(super) struct ReceivedParts(VecDeque<ReceivedPart>);
 
+impl PartContent {
+    /// Returns the memory of its items.
+    pub fn item_bytes(&self) -> usize {
+        let Self::Items { items, .. } = self else { return 0 };
+        items.iter().map(|(key, state)| key.as_str().len() + state.footprint().bytes).sum()
+    }
+}
+
 impl ReceivedParts {
     pub(super) fn has_room(&self) -> bool {
         let parts: usize = self.0.iter().map(|part| part.parts).sum();
@@ -36,12 +44,7 @@ impl ReceivedParts {
 
     /// Adds the next part. `span` is the key range that its items cover.
     pub(super) fn push(&mut self, content: PartContent, span: Option<Span>) {
-        let bytes = match &content {
-            PartContent::Items { items, .. } => {
-                items.iter().map(|(key, state)| key.as_str().len() + state.footprint().bytes).sum()
-            }
-            _ => 0,
-        };
+        let bytes = content.item_bytes();
         let mut next = ReceivedPart { content, span, parts: 1, bytes };
         if !self.0.back_mut().is_some_and(|last| last.try_append(&mut next)) {
             self.0.push_back(next);

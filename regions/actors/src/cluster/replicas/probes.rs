@@ -153,9 +153,6 @@ impl Replicas {
 impl ForwardHandler for Replicas {
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer {
         self.record_headers(from, &request.headers);
-        if self.health.lease.is_none() {
-            return Box::pin(core::future::ready(self.reply(from, &request.body)));
-        }
         Box::pin(async move {
             let item = Probe::decode(&request.body).ok().and_then(|probe| probe.item);
             match fetch_items(&self.views.load_full(), &item).await {

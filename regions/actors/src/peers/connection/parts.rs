@@ -9,7 +9,8 @@ use core::time::Duration;
 
 use tombolo_protocol::limits::SPLIT_BYTES_MAX;
 use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameAssembler, FramePart, Protocols, encode_frame, split_frame,
+    FRAME_HEADER_BYTES, Frame, FrameAssembler, FramePart, Protocols, encode_frame,
+    encode_frame_for, split_frame,
 };
 
 use super::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
@@ -59,6 +60,7 @@ impl FrameWriter {
     /// Splits large frames from now on, if `protocol` has parts.
     pub(crate) fn send_parts(&mut self, protocol: u8) {
         let part_bytes = host::with_simulated(|host| host.part_bytes()).unwrap_or(PART_BYTES);
+        self.protocol = protocol;
         self.part_bytes = (protocol >= Protocols::WITH_PARTS).then_some(part_bytes);
     }
 
@@ -71,7 +73,8 @@ impl FrameWriter {
         let encoded = if matches!(frame, Frame::Pulled(_) | Frame::Offer(_) | Frame::Offered(_)) {
             // The clone shares the items' states.
             let frame = frame.clone();
-            let encoded = host::blocking(move || encode_frame(&frame)).await;
+            let protocol = self.protocol;
+            let encoded = host::blocking(move || encode_frame_for(&frame, protocol)).await;
             encoded.map_err(|_| ConnectionError::Stopped)??
         } else {
             encode_frame(frame)?

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tombolo_causality::VersionVector;
 use tombolo_protocol::limits::LISTED_MAX;
-use tombolo_protocol::{Frame, Protocols, RefusalCode, encode_row};
+use tombolo_protocol::{Frame, Protocols, RefusalCode};
 use tombolo_replication::reconciler::Span;
 use tombolo_replication::state_transfer::{PartContent, PartSelector, Pull, PullAll, Pulled};
 use tombolo_storage::{StorageError, View};
@@ -271,6 +271,6 @@ fn oversized(
     };
     let key = key.as_str();
     let table = table.name.as_str();
-    let bytes = encode_row(state)?.len();
+    let bytes = view.row_bytes(state, bytes_max)?;
     Ok((bytes > bytes_max).then(|| format!("key {key:?} in table {table:?} has {bytes} bytes")))
 }

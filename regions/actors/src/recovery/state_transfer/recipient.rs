@@ -25,8 +25,12 @@ use crate::host;
 use crate::host::clock::monotonic_ms;
 use crate::host::watch;
 use crate::leader::intake::{IntakeActor, deliver_to_intake};
-use crate::leader::{LeaderActor, RunTransferStep, TransferStep, TransferStepError};
+use crate::leader::{ImportError, LeaderActor, RunTransferStep, TransferStep, join_beside};
+use crate::status::metrics::RegionMetrics;
 use crate::status::transfer_status::TransferStatus;
+
+/// No further part is taken while one with this much memory is merged. The next may be as large.
+const LONE_PART_BYTES: usize = 16 << 20;
 
 const WRITE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -39,6 +43,7 @@ pub(crate) struct TransferRecipient {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) spool: SpoolOptions,
     pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) metrics: Arc<RegionMetrics>,
     pub(crate) leader: Addr<LeaderActor>,
     pub(crate) intake: Addr<IntakeActor>,
     pub(crate) published: watch::Receiver<u64>,
@@ -55,6 +60,8 @@ type PendingStep = Pin<Box<dyn Future<Output = Result<TransferEvent, Stopped>>>>
 struct InProgress {
     connection: Option<DonorConnection>,
     step: Option<PendingStep>,
+    /// The memory of the items that `step` merges.
+    merged_bytes: usize,
     spool: Option<SharedSpool>,
     /// The batch of the current event.
     batch: Option<BatchFrame>,
@@ -106,8 +113,8 @@ impl TransferRecipient {
         in_progress: &mut InProgress,
         gaps: &mut mpsc::Receiver<EndOfLog>,
     ) -> Result<TransferEvent, Stopped> {
-        let InProgress { connection, step, spool, batch, replay, .. } = in_progress;
-        let reads = connection.is_some() && machine.has_room();
+        let InProgress { connection, step, merged_bytes, spool, batch, replay, .. } = in_progress;
+        let reads = connection.is_some() && machine.has_room() && *merged_bytes < LONE_PART_BYTES;
         let due_ms = machine.due_ms();
         let due = due_ms.map_or(0, |due_ms| due_ms.saturating_sub(monotonic_ms()));
         tokio::select! {
@@ -115,6 +122,7 @@ impl TransferRecipient {
             end = gaps.recv() => end.map(TransferEvent::OutOfLog).ok_or(Stopped),
             done = async { Some(step.as_mut()?.await) }, if step.is_some() => {
                 *step = None;
+                *merged_bytes = 0;
                 done.unwrap_or(Err(Stopped))
             }
             done = async { Some(replay.as_mut()?.await) }, if replay.is_some() => {
@@ -221,6 +229,7 @@ impl TransferRecipient {
                 if matches!(content, PartContent::StateHead(_)) {
                     self.transfer.count_copy();
                 }
+                in_progress.merged_bytes = content.item_bytes();
                 let step = TransferStep::JoinPart { content, donor: Box::new(donor) };
                 in_progress.step = Some(self.start_step(step, TransferEvent::Merged));
             }
@@ -339,21 +348,32 @@ impl TransferRecipient {
     fn step(
         &self,
         step: TransferStep,
-    ) -> impl Future<Output = Result<Result<Streams, TransferStepError>, Stopped>> + 'static {
+    ) -> impl Future<Output = Result<Result<Streams, ImportError>, Stopped>> + 'static {
         let (reply, done) = oneshot::channel();
-        let (capacity, has_capacity) = oneshot::channel();
-        let sent = self.leader.send(RunTransferStep { step, reply, capacity });
+        let sent = self.leader.send(RunTransferStep { step, reply });
+        let leader = self.leader.clone();
+        let metrics = Arc::clone(&self.metrics);
         async move {
             sent.await.map_err(|_| Stopped)?;
             let done = done.await.map_err(|_| Stopped)?;
-            has_capacity.await.map_err(|_| Stopped)?;
-            Ok(done)
+            let completed = async {
+                let result = done?;
+                for join in result.large {
+                    join_beside(&leader, &join).await?;
+                }
+                Ok(result.adopted)
+            };
+            let completed = completed.await;
+            if completed.as_ref().is_err_and(ImportError::is_refused) {
+                metrics.states_refused.inc();
+            }
+            Ok(completed)
         }
     }
 }
 
 /// Returns `done` if the step succeeded, and a refusal otherwise.
-fn event(result: Result<Streams, TransferStepError>, done: TransferEvent) -> TransferEvent {
+fn event(result: Result<Streams, ImportError>, done: TransferEvent) -> TransferEvent {
     match result {
         Ok(_) => done,
         Err(reason) => {

@@ -16,8 +16,9 @@ use tombolo_replication::reconciler::{
 };
 use tombolo_storage::journal::JournalReader;
 
+use super::keepalive::{KEEPALIVE, with_keepalives};
 use super::{LocalData, OFFER_LIMITS, PageSize};
-use crate::leader::ItemRepairError;
+use crate::host;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, item_bytes_max};
 use crate::peers::handshake::{dial, hello};
 use crate::peers::links::{Link, Links};
@@ -205,15 +206,26 @@ impl PeerComparison {
             self.initiator.local_data.check()?;
             let input = match outputs.pop_front() {
                 Some(Output::Done(findings)) => return Ok(findings),
-                Some(output) => self.perform(output, to_peer, run).await?,
-                None => Some(self.receive(reader, run).await?),
+                Some(output) => {
+                    let send = async || {
+                        to_peer.send(KEEPALIVE).await.map_err(|_| ConnectionError::Stopped)
+                    };
+                    with_keepalives(self.perform(output, to_peer, run), run.protocol, send).await?
+                }
+                None => self.receive(reader, run).await?,
             };
-            if let Some(input) = input {
-                let to_error = |error: tombolo_replication::reconciler::UnexpectedResponse| {
-                    ConnectionError::Unexpected { what: error.what }
-                };
-                outputs.extend(machine.handle(input).map_err(to_error)?);
-            }
+            let Some(input) = input else { continue };
+            let compares_items = matches!(input, Input::Offered(_));
+            let handle = move || (machine.handle(input), machine);
+            let handled;
+            // The items may be huge, and this thread also sends the heartbeats.
+            (handled, machine) = if compares_items {
+                host::blocking(handle).await.map_err(|_| ConnectionError::Stopped)?
+            } else {
+                handle()
+            };
+            outputs
+                .extend(handled.map_err(|error| ConnectionError::Unexpected { what: error.what })?);
         }
     }
 
@@ -221,7 +233,7 @@ impl PeerComparison {
         &self,
         reader: &mut FrameReader,
         RunningComparison { progress, bytes_written, .. }: &RunningComparison<'_>,
-    ) -> Result<Input, ConnectionError> {
+    ) -> Result<Option<Input>, ConnectionError> {
         // The peer cannot answer while a large offer is still on its way.
         let sent = Cell::new(bytes_written.get());
         let is_sending = || sent.replace(bytes_written.get()) < bytes_written.get();
@@ -229,12 +241,13 @@ impl PeerComparison {
             Frame::Compared(compared) => {
                 self.initiator.local_data.metrics.spans_compared.inc();
                 progress.borrow_mut().record_peer_vector(&compared.vector);
-                Ok(Input::Compared(compared))
+                Ok(Some(Input::Compared(compared)))
             }
             Frame::Offered(offered) => {
                 progress.borrow_mut().record_peer_vector(&offered.vector);
-                Ok(Input::Offered(offered))
+                Ok(Some(Input::Offered(offered)))
             }
+            frame if frame == KEEPALIVE => Ok(None),
             frame => Err(unexpected(frame)),
         }
     }
@@ -294,8 +307,7 @@ impl PeerComparison {
                     quarantined,
                     ..MergeAuthority::default()
                 };
-                let joined = ours.join(table, items, authority).await;
-                let left_over = joined.map_err(|error| repair_refusal(&error))?.left_over;
+                let left_over = ours.join(table, items, authority).await?;
                 return Ok(Some(Input::Joined { left_over }));
             }
             Output::Done(_) => return Ok(None),
@@ -311,13 +323,4 @@ fn unexpected(frame: Frame) -> ConnectionError {
         Frame::Refused { code, detail } => ConnectionError::Refused { code, detail },
         _ => ConnectionError::Unexpected { what: "expected a response" },
     }
-}
-
-/// Converts a failed repair into the error that ends the connection.
-pub(super) fn repair_refusal(error: &ItemRepairError) -> ConnectionError {
-    let code = match error {
-        ItemRepairError::Refused { .. } => RefusalCode::Malformed,
-        _ => RefusalCode::Unavailable,
-    };
-    ConnectionError::Refusing { code, detail: error.to_string() }
 }

@@ -16,9 +16,10 @@ use tombolo_replication::reconciler::{ItemCopy, Listing, LogTimeout, Span};
 use tombolo_replication::{Key, TableId};
 use tombolo_storage::{ListingLimits, StorageError, View};
 
+use crate::error::SubmitError;
 use crate::host::Thread;
 use crate::host::watch;
-use crate::leader::{ItemRepairError, LeaderActor, RepairCounts, RepairItems};
+use crate::leader::{ImportError, LeaderActor, RepairItems, join_beside};
 use crate::peers::connection::{ConnectionError, item_bytes_max};
 use crate::status::metrics::RegionMetrics;
 use crate::status::transfer_status::TransferStatus;
@@ -116,21 +117,49 @@ impl LocalData {
         self.read(load).await
     }
 
-    /// Joins a peer's states through the leader. Returns once they are durable and it has capacity for more.
+    /// Joins a peer's states through the leader. Waits until they are durable and it has capacity for more.
+    /// Returns the number of states that could not be joined.
     pub(super) async fn join(
         &self,
         table: TableId,
         items: Vec<(Key, Arc<ItemState>)>,
         authority: MergeAuthority,
-    ) -> Result<RepairCounts, ItemRepairError> {
+    ) -> Result<u64, ConnectionError> {
         let (reply, joined) = oneshot::channel();
-        let (capacity, has_capacity) = oneshot::channel();
-        let stopping = || ItemRepairError::Closed(crate::error::SubmitError::Stopping);
-        let sent = self.leader.send(RepairItems { table, items, authority, reply, capacity }).await;
-        sent.map_err(|_| stopping())?;
-        let joined = joined.await.map_err(|_| stopping())?;
-        has_capacity.await.map_err(|_| stopping())?;
-        joined
+        let repair = async {
+            let sent = self.leader.send(RepairItems { table, items, authority, reply }).await;
+            sent.map_err(|_| SubmitError::Stopping)?;
+            let mut repaired = joined.await.map_err(|_| SubmitError::Stopping)??;
+            for join in repaired.large {
+                match join_beside(&self.leader, &join).await {
+                    Err(ImportError::Rejected(error)) if !error.is_refused() => {
+                        repaired.skipped.push(error);
+                    }
+                    result => result?,
+                }
+            }
+            Ok(repaired.skipped)
+        };
+        let skipped = repair.await.map_err(|error| self.refuse(table, &error))?;
+        for error in &skipped {
+            tracing::info!(%table, %error, "skipped a peer's copy of an item");
+        }
+        Ok(skipped.len() as u64)
+    }
+
+    /// Converts a failed repair into the error that ends the connection.
+    fn refuse(&self, table: TableId, error: &ImportError) -> ConnectionError {
+        if error.is_refused() {
+            self.metrics.states_refused.inc();
+            tracing::warn!(%table, %error, "refused a peer's copy of an item");
+            let detail = format!("refused the peer's copy of an item: {error}");
+            return ConnectionError::Refusing { code: RefusalCode::Malformed, detail };
+        }
+        let detail = match error {
+            ImportError::Closed(error) => error.to_string(),
+            ImportError::Rejected(error) => format!("cannot read stored data: {error}"),
+        };
+        ConnectionError::Refusing { code: RefusalCode::Unavailable, detail }
     }
 
     /// Runs a read of the current view on the background thread.

@@ -10,7 +10,7 @@ use tombolo_protocol::{Frame, RefusalCode};
 use tombolo_replication::leader::MergeAuthority;
 use tombolo_replication::reconciler::{Compare, Compared, LogTimeout, Offer, Offered};
 
-use super::initiator::repair_refusal;
+use super::keepalive::{KEEPALIVE, with_keepalives};
 use super::{LocalData, OFFER_LIMITS, PageSize};
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::peers::links::Link;
@@ -58,7 +58,14 @@ impl VerifyResponder {
             self.link.traffic().bytes_received += bytes_read.get() - counted;
             counted = bytes_read.get();
             let answered = match frame {
-                Ok(frame) => self.answer(frame, &lag_timeout, &mut quarantined).await,
+                Ok(frame) if frame == KEEPALIVE => continue,
+                Ok(frame) => {
+                    let answer = self.answer(frame, &lag_timeout, &mut quarantined);
+                    with_keepalives(answer, self.protocol, async || {
+                        writer.write(&KEEPALIVE).await.map(drop)
+                    })
+                    .await
+                }
                 Err(ConnectionError::Frame(error)) => {
                     self.local_data.metrics.states_refused.inc();
                     Err(crate::peers::connection::malformed(&error))
@@ -129,8 +136,7 @@ impl VerifyResponder {
         let authority = MergeAuthority::for_responder(ours.own, &offer.authority, quarantined);
         let (offered, states) = ours.read(move |view| view.answer_offer(&offer, limits)).await?;
         if !states.is_empty() {
-            let joined = ours.join(table, states, authority).await;
-            joined.map_err(|error| repair_refusal(&error))?;
+            ours.join(table, states, authority).await?;
         }
         Ok(offered)
     }

@@ -1,5 +1,7 @@
 //! A cut undoes the writes after it, wherever their items are stored and however they arrived.
 
+mod large_items;
+
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{Element, ItemState, JsonText};
 use tombolo_replication::leader::{

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
+use tombolo_replication::leader::Leader;
 use tombolo_replication::reconciler::Span;
 use tombolo_replication::state_transfer::{Donor, PartContent};
 use tombolo_replication::{ItemKey, Key, TableId};
@@ -61,7 +62,7 @@ impl StateImporter<'_> {
         for (key, _) in held.into_iter().filter(|(key, _)| !is_listed(key)) {
             let item = ItemKey { table, key };
             let Some(ours) = self.overlay.latest(&item)? else { continue };
-            let pruned = self.prune_item(&table, (Arc::clone(&ours), None), horizon);
+            let pruned = prune_item(self.leader, &table, (Arc::clone(&ours), None), horizon);
             if pruned != ours {
                 self.overlay.stage_joined(&item, pruned)?;
             }
@@ -75,20 +76,20 @@ impl StateImporter<'_> {
         let is_ahead = !donor.visible.descends(horizon) && self.leader.applied().descends(horizon);
         is_ahead.then(|| horizon.clone())
     }
+}
 
-    /// Returns `ours` without the writes within `horizon` that `theirs` lacks.
-    pub(super) fn prune_item(
-        &self,
-        table: &TableId,
-        (ours, theirs): (Arc<ItemState>, Option<&ItemState>),
-        horizon: &VersionVector,
-    ) -> Arc<ItemState> {
-        // The donor may have committed and collected a deletion that is still tentative here.
-        let mut tentative = ours.undo_log().into_iter().flat_map(|undo| &undo.writes);
-        let may_be_collected = tentative.any(|write| horizon.contains(&write.written.dot));
-        if self.leader.applied().descends(horizon) && !may_be_collected {
-            return ours;
-        }
-        Arc::new(self.leader.without_removed_writes(table, (&ours, theirs), horizon))
+/// Returns `ours` without the writes within `horizon` that `theirs` lacks.
+pub(super) fn prune_item(
+    leader: &Leader,
+    table: &TableId,
+    (ours, theirs): (Arc<ItemState>, Option<&ItemState>),
+    horizon: &VersionVector,
+) -> Arc<ItemState> {
+    // The donor may have committed and collected a deletion that is still tentative here.
+    let mut tentative = ours.undo_log().into_iter().flat_map(|undo| &undo.writes);
+    let may_be_collected = tentative.any(|write| horizon.contains(&write.written.dot));
+    if leader.applied().descends(horizon) && !may_be_collected {
+        return ours;
     }
+    Arc::new(leader.without_removed_writes(table, (&ours, theirs), horizon))
 }

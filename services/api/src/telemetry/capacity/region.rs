@@ -164,11 +164,11 @@ fn queues(region: &Region) -> Vec<Resource> {
         .at(region.metrics().held_back_bytes.get(), settings.replication.held_back_bytes_max),
         Resource::bytes(
             "unconfirmed_writes",
-            "the items of one table with unconfirmed writes",
+            "the unconfirmed writes of one table",
             "Repair the link to the follower that `tombolo links` shows as down or lagging.",
         )
         .fills(Fills::InBursts)
-        .at(region.metrics().tentative_bytes.get(), Overlay::TENTATIVE_BYTES_MAX),
+        .at(region.metrics().tentative_bytes.get(), Overlay::tentative_limit(settings.memory_bytes_max())),
         Resource::count(
             "audit_queue",
             "the audit entries that wait for the disk",

@@ -1,0 +1,141 @@
+//! A large item keeps every write while it is joined beside the leader, and its undo log costs only the writes.
+
+use core::ops::Range;
+
+use super::*;
+use crate::{BegunJoin, StateImportError};
+
+const OPTIONS: OverlayOptions = OverlayOptions { page_bytes: 64, ..NEVER_SEALS };
+const ELEMENTS: u32 = 300;
+
+fn elements(added: Range<u32>, removed: Range<u32>) -> Operation {
+    let all =
+        |range: Range<u32>| range.map(|nth| Element::from_checked(&nth.to_string())).collect();
+    Operation::Elements { added: all(added), removed: all(removed) }
+}
+
+impl Home {
+    fn large_set(options: OverlayOptions, protocol: u8) -> Self {
+        let mut home = Self::new(options, DataType::Set, ResolverKind::AddWins);
+        let mut catalog = Catalog::clone(home.region.leader.catalog());
+        catalog.upgrade(protocol);
+        home.region.leader.replace_catalog(Arc::new(catalog));
+        home.region.overlay.stage_catalog(home.region.leader.catalog()).unwrap();
+        home.change(0..ELEMENTS, 0..0);
+        home.confirm();
+        home
+    }
+
+    /// Writes, and commits all but the last two writes before.
+    fn change(&mut self, added: Range<u32>, removed: Range<u32>) {
+        assert!(self.write(self.command(elements(added, removed), self.seq() - 2)));
+    }
+
+    fn confirm(&mut self) {
+        let point = CommitPoint { epoch: self.reign().epoch, seq: self.seq() };
+        self.region.overlay.commit_tentative(&self.item.table, point).unwrap();
+    }
+
+    fn latest(&self) -> Arc<ItemState> {
+        self.region.overlay.latest(&self.item).unwrap().unwrap()
+    }
+
+    fn importer(&mut self) -> StateImporter<'_> {
+        StateImporter { leader: &mut self.region.leader, overlay: &mut self.region.overlay }
+    }
+
+    /// Replaces the item with `damaged`, and begins its repair.
+    fn damage(&mut self, damaged: Arc<ItemState>) -> BegunJoin {
+        let items = vec![(self.item.key.clone(), self.latest())];
+        self.region.overlay.stage_joined(&self.item, damaged).unwrap();
+        self.region.commit_and_install();
+        let table = self.item.table;
+        let mut repaired =
+            self.importer().repair(table, items, &MergeAuthority::default()).unwrap();
+        assert_eq!(self.region.overlay.staged_records(), 0);
+        self.importer().begin_join(repaired.large.remove(0)).unwrap()
+    }
+
+    fn members(&self) -> Vec<u32> {
+        let state = self.latest();
+        let json = state.visible(tombolo_datatypes::Presence::Added).unwrap().0.to_json();
+        json.as_str()
+            .trim_matches(['[', ']'])
+            .split(',')
+            .map(|text| text.parse().unwrap())
+            .collect()
+    }
+}
+
+#[test]
+fn a_join_beside_the_leader_follows_writes_and_cuts_and_survives_a_restart() {
+    for (protocol, is_lost, is_cut) in
+        [(5, false, false), (5, false, true), (5, true, false), (5, true, true), (4, false, true)]
+    {
+        let mut home = Home::large_set(OPTIONS, protocol);
+        let earlier = if is_lost { Arc::new(ItemState::new(DataType::Set)) } else { home.latest() };
+        home.change(300..303, 0..2);
+        let begun = home.damage(earlier);
+        home.change(303..306, 0..0);
+        let joined = begun.run().unwrap().unwrap();
+        home.change(306..306, 305..306);
+        home.confirm();
+        let accepted = home.seq();
+        home.change(305..310, 0..0);
+        if is_cut {
+            home.fail_over("next", accepted, Some(Cut::Open));
+        }
+        home.importer().finish_join(joined).unwrap();
+        let is_diff = home.region.overlay.staged_bytes() < 1_500;
+        assert_eq!(is_diff, protocol == 5 && !is_lost);
+        home.region.commit();
+        assert_eq!(home.members(), (2..if is_cut { 305 } else { 310 }).collect::<Vec<_>>());
+        let repaired = home.latest();
+        assert_eq!(home.reopen(OPTIONS).latest(), repaired);
+    }
+}
+
+#[test]
+fn a_join_that_is_overtaken_stages_nothing() {
+    for is_by_writes in [true, false] {
+        let mut home = Home::large_set(OverlayOptions { seal_bytes: 1_000, ..OPTIONS }, 5);
+        let lost = Arc::new(ItemState::new(DataType::Set));
+        let joined = home.damage(Arc::clone(&lost)).run().unwrap().unwrap();
+        if is_by_writes {
+            home.change(300..400, 0..0);
+            home.change(400..401, 0..0);
+        } else {
+            home.region.overlay.stage_joined(&home.item, lost).unwrap();
+            home.region.commit();
+        }
+        assert!(matches!(home.importer().finish_join(joined), Err(StateImportError::Overtaken)));
+        assert_eq!(home.region.overlay.staged_records(), 0);
+    }
+}
+
+#[test]
+fn only_the_undo_log_of_a_large_item_counts_against_the_bound() {
+    let mut home = Home::large_set(OPTIONS, 5);
+    home.region.overlay = home.region.overlay.with_memory_bound(Some(16 * 8_000));
+    assert!(home.latest().footprint().bytes > 8_000);
+    home.change(300..301, 0..0);
+    assert!(!home.region.overlay.is_full_of_tentative(&home.item.table));
+    home.change(301..700, 0..0);
+    assert!(home.region.overlay.is_full_of_tentative(&home.item.table));
+}
+
+#[test]
+fn an_item_that_always_has_tentative_writes_shares_its_cells_with_its_base() {
+    let mut home = Home::large_set(OPTIONS, 5);
+    for nth in 300..360 {
+        home.change(nth..nth + 1, 0..0);
+    }
+    let state = home.latest();
+    assert_eq!(state.undo_log().unwrap().writes.len(), 3);
+    for nth in 0..350 {
+        let path = Element::from_checked(&nth.to_string());
+        let [own, committed] =
+            [&*state, state.committed()].map(|state| state.cell(Some(&path)).unwrap());
+        assert!(core::ptr::addr_eq(own, committed), "{nth}");
+    }
+}

@@ -1,0 +1,173 @@
+//! The join of a million elements takes seconds, for which the leader must not stop.
+//!
+//! ```text
+//! leader:  begin_join ── writes the item, and records its updates ── finish_join
+//! beside:       └─▶ run: joins, encodes, applies the updates so far ──▶┘
+//! ```
+//!
+//! The journal gets only the leaves that the join has changed. If those are many, it gets the whole item as the
+//! other thread encoded it, and then the leaves that the updates have changed.
+
+use std::sync::Arc;
+
+use tombolo_datatypes::{DataType, ItemDiff, ItemState};
+use tombolo_protocol::{Protocols, encode_item_diff, encode_joined_item};
+use tombolo_replication::leader::{ItemUpdate, JoinScope, Leader, StateJoinError};
+use tombolo_replication::{Catalog, ItemKey};
+
+use super::{JoinRule, StateImportError, StateImporter};
+use crate::StorageError;
+use crate::overlay::{JoinRecord, Recording};
+
+/// A join that changes more leaves is journaled whole.
+const DIFF_LEAVES: usize = 4_096;
+
+/// The other thread takes updates this often. Each round is shorter, and the leader does the last.
+const CATCH_UP_ROUNDS: usize = 16;
+
+/// A join that the importer has left to its caller.
+#[derive(Clone, Debug)]
+pub struct LargeJoin {
+    /// The item.
+    pub item: ItemKey,
+    pub(super) theirs: Arc<ItemState>,
+    pub(super) rule: JoinRule,
+}
+
+/// A join with all that it needs from the leader.
+#[derive(Debug)]
+pub struct BegunJoin {
+    join: LargeJoin,
+    ours: Option<Arc<ItemState>>,
+    leader: Leader,
+    recording: Arc<Recording>,
+}
+
+/// A joined state that lacks only the item's latest updates.
+#[derive(Debug)]
+pub struct JoinedState {
+    /// The item.
+    pub item: ItemKey,
+    /// The changes that it may have seen.
+    pub scope: JoinScope,
+    state: Arc<ItemState>,
+    whole: Option<EncodedState>,
+    leader: Leader,
+    recording: Arc<Recording>,
+}
+
+#[derive(Debug)]
+struct EncodedState {
+    state: Arc<ItemState>,
+    record: Vec<u8>,
+}
+
+impl BegunJoin {
+    /// Joins the states, which takes long. Returns `None` if the item is unchanged.
+    pub fn run(self) -> Result<Option<JoinedState>, StateImportError> {
+        let Self { join: LargeJoin { item, theirs, rule }, ours, leader, recording } = self;
+        let Some(state) = rule.join(&leader, &item, ours.as_ref(), theirs)? else {
+            return Ok(None);
+        };
+        let catalog = leader.catalog();
+        let mut whole = None;
+        if diff(catalog, &item, ours.as_deref(), &state, DIFF_LEAVES).is_none() {
+            let record = encode_joined_item(&item, &state, catalog.protocol())
+                .map_err(StorageError::from)?;
+            whole = Some(EncodedState { state: Arc::clone(&state), record });
+        }
+        let mut joined = JoinedState { item, scope: rule.scope, state, whole, leader, recording };
+        for _ in 0..CATCH_UP_ROUNDS {
+            joined.catch_up()?;
+        }
+        Ok(Some(joined))
+    }
+}
+
+impl JoinedState {
+    fn catch_up(&mut self) -> Result<(), StateImportError> {
+        let updates = self.recording.take().ok_or(StateImportError::Overtaken)?;
+        updates.into_iter().try_for_each(|update| self.apply(&update))
+    }
+
+    fn apply(&mut self, update: &ItemUpdate) -> Result<(), StateImportError> {
+        let next = self.leader.repeat_update(&self.item, Arc::clone(&self.state), update);
+        self.state =
+            next.map_err(|error| StorageError::Mismatched { detail: error.to_string() })?;
+        Ok(())
+    }
+}
+
+impl StateImporter<'_> {
+    /// Takes the item's latest state for `join`, and records its updates until the result is dropped or finished.
+    pub fn begin_join(&mut self, join: LargeJoin) -> Result<BegunJoin, StateImportError> {
+        self.overlay.follow_catalog(self.leader.catalog())?;
+        let ours = self.overlay.latest(&join.item)?;
+        let recording = self.overlay.record_updates(&join.item);
+        Ok(BegunJoin { join, ours, leader: self.leader.copy_for_join(), recording })
+    }
+
+    /// Applies the last updates, and stages the result. Stages nothing on error.
+    pub fn finish_join(&mut self, mut joined: JoinedState) -> Result<(), StateImportError> {
+        let catalog = self.leader.catalog();
+        self.overlay.follow_catalog(catalog)?;
+        joined.catch_up()?;
+        let JoinedState { item, scope, state, whole, .. } = joined;
+        catalog.by_id(&item.table).ok_or(StateJoinError::NoSuchTable)?;
+        self.stage_result(&item, state, whole.as_ref())?;
+        if scope == JoinScope::Applied {
+            self.overlay.add_unannounced(item);
+        }
+        Ok(())
+    }
+
+    fn stage_result(
+        &mut self,
+        item: &ItemKey,
+        state: Arc<ItemState>,
+        whole: Option<&EncodedState>,
+    ) -> Result<(), StorageError> {
+        let earlier = match whole {
+            Some(whole) if Arc::ptr_eq(&whole.state, &state) => {
+                return self.overlay.stage_encoded(item, state, JoinRecord::Whole(&whole.record));
+            }
+            Some(whole) => Some(Arc::clone(&whole.state)),
+            None => self.overlay.latest(item)?,
+        };
+        let Some(diff) = diff(self.leader.catalog(), item, earlier.as_deref(), &state, usize::MAX)
+        else {
+            return self.overlay.stage_joined(item, state);
+        };
+        tracing::debug!(leaves = diff.paths.len(), "journaling a join as a diff");
+        let after = whole.map(|whole| &whole.record[..]);
+        let diff = &encode_item_diff(item, &diff)?;
+        self.overlay.stage_encoded(item, state, JoinRecord::Diff { after, diff })
+    }
+}
+
+/// Returns the diff that the journal can hold in place of `later`, if there is one.
+fn diff(
+    catalog: &Catalog,
+    item: &ItemKey,
+    earlier: Option<&ItemState>,
+    later: &ItemState,
+    paths_max: usize,
+) -> Option<ItemDiff> {
+    if catalog.protocol() < Protocols::WITH_LARGE_JOINS {
+        return None;
+    }
+    ItemDiff::between(&diff_base(catalog, item, earlier, later.data_type()), later, paths_max)
+}
+
+/// Returns `earlier` as a diff refers to it: without the tombstones that a sweep may remove before a replay.
+pub(crate) fn diff_base(
+    catalog: &Catalog,
+    item: &ItemKey,
+    earlier: Option<&ItemState>,
+    data_type: DataType,
+) -> ItemState {
+    let mut base = earlier.map_or_else(|| ItemState::new(data_type), ItemState::clone);
+    base.take_undo_log();
+    base.collect_tombstones(catalog.horizon_in(&item.table));
+    base
+}
