@@ -14,7 +14,8 @@ use crate::events::{Events, ObservedEvent};
 use crate::network::RegionIndex;
 
 /// The message prefix and the substring of the fields that identify each path.
-const PATH_PATTERNS: [(&str, &str, PathKind); 40] = [
+const PATH_PATTERNS: [(&str, &str, PathKind); 41] = [
+    ("joined a large item beside the leader", "", PathKind::JoinedBeside),
     ("the database has all writes", "", PathKind::IncarnationInherited),
     ("the database lacks earlier writes", "", PathKind::RollbackNoticed),
     ("home region is taking over", "Unplanned", PathKind::FailoverSeen),

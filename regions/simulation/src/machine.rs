@@ -91,6 +91,7 @@ pub(crate) struct Machine {
     threads: RefCell<Vec<Rc<thread::Tasks>>>,
     /// True once a clean shutdown has handed over. It then no longer waits for disk space.
     is_stopping: Cell<bool>,
+    page_bytes: usize,
     commit_us: u64,
     materialize_us: u64,
     has_stalls: bool,
@@ -105,6 +106,8 @@ impl Machine {
         plan: &WorldPlan,
         seed: u64,
     ) -> Rc<Self> {
+        let has_tiny_turns =
+            seed.is_multiple_of(3) || plan.has_tiny_thresholds && process.region == 0;
         let machine = Rc::new(Self {
             process,
             hardware: Rc::clone(hardware),
@@ -113,10 +116,11 @@ impl Machine {
             tasks: Rc::downgrade(tasks),
             threads: RefCell::default(),
             is_stopping: Cell::default(),
+            page_bytes: plan.page_bytes(site_of(process.region)),
             commit_us: plan.tuning.sync_us,
             materialize_us: plan.tuning.materialize_us,
             has_stalls: plan.seed.is_multiple_of(2),
-            turn_limits: if seed.is_multiple_of(3) { TINY_TURNS } else { TurnLimits::DEFAULT },
+            turn_limits: if has_tiny_turns { TINY_TURNS } else { TurnLimits::DEFAULT },
         });
         // The main thread lives as long as the process. The world spawns its tasks.
         Rc::clone(&machine).start_thread("main", Box::pin(core::future::pending()));
@@ -192,6 +196,10 @@ impl Host for Machine {
         // No peer dials a secondary machine.
         let is_dialled = region == site_of(region);
         Ok(if is_dialled { self.wire.listen(region) } else { unbounded_channel().1 })
+    }
+
+    fn page_bytes(&self) -> usize {
+        self.page_bytes
     }
 
     fn part_bytes(&self) -> NonZeroUsize {

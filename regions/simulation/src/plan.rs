@@ -3,6 +3,7 @@
 mod databases;
 mod stock;
 mod strategies;
+mod thresholds;
 
 use crate::Random;
 use crate::coverage::FaultKind;
@@ -86,6 +87,8 @@ pub struct WorldPlan {
     pub(crate) has_only_redis: bool,
     /// True if some regions keep their storage in databases.
     pub(crate) has_databases: bool,
+    /// True if ordinary items count as large.
+    pub(crate) has_tiny_thresholds: bool,
     /// True if a witness votes beside the regions. Such a world changes no members.
     pub(crate) has_witness: bool,
     /// The scenario whose steps replace the random faults, if any.
@@ -188,6 +191,7 @@ impl WorldPlan {
             prunes_conflicts: false,
             has_only_redis: false,
             has_databases: false,
+            has_tiny_thresholds: false,
             has_witness: false,
             scenario: None,
             down_ms_max: 10_000,
@@ -235,6 +239,7 @@ impl WorldPlan {
     pub fn swarm(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x5eed_0f7a);
         let mut plan = Self::single(seed, 1);
+        plan.draw_thresholds();
         plan.regions = random.pick([1, 2, 2, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 9]);
         let regions = plan.regions as u64;
         let size: u64 = random.pick(SIZES);

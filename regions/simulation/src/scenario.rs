@@ -8,6 +8,7 @@ mod application;
 mod cluster;
 mod databases;
 mod disks;
+mod large_items;
 mod links;
 mod step;
 mod stock;
@@ -36,7 +37,8 @@ const RUN_MS_MAX: u64 = 60_000;
 impl Scenario {
     /// Returns all scenarios.
     pub fn all() -> impl Iterator<Item = &'static Self> {
-        let workloads = [strategies::ALL, application::ALL, stock::ALL, databases::ALL];
+        let workloads =
+            [strategies::ALL, application::ALL, stock::ALL, databases::ALL, large_items::ALL];
         [disks::ALL, links::ALL, transfers::ALL, cluster::ALL]
             .into_iter()
             .chain(workloads)

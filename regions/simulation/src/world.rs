@@ -11,6 +11,7 @@ mod faults;
 mod forks;
 mod impostor;
 mod joins;
+mod large_items;
 mod observations;
 mod operators;
 mod outages;

@@ -35,7 +35,8 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
             replay_bytes: settings.overlay.replay_bytes,
             recent_bytes_max: settings.overlay.recent_bytes_max,
             collections_bytes_max: settings.overlay.collections_bytes_max,
-            page_bytes: OverlayOptions::PAGE_BYTES,
+            page_bytes: host::with_simulated(|host| host.page_bytes())
+                .unwrap_or(OverlayOptions::PAGE_BYTES),
         },
         cache_bytes: settings.state.cache_bytes,
         runs_max: settings.state.runs_max,

@@ -108,6 +108,7 @@ impl WorldPlan {
     fn three_or_five(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x40e5_0f7a);
         let mut plan = Self::single(seed, 1);
+        plan.draw_thresholds();
         plan.has_strategies = true;
         plan.regions = random.pick([3, 3, 3, 5]);
         plan.run_ms = random.pick([30_000, 60_000]);

@@ -54,6 +54,7 @@ pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     // With few cached rows, a region reads its database.
     settings.state.cache_bytes = if env.plan.has_databases { 1 << 13 } else { 1 << 16 };
     settings.state.runs_max = RUNS;
+    env.plan.lower_thresholds(&mut settings);
     let replication = &mut settings.replication;
     replication.heartbeat = ms(tuning.heartbeat_ms);
     replication.silence_max = ms(tuning.silence_ms_max);

@@ -6,7 +6,7 @@ use crate::coverage::{FaultKind as F, PathKind as P};
 use crate::plan::WorldPlan;
 
 /// Runs the workload for that time.
-fn workload(plan: &mut WorldPlan, run_ms: u64) {
+pub(super) fn workload(plan: &mut WorldPlan, run_ms: u64) {
     (plan.has_strategies, plan.has_application, plan.run_ms) = (true, true, run_ms);
 }
 

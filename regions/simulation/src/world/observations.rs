@@ -123,6 +123,7 @@ impl World {
     fn on_committed(&mut self, region: RegionIndex, payload: &[u8]) {
         self.check_quarantined(region);
         self.check_floors(region);
+        self.count_large_items(region, payload);
         self.follow(region);
         let Self { regions, env, handles, .. } = self;
         let committing = &regions[region];

@@ -1,0 +1,38 @@
+//! The items of a world have a few elements, so none would be stored in pages or joined beside the leader.
+//!
+//! Half of the random worlds therefore lower those thresholds. One region in three keeps the usual ones, so that every
+//! comparison checks pages against whole rows.
+
+use tombolo_settings::Settings;
+use tombolo_storage::OverlayOptions;
+
+use super::WorldPlan;
+use crate::Random;
+use crate::network::RegionIndex;
+
+impl WorldPlan {
+    /// Decides on tiny thresholds. A separate generator draws them, so that the seed keeps its faults.
+    pub(super) fn draw_thresholds(&mut self) {
+        self.has_tiny_thresholds = Random::new(self.seed ^ 0x9a6e_0f7a).one_in(2);
+    }
+
+    /// Returns the size of a region's pages, from which all thresholds of large items follow.
+    pub(crate) fn page_bytes(&self, region: RegionIndex) -> usize {
+        const SIZES: [usize; 3] = [2, 8, OverlayOptions::PAGE_BYTES];
+        if !self.has_tiny_thresholds {
+            return OverlayOptions::PAGE_BYTES;
+        }
+        // A scenario must know which region has which size.
+        let shift =
+            if self.scenario.is_some() { 0 } else { Random::new(self.seed).index(SIZES.len()) };
+        SIZES[(region + shift) % SIZES.len()]
+    }
+
+    /// Makes the cache hold only a few items, and every Redis deletion clear by version.
+    pub(crate) fn lower_thresholds(&self, settings: &mut Settings) {
+        if self.has_tiny_thresholds {
+            settings.overlay.collections_bytes_max = 4 << 10;
+            settings.items.removal_bytes_max = 0;
+        }
+    }
+}
