@@ -4,10 +4,11 @@ import dataclasses
 import signal
 
 from . import load, operations, rest_load, tables
-from .assertions import Failure
+from .assertions import Failure, until
 from .conflicts import Conflicts
 from .cursors import Cursors
 from .deadlines import Deadlines
+from .large_items import LargeItems, pages_written
 from .region import Binary, Region, wait_for_equal_digests
 
 
@@ -29,6 +30,7 @@ def run(regions: list[Region], releases: Releases) -> int:
     tables.install_resolver(first)
     # This cuts a region off, so it comes before any table has a home.
     conflicts = Conflicts(regions)
+    large_items = LargeItems(regions)
     tables.define(first)
     # Only the old release writes this client's own items.
     retired = load.Client("retired", first)
@@ -41,11 +43,13 @@ def run(regions: list[Region], releases: Releases) -> int:
     cursors = Cursors(first)
     deadlines = Deadlines(first)
 
-    upgrade_and_go_back(regions, releases, clients)
+    upgrade_and_go_back(regions, releases, clients, large_items)
     conflicts.check(first)
     for nth, region in enumerate(regions):
         upgrade(regions, nth, releases, clients)
         conflicts.check(region)
+        large_items.write(first)
+    convert(regions, large_items)
     lose_home(regions, releases.new, clients)
 
     print("repeating every increment, and comparing", flush=True)
@@ -62,6 +66,10 @@ def run(regions: list[Region], releases: Releases) -> int:
         deadlines.check(region)
     rest_load.sell_out(first, [client.rest for client in clients])
     conflicts.settle(regions)
+    for region in regions:
+        large_items.check(region)
+        restart(region, releases.new, [])
+        large_items.check(region)
 
     for region in regions:
         region.stop()
@@ -70,13 +78,25 @@ def run(regions: list[Region], releases: Releases) -> int:
     return sum(client.writes() for client in clients)
 
 
-def upgrade_and_go_back(regions: list[Region], releases: Releases, clients: list[load.Client]) -> None:
+def upgrade_and_go_back(regions: list[Region], releases: Releases, clients: list[load.Client], large_items: LargeItems) -> None:
     """The manual promises a way back until the last region is upgraded."""
     region = regions[0]
     print(f"upgrading {region.name}, and taking it back", flush=True)
     operations.move_homes(regions, regions[-1])
     for binary in (releases.new, releases.old):
         restart(region, binary, clients)
+        large_items.write(region)
+        large_items.check(region)
+
+
+def convert(regions: list[Region], large_items: LargeItems) -> None:
+    print("writing the large items, until every region stores pages", flush=True)
+
+    def unconverted() -> object:
+        large_items.write(regions[0])
+        return [region.name for region in regions if pages_written(region) == 0] or None
+
+    until("every region writes pages", unconverted)
 
 
 def restart(region: Region, binary: Binary, clients: list[load.Client]) -> None:
