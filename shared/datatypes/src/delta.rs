@@ -265,7 +265,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        CounterDelta, Element, ElementDelta, FlagDelta, JsonText, RegisterDelta, SetDelta, Write,
+        CounterDelta, Element, ElementDelta, FlagDelta, JsonText, RegisterDelta, SetDelta, Tallies,
+        Write,
     };
 
     fn dot(seq: u64) -> Dot {
@@ -282,7 +283,8 @@ mod tests {
         let touch = ElementDelta { replaced: vec![referenced], content: None };
         let element = Element::new(&JsonText::from(1)).unwrap();
         let touched = BTreeMap::from([(element, touch)]);
-        let tallies = BTreeMap::from([(referenced.replica, Tally { up: 1, ..Tally::default() })]);
+        let tallies =
+            Tallies::from_iter([(referenced.replica, Tally { up: 1, ..Tally::default() })]);
         let mut settles = delta(&[], flag());
         settles.settle(None, referenced, Outcome::Dismissed);
         let seen = |seq: u64| move |dot: &Dot| dot.seq <= seq;

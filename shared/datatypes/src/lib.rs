@@ -64,7 +64,7 @@ pub use summary::Footprint;
 pub use types::bounded_counter::{
     Account, BoundedCounterDelta, BoundedCounterState, Bounds, CounterId, Demand, Stock, Transfer,
 };
-pub use types::counter::{CounterDelta, CounterState, Tally};
+pub use types::counter::{CounterDelta, CounterState, Tallies, Tally};
 pub use types::document::{
     DocumentDelta, DocumentState, FieldKind, FieldWrite, Losses, Step, VisibleField,
 };

@@ -8,26 +8,26 @@
 //! Some regions may have collected a fully reset tally while others still hold it. So the next increment
 //! restarts the tally and records its own sequence. A later restart wins, whatever the totals.
 
+mod tallies;
 mod tally;
-
-use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
+pub use self::tallies::Tallies;
 pub use self::tally::Tally;
 use crate::{
     Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, Footprint,
     ItemLimits, Live, Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair,
-    VisibleValue, WriteId, memory,
+    VisibleValue, WriteId,
 };
 
 /// A counter's totals and reset bases per replica, and the changes that keep it alive.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct CounterState {
     /// Each replica's tally.
-    pub totals: BTreeMap<ReplicaId, Tally>,
+    pub totals: Tallies,
     /// The part of each tally that a DELETE has observed. Has no zero entries.
-    pub bases: BTreeMap<ReplicaId, Tally>,
+    pub bases: Tallies,
     /// The item exists while any of these changes is live.
     pub live: Live<()>,
 }
@@ -40,7 +40,7 @@ pub enum CounterDelta {
     /// The author's total, restarted by this change.
     Restarted(Tally),
     /// A DELETE, with the tallies that it observed.
-    Reset(BTreeMap<ReplicaId, Tally>),
+    Reset(Tallies),
 }
 
 impl CounterState {
@@ -49,7 +49,7 @@ impl CounterState {
 
     /// Returns the exact sum.
     pub fn sum(&self) -> i128 {
-        let parts = self.totals.keys().map(|replica| self.remaining(replica).net());
+        let parts = self.totals.replicas().map(|replica| self.remaining(replica).net());
         parts.fold(0, i128::saturating_add)
     }
 
@@ -153,9 +153,9 @@ impl Crdt for CounterState {
 
     fn apply(&mut self, header: &DeltaHeader<'_>, delta: &CounterDelta) {
         let total = delta.tally(header.dot);
-        join_tallies(&mut self.totals, total.iter().map(|total| (&header.dot.replica, total)));
+        self.totals.join(total.map(|total| (header.dot.replica, total)));
         if let CounterDelta::Reset(seen) = delta {
-            join_tallies(&mut self.bases, seen);
+            self.bases.join(seen.iter());
         }
         self.drop_stale_bases();
         self.live.write(header, total.map(|_| ()));
@@ -171,13 +171,12 @@ impl Crdt for CounterState {
     }
 
     fn footprint(&self) -> Footprint {
-        Footprint::of_cells(self)
-            .with_own(memory::of_btree(&self.totals) + memory::of_btree(&self.bases))
+        Footprint::of_cells(self).with_own(self.totals.memory_bytes() + self.bases.memory_bytes())
     }
 
     fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        join_tallies(&mut self.totals, &other.totals);
-        join_tallies(&mut self.bases, &other.bases);
+        self.totals.join(other.totals.iter());
+        self.bases.join(other.bases.iter());
         self.drop_stale_bases();
         self.live.join(seen, &other.live, other_seen);
     }
@@ -185,10 +184,16 @@ impl Crdt for CounterState {
     fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
         rules.cell(&mut self.live, &mut other.live, [None, None])?;
         // If one side has no total, the join takes the other's.
-        self.totals.iter_mut().try_for_each(|(replica, ours)| {
-            let theirs = other.totals.get_mut(replica);
-            theirs.map_or(Ok(()), |theirs| rules.value_of(replica, ours, theirs))
-        })
+        for replica in self.totals.clone().replicas() {
+            if other.totals.contains(replica) {
+                rules.value_of(
+                    replica,
+                    self.totals.entry(*replica),
+                    other.totals.entry(*replica),
+                )?;
+            }
+        }
+        Ok(())
     }
 
     fn drop_removed(
@@ -198,7 +203,7 @@ impl Crdt for CounterState {
         is_ahead: &dyn Fn(&ReplicaId) -> bool,
     ) {
         let stays = |replica: &ReplicaId| {
-            is_ahead(replica) || theirs.is_some_and(|theirs| theirs.totals.contains_key(replica))
+            is_ahead(replica) || theirs.is_some_and(|theirs| theirs.totals.contains(replica))
         };
         self.totals.retain(|replica, _| stays(replica));
         self.bases.retain(|replica, _| stays(replica));
@@ -207,7 +212,7 @@ impl Crdt for CounterState {
     /// A reset names the start of each tally.
     fn references_only(delta: &CounterDelta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {
         let CounterDelta::Reset(seen) = delta else { return true };
-        seen.iter().all(|(replica, it)| has_seen(&Dot::new(*replica, it.restarted_at.max(1))))
+        seen.iter().all(|(replica, tally)| has_seen(&Dot::new(replica, tally.restarted_at.max(1))))
     }
 
     fn rename(delta: &mut CounterDelta, author: ReplicaId, to: &dyn Renaming) -> Result<(), Tally> {
@@ -215,12 +220,13 @@ impl Crdt for CounterState {
             CounterDelta::Restarted(_) => {}
             CounterDelta::Adjusted(total) => *total = to.split(author, *total).ok_or(*total)?.1,
             CounterDelta::Reset(seen) => {
-                for (replica, total) in seen.clone() {
+                for (replica, total) in seen.clone().iter() {
                     let Some(successor) = to.successor(replica) else { continue };
                     let (base, since) = to.split(replica, total).ok_or(total)?;
-                    seen.remove(&replica);
+                    seen.retain(|other, _| *other != replica);
                     let both = [(replica, base), (successor, since)];
-                    seen.extend(both.into_iter().filter(|(_, tally)| *tally != Tally::default()));
+                    let both = both.into_iter().filter(|(_, tally)| *tally != Tally::default());
+                    *seen = seen.iter().chain(both).collect();
                 }
             }
         }
@@ -250,14 +256,4 @@ pub(super) fn parse_integer(operation: &'static str, text: &str) -> Result<i64, 
     // An operand larger than a counter's whole range always overflows.
     let fits = |number: &i64| number.unsigned_abs() <= 2 * CounterState::VALUE_MAX.unsigned_abs();
     text.parse().ok().filter(fits).ok_or(PatchError::NumberTooLarge)
-}
-
-/// Joins tallies, skipping zeros so that each state has one representation.
-fn join_tallies<'a>(
-    into: &mut BTreeMap<ReplicaId, Tally>,
-    from: impl IntoIterator<Item = (&'a ReplicaId, &'a Tally)>,
-) {
-    for (replica, tally) in from.into_iter().filter(|(_, tally)| !tally.is_zero()) {
-        into.entry(*replica).or_default().join(*tally);
-    }
 }

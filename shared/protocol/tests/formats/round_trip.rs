@@ -4,7 +4,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{
-    CellEntry, CounterState, FlagState, ItemState, Live, RegisterState, SetState, Tally, TypeState,
+    CellEntry, CounterState, FlagState, ItemState, Live, RegisterState, SetState, TypeState,
 };
 use tombolo_protocol::{
     BatchFrame, JoinedItem, JournalFrame, JournalFrameBuilder, JournalRecord, RowReplicas,
@@ -64,8 +64,8 @@ fn rebuilt(state: &ItemState) -> ItemState {
             tombolo_datatypes::TextState { live: live(&text.live), updates }.into()
         }
         TypeState::Counter(counter) => TypeState::Counter(CounterState {
-            totals: counter.totals.clone().into_iter().rev().collect(),
-            bases: counter.bases.clone().into_iter().rev().collect(),
+            totals: counter.totals.iter().rev().collect(),
+            bases: counter.bases.iter().rev().collect(),
             live: live(&counter.live),
         }),
     };
@@ -76,8 +76,8 @@ fn rebuilt(state: &ItemState) -> ItemState {
 fn with_zero_tally(state: &ItemState, replica: ReplicaId) -> Option<ItemState> {
     let TypeState::Counter(counter) = state.value() else { return None };
     let mut counter = counter.clone();
-    counter.totals.entry(replica).or_insert(Tally::default());
-    counter.bases.entry(replica).or_insert(Tally::default());
+    counter.totals.entry(replica);
+    counter.bases.entry(replica);
     Some(ItemState::from_parts(state.context().clone(), TypeState::Counter(counter)))
 }
 

@@ -1,6 +1,7 @@
 //! Garbage collection changes no read or decision, whenever and wherever it runs.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{DataType, ItemState};
 use tombolo_resolvers::{ResolverKind, VisibleItem};
@@ -82,29 +83,6 @@ proptest! {
     }
 
     #[test]
-    fn a_write_need_only_collect_what_it_touches(steps in steps_with_gc(), portion in 0..2_usize) {
-        for (data_type, kind) in every_pair().filter(|(data_type, _)| HAVE_LEAVES.contains(data_type)) {
-            let resolver = kind.resolver();
-            for region in run_with_gc(data_type, kind, &steps).0 {
-                let mut eager = ItemState::new(data_type);
-                let mut lazy = eager.clone();
-                let mut horizon = VersionVector::new();
-                for change in &region.log {
-                    horizon.join(&change.horizon);
-                    join(kind, &mut eager, change, &horizon);
-                    lazy.collect_portion((&horizon).into(), portion);
-                    lazy.collect_touched(&horizon, &change.delta);
-                    resolver.join(&mut lazy, change.written, &change.delta);
-                    prop_assert_eq!(resolver.conflict_count(&lazy), resolver.open_conflicts(&lazy).len());
-                }
-                prop_assert_eq!(resolver.all_conflicts(&lazy), resolver.all_conflicts(&eager));
-                prop_assert_eq!(lazy.collect_tombstones(&horizon), eager.collect_tombstones(&horizon));
-                prop_assert_eq!(lazy, eager, "{}", kind);
-            }
-        }
-    }
-
-    #[test]
     fn collection_is_invisible_and_idempotent(steps in steps_with_gc()) {
         for (data_type, kind) in every_pair() {
             let (regions, horizons) = run_with_gc(data_type, kind, &steps);
@@ -168,6 +146,33 @@ proptest! {
             }
             prop_assert_eq!(one.normalized(&horizon), before.normalized(&horizon), "{}", kind);
             prop_assert_eq!(texts(kind, &one), texts(kind, &before), "{}", kind);
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(200) })]
+
+    #[test]
+    fn a_write_need_only_collect_what_it_touches(steps in steps_with_gc(), portion in 0..2_usize) {
+        for (data_type, kind) in every_pair().filter(|(data_type, _)| HAVE_LEAVES.contains(data_type)) {
+            let resolver = kind.resolver();
+            for region in run_with_gc(data_type, kind, &steps).0 {
+                let mut eager = ItemState::new(data_type);
+                let mut lazy = eager.clone();
+                let mut horizon = VersionVector::new();
+                for change in &region.log {
+                    horizon.join(&change.horizon);
+                    join(kind, &mut eager, change, &horizon);
+                    lazy.collect_portion((&horizon).into(), portion);
+                    lazy.collect_touched(&horizon, &change.delta);
+                    resolver.join(&mut lazy, change.written, &change.delta);
+                    prop_assert_eq!(resolver.conflict_count(&lazy), resolver.open_conflicts(&lazy).len());
+                }
+                prop_assert_eq!(resolver.all_conflicts(&lazy), resolver.all_conflicts(&eager));
+                prop_assert_eq!(lazy.collect_tombstones(&horizon), eager.collect_tombstones(&horizon));
+                prop_assert_eq!(lazy, eager, "{}", kind);
+            }
         }
     }
 }

@@ -78,7 +78,7 @@ impl Delta {
     pub fn restart_unknown_tally(&mut self, state: &ItemState, author: &ReplicaId) {
         if let DeltaBody::Counter(CounterDelta::Adjusted(total)) = self.body
             && let TypeState::Counter(counter) = &state.value
-            && !counter.totals.contains_key(author)
+            && !counter.totals.contains(author)
         {
             self.body = CounterDelta::Restarted(total).into();
         }
@@ -89,7 +89,7 @@ impl ItemState {
     /// Returns each replica's share of the value, if the item keeps tallies.
     pub fn shares(&self) -> Option<Vec<(ReplicaId, i128)>> {
         let TypeState::Counter(counter) = &self.value else { return None };
-        let replicas = counter.totals.keys();
+        let replicas = counter.totals.replicas();
         Some(replicas.map(|replica| (*replica, counter.remaining(replica).net())).collect())
     }
 
@@ -98,7 +98,7 @@ impl ItemState {
         let TypeState::Counter(counter) = &mut self.value else { return };
         let mut totals = counter.totals.clone();
         totals.retain(|replica, _| !counter.remaining(replica).is_zero());
-        counter.bases.retain(|replica, _| totals.contains_key(replica));
+        counter.bases.retain(|replica, _| totals.contains(replica));
         counter.totals = totals;
     }
 }

@@ -8,16 +8,16 @@ use crate::{
 };
 
 impl RedisState {
-    /// Counts the open conflicts. It visits only the leaves whose increments have met a value that is no number.
+    /// Counts the open conflicts, without visiting the elements.
     pub(super) fn conflict_count(&self) -> usize {
         let cells = &self.elements.cells;
         let mut of_key = self.conflicts(0);
         of_key.retain(|conflict| conflict.outcome == Outcome::Open);
-        let unadded = self.elements.unadded.keys().chain(self.unadded_counter());
-        let writes = unadded.filter_map(|path| cells.get(path)).flat_map(Live::outcomes);
-        let shares =
-            writes.filter(|(entry, outcome)| *outcome == Outcome::Open && entry.share().is_some());
-        of_key.len() + cells.loser_count(Presence::Added) + shares.count()
+        let of_counter = self.unadded_counter().map_or(0, |_| self.counter().open_shares());
+        of_key.len()
+            + cells.loser_count(Presence::Added)
+            + self.elements.unadded_shares
+            + of_counter
     }
 
     /// Returns the conflicts of the key, and then those of its first `leaves_max` contested leaves.

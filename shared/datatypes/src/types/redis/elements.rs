@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use super::path::COUNTER;
 use super::{Bytes, ElementWrite, Kind, LeafRole, score_of};
 use crate::ordered_map::OrderedMap;
-use crate::{CellDeltas, CellMap, DeltaHeader, Footprint, Live, Path, memory};
+use crate::{CellDeltas, CellMap, DeltaHeader, Footprint, Live, Outcome, Path, memory};
 
 /// If a write repeats a value up to this size, the index keeps its earlier copy.
 const SHORT_VALUE_BYTES: usize = 112;
@@ -34,6 +34,8 @@ pub(super) struct Elements {
     pub(super) index: OrderedMap<Element>,
     /// The leaves whose increments have met a value that is no number.
     pub(super) unadded: OrderedMap<Path>,
+    /// The number of their open shares.
+    pub(super) unadded_shares: usize,
     counts: [usize; Kind::ALL.len()],
     /// The memory of the names in the index. It shares the values with the leaves.
     name_bytes: usize,
@@ -100,6 +102,14 @@ impl<'a> Leaves<'a> {
         }
     }
 
+    /// Counts the shares that no decision has settled.
+    pub(super) fn open_shares(self) -> usize {
+        let writes = self.increments.into_iter().flat_map(|(_, cell)| cell.outcomes());
+        writes
+            .filter(|(entry, outcome)| *outcome == Outcome::Open && entry.share().is_some())
+            .count()
+    }
+
     pub(super) fn value(self) -> Option<Bytes> {
         self.resolve(self.base()).value
     }
@@ -124,6 +134,7 @@ impl Elements {
             }
             if let Some(path) = unadded {
                 elements.unadded.add(path.clone());
+                elements.unadded_shares += leaves.open_shares();
             }
         }
         drop(rest);
@@ -186,9 +197,11 @@ impl Elements {
         let Resolved { value: new, unadded } = after.resolve(after.base());
         if let Some(path) = was_unadded {
             self.unadded.remove(path);
+            self.unadded_shares -= before.open_shares();
         }
         if let Some(path) = unadded {
             self.unadded.add(path.clone());
+            self.unadded_shares += after.open_shares();
         }
         if new.as_ref().is_some_and(|new| new.len() > SHORT_VALUE_BYTES) || old != new {
             let (kind, name, _) = path.redis_parts();

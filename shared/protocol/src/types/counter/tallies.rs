@@ -3,11 +3,8 @@
 //!
 //! A separate list holds the restart sequences of the tallies that have restarted.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
-use tombolo_causality::ReplicaId;
-use tombolo_datatypes::Tally;
+use tombolo_datatypes::{Tallies, Tally};
 
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, require};
@@ -23,31 +20,31 @@ pub(super) struct TallyV1 {
 }
 
 pub(super) fn encode_tallies(
-    tallies: &BTreeMap<ReplicaId, Tally>,
+    tallies: &Tallies,
     replicas: &mut ReplicaTable,
 ) -> Result<Vec<TallyV1>, EncodeError> {
     let listed = tallies.iter().filter(|(_, tally)| !tally.is_zero());
     listed
         .map(|(replica, tally)| {
-            let replica = replicas.index(*replica)?;
+            let replica = replicas.index(replica)?;
             Ok(TallyV1 { replica, up: tally.up, down: tally.down })
         })
         .collect()
 }
 
 pub(super) fn encode_restarts(
-    tallies: &BTreeMap<ReplicaId, Tally>,
+    tallies: &Tallies,
     replicas: &mut ReplicaTable,
 ) -> Result<Vec<WireDot>, EncodeError> {
     let listed = tallies.iter().filter(|(_, tally)| tally.restarted_at > 0 && !tally.is_zero());
-    listed.map(|(replica, tally)| Ok((replicas.index(*replica)?, tally.restarted_at))).collect()
+    listed.map(|(replica, tally)| Ok((replicas.index(replica)?, tally.restarted_at))).collect()
 }
 
 pub(super) fn decode_tallies(
     wire: &[TallyV1],
     restarts: &[WireDot],
     replicas: ReplicaLookup<'_>,
-) -> Result<BTreeMap<ReplicaId, Tally>, DecodeError> {
+) -> Result<Tallies, DecodeError> {
     let restarts = replicas.vector(restarts)?;
     let entries = wire.iter().map(|t| {
         let replica = replicas.get(t.replica)?;
@@ -56,7 +53,7 @@ pub(super) fn decode_tallies(
     let entries: Vec<_> = entries.collect::<Result<_, DecodeError>>()?;
     ascending(WHAT, entries.iter().map(|(replica, _)| replica))?;
     require(WHAT, entries.iter().all(|(_, tally)| !tally.is_zero()))?;
-    let entries: BTreeMap<_, _> = entries.into_iter().collect();
-    require(WHAT, restarts.iter().all(|(replica, _)| entries.contains_key(&replica)))?;
+    let entries: Tallies = entries.into_iter().collect();
+    require(WHAT, restarts.iter().all(|(replica, _)| entries.contains(&replica)))?;
     Ok(entries)
 }

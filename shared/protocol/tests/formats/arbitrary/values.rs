@@ -11,7 +11,7 @@ use tombolo_causality::{
 use tombolo_datatypes::{
     CellEntry, ConflictDecision, CounterDelta, CounterState, DataType, Deadline, Delta, DeltaBody,
     Element, ElementDelta, FlagDelta, FlagState, ItemState, JsonText, Live, Outcome, Presence,
-    RegisterDelta, RegisterState, SetDelta, SetState, Tally, TypeState, Write, WriteId,
+    RegisterDelta, RegisterState, SetDelta, SetState, Tallies, Tally, TypeState, Write, WriteId,
 };
 use tombolo_protocol::RegionPosition;
 use tombolo_replication::idempotency::{
@@ -93,9 +93,9 @@ fn tally() -> impl Strategy<Value = Tally> {
 }
 
 /// Generates a map in which every [`Tally`] is nonzero.
-fn tallies() -> impl Strategy<Value = std::collections::BTreeMap<ReplicaId, Tally>> {
+fn tallies() -> impl Strategy<Value = Tallies> {
     let nonzero = tally().prop_map(|tally| Tally { up: tally.up.max(1), ..tally });
-    btree_map(replica(), nonzero, 0..4)
+    btree_map(replica(), nonzero, 0..4).prop_map(Tallies::from_iter)
 }
 
 fn write() -> impl Strategy<Value = Write> {
