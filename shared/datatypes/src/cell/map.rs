@@ -4,6 +4,9 @@
 //! totals and the indexes, so nothing on the way of a write walks the map. Only joins, repairs and reads do.
 //!
 //! A cell that holds only tombstones is *removed*. Such cells lie in a tree of their own, so readers never meet them.
+//!
+//! The elements that one change adds to a set have equal cells, and share one. The totals count it for each, so that they
+//! depend only on the content.
 
 mod joining;
 mod renaming;
@@ -174,8 +177,12 @@ impl<T: Content> CellMap<T> {
                 (path.clone(), cell)
             }));
         }
+        let mut last = None;
         for (path, delta) in deltas {
-            self.update(path, |cell| write(cell, delta));
+            let before = self.find(path).cloned();
+            let mut cell = before.as_deref().cloned().unwrap_or_default();
+            write(&mut cell, delta);
+            last = self.replace(path, before.as_deref(), cell, last.as_ref());
         }
     }
 
@@ -184,7 +191,7 @@ impl<T: Content> CellMap<T> {
         let before = self.find(path).cloned();
         let mut cell = before.as_deref().cloned().unwrap_or_default();
         let result = change(&mut cell);
-        self.replace(path, before.as_deref(), cell);
+        self.replace(path, before.as_deref(), cell, None);
         result
     }
 
@@ -225,11 +232,18 @@ impl<T: Content> CellMap<T> {
 
     fn put(&mut self, path: &Path, cell: Live<T>) {
         let before = self.find(path).cloned();
-        self.replace(path, before.as_deref(), cell);
+        self.replace(path, before.as_deref(), cell, None);
     }
 
-    /// Puts `cell` in the place of `before`, the map's cell at `path`.
-    fn replace(&mut self, path: &Path, before: Option<&Live<T>>, mut cell: Live<T>) {
+    /// Puts `cell` in the place of `before`, the map's cell at `path`. It shares an equal `neighbour`, and returns the
+    /// stored cell.
+    fn replace(
+        &mut self,
+        path: &Path,
+        before: Option<&Live<T>>,
+        mut cell: Live<T>,
+        neighbour: Option<&Arc<Live<T>>>,
+    ) -> Option<Arc<Live<T>>> {
         if let Some(before) = before {
             self.unindex(path, before);
             if let Some(dot) = tombstones::removed_by(before) {
@@ -240,16 +254,18 @@ impl<T: Content> CellMap<T> {
             }
         }
         if cell.all().len() == 0 {
-            return;
+            return None;
         }
         cell.shrink();
+        let cell = share(cell, neighbour);
         self.index(path, &cell);
         if let Some(dot) = tombstones::removed_by(&cell) {
-            self.removed.insert(path.clone(), Arc::new(cell));
+            self.removed.insert(path.clone(), Arc::clone(&cell));
             self.removals.add((dot, path.clone()));
         } else {
-            self.cells.insert(path.clone(), Arc::new(cell));
+            self.cells.insert(path.clone(), Arc::clone(&cell));
         }
+        Some(cell)
     }
 
     /// Fills an empty map. It takes linear time as far as the paths ascend.
@@ -264,7 +280,8 @@ impl<T: Content> CellMap<T> {
             }
             self.index(&path, &cell);
             let tree = if cell.is_removed() { &mut removed } else { &mut present };
-            tree.push((path, Arc::new(cell)));
+            let cell = share(cell, tree.last().map(|(_, last)| last));
+            tree.push((path, cell));
         }
         self.cells = OrderedMap::from_sorted(present);
         self.set_removed(removed);
@@ -299,6 +316,14 @@ impl<T: Content> CellMap<T> {
     fn refresh_latest_stamp(&mut self) {
         let write_ids = self.iter().flat_map(|(_, cell)| cell.write_ids());
         self.latest_stamp = write_ids.map(|written| written.stamp).max();
+    }
+}
+
+/// Returns `neighbour` if it equals `cell`.
+fn share<T: Content>(cell: Live<T>, neighbour: Option<&Arc<Live<T>>>) -> Arc<Live<T>> {
+    match neighbour {
+        Some(neighbour) if **neighbour == cell => Arc::clone(neighbour),
+        _ => Arc::new(cell),
     }
 }
 

@@ -6,14 +6,14 @@ use super::{OrderedMap, TreeNode};
 
 impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
     /// Passes the entries that no clone shares to `edit`, which must keep the keys' order. Counts those that it reports.
-    pub(crate) fn edit_unshared(&mut self, edit: &dyn Fn(&mut K, &mut V) -> bool) -> usize {
+    pub(crate) fn edit_unshared(&mut self, edit: &mut dyn FnMut(&mut K, &mut V) -> bool) -> usize {
         self.0.as_mut().map_or(0, |root| edit_node(root, edit))
     }
 }
 
 fn edit_node<K: Ord + Clone, V: Clone>(
     node: &mut Arc<TreeNode<K, V>>,
-    edit: &dyn Fn(&mut K, &mut V) -> bool,
+    edit: &mut dyn FnMut(&mut K, &mut V) -> bool,
 ) -> usize {
     match Arc::get_mut(node) {
         None => 0,

@@ -20,15 +20,24 @@ fn assert_true(item: Item) {
 #[test]
 fn elements_and_tombstones_count_as_allocated() {
     for data_type in COLLECTIONS {
-        assert_true(Item::churned(data_type, 300));
-        for stride in [1, 113] {
+        for (stride, removed) in [(1, 0), (113, 0), (113, 290)] {
             let mut item = Item::new(data_type);
             for id in (0..300).map(|nth| nth * stride % 300) {
                 item.change(id..id + 1, Presence::Added).unwrap();
             }
+            for id in 0..removed {
+                item.change(id..id + 1, Presence::Removed).unwrap();
+            }
             assert_true(item);
         }
     }
+}
+
+#[test]
+fn the_elements_of_one_change_share_their_cell() {
+    let item = Item::churned(DataType::Set, 300);
+    let freed = allocation_counter::measure(|| drop(item));
+    assert!((300..600).contains(&-freed.count_current), "{freed:?}");
 }
 
 #[test]

@@ -9,16 +9,30 @@ use crate::ordered_map::OrderedMap;
 use crate::{Content, Live, Path, WriteId};
 
 impl<T: Content> CellMap<T> {
-    /// Renames the latest write in the cells that no clone shares, and counts them. After `None` the map is unusable.
+    /// Renames the latest write in the nodes that no clone shares, and counts the cells. After `None` the map is unusable.
     pub(crate) fn rename_write(&mut self, provisional: Dot, written: WriteId) -> Option<usize> {
         let rename_in = |cells: &mut OrderedMap<Path, Arc<Live<T>>>| {
-            cells.edit_unshared(&|_, cell| {
-                Arc::get_mut(cell).is_some_and(|cell| cell.rename_write(provisional, written))
+            // Neighbours that share a cell also share its renamed copy.
+            let mut last: Option<[Arc<Live<T>>; 2]> = None;
+            cells.edit_unshared(&mut |_, cell| {
+                if let Some([before, renamed]) = &last
+                    && Arc::ptr_eq(before, cell)
+                {
+                    *cell = Arc::clone(renamed);
+                    return true;
+                }
+                if cell.find(&provisional).is_none() {
+                    return false;
+                }
+                let shared = (Arc::strong_count(cell) > 1).then(|| Arc::clone(cell));
+                let is_renamed = Arc::make_mut(cell).rename_write(provisional, written);
+                last = shared.filter(|_| is_renamed).map(|before| [before, Arc::clone(cell)]);
+                is_renamed
             })
         };
         let present = rename_in(&mut self.cells);
         let removed = rename_in(&mut self.removed);
-        let removals = self.removals.edit_unshared(&|(dot, _), ()| {
+        let removals = self.removals.edit_unshared(&mut |(dot, _), ()| {
             let is_renamed = *dot == provisional;
             if is_renamed {
                 *dot = written.dot;
