@@ -13,8 +13,7 @@
 use tombolo_causality::{ReplicaId, VersionVector};
 
 use crate::{
-    CellDeltas, Content, Crdt, Delta, DeltaBody, DeltaHeader, ItemLimits, ItemState,
-    OperationError, Presence,
+    CellDeltas, Content, Crdt, Delta, DeltaHeader, ItemLimits, ItemState, OperationError, Presence,
 };
 
 /// No write adds more memory than this for each byte of [`Delta::bytes`].
@@ -47,7 +46,7 @@ impl ItemState {
         }
         let Some(before) = self.size(horizon) else { return Ok(()) };
         let adds = dispatch!(&delta.body, DeltaBody::<T>(body) => T::delta_writes(body).1.is_some_and(adds));
-        if before.has_room(delta.bytes(), limits) || !adds && !self.removes_absent(delta) {
+        if before.has_room(delta.bytes(), limits) || !adds && !self.touches_absent(delta) {
             return Ok(());
         }
         let DeltaHeader { dot, stamp, .. } = DeltaHeader::latest(author);
@@ -57,13 +56,12 @@ impl ItemState {
         if after.has_room(0, limits) || !after.exceeds(&before) {
             return Ok(());
         }
-        if !adds && let DeltaBody::Set(removal) = &mut delta.body {
-            if wins == Presence::Added {
-                removal.touched.retain(|element, _| self.cell(Some(element)).is_some());
-                return Ok(());
-            } else if after.live_bytes < before.live_bytes {
-                return Ok(());
-            }
+        if !adds && wins == Presence::Added {
+            self.omit_absent(delta);
+            return Ok(());
+        }
+        if !adds && after.live_bytes < before.live_bytes {
+            return Ok(());
         }
         Err(OperationError::OutOfRoom {
             bytes: after.memory_bytes,
@@ -72,9 +70,9 @@ impl ItemState {
         })
     }
 
-    fn removes_absent(&self, delta: &Delta) -> bool {
-        let DeltaBody::Set(removal) = &delta.body else { return false };
-        removal.touched.keys().any(|element| self.cell(Some(element)).is_none())
+    /// Returns the memory that counts towards the limit: that of the state without the tombstones within `horizon`.
+    pub fn limited_bytes(&self, horizon: &VersionVector) -> usize {
+        self.size(horizon).map_or_else(|| self.footprint().bytes, |size| size.memory_bytes)
     }
 
     /// Returns `None` if the data type's own limit bounds all its memory.

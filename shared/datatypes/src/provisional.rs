@@ -1,7 +1,7 @@
 //! Applying a delta of 100,000 cells takes a tenth of a second, but its dot is known only once the leader takes it.
 //!
 //! So another thread applies it under a *provisional* id, and the leader renames that write. The new cells lie in nodes
-//! that no other state shares. The renaming visits only those, compares no path and allocates nothing.
+//! that no other state shares. The renaming visits only those, and compares no path.
 
 use std::sync::Arc;
 
@@ -34,9 +34,8 @@ impl ItemState {
             && written.stamp >= provisional.stamp
             && written.stamp.epoch() == provisional.stamp.epoch();
         // A document indexes its lost writes by their dots.
-        let is_indexed = self
-            .document()
-            .is_some_and(|document| document.losses().changes().any(|dot| *dot == provisional.dot));
+        let is_indexed =
+            self.losses().is_some_and(|losses| losses.changes().any(|dot| *dot == provisional.dot));
         if !keeps_order || is_indexed || !delta.may_be_provisional() {
             return None;
         }

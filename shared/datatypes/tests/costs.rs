@@ -101,9 +101,8 @@ impl Item {
                 let members = list(ids.clone(), if adds { ":1" } else { ":null" });
                 let operation = if adds { "add" } else { "remove" };
                 let tags = list(ids, "");
-                self.write(patch(&format!(
-                    r#"{{"merge":{{"a":{{{members}}}}},"{operation}":{{"/tags":[{tags}]}}}}"#
-                )))
+                self.write(patch(&format!(r#"{{"merge":{{"a":{{{members}}}}}}}"#)))?;
+                self.write(patch(&format!(r#"{{"{operation}":{{"/tags":[{tags}]}}}}"#)))
             }
             _ => self.edit(|draft| {
                 for name in ids.map(|id| format!("{id:036}").into_bytes().into()) {

@@ -28,7 +28,7 @@ impl Operation {
     /// revision trees and texts give 0, because their protocols reserve for them.
     #[expect(clippy::wildcard_enum_match_arm, reason = "the others hold no JSON")]
     pub fn memory_bytes(&self, data_type: DataType, fields: &Fields, limits: &ItemLimits) -> usize {
-        let is_set = data_type == DataType::Set;
+        let is_set = data_type.is_set();
         let mut cells = Cells { has_sets: is_set || !fields.is_empty(), ..Cells::default() };
         match self {
             Self::Put(value) if is_set || data_type.has_fields() => {

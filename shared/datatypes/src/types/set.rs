@@ -19,9 +19,9 @@ pub use self::element::Element;
 pub(super) use self::operate::scalars;
 pub use self::spelling::VisibleSet;
 use crate::{
-    Basis, CellDelta, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, Effect, Footprint,
-    ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Presence, VisibleValue,
-    WriteId,
+    Basis, CellDelta, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Effect,
+    Footprint, ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
+    VisibleValue, WriteId,
 };
 
 /// A set's live adds and removals, and the changes that keep it alive.
@@ -43,6 +43,13 @@ pub struct SetDelta {
     pub touched: CellDeltas<Presence>,
     /// True if this change keeps the set alive.
     pub exists: bool,
+}
+
+impl DataType {
+    /// True if its items are sets.
+    pub(crate) fn is_set(self) -> bool {
+        self == Self::Set
+    }
 }
 
 impl SetState {

@@ -4,7 +4,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{
-    CellEntry, CounterState, FlagState, ItemState, Live, RegisterState, SetState, TypeState,
+    CellEntry, CellMap, Content, CounterState, FlagState, ItemState, Live, RegisterState, SetState,
+    TypeState,
 };
 use tombolo_protocol::{
     BatchFrame, JoinedItem, JournalFrame, JournalFrameBuilder, JournalRecord, RowReplicas,
@@ -23,6 +24,10 @@ fn rebuilt(state: &ItemState) -> ItemState {
         entries.reverse();
         Live::from_entries(entries)
     }
+    fn leaves<T: Content>(cells: &CellMap<T>) -> CellMap<T> {
+        let cells: Vec<_> = cells.iter().map(|(path, cell)| (path.clone(), live(cell))).collect();
+        cells.into_iter().rev().collect()
+    }
     let mut context: Vec<_> = state.context().iter().collect();
     context.reverse();
     let value = match state.value() {
@@ -30,14 +35,10 @@ fn rebuilt(state: &ItemState) -> ItemState {
             live: live(&register.live),
             kept: register.kept.clone(),
         }),
-        TypeState::Set(set) => {
-            let elements = set.elements.iter().rev();
-            let elements = elements.map(|(element, entries)| (element.clone(), live(entries)));
-            TypeState::Set(SetState {
-                elements: Box::new(elements.collect()),
-                live: live(&set.live),
-            })
-        }
+        TypeState::Set(set) => TypeState::Set(SetState {
+            elements: Box::new(leaves(&set.elements)),
+            live: live(&set.live),
+        }),
         TypeState::BoundedCounter(counter) => tombolo_datatypes::BoundedCounterState {
             claims: live(&counter.claims),
             ..counter.clone()
@@ -45,18 +46,15 @@ fn rebuilt(state: &ItemState) -> ItemState {
         .into(),
         TypeState::Revisions(tree) => {
             let (root, cells) = tombolo_datatypes::Crdt::cells(tree);
-            let cells = cells.unwrap().iter().rev().map(|(path, cell)| (path.clone(), live(cell)));
-            tombolo_datatypes::RevisionsState::from_parts(cells.collect(), live(root)).into()
+            tombolo_datatypes::RevisionsState::from_parts(leaves(cells.unwrap()), live(root)).into()
         }
         TypeState::Redis(key) => {
             let (root, cells) = tombolo_datatypes::Crdt::cells(key);
-            let cells = cells.unwrap().iter().rev().map(|(path, cell)| (path.clone(), live(cell)));
-            tombolo_datatypes::RedisState::from_parts(live(root), cells.collect()).into()
+            tombolo_datatypes::RedisState::from_parts(live(root), leaves(cells.unwrap())).into()
         }
         TypeState::Document(document) => {
             let (root, cells) = tombolo_datatypes::Crdt::cells(document);
-            let cells = cells.unwrap().iter().rev().map(|(path, cell)| (path.clone(), live(cell)));
-            tombolo_datatypes::DocumentState::from_parts(cells.collect(), live(root)).into()
+            tombolo_datatypes::DocumentState::from_parts(leaves(cells.unwrap()), live(root)).into()
         }
         TypeState::Flag(flag) => TypeState::Flag(FlagState { live: live(&flag.live) }),
         TypeState::Text(text) => {

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{
-    DecidedWrite, Delta, DocumentState, Element, ItemLimits, ItemState, Outcome, Restoration,
+    DecidedWrite, Delta, Element, ItemLimits, ItemState, Outcome, Restoration,
 };
 use tombolo_resolvers::{LostWrite, Resolver, VisibleValue};
 
@@ -135,7 +135,7 @@ fn keeps_all(
     expired: &VersionVector,
     limits: &ItemLimits,
 ) -> bool {
-    let Some(losses) = state.document().map(DocumentState::losses) else { return false };
+    let Some(losses) = state.losses() else { return false };
     let settled_bytes: usize = marks.iter().map(|mark| WRITE_BYTES + mark.value_bytes).sum();
     let bytes = WRITE_BYTES * losses.count() + losses.value_bytes() + settled_bytes;
     let settled: BTreeSet<_> = marks.iter().map(|mark| mark.written.dot).collect();

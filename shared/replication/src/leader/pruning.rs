@@ -167,8 +167,8 @@ fn dry_run(resolver: &dyn Resolver, state: &ItemState, delta: &Delta) -> Option<
 
 /// Returns true if readers find the same value and the same deadline in both states.
 fn looks_alike(resolver: &dyn Resolver, before: &ItemState, after: &ItemState) -> bool {
-    let shown = |state: &ItemState| match resolver.visible(state) {
-        VisibleItem::Value(value, _) => Some((value.to_json(), resolver.deadline(state))),
+    let shown = |state| match resolver.visible(state) {
+        VisibleItem::Value(value, _) => Some((value, resolver.deadline(state))),
         VisibleItem::Absent | VisibleItem::Siblings(_) => None,
     };
     shown(before) == shown(after)

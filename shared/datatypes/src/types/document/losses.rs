@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use tombolo_causality::Dot;
 
-use super::{DocumentState, Tree};
+use super::Tree;
 use crate::ordered_map::OrderedMap;
-use crate::{Live, Outcome, Path, VisibleValue, memory};
+use crate::{ItemState, Live, Outcome, Path, VisibleValue, memory};
 
 /// The open conflicts of a document. They are a function of its cells.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,10 +28,10 @@ struct Loss {
     value_bytes: usize,
 }
 
-impl DocumentState {
-    /// Returns the summary of the open conflicts.
-    pub fn losses(&self) -> &Losses {
-        &self.tree.losses
+impl ItemState {
+    /// Returns the summary of a document's open conflicts. Other data types give `None`.
+    pub fn losses(&self) -> Option<&Losses> {
+        Some(&self.document()?.tree.losses)
     }
 }
 

@@ -111,6 +111,19 @@ impl Value<'_> {
 /// Values compare by what they show, because regions may have collected different tombstones.
 impl PartialEq for Value<'_> {
     fn eq(&self, other: &Self) -> bool {
+        if let (Self::Key(kind, ours), Self::Key(other_kind, theirs)) = (*self, *other)
+            && kind == other_kind
+            && kind != Kind::String
+        {
+            let [ours, theirs] = [ours, theirs].map(|key| {
+                let elements = key.elements.index.range(key.elements.ranks(kind));
+                // A list does not show its positions.
+                elements.map(|(element, ())| {
+                    ((kind != Kind::List).then_some(&element.name), &element.value)
+                })
+            });
+            return ours.eq(theirs);
+        }
         self.to_json() == other.to_json()
     }
 }

@@ -5,9 +5,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Element, ElementDelta, SetDelta, SetState};
 use crate::json::parts;
 use crate::{
-    Basis, Cell, CellDeltas, Crdt, DataType, ItemLimits, JsonText, Operation, OperationError,
-    Patch, PatchError, Presence,
+    Basis, Cell, CellDeltas, Crdt, DataType, Delta, DeltaBody, ItemLimits, ItemState, JsonText,
+    Operation, OperationError, Patch, PatchError, Presence,
 };
+
+impl ItemState {
+    /// True if `delta` writes an element of which this set holds nothing.
+    pub(crate) fn touches_absent(&self, delta: &Delta) -> bool {
+        let DeltaBody::Set(delta) = &delta.body else { return false };
+        delta.touched.keys().any(|element| self.cell(Some(element)).is_none())
+    }
+
+    /// Takes such elements out of `delta`.
+    pub(crate) fn omit_absent(&self, delta: &mut Delta) {
+        if let DeltaBody::Set(delta) = &mut delta.body {
+            delta.touched.retain(|element, _| self.cell(Some(element)).is_some());
+        }
+    }
+}
 
 impl SetState {
     #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]

@@ -18,10 +18,17 @@ use super::{Element, SetState};
 use crate::{ItemState, Operation, Presence, TypeState};
 
 /// The elements of a set that are present.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Eq)]
 pub struct VisibleSet<'a> {
     pub(super) state: &'a SetState,
     pub(super) wins: Presence,
+}
+
+/// Compares the elements, whatever tombstones their sets hold.
+impl PartialEq for VisibleSet<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        self.elements().eq(other.elements())
+    }
 }
 
 impl<'a> VisibleSet<'a> {
