@@ -2,6 +2,8 @@
 
 mod estimate;
 
+use std::sync::Arc;
+
 use tombolo_causality::Dot;
 
 use crate::{DataType, Element, JsonText, Outcome, PatchError, Path};
@@ -33,7 +35,7 @@ pub enum Operation {
     /// Write to a text.
     Text(crate::TextOperation),
     /// Write to a Redis key. No region forwards it.
-    Redis(Box<crate::redis::Edit>),
+    Redis(Arc<crate::redis::Edit>),
     /// Change nothing, and only check the write's condition. No data type receives it.
     Check,
     /// Move shares of a bounded counter. No client can ask for it.

@@ -139,7 +139,7 @@ impl Crdt for RedisState {
                 .restore(settlement)
                 .ok_or(OperationError::WouldLoseAgain { reason: "it has another type" });
         }
-        let mut delta = self.delta_of(author, &Edit::of(operation, &basis)?, limits)?;
+        let mut delta = self.delta_of(author, &*Edit::of(operation, &basis)?, limits)?;
         if basis.version.is_some() {
             basis.ctx.into_iter().for_each(|dot| delta.supersede(None, dot));
         }

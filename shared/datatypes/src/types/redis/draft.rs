@@ -83,7 +83,7 @@ impl Draft {
 
     /// Returns the operation with the effect of all writes, if there were any.
     pub fn into_operation(self) -> Option<Operation> {
-        self.is_changed.then(|| Operation::Redis(Box::new(self.edit)))
+        self.is_changed.then(|| Operation::Redis(Arc::new(self.edit)))
     }
 
     /// True if a command has written the key.

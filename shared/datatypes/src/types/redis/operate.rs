@@ -1,5 +1,7 @@
 //! An edit becomes a delta. It removes the data of every other kind, and leaves lost values for the conflict log.
 
+use std::sync::Arc;
+
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 
 use super::clearing::Removal;
@@ -17,16 +19,17 @@ type Touched = CellDeltas<ElementWrite>;
 
 impl Edit {
     /// Converts an operation. A put is `SET`, and a deletion `DEL`.
-    pub(super) fn of(operation: Operation, basis: &Basis) -> Result<Self, OperationError> {
+    pub(super) fn of(operation: Operation, basis: &Basis) -> Result<Arc<Self>, OperationError> {
         let data_type = DataType::Redis;
         let deletion = Self { clears: true, ..Self::default() };
         if let Operation::Redis(edit) = operation {
-            Ok(*edit)
+            Ok(edit)
         } else if let Operation::Put(json) = operation {
             let value = string(json.as_str()).ok_or(OperationError::WrongValue { data_type })?;
-            Ok(Self { kind: Some(Kind::String), string: Some(value.as_bytes().into()), ..deletion })
+            let string = Some(value.as_bytes().into());
+            Ok(Arc::new(Self { kind: Some(Kind::String), string, ..deletion }))
         } else if operation == Operation::Delete {
-            basis.is_visible.then_some(deletion).ok_or(OperationError::NoSuchItem)
+            basis.is_visible.then(|| Arc::new(deletion)).ok_or(OperationError::NoSuchItem)
         } else {
             Err(operation.unsupported_by(data_type))
         }
