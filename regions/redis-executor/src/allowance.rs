@@ -47,7 +47,18 @@ pub struct ScriptLimits {
 }
 
 impl Allowance {
-    /// The allowance in the leader and on a worker.
+    /// The allowance of a small pipeline, which waits for no turn of the leader.
+    pub(crate) const SMALL: Self = Self {
+        steps: 1_000,
+        leader_work: Some(TurnLimits::DEFAULT.small),
+        scripts: ScriptLimits { steps: 10_000, ..ScriptLimits::SHORT },
+        ..Self::SHORT
+    };
+
+    /// The allowance of a combination. It waits for no turn either, but a worker has only one at a time.
+    pub(crate) const COMBINED: Self = Self { steps: 5_000, ..Self::SHORT };
+
+    /// The allowance in a turn of the leader, and on a worker.
     pub(crate) const SHORT: Self = Self {
         steps: 20_000,
         bytes: 4 << 20,

@@ -13,7 +13,6 @@ use tombolo_actors::{ClientContext, Prefetched, RequestError, SubmitError};
 use tombolo_causality::Dot;
 use tombolo_replication::Strategy;
 use tombolo_replication::access::Principal;
-use tombolo_replication::leader::TurnLimits;
 use tombolo_replication::request::Failure;
 
 use crate::attempt::{Attempt, UnitEffects};
@@ -157,8 +156,7 @@ impl Combiner {
 /// Scripts, versions and messages also need an attempt of their own.
 fn prefetch_if_combinable(job: &PipelineJob, context: &ClientContext) -> Option<Prefetched> {
     let is_plain = |unit: &Unit| !unit.has_script() && !unit.names_versions() && !unit.publishes();
-    if !job.pipeline.units().iter().all(is_plain) || job.pipeline.work() > TurnLimits::DEFAULT.small
-    {
+    if !job.pipeline.units().iter().all(is_plain) || !job.pipeline.is_small() {
         return None;
     }
     let region = &job.executor.region;

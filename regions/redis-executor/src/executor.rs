@@ -148,9 +148,12 @@ impl PipelineJob {
     }
 
     async fn write_alone(&self, context: &mut ClientContext) -> Result<UnitEffects, Interruption> {
-        let procedure = || RedisProcedure::execute(self, Allowance::SHORT);
-        if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
-            return Ok(effects);
+        let small = self.pipeline.is_small().then_some(Allowance::SMALL);
+        for allowance in small.into_iter().chain([Allowance::SHORT]) {
+            let procedure = || RedisProcedure::execute(self, allowance);
+            if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
+                return Ok(effects);
+            }
         }
         let first = Self { pipeline: self.pipeline.first(1), ..self.clone() };
         Box::pin(first.write_long(context)).await

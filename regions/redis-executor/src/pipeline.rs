@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use tombolo_datatypes::Work;
 use tombolo_keyspace::item_key;
+use tombolo_replication::leader::TurnLimits;
 use tombolo_replication::{Change, Key};
 use tombolo_resp::{Bytes, Protocol};
 
@@ -89,6 +90,11 @@ impl Pipeline {
 
     pub(crate) fn work(&self) -> Work {
         self.units().iter().map(Unit::work).sum()
+    }
+
+    /// True if its arguments need no turn of the leader. Its stored keys or its scripts still may.
+    pub(crate) fn is_small(&self) -> bool {
+        self.work() <= TurnLimits::DEFAULT.small
     }
 
     pub(crate) fn writes(&self) -> bool {

@@ -64,7 +64,10 @@ impl Procedure for RedisProcedure {
 
     fn work(&self) -> Work {
         match &self.work {
-            LeaderWork::Execute { allowance: Allowance { leader_work: None, .. }, .. } => {
+            // Its arguments are few, so it has this allowance because it has exceeded a smaller one.
+            LeaderWork::Execute { job, allowance }
+                if allowance.steps > Allowance::SMALL.steps && job.pipeline.is_small() =>
+            {
                 TurnLimits::DEFAULT.turn
             }
             LeaderWork::Execute { job, .. } | LeaderWork::Combine { job, .. } => {
@@ -95,7 +98,7 @@ impl Procedure for RedisProcedure {
             LeaderWork::Combine { job, joined, .. } => {
                 let joined_units = joined.iter().flat_map(Pipeline::units);
                 let units: Vec<_> = job.pipeline.units().iter().chain(joined_units).collect();
-                execute(table, &job, &units, Allowance::SHORT)
+                execute(table, &job, &units, Allowance::COMBINED)
             }
             LeaderWork::Commit { job, drafted } => match drafted.reads.is_outdated(table) {
                 Ok(true) => Attempt::Overtaken,

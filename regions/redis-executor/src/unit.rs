@@ -5,6 +5,9 @@ use tombolo_datatypes::Work;
 use tombolo_keyspace::{Abort, Command, KeyAccess, Transaction, check_arity};
 use tombolo_resp::{Bytes, Reply};
 
+/// The work of a typical script beside its arguments.
+const SCRIPT_WORK: Work = Work(32);
+
 /// A command on data, with the right number of arguments.
 #[derive(Clone, Debug)]
 pub struct Invocation {
@@ -67,7 +70,8 @@ impl Unit {
 
     /// Estimates its work from its arguments. The allowance bounds what depends on stored keys.
     pub(crate) fn work(&self) -> Work {
-        self.invocations().iter().map(Invocation::work).sum()
+        let arguments: Work = self.invocations().iter().map(Invocation::work).sum();
+        if self.has_script() { arguments + SCRIPT_WORK } else { arguments }
     }
 
     /// True if it has an effect, and so must never be sent to a home twice.
