@@ -12,6 +12,7 @@ use actix::prelude::*;
 use arc_swap::ArcSwap;
 use tokio::sync::oneshot;
 use tombolo_causality::ReplicaId;
+use tombolo_memory::{MemoryBudget, Reservation};
 use tombolo_protocol::{Frame, RefusalCode};
 use tombolo_replication::StreamPosition;
 use tombolo_replication::intake::{BatchRefusal, DeliveredChange, Input, Intake, Output};
@@ -34,6 +35,9 @@ pub(crate) struct IntakeActor {
     handed_over: Option<OpenDelivery>,
     /// The bytes added to that delivery since the handover.
     added_bytes: usize,
+    /// The replies to that delivery's large batches. Their connections decode no more until the leader has accepted it.
+    withheld: Vec<(oneshot::Sender<Result<(), BatchRefusal>>, Reservation)>,
+    memory: MemoryBudget,
     queue: VecDeque<QueuedInput>,
 }
 
@@ -61,6 +65,9 @@ impl QueuedInput {
 /// The most bytes added to a delivery after its handover. The leader may block while they are processed.
 const ADDED_BYTES_MAX: usize = 32 << 10;
 
+/// A decoded batch of this size counts against the memory for requests.
+const LARGE_BATCH_BYTES: usize = 4 << 20;
+
 /// Delivers an input to the intake. The reply follows its processing, which may wait for the leader. A
 /// refusal means that the connection must close. The input is skipped if its sender has left.
 #[derive(Debug, Message)]
@@ -85,6 +92,7 @@ impl IntakeActor {
         views: Arc<ArcSwap<View>>,
         links: Arc<Links>,
         metrics: Arc<RegionMetrics>,
+        memory: MemoryBudget,
     ) -> Self {
         Self {
             machine,
@@ -94,6 +102,8 @@ impl IntakeActor {
             metrics,
             handed_over: None,
             added_bytes: 0,
+            withheld: Vec::new(),
+            memory,
             queue: VecDeque::new(),
         }
     }
@@ -166,7 +176,16 @@ impl IntakeActor {
             self.added_bytes += bytes;
             match next {
                 QueuedInput::Input(input, reply) => {
-                    send_reply(reply, self.handle_input(input, delivery));
+                    let memory_bytes = match &input {
+                        Input::Received { batch, .. } => batch.memory_bytes(),
+                        _ => 0,
+                    };
+                    match self.handle_input(input, delivery) {
+                        Ok(()) if memory_bytes >= LARGE_BATCH_BYTES && !delivery.is_empty() => {
+                            self.withheld.push((reply, self.memory.charge(memory_bytes)));
+                        }
+                        result => send_reply(reply, result),
+                    }
                 }
                 QueuedInput::Position(replica, reply) => {
                     send_reply(reply, self.machine.stream_position(&replica));
@@ -258,6 +277,9 @@ impl IntakeActor {
                 None => return ctx.stop(),
             }
             actor.handed_over = None;
+            for (reply, _charge) in actor.withheld.drain(..) {
+                send_reply(reply, Ok(()));
+            }
             actor.process_queue(ctx);
         }));
     }
