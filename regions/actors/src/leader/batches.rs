@@ -109,7 +109,9 @@ impl TakesTurns for SubmitSlice {
 
 impl LeaderActor {
     fn submit_slice(&mut self, mut submit: SubmitSlice, ctx: &mut Context<Self>) {
-        if submit.batch.tables.iter().all(|entries| entries.command().commit_point.is_none()) {
+        let has_home =
+            submit.batch.tables.iter().any(|entries| entries.command().commit_point.is_some());
+        if !has_home && !submit.ticket.has_waited() {
             return self.decide_slice(submit, ctx);
         }
         self.decide_as_home(|leader, clock_ms| {
@@ -171,6 +173,8 @@ impl LeaderActor {
         }
         if !records.is_empty() {
             self.metrics.repeated.inc_by(records.len() as u64);
+            // A record is likely to answer the next slice too, so few items are worth reading ahead.
+            batch.keep_first(1);
             let repeated = records.into_iter().map(|(place, record)| {
                 let entries = &mut batch.tables[place];
                 let start = entries.sub_batch_start();

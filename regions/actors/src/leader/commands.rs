@@ -45,7 +45,7 @@ impl TakesTurns for Submit {
 
 impl LeaderActor {
     pub(super) fn submit(&mut self, mut submit: Submit, ctx: &mut Context<Self>) {
-        if submit.command.commit_point.is_none() {
+        if submit.command.commit_point.is_none() && !submit.ticket.has_waited() {
             return self.decide_command(submit, ctx);
         }
         self.decide_as_home(|leader, clock_ms| {

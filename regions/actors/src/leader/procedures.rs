@@ -140,7 +140,7 @@ impl ProcedureScope {
 
 impl LeaderActor {
     fn run_procedure<P: Procedure>(&mut self, run: RunProcedure<P>, ctx: &mut Context<Self>) {
-        if run.scope.commit_point.is_none() {
+        if run.scope.commit_point.is_none() && !run.ticket.has_waited() {
             return self.decide_procedure(run, ctx);
         }
         self.decide_as_home(|leader, clock_ms| {

@@ -60,6 +60,11 @@ pub(crate) struct Ticket {
 }
 
 impl Ticket {
+    /// True if the message was queued or prepared. The clock that its sender has read is then outdated.
+    pub(super) fn has_waited(&self) -> bool {
+        self.has_turn
+    }
+
     pub(crate) fn holding(memory: [Option<Meter>; 2]) -> Self {
         Self { _memory: memory, ..Self::default() }
     }
