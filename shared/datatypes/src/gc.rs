@@ -55,7 +55,9 @@ impl ItemState {
     pub fn collect_portion(&mut self, horizon: Horizon<'_>, leaves_max: usize) -> bool {
         if self.is_gone(horizon) {
             // The deletion may still be undone.
-            *self = Self { undo: self.undo.take(), ..Self::new(self.data_type()) };
+            let undo = self.undo.take();
+            *self = Self::new(self.data_type());
+            self.undo = undo;
             return self.undo.is_some();
         }
         if self.has_due_leaves(&horizon) {

@@ -31,6 +31,7 @@ mod patch;
 mod pointer;
 mod provisional;
 mod repair;
+mod sharing;
 mod summary;
 mod types;
 mod undo;
@@ -60,6 +61,7 @@ pub use operation::{ItemLimits, Operation, OperationError, SettleAction, Settlem
 pub use patch::{Patch, PatchError};
 pub use pointer::{Pointer, PointerError};
 pub use repair::ItemDiff;
+pub use sharing::set_disposer;
 pub use summary::Footprint;
 pub use types::bounded_counter::{
     Account, BoundedCounterDelta, BoundedCounterState, Bounds, CounterId, Demand, Stock, Transfer,

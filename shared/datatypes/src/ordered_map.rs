@@ -4,6 +4,7 @@
 
 mod diff;
 mod unshared;
+mod sharing;
 
 use core::fmt;
 use core::ops::Range;

@@ -10,6 +10,7 @@
 
 mod joining;
 mod renaming;
+mod sharing;
 #[cfg(test)]
 mod tests;
 mod tombstones;
