@@ -53,11 +53,11 @@ pub use records::reauthored::{ReauthoredReader, ReauthoredWriter};
 pub use records::removal::Removal;
 pub use records::{applied_at, audit, token_file, voter_record};
 pub use state::redb_backend::{RedbBackend, WriteBufferOptions};
-pub use state::{DatabaseReads, OpenMode, allow_database_reads};
+pub use state::{DatabaseReads, OpenMode};
 pub use store::{Followed, Follower, OverlayOptions, Store, StoreOptions};
-pub use threads::{lower_thread_priority, name_thread};
 pub use transfer::importer::large_join::{BegunJoin, JoinedState, LargeJoin};
 pub use transfer::importer::{Imported, StateImportError, StateImporter};
+pub use threads::{allow_database_reads, lower_thread_priority, name_thread, start_freeing_thread};
 pub use transfer::spool::{Spool, SpoolError};
 pub use view::read_alarm::ReadAlarm;
 pub use view::{

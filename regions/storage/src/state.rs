@@ -41,7 +41,7 @@ pub(crate) use self::file::StateFile;
 pub(crate) use self::layer_writer::Sweeps;
 use self::open_database::OpenDatabase;
 use self::redb_backend::PagesHandle;
-pub use self::remote::{DatabaseReads, allow_database_reads};
+pub use self::remote::DatabaseReads;
 pub(crate) use self::remote::{RemoteSnapshot, RemoteState};
 pub(crate) use self::requests::key as record_key;
 pub(crate) use self::snapshot::{ScanEntry, SmallRow, StateSnapshot};

@@ -24,7 +24,7 @@ use tombolo_functions::QuickJs;
 use tombolo_redis::Redis;
 use tombolo_settings::Settings;
 use tombolo_settings::TlsMode;
-use tombolo_storage::{StorageError, with_causes};
+use tombolo_storage::{StorageError, start_freeing_thread, with_causes};
 use tombolo_tls::Tls;
 use tombolo_yjs::Yjs;
 
@@ -73,6 +73,7 @@ pub fn run(options: ServeOptions<'_>) -> anyhow::Result<()> {
             bail!("the parent process has exited");
         }
     }
+    start_freeing_thread().context("cannot start the thread that frees large items")?;
     let pages = DemoPages::enable(options.demo_regions, &mut settings)?;
     actix::System::new().block_on(serve(settings, options.config, pages))
 }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use tombolo_protocol::encode_void_write;
 use tombolo_replication::Catalog;
 
-pub use self::fetching::{DatabaseReads, allow_database_reads};
+pub use self::fetching::DatabaseReads;
 use self::pending_commit::PendingCommit;
 use self::slices::Passes;
 pub(crate) use self::snapshot::RemoteSnapshot;

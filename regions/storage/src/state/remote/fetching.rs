@@ -2,7 +2,6 @@
 //!
 //! Threads that each want one row share a statement: while one of them reads, the keys of the others gather.
 
-use core::cell::Cell;
 use core::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -16,23 +15,15 @@ use crate::collections::head_of;
 use crate::database::pages::{PAGE_BYTES, PAGE_ENTRIES};
 use crate::database::{DatabaseError, DatabaseReader, Selection, Space};
 use crate::keys::item_bytes::ItemBytes;
+use crate::threads::may_block;
 
 /// One fetch fills at most this part of the cache, so that its rows last until they are used.
 const FETCHED_SHARE: usize = 4;
 
-thread_local! {
-    static MAY_READ: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Declares that this thread serves no clients and no peers, so that it may wait for the database.
-pub fn allow_database_reads() {
-    MAY_READ.set(true);
-}
-
 /// The number of statements that have read the state in a database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DatabaseReads {
-    /// Those of threads that [may wait](allow_database_reads).
+    /// Those of threads that [may wait](crate::allow_database_reads).
     pub background: u64,
     /// Those of other threads.
     pub inline: u64,
@@ -76,7 +67,7 @@ impl Fetcher {
     }
 
     pub(super) fn count_read(&self) {
-        let reads = if MAY_READ.get() { &self.background_reads } else { &self.inline_reads };
+        let reads = if may_block() { &self.background_reads } else { &self.inline_reads };
         reads.fetch_add(1, Ordering::Relaxed);
     }
 }
