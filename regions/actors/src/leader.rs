@@ -22,6 +22,7 @@ mod layers;
 pub(crate) mod materializer;
 mod messages;
 mod open_delivery;
+mod parking;
 mod prefetch;
 mod prepared;
 mod procedures;
@@ -64,6 +65,7 @@ pub(crate) use self::messages::{
     ProposeHorizon, RejectedChange, StopLeader, Submit, TableDecision,
 };
 pub(crate) use self::open_delivery::OpenDelivery;
+use self::parking::ParkedMessages;
 pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
 pub use self::procedures::{LeaderTable, Procedure, ProcedureWrite, ViewMark};
 pub(crate) use self::pruning::Prune;
@@ -134,6 +136,7 @@ pub(crate) struct LeaderActor {
     disk_space: Arc<DiskSpace>,
     started: Instant,
     fetch_queue: FetchQueue,
+    parked: ParkedMessages,
     turns: Turns,
     group_waiters: Waiters,
     group_work: Work,
@@ -200,6 +203,7 @@ impl LeaderActor {
             disk_space: parts.disk_space,
             started: instant(),
             fetch_queue: FetchQueue::default(),
+            parked: ParkedMessages::default(),
             turns: Turns::default(),
             group_waiters: Vec::new(),
             group_work: Work::NONE,

@@ -14,7 +14,7 @@ const REDIS_RESULT_BYTES_MAX: usize = 32 << 20;
 /// The size of the replies of one that only reads, if half the memory for requests is that large.
 const REDIS_READ_BYTES_MAX: usize = 1 << 30;
 
-/// The memory of the collections that it opens, before the last one.
+/// The memory of the collections that it loads, before the last one.
 const REDIS_OPENED_BYTES_MAX: usize = 512 << 20;
 
 /// The instructions of a script.
@@ -28,7 +28,7 @@ const LUA_TIME_MAX: Duration = Duration::from_secs(5);
 pub(crate) struct Allowance {
     pub(crate) steps: usize,
     pub(crate) bytes: usize,
-    /// The work of the store: bytes of opened keys, and comparisons with subscribers' patterns.
+    /// The work of the store: bytes of decoded keys, and comparisons with subscribers' patterns.
     pub(crate) store_work: usize,
     /// The limit on the work of its units, and on that of their writes, if it runs in the leader.
     pub(crate) leader_work: Option<Work>,

@@ -85,6 +85,7 @@ impl PipelineJob {
         let has_script = self.pipeline.first_unit().has_script();
         let script_lock = &self.executor.turns.script_locks[self.pipeline.table];
         let mut key_guard = None;
+        let mut opened_keys = Vec::new();
         for round in 0..BACKGROUND_ATTEMPTS {
             let was_overtaken = round > 0;
             let allowance =
@@ -95,7 +96,7 @@ impl PipelineJob {
             // The leader tries again first. A short script may only have lost the processor. The answer also
             // follows the writes from before the lock, so the next view has them.
             if was_overtaken || has_script {
-                let procedure = || RedisProcedure::execute(self, allowance);
+                let procedure = || RedisProcedure::execute(self, allowance).with_keys(&opened_keys);
                 if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
                     return Ok(effects);
                 }
@@ -123,6 +124,7 @@ impl PipelineJob {
             if let Attempt::Done(effects) = self.submit(context, &procedure).await? {
                 return Ok(effects);
             }
+            opened_keys = drafted.reads.keys();
             self.executor.observer.overtaken();
         }
         Ok(UnitEffects::reply(Reply::error(KEEPS_CHANGING)))

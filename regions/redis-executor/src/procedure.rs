@@ -4,7 +4,7 @@
 //! the [`Attempt`] once that change is durable.
 
 use tombolo_actors::{
-    LeaderTable, Prefetched, Procedure, ProcedureWrite, RequestError, SubmitError,
+    LeaderTable, Needed, Prefetched, Procedure, ProcedureWrite, RequestError, SubmitError,
 };
 use tombolo_datatypes::{Operation, OperationError, Work};
 use tombolo_keyspace::Abort;
@@ -51,7 +51,18 @@ impl RedisProcedure {
 
     pub(crate) fn commit(job: &PipelineJob, drafted: &Drafted) -> Self {
         let work = LeaderWork::Commit { job: job.clone(), drafted: Box::new(drafted.clone()) };
-        Self { keys: drafted.reads.keys(), work }
+        // A `FLUSHDB` writes keys that it has only scanned.
+        let mut keys = drafted.reads.keys();
+        keys.extend(drafted.effects.writes.iter().map(|(key, _)| key.clone()));
+        keys.sort_unstable();
+        keys.dedup();
+        Self { keys, work }
+    }
+
+    /// Adds the keys that an earlier attempt has opened. A script need not name them.
+    pub(crate) fn with_keys(mut self, keys: &[Key]) -> Self {
+        self.keys.extend_from_slice(keys);
+        self
     }
 }
 
@@ -60,6 +71,20 @@ impl Procedure for RedisProcedure {
 
     fn keys(&self) -> &[Key] {
         &self.keys
+    }
+
+    fn needed_keys(&self) -> Needed {
+        match &self.work {
+            // A unit that meets an unloaded key runs again, so any keys will do.
+            LeaderWork::Execute { allowance: Allowance { leader_work: Some(_), .. }, .. } => {
+                Needed::First(1)
+            }
+            _ => Needed::All,
+        }
+    }
+
+    fn keep_first_keys(&mut self, count: usize) {
+        self.keys.truncate(count);
     }
 
     fn work(&self) -> Work {
@@ -93,12 +118,12 @@ impl Procedure for RedisProcedure {
     fn run(self, table: &mut LeaderTable<'_>) -> Attempt {
         match self.work {
             LeaderWork::Execute { job, allowance } => {
-                job.pipeline.with_units(|units| execute(table, &job, units, allowance))
+                job.pipeline.with_units(|units| execute(table, &self.keys, &job, units, allowance))
             }
             LeaderWork::Combine { job, joined, .. } => {
                 let joined_units = joined.iter().flat_map(Pipeline::units);
                 let units: Vec<_> = job.pipeline.units().iter().chain(joined_units).collect();
-                execute(table, &job, &units, Allowance::COMBINED)
+                execute(table, &self.keys, &job, &units, Allowance::COMBINED)
             }
             LeaderWork::Commit { job, drafted } => match drafted.reads.is_outdated(table) {
                 Ok(true) => Attempt::Overtaken,
@@ -113,6 +138,7 @@ impl Procedure for RedisProcedure {
 
 fn execute(
     table: &mut LeaderTable<'_>,
+    declared: &[Key],
     job: &PipelineJob,
     units: &[&Unit],
     allowance: Allowance,
@@ -129,7 +155,8 @@ fn execute(
     }
     together_or_singly(units, |units| {
         let now_ms = table.now_ms();
-        let effects = job.attempt(RowSource::Leader(table), now_ms, units, allowance)?;
+        let effects =
+            job.attempt(RowSource::Leader { table, declared }, now_ms, units, allowance)?;
         write(table, job, units, effects, allowance.leader_work)
     })
 }

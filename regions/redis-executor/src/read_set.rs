@@ -4,7 +4,7 @@
 
 use tombolo_actors::{CheckedView, LeaderTable, RequestError, ViewMark};
 use tombolo_causality::VersionVector;
-use tombolo_datatypes::ItemState;
+use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_replication::Key;
 
 /// The reads of one attempt on one view.
@@ -35,8 +35,8 @@ impl ReadSet {
         self.items.iter().map(|(key, _)| key.clone()).collect()
     }
 
-    pub(crate) fn add_item(&mut self, key: Key, state: Option<&ItemState>) {
-        self.items.push((key, state.map(|state| state.context().clone())));
+    pub(crate) fn add_item(&mut self, key: Key, version: Option<&VersionVector>) {
+        self.items.push((key, version.cloned()));
     }
 
     pub(crate) fn add_scan(&mut self, view: &CheckedView, prefix: &str) -> &mut ScannedRange {
@@ -83,8 +83,8 @@ impl ScannedRange {
         }
     }
 
-    pub(crate) fn add_row(&mut self, state: &ItemState) {
-        if let Some(at_ms) = state.collectable_at()
+    pub(crate) fn add_row(&mut self, head: &ItemHead) {
+        if let Some(at_ms) = head.collectable_at
             && at_ms > self.read_ms
         {
             self.deadline_ms = self.deadline_ms.min(at_ms);
@@ -125,7 +125,7 @@ mod tests {
             let reads = ReadSet::new(read_ms);
             assert_eq!(reads.has_changed(Some(state.context()), Some(&state), now_ms), expected);
             let mut scanned = ScannedRange::new("", read_ms);
-            scanned.add_row(&state);
+            scanned.add_row(&state.head());
             assert_eq!(scanned.deadline_ms <= now_ms, expected);
         }
     }

@@ -1,12 +1,14 @@
 //! Commands know only a [`KeyStore`]. This one gives them the rows of the leader or of a view, which both check the grant.
+//!
+//! Only a blocking thread loads a large key. Elsewhere such a key exhausts the attempt, which moves it there.
 
 use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::time::Instant;
-use tombolo_actors::{CheckedView, KeyRange, LeaderTable, RequestError};
+use tombolo_actors::{CheckedView, Found, KeyRange, LeaderTable, RequestError};
 use tombolo_causality::VersionVector;
-use tombolo_datatypes::ItemState;
+use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_keyspace::{Abort, KeyStore};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
@@ -20,12 +22,22 @@ use crate::read_set::ReadSet;
 /// The work that opening any key costs. It bounds the keys that the leader checks again.
 const OPENED_KEY_BYTES: usize = 4 << 10;
 
+/// A key that needs no load costs at most this much more. A larger one was in memory.
+const DECODED_KEY_BYTES: usize = 256 << 10;
+
+/// The memory that a lone `DEL` loads for one change, before its last key.
+const ATOMIC_DELETION_BYTES: usize = 16 << 20;
+
 /// A transaction or a script begins no further scan after this time.
 const SCANNING_TIME: Duration = Duration::from_secs(5);
 
 /// The thread of an attempt, and the rows that it reads there.
 pub(crate) enum RowSource<'a, 'leader> {
-    Leader(&'a mut LeaderTable<'leader>),
+    /// The procedure has waited for room for its `declared` keys.
+    Leader {
+        table: &'a mut LeaderTable<'leader>,
+        declared: &'a [Key],
+    },
     Worker(&'a CheckedView),
     /// Only a blocking thread scans.
     Background {
@@ -41,6 +53,7 @@ pub(crate) struct AttemptStore<'a, 'leader> {
     source: RowSource<'a, 'leader>,
     /// It is `None` once it is overdrawn. Only the next call fails, so one key of any size always fits.
     work_left: Option<usize>,
+    loaded_bytes: usize,
     pub(crate) seen: VersionVector,
     pub(crate) messages: Vec<ChannelMessage>,
 }
@@ -51,39 +64,92 @@ impl<'a, 'leader> AttemptStore<'a, 'leader> {
             job,
             source,
             work_left: Some(work),
+            loaded_bytes: 0,
             seen: VersionVector::new(),
             messages: Vec::new(),
+        }
+    }
+
+    /// Finds a key without a load.
+    fn find(&mut self, key: &Key) -> Result<Option<Found>, Abort> {
+        self.work_left.ok_or(Abort::Exhausted)?;
+        let found = match &mut self.source {
+            RowSource::Leader { table, .. } => table.find(key),
+            RowSource::Worker(view) | RowSource::Background { view, .. } => {
+                find(view, self.job.pipeline.table, key)
+            }
+        };
+        let found = found.map_err(abort)?;
+        self.spend(OPENED_KEY_BYTES);
+        if let Some(Found::State(state)) = &found {
+            self.spend(state.footprint().shared_bytes.min(DECODED_KEY_BYTES));
+        }
+        Ok(found)
+    }
+
+    fn load(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
+        let RowSource::Background { view, .. } = self.source else { return Err(Abort::Exhausted) };
+        // The leader holds all keys of a change at once. Beyond this size, a lone deletion works in steps.
+        if self.loaded_bytes > ATOMIC_DELETION_BYTES
+            && self.job.pipeline.first_unit().can_delete_in_steps()
+        {
+            return Err(Abort::Exhausted);
+        }
+        let table = view.table(self.job.pipeline.table).map_err(abort)?;
+        let state = view.get(table, key).map_err(abort)?;
+        if let Some(footprint) = state.as_deref().map(ItemState::footprint) {
+            self.loaded_bytes += footprint.bytes;
+            self.spend(footprint.shared_bytes);
+        }
+        Ok(state)
+    }
+
+    fn spend(&mut self, work: usize) {
+        self.work_left = self.work_left.and_then(|left| left.checked_sub(work));
+    }
+
+    fn record_read(&mut self, key: &Key, version: Option<&VersionVector>) {
+        if let Some(version) = version {
+            self.seen.join(version);
+        }
+        if let RowSource::Background { reads, .. } = &mut self.source {
+            reads.add_item(key.clone(), version);
         }
     }
 }
 
 impl KeyStore for AttemptStore<'_, '_> {
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
-        let name = self.job.pipeline.table;
-        let work_left = self.work_left.ok_or(Abort::Exhausted)?;
-        let state = match &mut self.source {
-            RowSource::Leader(table) => table.get(key).map_err(abort)?,
-            RowSource::Worker(view) => read(view, name, key).map_err(abort)?,
-            RowSource::Background { view, reads, .. } => {
-                let state = read(view, name, key).map_err(abort)?;
-                reads.add_item(key.clone(), state.as_deref());
-                state
-            }
+        let state = match self.find(key)? {
+            None => None,
+            Some(Found::State(state)) => Some(state),
+            Some(Found::Unloaded(_)) => self.load(key)?,
         };
-        let mut work = OPENED_KEY_BYTES;
-        if let Some(state) = &state {
-            self.seen.join(state.context());
-            work += state.footprint().shared_bytes;
+        if let (RowSource::Leader { table, declared }, Some(state)) = (&self.source, &state)
+            && table.delays_writes_to(state)
+            && !declared.contains(key)
+        {
+            return Err(Abort::Exhausted);
         }
-        self.work_left = work_left.checked_sub(work);
+        self.record_read(key, state.as_deref().map(ItemState::context));
         Ok(state)
+    }
+
+    fn head(&mut self, key: &Key) -> Result<Option<ItemHead>, Abort> {
+        let found = self.find(key)?;
+        let mut head = found.as_ref().and_then(Found::head);
+        if found.is_some() && head.is_none() {
+            head = self.load(key)?.map(|state| state.head());
+        }
+        self.record_read(key, head.as_ref().map(|head| &head.context));
+        Ok(head)
     }
 
     fn scan(
         &mut self,
         prefix: &str,
         after: Option<&Key>,
-        visit: &mut dyn FnMut(&Key, Arc<ItemState>) -> bool,
+        visit: &mut dyn FnMut(&Key, &ItemHead) -> bool,
     ) -> Result<(), Abort> {
         let RowSource::Background { view, reads, began } = &mut self.source else {
             return Err(Abort::Exhausted);
@@ -101,13 +167,13 @@ impl KeyStore for AttemptStore<'_, '_> {
         // Without a home, a key that appears meanwhile counts as concurrent, like one from another region.
         let has_home = table.shape.strategy.home().is_some();
         let mut scanned = has_home.then(|| reads.add_scan(view, prefix));
-        for row in view.scan(table, &range).map_err(abort)? {
-            let (key, state) = row.map_err(abort)?;
-            self.seen.join(state.context());
+        for row in view.scan_heads(table, &range).map_err(abort)? {
+            let (key, head) = row.map_err(abort)?;
+            self.seen.join(&head.context);
             if let Some(scanned) = &mut scanned {
-                scanned.add_row(&state);
+                scanned.add_row(&head);
             }
-            if !visit(&key, state) {
+            if !visit(&key, &head) {
                 break;
             }
         }
@@ -146,10 +212,10 @@ impl KeyStore for AttemptStore<'_, '_> {
     }
 }
 
-/// Reads a key. A database without a table is empty, but still refuses keys outside the grant.
-fn read(view: &CheckedView, name: &str, key: &Key) -> Result<Option<Arc<ItemState>>, RequestError> {
+/// Finds a key. A database without a table is empty, but still refuses keys outside the grant.
+fn find(view: &CheckedView, name: &str, key: &Key) -> Result<Option<Found>, RequestError> {
     if let Some(table) = view.catalog().by_name(name) {
-        return view.get(table, key);
+        return view.find(table, key);
     }
     view.check(name, key.as_str())?;
     Ok(None)

@@ -5,7 +5,7 @@
 //! needs only a number, not a copy.
 //!
 //! The versions of a large item share most of their memory. The layer counts the rest of each version, and the
-//! overlay adds the shared part once.
+//! overlay adds what the layer's writes have changed in the shared part.
 
 mod hints;
 mod items;
@@ -19,6 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crossbeam_skiplist::SkipSet;
 use tombolo_datatypes::{Footprint, ItemState};
 
+use tombolo_replication::ItemKey;
 use tombolo_replication::idempotency::{LedgerLimits, LedgerRecord, LedgerUse};
 use tombolo_replication::index::IndexId;
 use tombolo_replication::tentative::VoidWrite;
@@ -37,6 +38,8 @@ pub(crate) struct Layer {
     filter: Filter,
     /// The keys of items that were contested in any version, even if they no longer are.
     contested: SkipSet<Box<[u8]>>,
+    /// The items that were large enough in any version to be listed among the largest.
+    listed: SkipSet<ItemKey>,
     /// The index entries of the items, each after its index's id.
     hints: SkipSet<Box<[u8]>>,
     /// The indexes that lack entries until this layer is materialized.
@@ -127,6 +130,16 @@ impl Layer {
             self.add_weight(KEY_BYTES + key.len());
             self.contested.insert(key.into());
         }
+    }
+
+    pub(crate) fn add_listed(&self, item: &ItemKey) {
+        if !self.listed.contains(item) {
+            self.listed.insert(item.clone());
+        }
+    }
+
+    pub(crate) fn listed_items(&self) -> impl Iterator<Item = ItemKey> {
+        self.listed.iter().map(|entry| entry.value().clone())
     }
 
     pub(crate) fn add_request(&self, commit: u64, record: LedgerRecord, limits: LedgerLimits) {

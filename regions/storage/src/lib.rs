@@ -42,7 +42,9 @@ pub use log::{
     ConsecutiveChanges, FeedRead, FeedReader, LogRead, LogReader, LogWriter, RetainedChange,
 };
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
-pub use overlay::{ChangedItems, CommitGroup, Overlay, RetiredLayer};
+pub use overlay::{
+    ChangedItems, CommitGroup, ItemLookup, Load, Loaded, Needed, Overlay, PinnedBytes, RetiredLayer,
+};
 pub use records::amnesia::Amnesia;
 pub use records::identity::Identity;
 pub use records::last_caught_up::LastCaughtUp;
@@ -55,12 +57,12 @@ pub use records::{applied_at, audit, token_file, voter_record};
 pub use state::redb_backend::{RedbBackend, WriteBufferOptions};
 pub use state::{DatabaseReads, OpenMode};
 pub use store::{Followed, Follower, OverlayOptions, Store, StoreOptions};
+pub use threads::{allow_database_reads, lower_thread_priority, name_thread, start_freeing_thread};
 pub use transfer::importer::large_join::{BegunJoin, JoinedState, LargeJoin};
 pub use transfer::importer::{Imported, StateImportError, StateImporter};
-pub use threads::{allow_database_reads, lower_thread_priority, name_thread, start_freeing_thread};
 pub use transfer::spool::{Spool, SpoolError};
 pub use view::read_alarm::ReadAlarm;
 pub use view::{
-    ContestedItem, Fetch, IndexProgress, IndexRow, ListingLimits, OfferAnswered, Prefetched,
-    RequestPage, StatePage, View,
+    ContestedItem, Fetch, IndexProgress, IndexRow, LISTED_ITEM_BYTES, LargestItems, ListingLimits,
+    OfferAnswered, Prefetched, RequestPage, StatePage, View,
 };

@@ -9,6 +9,8 @@
 mod announcements;
 mod changed_items;
 mod indexing;
+mod lookups;
+mod pins;
 mod readers;
 mod recordings;
 mod requests;
@@ -30,6 +32,10 @@ use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
 pub use self::changed_items::ChangedItems;
 use self::indexing::StaleHints;
+use self::lookups::FoundItems;
+pub use self::lookups::{ItemLookup, Load, Loaded, Needed};
+pub use self::pins::PinnedBytes;
+use self::pins::Pins;
 use self::readers::Readers;
 pub(crate) use self::recordings::Recording;
 use self::recordings::Recordings;
@@ -39,6 +45,7 @@ pub use self::sealing::RetiredLayer;
 use self::tentative::TentativeItems;
 pub(crate) use self::transfer::JoinRecord;
 use self::write_cache::WriteCache;
+use crate::collections::Retention;
 use crate::journal::JournalPosition;
 use crate::keys::indexes::Indexes;
 use crate::keys::item_bytes::{item_bytes, stored_key, table_bytes};
@@ -95,6 +102,8 @@ pub struct Overlay {
     /// The oldest commit that any view still reads.
     oldest_read: u64,
     cache: WriteCache,
+    pins: Pins,
+    found: FoundItems,
     active: Arc<Layer>,
     /// The active layer's serial number, which the write cache refers to.
     active_number: u64,
@@ -155,7 +164,6 @@ impl Overlay {
         let view = View {
             commit: 1,
             layers: vec![Arc::clone(&active)],
-            is_state_behind: false,
             snapshot: Arc::clone(&snapshot),
             vector: Arc::new(position.streams.vector()),
             position: Arc::new(position.clone()),
@@ -185,6 +193,8 @@ impl Overlay {
             readers: Readers::default(),
             oldest_read: 1,
             cache: WriteCache::new(options.recent_bytes_max),
+            pins: Pins::default(),
+            found: FoundItems::default(),
             active,
             active_number: 1,
             active_journaled_bytes: 0,
@@ -211,6 +221,7 @@ impl Overlay {
     }
 
     /// Returns an item's newest state, including staged writes. The leader decides against this state.
+    /// It may load the item, unless a [lookup](Self::look_up_items) has found it in memory.
     pub fn latest(&self, item: &ItemKey) -> Result<Option<Arc<ItemState>>, StorageError> {
         self.latest_with(item, &Prefetched::default())
     }
@@ -222,10 +233,11 @@ impl Overlay {
         prefetched: &Prefetched,
     ) -> Result<Option<Arc<ItemState>>, StorageError> {
         let key = item_bytes(item);
-        match self.in_memory(&key) {
-            Some(state) => Ok(Some(state)),
-            None => prefetched.get_or_read(&self.snapshot, &key),
+        if let Some(state) = self.in_memory(&key) {
+            return Ok(Some(state));
         }
+        let found = self.find_stored(&key, prefetched)?;
+        found.map(|found| self.snapshot.load(&key, found, Retention::Recent)).transpose()
     }
 
     /// False if no item within `range` has gained or lost a write since `view`. Staged writes count.
@@ -248,8 +260,9 @@ impl Overlay {
             // Committing a tentative write stages its item again, with the same context.
             if !view.vector.descends(state.context())
                 || view
-                    .get_bytes(&key, view.commit)?
-                    .is_none_or(|it| it.context() != state.context())
+                    .find_bytes(&key)?
+                    .and_then(|found| found.head())
+                    .is_none_or(|head| head.context != *state.context())
             {
                 return Ok(true);
             }
@@ -258,9 +271,13 @@ impl Overlay {
     }
 
     fn in_memory(&self, key: &[u8]) -> Option<Arc<ItemState>> {
+        self.cache.state(key).cloned().or_else(|| self.in_layers(key))
+    }
+
+    fn in_layers(&self, key: &[u8]) -> Option<Arc<ItemState>> {
         let sealed = self.pending.iter().rev().map(|it| &it.layer);
         let layers = core::iter::once(&self.active).chain(sealed);
-        self.cache.state(key).cloned().or_else(|| Layer::find(layers, key, u64::MAX))
+        Layer::find(layers, key, u64::MAX)
     }
 
     /// Returns the fetch after which [`Self::latest`] does not wait for a database, if `items` need one.
@@ -341,6 +358,7 @@ impl Overlay {
         &mut self,
         catalog: &Arc<Catalog>,
     ) -> Result<Option<CommitGroup>, StorageError> {
+        self.forget_found();
         if self.frame.records() == 0 {
             return Ok(None);
         }
@@ -378,7 +396,6 @@ impl Overlay {
         let next = View {
             commit: group.commit,
             layers: self.layers(),
-            is_state_behind: !self.has_room(),
             snapshot: Arc::clone(&self.snapshot),
             vector: Arc::new(group.position.streams.vector()),
             position: Arc::clone(&group.position),

@@ -6,6 +6,7 @@
 mod contested;
 mod counting;
 mod fetch;
+mod heads;
 mod index;
 mod listing;
 mod peer_requests;
@@ -23,6 +24,7 @@ use tombolo_replication::{Catalog, Digest, Digester, Exceptions, ItemKey, Key, T
 
 pub use self::contested::ContestedItem;
 pub use self::fetch::Fetch;
+pub use self::heads::{LISTED_ITEM_BYTES, LargestItems};
 pub use self::index::{IndexProgress, IndexRow};
 pub use self::listing::{ListingLimits, StatePage};
 pub use self::peer_requests::OfferAnswered;
@@ -42,7 +44,6 @@ pub struct View {
     pub(crate) commit: u64,
     /// The overlay layers, newest first.
     pub(crate) layers: Vec<Arc<Layer>>,
-    pub(crate) is_state_behind: bool,
     pub(crate) snapshot: Arc<dyn StateSource>,
     pub(crate) position: Arc<RegionPosition>,
     pub(crate) vector: Arc<VersionVector>,
@@ -90,11 +91,6 @@ impl View {
     /// Returns the number of layers, including the active one.
     pub fn overlay_layers(&self) -> usize {
         self.layers.len()
-    }
-
-    /// Returns true if as many sealed layers wait for the state file as may. The active one can still grow.
-    pub fn is_state_behind(&self) -> bool {
-        self.is_state_behind
     }
 
     /// Finds an item that is in a layer, or has been in the cache of large items. It never loads, and never waits

@@ -40,7 +40,7 @@ pub(crate) fn local_prefix(key: &str) -> Option<&str> {
 /// Returns the local document `id` as this region may show it.
 pub(crate) async fn read(db: &CouchDatabase, id: &str) -> Result<Option<Checkpoint>, CouchError> {
     let region = db.caller.region();
-    let mut tree = db.tree(&db.view().await?, id)?;
+    let mut tree = db.tree(&db.view().await?, id).await?;
     // This region has all that was pushed to the trusted replica.
     let mut trusted = region.replica();
     if let Some(author) = author(&tree)
@@ -49,8 +49,7 @@ pub(crate) async fn read(db: &CouchDatabase, id: &str) -> Result<Option<Checkpoi
         && region.catch_up_with(author, CHECKPOINT_WAIT_MAX).await
     {
         trusted = author;
-        db.fetch_one(id).await?;
-        tree = db.tree(&db.latest_view(Scope::Read)?, id)?;
+        tree = db.load(Scope::Read, id).await?;
     }
     let Some(checkpoint) = tree.checkpoint() else { return Ok(None) };
     expiry::record_read(db, db.key(id)?, &tree).await;

@@ -112,16 +112,12 @@ impl CouchDatabase {
         ids.filter_map(|id| self.key(id.as_ref()).ok()).collect()
     }
 
-    pub(crate) async fn fetch_one(&self, id: &str) -> Result<(), CouchError> {
-        self.fetch(core::iter::once(id)).await
-    }
-
     /// Returns the state of the document `id`. It fails if the caller may not read it.
-    pub(crate) fn item(&self, id: &str) -> Result<Option<Arc<ItemState>>, CouchError> {
+    pub(crate) async fn item(&self, id: &str) -> Result<Option<Arc<ItemState>>, CouchError> {
         let view = self.latest_view(Scope::Read)?;
         view.check(self.name(), id)?;
         match Key::new(id) {
-            Ok(key) if !Checkpoint::is_key(id) => Ok(view.get(&self.table, &key)?),
+            Ok(key) if !Checkpoint::is_key(id) => Ok(view.read(&self.table, &key).await?),
             _ => Ok(None),
         }
     }
@@ -140,14 +136,18 @@ impl CouchDatabase {
     }
 
     /// Returns the revisions of a document. An unknown document has none.
-    pub(crate) fn tree(&self, view: &CheckedView, id: &str) -> Result<RevisionsState, CouchError> {
-        self.tree_at(view, &self.key(id)?)
+    pub(crate) async fn tree(
+        &self,
+        view: &CheckedView,
+        id: &str,
+    ) -> Result<RevisionsState, CouchError> {
+        let state = view.read(&self.table, &self.key(id)?).await?;
+        Ok(state.as_deref().and_then(ItemState::revisions).cloned().unwrap_or_default())
     }
 
-    /// Works like [`Self::tree`] on the latest view, without holding up a worker.
+    /// Works like [`Self::tree`] on the latest view.
     pub(crate) async fn load(&self, scope: Scope, id: &str) -> Result<RevisionsState, CouchError> {
-        self.fetch_one(id).await?;
-        self.tree(&self.latest_view(scope)?, id)
+        self.tree(&self.latest_view(scope)?, id).await
     }
 
     /// Loads a document that the caller keeps. `memory` then covers it, and the text of one revision.
@@ -173,7 +173,7 @@ impl CouchDatabase {
         RequestMemory::new(self.account.empty(purpose))
     }
 
-    /// Returns the revisions at a key from [`Self::key`].
+    /// Returns the revisions at a key from [`Self::key`]. It blocks for a large document.
     pub(crate) fn tree_at(
         &self,
         view: &CheckedView,

@@ -33,7 +33,6 @@ pub(crate) async fn get(
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     if id.starts_with("_local/") {
-        db.fetch_one(&id).await?;
         let checkpoint = checkpoints::read(&db, &id).await?.ok_or_else(CouchError::missing)?;
         return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, &checkpoint)));
     }

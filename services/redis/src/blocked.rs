@@ -9,8 +9,9 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
-use tombolo_actors::{CheckedView, GrantedKey, RequestError, SubmitError, host};
+use tombolo_actors::{CheckedView, Found, GrantedKey, RequestError, SubmitError, host};
 use tombolo_api::mount::Resource;
+use tombolo_datatypes::ItemState;
 use tombolo_datatypes::redis::{Draft, Kind};
 
 use crate::{ServerState, lock};
@@ -129,27 +130,49 @@ impl ServerState {
         view: CheckedView,
         keys: Vec<Arc<GrantedKey>>,
     ) -> Result<(), RequestError> {
-        if !view.is_remote() {
-            return self.wake(&view, &keys);
+        let unread = if view.is_remote() { keys } else { self.wake_loaded(&view, keys)? };
+        if unread.is_empty() {
+            return Ok(());
         }
         let server = Arc::clone(self);
-        let woken = host::blocking(move || server.wake(&view, &keys)).await;
-        woken.unwrap_or_else(|_cancelled| Err(SubmitError::Stopping.into()))
+        let woken = host::blocking(move || {
+            let now_ms = server.region.expiry_ms();
+            for key in unread {
+                let Some(table) = view.catalog().by_name(key.table()) else { continue };
+                server.wake(&key, view.get_granted(table, &key)?, now_ms);
+            }
+            Ok(())
+        });
+        woken.await.unwrap_or_else(|_cancelled| Err(SubmitError::Stopping.into()))
     }
 
-    fn wake(&self, view: &CheckedView, keys: &[Arc<GrantedKey>]) -> Result<(), RequestError> {
+    /// Wakes the clients of the keys that need no load, and returns the other keys.
+    fn wake_loaded(
+        &self,
+        view: &CheckedView,
+        keys: Vec<Arc<GrantedKey>>,
+    ) -> Result<Vec<Arc<GrantedKey>>, RequestError> {
         let now_ms = self.region.expiry_ms();
+        let mut unloaded = Vec::new();
         for key in keys {
             let Some(table) = view.catalog().by_name(key.table()) else { continue };
-            let draft = Draft::new(view.get_granted(table, key)?, now_ms);
-            let queues = lock(&self.blocked.queues);
-            let Some(queue) = queues.by_key.get(key) else { continue };
-            let fitting = queue.iter().filter(|pop| Some(pop.kind) == draft.kind());
-            for pop in fitting.take(draft.len()) {
-                pop.ready.notify_one();
+            match view.find_granted(table, &key)? {
+                None => {}
+                Some(Found::State(state)) => self.wake(&key, Some(state), now_ms),
+                Some(Found::Unloaded(_)) => unloaded.push(key),
             }
         }
-        Ok(())
+        Ok(unloaded)
+    }
+
+    fn wake(&self, key: &Arc<GrantedKey>, state: Option<Arc<ItemState>>, now_ms: u64) {
+        let draft = Draft::new(state, now_ms);
+        let queues = lock(&self.blocked.queues);
+        let Some(queue) = queues.by_key.get(key) else { return };
+        let fitting = queue.iter().filter(|pop| Some(pop.kind) == draft.kind());
+        for pop in fitting.take(draft.len()) {
+            pop.ready.notify_one();
+        }
     }
 }
 

@@ -99,7 +99,7 @@ impl Room {
                     0 => return Err(CloseCause::RoomEnded),
                     _ => self.handle_round(round).await?,
                 },
-                () = self.document.changed() => { self.broadcast_changes(self.document.source.read()?).await?; }
+                () = self.document.changed() => { self.broadcast_changes(self.document.source.read().await?).await?; }
                 now = tick.tick() => self.handle_tick(now, events)?,
             }
         }

@@ -3,8 +3,8 @@
 //! Each node counts the entries beneath it, so finding the n-th entry or the rank of a key takes logarithmic time.
 
 mod diff;
-mod unshared;
 mod sharing;
+mod unshared;
 
 use core::fmt;
 use core::ops::Range;

@@ -7,6 +7,7 @@ mod arguments;
 mod budget;
 mod command;
 mod commands;
+mod existing_key;
 mod fault;
 mod glob;
 mod open_key;

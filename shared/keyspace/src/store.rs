@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tombolo_datatypes::ItemState;
 use tombolo_datatypes::redis::key_text;
+use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
@@ -14,13 +14,16 @@ pub trait KeyStore {
     /// Returns a row, which may be deleted or expired.
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort>;
 
-    /// Visits rows in key order, deleted and expired ones too, until `visit` returns false.
+    /// Returns the head of a row, for which no large key is loaded.
+    fn head(&mut self, key: &Key) -> Result<Option<ItemHead>, Abort>;
+
+    /// Visits the heads of rows in key order, deleted and expired ones too, until `visit` returns false.
     /// Rows cost no steps, so the store must bound them.
     fn scan(
         &mut self,
         prefix: &str,
         after: Option<&Key>,
-        visit: &mut dyn FnMut(&Key, Arc<ItemState>) -> bool,
+        visit: &mut dyn FnMut(&Key, &ItemHead) -> bool,
     ) -> Result<(), Abort>;
 
     /// Returns a cursor for a position. It is never 0.

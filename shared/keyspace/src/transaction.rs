@@ -1,7 +1,7 @@
 //! In `SET a 1` and `INCR a`, the second command must see the first, though nothing is stored before both have run.
 //!
 //! So a transaction runs commands at one instant, on drafts of their keys. It reads each key once, or twice if it
-//! had to close the key: `EXISTS` of a thousand long values must not hold them all.
+//! had to close the key: `STRLEN` of a thousand long values must not hold them all.
 
 use core::fmt;
 use std::collections::btree_map::Entry;
@@ -16,6 +16,7 @@ use tombolo_resp::{Bytes, Reply};
 
 use crate::arguments::Request;
 use crate::budget::{MemoryMeter, TransactionBudget};
+use crate::existing_key::ExistingKey;
 use crate::fault::{CommandFault, Outcome, ensure};
 use crate::open_key::OpenKey;
 use crate::random::Random;
@@ -46,6 +47,8 @@ pub struct Transaction<'a> {
     closed: BTreeSet<Key>,
     /// The memory of the states that were first opened since the last closing.
     closable_bytes: usize,
+    /// The stored keys of which only the head was read.
+    heads: BTreeMap<Key, Option<ExistingKey>>,
     /// While a script runs: the keys that it has opened, each with its draft from before the script.
     savepoint: Option<BTreeMap<Key, Option<Box<Draft>>>>,
 }
@@ -79,6 +82,7 @@ impl<'a> Transaction<'a> {
             now_ms,
             random: Random(seed),
             drafts: BTreeMap::new(),
+            heads: BTreeMap::new(),
             savepoint: None,
         }
     }
@@ -205,6 +209,23 @@ impl<'a> Transaction<'a> {
     fn close_unchanged_keys(&mut self) {
         self.drafts.retain(|key, draft| draft.is_changed() || !self.closed.insert(key.clone()));
         self.budget.release(core::mem::take(&mut self.closable_bytes));
+    }
+
+    /// Looks at a key without opening it.
+    pub(crate) fn existing(&mut self, key: &[u8]) -> Outcome<Option<ExistingKey>> {
+        let item = checked_key(key)?;
+        if let Some(draft) = self.drafts.get(&item) {
+            return Ok(ExistingKey::of_draft(draft));
+        }
+        Ok(match self.heads.entry(item) {
+            Entry::Occupied(entry) => *entry.get(),
+            Entry::Vacant(entry) => {
+                self.budget.spend_bytes(key.len())?;
+                self.budget.hold(OPEN_KEY_BYTES)?;
+                let head = self.store.head(entry.key())?;
+                *entry.insert(head.and_then(|head| ExistingKey::of_head(&head, self.now_ms)))
+            }
+        })
     }
 
     /// Opens a key of any kind.

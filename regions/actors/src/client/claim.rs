@@ -95,7 +95,7 @@ impl ClientCall<'_> {
         let before = read_item(&self.region.view(), &item).await?;
         let submitted = self.submit(WriteCommand { claim: leadership.term, ..command }).await;
         let view = self.region.view();
-        let state = view.get(&item)?;
+        let state = read_item(&view, &item).await?;
         let is_open =
             state.as_deref().is_some_and(|state| view.catalog().open_claim(state).is_some());
         let mut changes = state.as_deref().map(|state| state.context().clone()).unwrap_or_default();

@@ -19,7 +19,6 @@ use super::pipeline::Confirmation;
 use super::session::Freshness;
 use crate::cluster::replicas::{RETRY, Replicas};
 use crate::error::{RequestError, SubmitError};
-use crate::host::reads::fetch_items;
 
 pub(super) const MOVING: &str = "the table is moving to another home region";
 
@@ -136,8 +135,7 @@ impl ClientCall<'_> {
             self.unavailable(own, "no majority confirms that it is still the home".to_owned())
         })?;
         let (read, expiry_ms) = self.region.timed_view()?;
-        fetch_items(&read, item).await?;
-        let changes = Replicas::changes(&read, item)?;
+        let changes = Replicas::changes(&read, item).await?;
         for table in tables {
             let fate = |view: &View| match view.catalog().by_id(&table.id) {
                 Some(now) if now.reign.epoch == table.reign.epoch => {

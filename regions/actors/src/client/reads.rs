@@ -3,7 +3,7 @@
 //! A view holds whole changes. So a read of many items takes them all from one view, which meets the level of each
 //! of their tables. The tables that it reads at `strong` must have one home region, which then answers for all items.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::time::Instant;
@@ -198,7 +198,7 @@ fn read_items(
     now_ms: u64,
     meter: &Meter,
 ) -> Result<StoredItems, RequestError> {
-    let mut items = Vec::with_capacity(reads.len());
+    let mut items: Vec<Item> = Vec::with_capacity(reads.len());
     let mut changes = VersionVector::new();
     let mut bytes = 0;
     let mut renderings = Renderings::default();
@@ -207,17 +207,23 @@ fn read_items(
     if let Some(fetch) = view.missing(wanted) {
         fetch.run()?;
     }
+    // The first entry of each item, and its rendering. Later entries copy them.
+    let mut firsts: BTreeMap<ItemKey, (usize, Option<Rendering>)> = BTreeMap::new();
     for (index, (name, key)) in reads.into_iter().enumerate() {
         let table = find_table(view, &name).map_err(|error| error.at_entry(index))?;
         let id = ItemKey { table: table.id, key };
-        let Some(state) = view.get(&id)? else {
-            items.push(Item::absent(id));
-            continue;
+        let (item, rendering) = if let Some((first, rendering)) = firsts.get(&id) {
+            (items[*first].clone(), rendering.clone())
+        } else if let Some(state) = view.get(&id)? {
+            changes.join(state.context());
+            meter.fit(rendering_bytes(&state))?;
+            let item = Item::at(id.clone(), &state, table.shape.resolver, now_ms);
+            let rendering = Rendering::of(view.catalog(), table, &item, &state);
+            firsts.insert(id, (index, rendering.clone()));
+            (item, rendering)
+        } else {
+            (Item::absent(id), None)
         };
-        changes.join(state.context());
-        meter.fit(rendering_bytes(&state))?;
-        let item = Item::at(id, &state, table.shape.resolver, now_ms);
-        let rendering = Rendering::of(view.catalog(), table, &item, &state);
         let added = item.value.as_ref().map_or(0, ItemValue::bytes)
             + rendering.as_ref().map_or(0, Rendering::bytes);
         if bytes > 0 && added > 0 && bytes + added > READ_BYTES_MAX {

@@ -22,7 +22,7 @@ use tombolo_replication::index::{Direction, Index, IndexSearch};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{Guarantees, Item, ItemValue, Returns};
 use tombolo_replication::{ItemKey, Key, TableDefinition, TableName};
-use tombolo_storage::{KeyRange, View};
+use tombolo_storage::{Found, KeyRange, View};
 
 use super::call::Served;
 use super::folds::Renderings;
@@ -211,11 +211,18 @@ impl PageReader<'_> {
             keys = keys.after(key.ok_or(RequestError::ForeignCursor)?);
         }
         let mut last = None;
-        for (nth, row) in self.view.scan(&order.table, &keys.in_order(direction))?.enumerate() {
-            let (key, state) = row?;
-            self.budget_bytes =
-                self.budget_bytes.saturating_sub(ITEM_BYTES + state.footprint().bytes);
-            if nth == ROWS_MAX || self.budget_bytes == 0 || !self.try_add(key.clone(), &state)? {
+        for (nth, row) in self.view.find_all(&order.table, &keys.in_order(direction))?.enumerate() {
+            let (key, found) = row?;
+            let bytes = match &found {
+                Found::State(state) => ITEM_BYTES + state.footprint().bytes,
+                // The worker loads nothing.
+                Found::Unloaded(_) => SHORT_PAGE_BYTES,
+            };
+            self.budget_bytes = self.budget_bytes.saturating_sub(bytes);
+            if nth == ROWS_MAX
+                || self.budget_bytes == 0
+                || !self.try_add_found(key.clone(), found)?
+            {
                 return Ok(last.map(|last| match direction {
                     Direction::Ascending => ScanCursor::between(&order.table, &last, &key),
                     Direction::Descending => ScanCursor::after(&order, last.as_str().as_bytes()),
@@ -259,13 +266,37 @@ impl PageReader<'_> {
         Ok(last.map(|last| ScanCursor::after(&order, &last)))
     }
 
+    /// Works like [`Self::try_add`], and loads the item only if its head does not tell enough.
+    fn try_add_found(&mut self, key: Key, found: Found) -> Result<bool, RequestError> {
+        if let Some(head) = found.uncontested_head() {
+            if !head.exists_at(self.now_ms) {
+                return Ok(true);
+            }
+            if self.has_all_items() {
+                return Ok(false);
+            }
+            if self.range.returns == Returns::Version {
+                let absent = Item::absent(ItemKey { table: self.table.id, key });
+                let item =
+                    Item { version: head.context.clone(), expires_at_ms: head.deadline, ..absent };
+                return Ok(self.try_push(item, None)?);
+            }
+        }
+        let state = self.view.load(&self.table.id, &key, found)?;
+        Ok(self.try_add(key, &state)?)
+    }
+
+    fn has_all_items(&self) -> bool {
+        self.items.len() >= self.range.limit.max(1)
+    }
+
     /// Adds an item unless it is deleted or has expired. Returns false if the page has no room for it.
     fn try_add(&mut self, key: Key, state: &ItemState) -> Result<bool, NoMemory> {
         let kind = self.table.shape.resolver;
         if !kind.resolver().exists_at(state, self.now_ms) {
             return Ok(true);
         }
-        if self.items.len() >= self.range.limit.max(1) {
+        if self.has_all_items() {
             return Ok(false);
         }
         let id = ItemKey { table: self.table.id, key };
@@ -277,6 +308,10 @@ impl PageReader<'_> {
             Returns::Version => Item::without_value(id, state, kind),
         };
         let rendering = Rendering::of(self.view.catalog(), self.table, &item, state);
+        self.try_push(item, rendering)
+    }
+
+    fn try_push(&mut self, item: Item, rendering: Option<Rendering>) -> Result<bool, NoMemory> {
         let added = ITEM_BYTES
             + rendering.as_ref().map_or(0, Rendering::bytes)
             + item.id.key.as_str().len()

@@ -7,18 +7,18 @@
 use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
-use tombolo_datatypes::ItemState;
+use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_replication::access::{Denial, Grant, Principal, Scope, Scopes};
 use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap};
 use tombolo_replication::request::Guarantees;
-use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition};
-use tombolo_storage::{FeedRead, FeedReader, Fetch, KeyRange, View};
+use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition, TableId};
+use tombolo_storage::{FeedRead, FeedReader, Fetch, Found, KeyRange, StorageError, View};
 
 use super::access::{GrantedKey, grant_of, narrow_prefix};
 use super::call::Served;
 use super::{Client, ClientContext, find_table};
 use crate::error::RequestError;
-use crate::host::reads::in_background;
+use crate::host::reads::{in_background, read_item};
 use crate::leader::ViewMark;
 use crate::region::Region;
 
@@ -160,7 +160,7 @@ impl CheckedView {
         self.grant().check(self.scope, table, key)
     }
 
-    /// Returns the state of an item, or `None` if it is unknown.
+    /// Returns the state of an item, or `None` if it is unknown. It blocks for a large item.
     pub fn get(
         &self,
         table: &TableDefinition,
@@ -170,16 +170,38 @@ impl CheckedView {
         Ok(self.view.get(&ItemKey { table: table.id, key: key.clone() })?)
     }
 
+    /// Works like [`Self::get`], for a worker: a blocking thread loads a large item.
+    pub async fn read(
+        &self,
+        table: &TableDefinition,
+        key: &Key,
+    ) -> Result<Option<Arc<ItemState>>, RequestError> {
+        self.check(table.name.as_str(), key.as_str())?;
+        Ok(read_item(&self.view, &ItemKey { table: table.id, key: key.clone() }).await?)
+    }
+
+    /// Works like [`Self::get`], but never loads.
+    pub fn find(&self, table: &TableDefinition, key: &Key) -> Result<Option<Found>, RequestError> {
+        self.check(table.name.as_str(), key.as_str())?;
+        Ok(self.view.find(&ItemKey { table: table.id, key: key.clone() })?)
+    }
+
+    /// Works like [`Self::find`], by the grant of the client that has obtained `granted`.
+    pub fn find_granted(
+        &self,
+        table: &TableDefinition,
+        granted: &GrantedKey,
+    ) -> Result<Option<Found>, RequestError> {
+        Ok(self.view.find(&granted_item(table, granted)?)?)
+    }
+
     /// Works like [`Self::get`], by the grant of the client that has obtained `granted`.
     pub fn get_granted(
         &self,
         table: &TableDefinition,
         granted: &GrantedKey,
     ) -> Result<Option<Arc<ItemState>>, RequestError> {
-        if table.name.as_str() != granted.table() {
-            return Err(Denial::Table.into());
-        }
-        Ok(self.view.get(&ItemKey { table: table.id, key: granted.key().clone() })?)
+        Ok(self.view.get(&granted_item(table, granted)?)?)
     }
 
     /// Returns the prefix of the granted keys among those with `prefix`, or `None` if there can be none.
@@ -200,11 +222,36 @@ impl CheckedView {
         impl Iterator<Item = Result<(Key, Arc<ItemState>), RequestError>> + use<'_>,
         RequestError,
     > {
+        self.scan_with(table, range, View::load)
+    }
+
+    /// Works like [`Self::scan`], but loads no item that is stored in pages.
+    pub fn scan_heads(
+        &self,
+        table: &TableDefinition,
+        range: &KeyRange,
+    ) -> Result<impl Iterator<Item = Result<(Key, ItemHead), RequestError>> + use<'_>, RequestError>
+    {
+        self.scan_with(table, range, View::head)
+    }
+
+    fn scan_with<T>(
+        &self,
+        table: &TableDefinition,
+        range: &KeyRange,
+        read: fn(&View, &TableId, &Key, Found) -> Result<T, StorageError>,
+    ) -> Result<impl Iterator<Item = Result<(Key, T), RequestError>> + use<'_, T>, RequestError>
+    {
+        let id = table.id;
         let rows = match self.granted_prefix(table.name.as_str(), range.prefix())? {
-            Some(prefix) => Some(self.view.scan(&table.id, &range.clone().with_prefix(prefix))?),
+            Some(prefix) => Some(self.view.find_all(&id, &range.clone().with_prefix(prefix))?),
             None => None,
         };
-        Ok(rows.into_iter().flatten().map(|row| Ok(row?)))
+        Ok(rows.into_iter().flatten().map(move |row| {
+            let (key, found) = row?;
+            let item = read(&self.view, &id, &key, found)?;
+            Ok((key, item))
+        }))
     }
 
     /// Reads the next changes to granted items, or finds that the journal lacks one of them. It blocks.
@@ -257,4 +304,11 @@ impl CheckedView {
             Viewer::Nobody => &NO_TABLES,
         }
     }
+}
+
+fn granted_item(table: &TableDefinition, granted: &GrantedKey) -> Result<ItemKey, Denial> {
+    if table.name.as_str() != granted.table() {
+        return Err(Denial::Table);
+    }
+    Ok(ItemKey { table: table.id, key: granted.key().clone() })
 }

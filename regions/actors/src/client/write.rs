@@ -17,6 +17,7 @@ use super::folds::resolve_written;
 use super::home::HomeTable;
 use super::pipeline::{Confirmation, WriteMessage, WriteRoute};
 use crate::error::{RequestError, SubmitError, TableError};
+use crate::host::reads::read_head;
 use crate::leader::WriteAnswer;
 
 /// The message of one change.
@@ -193,8 +194,8 @@ impl<'a> ClientCall<'a> {
                     // A refusal reveals the items' states, so it counts as a read.
                     let view = self.region.view();
                     for item in &items {
-                        if let Some(state) = view.get(item)? {
-                            self.context.session.record_read(state.context());
+                        if let Some(head) = Box::pin(read_head(&view, item)).await? {
+                            self.context.session.record_read(&head.context);
                         }
                     }
                     Err(refused(refusal))

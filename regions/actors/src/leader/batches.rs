@@ -15,7 +15,7 @@ use tombolo_replication::leader::{
     BatchEntries, Effect, Preparer, SlicedBatch, SubBatch, WriteRefusal,
 };
 use tombolo_replication::request::ErrorCode;
-use tombolo_storage::Prefetched;
+use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError};
 
 use super::fetching::{Items, ReadsItems, Requests};
 use super::prepared::PreparedWrite;
@@ -90,6 +90,31 @@ impl ReadsItems for SubmitSlice {
 
     fn requests(&self) -> Requests<'_> {
         Box::new(self.batch.tables.iter().filter_map(BatchEntries::next_identity))
+    }
+
+    fn look_up(&mut self, overlay: &mut Overlay) -> Result<ItemLookup, StorageError> {
+        let needed = if self.batch.is_sliced() && !self.is_prepared() {
+            Needed::First(1)
+        } else {
+            Needed::All
+        };
+        let lookup = overlay.look_up_items(&mut self.items(), needed, &self.prefetched)?;
+        if let Some(count) = lookup.stopped_after {
+            self.batch.keep_first(count);
+        }
+        Ok(lookup)
+    }
+
+    fn is_prepared(&self) -> bool {
+        self.prepared.is_some()
+    }
+
+    fn is_from_client(&self) -> bool {
+        true
+    }
+
+    fn refuse(self: Box<Self>, error: SubmitError) {
+        send_reply(self.reply, Err(error));
     }
 
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {

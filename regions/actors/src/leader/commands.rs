@@ -10,7 +10,7 @@ use tombolo_protocol::EncodedItems;
 use tombolo_replication::leader::{
     Decided, DecidedItem, PerItem, Preparer, WriteCommand, WriteRefusal,
 };
-use tombolo_storage::{Prefetched, StorageError, with_causes};
+use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError, with_causes};
 
 use super::fetching::{Items, ReadsItems, Requests};
 use super::prepared::{PreparedWrite, free_elsewhere};
@@ -30,6 +30,23 @@ impl ReadsItems for Submit {
 
     fn requests(&self) -> Requests<'_> {
         Box::new(self.command.request.into_iter())
+    }
+
+    fn look_up(&mut self, overlay: &mut Overlay) -> Result<ItemLookup, StorageError> {
+        let mut items = self.command.items.iter().map(|entry| (&entry.item.table, &entry.item.key));
+        overlay.look_up_items(&mut items, Needed::All, &self.prefetched)
+    }
+
+    fn is_prepared(&self) -> bool {
+        self.prepared.is_some()
+    }
+
+    fn is_from_client(&self) -> bool {
+        true
+    }
+
+    fn refuse(self: Box<Self>, error: SubmitError) {
+        send_reply(self.reply, Err(error));
     }
 
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {

@@ -11,7 +11,7 @@ use tombolo_datatypes::Work;
 use tombolo_replication::ItemKey;
 use tombolo_replication::intake::DeliveredChange;
 use tombolo_replication::leader::JoinedChange;
-use tombolo_storage::{Prefetched, StorageError};
+use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError};
 
 use super::commands::States;
 use super::fetching::{Items, ReadsItems};
@@ -72,6 +72,25 @@ impl ReadsItems for RemainingDelivery {
     fn items(&self) -> Items<'_> {
         let deltas = self.chunk().iter().flat_map(|delivered| delivered.sealed.change.deltas());
         Box::new(deltas.map(|item| (&item.table, &item.key)))
+    }
+
+    fn look_up(&mut self, overlay: &mut Overlay) -> Result<ItemLookup, StorageError> {
+        let item_count = |delivered: &DeliveredChange| delivered.sealed.change.deltas().len();
+        let needed = Needed::First(self.chunk().first().map_or(0, item_count));
+        let lookup = overlay.look_up_items(&mut self.items(), needed, &self.prefetched)?;
+        if let Some(covered) = lookup.stopped_after {
+            let mut items = 0;
+            let whole_changes = self.chunk().iter().take_while(|delivered| {
+                items += item_count(delivered);
+                items <= covered
+            });
+            self.chunk_len = whole_changes.count();
+        }
+        Ok(lookup)
+    }
+
+    fn is_prepared(&self) -> bool {
+        self.joined.is_some()
     }
 
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {

@@ -1,6 +1,7 @@
 //! With the state in a database, a message waits until the rows of its items are in memory.
 //!
 //! Messages keep their order. One statement fetches the rows for all that wait, while the leader commits a group.
+//! On either engine, a message may then still be [parked](super::parking).
 
 use core::iter::once;
 use std::collections::VecDeque;
@@ -8,9 +9,10 @@ use std::collections::VecDeque;
 use actix::prelude::*;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::{Key, TableId};
-use tombolo_storage::{Fetch, Overlay, with_causes};
+use tombolo_storage::{Fetch, ItemLookup, Needed, Overlay, Prefetched, StorageError, with_causes};
 
 use super::LeaderActor;
+use crate::error::SubmitError;
 use crate::host::reads::in_background;
 
 /// After this many fetches for the first message, the leader reads its rows itself, and meets any error. They may not
@@ -30,6 +32,24 @@ pub(super) trait ReadsItems: 'static {
     fn requests(&self) -> Requests<'_> {
         Box::new(core::iter::empty())
     }
+
+    /// Looks up its items. A message that can be split shrinks to those that the lookup has covered.
+    fn look_up(&mut self, overlay: &mut Overlay) -> Result<ItemLookup, StorageError> {
+        overlay.look_up_items(&mut self.items(), Needed::All, &Prefetched::default())
+    }
+
+    /// True if a blocking thread has prepared its change.
+    fn is_prepared(&self) -> bool {
+        false
+    }
+
+    /// True for a client's write. Any other sender has one message under way, and slows down by itself.
+    fn is_from_client(&self) -> bool {
+        false
+    }
+
+    /// Answers a client's write that cannot wait. No other message is refused.
+    fn refuse(self: Box<Self>, _: SubmitError) {}
 
     /// Handles the message, once its rows are in memory.
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>);
@@ -53,7 +73,7 @@ pub(super) struct FetchQueue {
 }
 
 impl LeaderActor {
-    /// Returns `message` if it can be handled now. Otherwise queues it.
+    /// Returns `message` if it can be handled now. Otherwise queues or parks it.
     pub(super) fn unless_fetching<M: ReadsItems>(
         &mut self,
         message: M,
@@ -64,7 +84,7 @@ impl LeaderActor {
                 && missing(&self.overlay, once(&message as _)).is_none()
         };
         if self.journal.health.lease.is_none() || self.is_ending() || is_ready() {
-            return Some(message);
+            return self.unless_parked(message, ctx);
         }
         self.fetch_queue.messages.push_back(Box::new(message));
         // A flush begins the fetch, once the mailbox is empty.
@@ -116,12 +136,12 @@ impl LeaderActor {
             };
             let Some(message) = self.fetch_queue.messages.pop_front_if(is_ready) else { return };
             self.fetch_queue.fetches = 0;
-            message.resume(self, ctx);
+            self.resume_or_park(message, ctx);
         }
     }
 
     /// Returns true if every message is refused without a read.
-    fn is_ending(&self) -> bool {
+    pub(super) fn is_ending(&self) -> bool {
         self.is_failed || self.stopping.is_some()
     }
 }

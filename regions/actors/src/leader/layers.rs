@@ -40,6 +40,7 @@ impl LeaderActor {
         if let Some(next) = self.overlay.next_layer() {
             self.materialize(next, ctx);
         }
+        self.resume_parked(ctx);
         self.continue_slices(ctx);
         self.resume_turns(ctx);
         self.wake_capacity_waiters(ctx);

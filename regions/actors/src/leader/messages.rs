@@ -235,6 +235,7 @@ impl Handler<StopLeader> for LeaderActor {
         }
         self.stopping = Some(done);
         self.resume_fetched(ctx);
+        self.resume_parked(ctx);
         while self.resume_next(ctx) {}
         self.flush(ctx);
     }

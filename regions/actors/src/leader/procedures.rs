@@ -15,7 +15,9 @@ use tombolo_replication::access::{Principal, Scope};
 use tombolo_replication::leader::{ItemCommand, PerItem, Preparer, WriteCommand, WriteRefusal};
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
-use tombolo_storage::{KeyRange, Prefetched, View};
+use tombolo_storage::{
+    Found, ItemLookup, KeyRange, Needed, Overlay, Prefetched, StorageError, View,
+};
 
 use super::commands::States;
 use super::fetching::{self, ReadsItems};
@@ -33,6 +35,12 @@ pub trait Procedure: Send + 'static {
 
     /// Returns the keys whose rows are worth reading ahead.
     fn keys(&self) -> &[Key];
+
+    /// Returns those of its keys that must be in memory before it runs.
+    fn needed_keys(&self) -> Needed;
+
+    /// Drops all but the first `count` of its keys, because the others are too large to load with them.
+    fn keep_first_keys(&mut self, count: usize);
 
     /// Estimates the work of [`Self::run`], apart from its [drafted writes](Self::drafted_writes).
     fn work(&self) -> Work;
@@ -114,6 +122,28 @@ impl<P: Procedure> Handler<RunProcedure<P>> for LeaderActor {
 impl<P: Procedure> ReadsItems for RunProcedure<P> {
     fn items(&self) -> fetching::Items<'_> {
         Box::new(self.procedure.keys().iter().map(|key| (&self.scope.table.id, key)))
+    }
+
+    fn look_up(&mut self, overlay: &mut Overlay) -> Result<ItemLookup, StorageError> {
+        let mut items = self.procedure.keys().iter().map(|key| (&self.scope.table.id, key));
+        let lookup =
+            overlay.look_up_items(&mut items, self.procedure.needed_keys(), &self.prefetched)?;
+        if let Some(count) = lookup.stopped_after {
+            self.procedure.keep_first_keys(count);
+        }
+        Ok(lookup)
+    }
+
+    fn is_prepared(&self) -> bool {
+        self.prepared.is_some()
+    }
+
+    fn is_from_client(&self) -> bool {
+        true
+    }
+
+    fn refuse(self: Box<Self>, error: SubmitError) {
+        send_reply(self.reply, Err(error));
     }
 
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
@@ -257,7 +287,20 @@ impl LeaderTable<'_> {
         self.leader.machine.catalog().expiry_ms(self.clock_ms)
     }
 
-    /// Returns the latest state of an item.
+    /// Returns the latest state of any item, unless it needs a load.
+    pub fn find(&mut self, key: &Key) -> Result<Option<Found>, RequestError> {
+        self.authorize(Scope::Read, key)?;
+        let item = ItemKey { table: self.scope.table.id, key: key.clone() };
+        let found = self.leader.overlay.find_and_keep(&item, &self.prefetched);
+        Ok(found.inspect_err(|error| self.leader.fail(error))?)
+    }
+
+    /// True if a procedure that has this item among its keys would now wait for room. One that has not should give way.
+    pub fn delays_writes_to(&self, state: &ItemState) -> bool {
+        self.leader.delays_large_writes() && self.leader.overlay.needs_pin(state)
+    }
+
+    /// Returns the latest state of one of the [needed keys](Procedure::needed_keys).
     pub fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, RequestError> {
         self.authorize(Scope::Read, key)?;
         let item = ItemKey { table: self.scope.table.id, key: key.clone() };

@@ -5,7 +5,7 @@ use tokio::sync::oneshot;
 use tombolo_datatypes::Operation;
 use tombolo_replication::leader::{ItemCommand, Pruned, Pruning, WriteCommand};
 use tombolo_replication::tentative::CommitPoint;
-use tombolo_storage::Prefetched;
+use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError};
 
 use super::fetching::{Items, ReadsItems};
 use super::{CommitWaiter, LeaderActor, send_reply};
@@ -37,6 +37,10 @@ impl Handler<Prune> for LeaderActor {
 impl ReadsItems for Prune {
     fn items(&self) -> Items<'_> {
         Box::new(self.prunings.iter().map(Pruning::item).map(|item| (&item.table, &item.key)))
+    }
+
+    fn look_up(&mut self, overlay: &mut Overlay) -> Result<ItemLookup, StorageError> {
+        overlay.look_up_items(&mut self.items(), Needed::All, &self.prefetched)
     }
 
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {

@@ -44,7 +44,7 @@ impl TableSweep {
         }
         let Some((table, after)) = self.tables.pop() else { return Ok(Vec::new()) };
         let range = after.into_iter().fold(KeyRange::all(), KeyRange::after);
-        let page = view.scan(&table, &range)?.take(PAGE_ITEMS);
+        let page = view.find_all(&table, &range)?.take(PAGE_ITEMS);
         let page = page.map(|entry| entry.map(|(key, _)| ItemKey { table, key }));
         let page = page.collect::<Result<Vec<_>, _>>()?;
         self.tables.extend(page.get(PAGE_ITEMS - 1).map(|last| (table, Some(last.key.clone()))));

@@ -79,6 +79,8 @@ metrics! {
         IntCounter "tombolo_journal_written_bytes_total" => journal_bytes;
         /// Time to move one in-memory layer into the state file.
         Histogram "tombolo_materialize_duration_seconds" => materialize;
+        /// Writes that wait for the load of a large item, or for room in its cache or in the layers.
+        UintGauge "tombolo_parked_writes" => parked_writes;
         /// Applied changes, by origin: local or remote.
         IntCounter "tombolo_changes_applied_total" =>
             changes_local { origin = "local" },

@@ -3,6 +3,7 @@
 
 mod checked_view;
 mod disk;
+mod parking;
 mod shared_sync;
 mod turns;
 

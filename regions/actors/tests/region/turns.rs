@@ -21,12 +21,15 @@ use crate::{FIRST_SEGMENT, STATE, TestRegion};
 /// A value of this length is prepared outside the leader, and two fill a slice.
 const LONG_BYTES: usize = 700_000;
 
-fn put(bytes: usize) -> Operation {
+pub(crate) fn put(bytes: usize) -> Operation {
     Operation::Put(JsonText::string(&"v".repeat(bytes)))
 }
 
 /// Holds the syncs of `file` until the sender is dropped. The receiver learns of each.
-fn hold_syncs(running: &TestRegion, file: &'static str) -> (mpsc::Sender<()>, mpsc::Receiver<()>) {
+pub(crate) fn hold_syncs(
+    running: &TestRegion,
+    file: &'static str,
+) -> (mpsc::Sender<()>, mpsc::Receiver<()>) {
     let (release, permits) = mpsc::channel();
     let (report, begun) = mpsc::channel();
     let permits = Mutex::new(permits);

@@ -66,7 +66,11 @@ impl Unit {
         let Reply::Error(line) = reply else { return false };
         let is_too_large =
             line.starts_with("ERR") || line.starts_with("OOM") || line == KEEPS_CHANGING;
-        is_too_large && self.deleted_keys().len() > 1
+        is_too_large && self.can_delete_in_steps()
+    }
+
+    pub(crate) fn can_delete_in_steps(&self) -> bool {
+        self.deleted_keys().len() > 1
     }
 }
 

@@ -1,13 +1,14 @@
 //! These methods seal layers, hand them to the materializer, and install its results.
 //!
-//! A layer is sealed when it is large, or at once if the state needs its catalog. The materializer does one
-//! thing at a time: a layer, or else a slice of the state's own work.
+//! A layer is sealed when it is large, when its pins overflow the cache, or at once if the state needs its catalog.
+//! The materializer does one thing at a time: a layer, or else a slice of the state's own work.
 
 use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_replication::Catalog;
 
+use super::pins::ReleasedPins;
 use super::{Overlay, StaleHints};
 use crate::View;
 use crate::layer::Layer;
@@ -19,12 +20,14 @@ use crate::state::StateCheckpoint;
 pub struct RetiredLayer {
     layer: Option<Arc<Layer>>,
     view: Option<Arc<View>>,
+    pins: Option<ReleasedPins>,
 }
 
 impl RetiredLayer {
-    /// Drops the view. Returns true if a reader still holds the layer, and might have to free it.
+    /// Drops the view and the pins. Returns true if a reader still holds the layer, and might have to free it.
     pub fn release_view(&mut self) -> bool {
         self.view = None;
+        self.pins = None;
         self.layer.as_ref().is_some_and(|layer| Arc::strong_count(layer) > 1)
     }
 }
@@ -71,6 +74,8 @@ impl Overlay {
         let taken = self.pending.pop_front_if(|_| materialized.has_layer);
         self.snapshot_commit = taken.as_ref().map_or(self.snapshot_commit, |it| it.commit);
         let layer = taken.map(|it| it.layer);
+        let pins = self.pins.release_before(self.active_number - self.pending.len() as u64);
+        self.forget_found();
         // An open group seals the layer when it closes.
         if self.is_seal_requested && self.has_room() && self.frame.records() == 0 {
             self.seal_between_groups();
@@ -79,7 +84,6 @@ impl Overlay {
         let next = View {
             commit: view.commit,
             layers: self.layers(),
-            is_state_behind: !self.has_room(),
             snapshot: Arc::clone(&self.snapshot),
             vector: Arc::clone(&view.vector),
             position: Arc::clone(&view.position),
@@ -90,7 +94,7 @@ impl Overlay {
         let commit = next.commit;
         let view = self.view.swap(Arc::new(next));
         self.oldest_read = self.readers.supersede(&view, commit);
-        RetiredLayer { layer, view: Some(view) }
+        RetiredLayer { layer, view: Some(view), pins: Some(pins) }
     }
 
     /// Seals the active layer for a graceful stop. Returns `None` if it is empty, a group is unpublished, or
@@ -101,6 +105,18 @@ impl Overlay {
             return None;
         }
         self.seal_between_groups();
+        self.next_layer()
+    }
+
+    /// Seals the active layer if only its pins are left, now or with the open group. Returns the result of
+    /// [`Self::next_layer`].
+    pub fn seal_for_pins(&mut self) -> Option<SealedLayer> {
+        if self.pending.is_empty() && !self.active_pins().is_empty() {
+            self.is_seal_requested = true;
+            if self.frame.records() == 0 {
+                self.seal_between_groups();
+            }
+        }
         self.next_layer()
     }
 
@@ -123,6 +139,7 @@ impl Overlay {
     /// Seals only between groups, so that each layer ends exactly at a journal position.
     pub(super) fn seal_if_due(&mut self) {
         let is_due = self.is_seal_requested
+            || !self.fits_cache(self.active_pins())
             || self.active.bytes() >= self.options.seal_bytes
             || self.active_journaled_bytes >= self.options.replay_bytes;
         if is_due && self.has_room() {
@@ -171,6 +188,9 @@ impl Overlay {
     fn rotate_layer(&mut self) -> Arc<Layer> {
         self.active.requests().sealed_ms = self.ledger_clock.now_ms;
         self.active_number += 1;
+        self.pins.begin_layer();
+        // A later group prunes only the versions of its own layer.
+        self.replaced.clear();
         self.active_journaled_bytes = 0;
         self.is_seal_requested = false;
         self.stale = StaleHints::default();

@@ -15,6 +15,7 @@ use crate::keys::filter::KeyHash;
 use crate::keys::item_bytes::item_bytes;
 use crate::layer::weight;
 use crate::overlay::write_cache::CachedItem;
+use crate::view::LISTED_ITEM_BYTES;
 
 impl Overlay {
     /// Stages a change with the result of applying it: new item states, void writes or a quarantine reason.
@@ -86,8 +87,8 @@ impl Overlay {
         Ok(())
     }
 
-    /// Adds the shared memory of a large state to the active layer, apart from what the cache or that layer
-    /// already counts. Otherwise each small write to a large item would fill a layer and rewrite its row.
+    /// Adds the shared memory of an unpinned state to the active layer, apart from what the write cache or that
+    /// layer already counts.
     ///
     /// So a layer holds at most the cache's size beyond its own.
     fn count_shared(&self, key: &[u8], state: &ItemState) {
@@ -100,12 +101,29 @@ impl Overlay {
     }
 
     pub(super) fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
-        self.tentative.update(item, &state);
-        self.largest_item_bytes = self.largest_item_bytes.max(state.footprint().bytes);
+        let bytes = state.footprint().bytes;
+        if bytes >= LISTED_ITEM_BYTES {
+            self.active.add_listed(item);
+        }
+        if bytes > self.largest_item_bytes {
+            self.largest_item_bytes =
+                self.largest_item_bytes.max(state.limited_bytes(self.catalog.horizon()));
+        }
         self.changed.note(state.data_type(), item);
         let key = item_bytes(item);
-        self.count_shared(&key, &state);
         self.stage_hints(&key, &state);
+        let is_pinned = self.needs_pin(&state);
+        if is_pinned {
+            self.pin(&key, &state);
+        }
+        // This may end the undo log's pin, so the layer's comes first.
+        self.tentative.update(item, &state, self.snapshot.collections());
+        if is_pinned {
+            self.cache.remove(&key);
+            self.replaced.push(self.active.insert(&key, self.commit, state, self.oldest_read));
+            return;
+        }
+        self.count_shared(&key, &state);
         let active = &self.active;
         let number = self.active_number;
         let commit = self.commit;

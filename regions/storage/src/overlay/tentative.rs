@@ -11,7 +11,12 @@ use tombolo_replication::tentative::{CommitPoint, Fate, VoidWrite, resolve};
 use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition, TableId};
 
 use super::Overlay;
+use crate::collections::{CollectionCache, ItemPin};
+use crate::keys::item_bytes::item_bytes;
 use crate::{Fetch, StorageError};
+
+/// The tentative writes of a table may pin this many items, or this many times the cache.
+const PINNED_CACHES: usize = 2;
 
 /// The index of the items that have tentative writes.
 #[derive(Debug, Default)]
@@ -24,17 +29,30 @@ struct TableIndex {
     /// The items by the epoch and the sequence of that write. Writes are decided in this order.
     by_write: BTreeSet<(u32, u64, Key)>,
     bytes: usize,
+    /// The large items and their memory. Any later change may commit their writes, and must not load them.
+    pins: BTreeMap<Key, (ItemPin, usize)>,
+    pinned_bytes: usize,
 }
 
 impl TentativeItems {
     /// Records the new state of `item`.
-    pub(super) fn update(&mut self, item: &ItemKey, state: &ItemState) {
+    pub(super) fn update(
+        &mut self,
+        item: &ItemKey,
+        state: &ItemState,
+        cache: &Arc<CollectionCache>,
+    ) {
         let place = |it: WriteId| (it.stamp.epoch().reign, it.dot.seq, item.key.clone());
+        let mut pin = None;
         if let Some(index) = self.0.get_mut(&item.table)
             && let Some((earliest, bytes)) = index.by_key.remove(&item.key)
         {
             index.by_write.remove(&place(earliest));
             index.bytes -= bytes;
+            if let Some((held, bytes)) = index.pins.remove(&item.key) {
+                index.pinned_bytes -= bytes;
+                pin = Some(held);
+            }
         }
         if let Some(earliest) = state.undo_log().and_then(|undo| undo.writes.first()) {
             let index = self.0.entry(item.table).or_default();
@@ -42,6 +60,11 @@ impl TentativeItems {
             index.by_key.insert(item.key.clone(), (earliest.written, bytes));
             index.by_write.insert(place(earliest.written));
             index.bytes += bytes;
+            if cache.is_large(state) {
+                let pin = pin.unwrap_or_else(|| cache.pin(&item_bytes(item), 0));
+                index.pins.insert(item.key.clone(), (pin, state.loaded_bytes()));
+                index.pinned_bytes += state.loaded_bytes();
+            }
         }
     }
 
@@ -89,16 +112,20 @@ impl Overlay {
             for key in keys {
                 let item = ItemKey { table, key };
                 if let Some(state) = self.latest(&item)? {
-                    self.tentative.update(&item, &state);
+                    self.tentative.update(&item, &state, self.snapshot.collections());
                 }
             }
         }
         Ok(())
     }
 
-    /// Returns true if `table` has as many tentative writes as it may have.
+    /// Returns true if `table` has as many tentative writes as it may have, or they pin far more than the cache.
     pub fn is_full_of_tentative(&self, table: &TableId) -> bool {
-        self.tentative.0.get(table).is_some_and(|index| index.bytes >= self.tentative_bytes_max)
+        let Some(index) = self.tentative.0.get(table) else { return false };
+        let excess_bytes =
+            (index.pinned_bytes / PINNED_CACHES).saturating_sub(self.options.collections_bytes_max);
+        index.bytes >= self.tentative_bytes_max
+            || index.pins.len() > PINNED_CACHES && excess_bytes >= self.tentative_bytes_max
     }
 
     /// Returns the size of the undo logs, in the table that has the most.

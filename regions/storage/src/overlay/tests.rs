@@ -1,6 +1,7 @@
 //! These tests check when writes become visible and when layers are materialized.
 
 mod large_items;
+mod pins;
 
 use tombolo_datatypes::DataType;
 

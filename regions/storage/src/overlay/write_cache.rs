@@ -1,7 +1,8 @@
 //! The write cache finds recently written items with one hash lookup instead of a search through every layer
 //! and the state.
 //!
-//! Only the overlay's writer uses it. It is bounded in bytes and uses second-chance eviction: the oldest
+//! Only the overlay's writer uses it, and not for [pinned](super::pins) items.
+//! It is bounded in bytes and uses second-chance eviction: the oldest
 //! entry goes first, unless it was rewritten since it was last considered.
 
 use std::hash::RandomState;
@@ -63,6 +64,12 @@ impl WriteCache {
             self.bytes -= ITEM_BYTES + key.len() + weight(&before.state);
         }
         self.evict();
+    }
+
+    pub(crate) fn remove(&mut self, key: &[u8]) {
+        if let Some(item) = self.items.pop(key) {
+            self.bytes -= ITEM_BYTES + key.len() + weight(&item.state);
+        }
     }
 
     fn evict(&mut self) {

@@ -155,7 +155,8 @@ impl Follower {
             self.replay.apply_window(window, None)?;
             followed.has_new_view = true;
             self.adopt_snapshot()?;
-            if self.replay.overlay.bytes() > overlay_bytes_max {
+            let overlay = &self.replay.overlay;
+            if overlay.bytes() + overlay.excess_pinned_bytes() > overlay_bytes_max {
                 let cause = "this node fell behind the journal".to_owned();
                 return Err(DatabaseError::Unavailable(cause).into());
             }

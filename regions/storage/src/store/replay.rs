@@ -1,6 +1,7 @@
 //! Replay applies the journal to the overlay as the leader did.
 //!
-//! To start sooner, it leaves sealed layers to the materializer unless the overlay is full.
+//! To start sooner, it leaves sealed layers to the materializer unless the overlay is full, or its pins overflow
+//! the cache of large items.
 
 use std::sync::Arc;
 
@@ -110,7 +111,9 @@ impl Replay {
         let mut changes = changes.into_iter();
         for frame in &frames {
             self.apply_frame(frame, &mut changes, &prefetched)?;
-            if let Some(materializer) = materializer.as_mut().filter(|_| self.overlay.is_full()) {
+            let Some(materializer) = &mut materializer else { continue };
+            while self.sealed.is_some() && (self.overlay.is_full() || self.overlay.pins_overflow())
+            {
                 self.materialize(materializer)?;
             }
         }

@@ -17,7 +17,6 @@ use tombolo_replication::{Digest, Key};
 
 use super::View;
 use super::listing::range;
-use crate::keys::item_bytes::{key_of, table_bytes};
 use crate::{ListingLimits, StorageError};
 
 /// The reply to an offer, and the offered states to join locally.
@@ -62,12 +61,8 @@ impl View {
             PartSelector::StateHead => PartSelector::StateHead,
             PartSelector::Items(span) => {
                 let descending = range(span).in_order(Direction::Descending);
-                let last = self
-                    .found(&descending.bytes().under(&table_bytes(&span.table)))?
-                    .next()
-                    .transpose()?;
-                let after =
-                    last.map(|(key, _)| key_of(&key)).transpose()?.or_else(|| span.after.clone());
+                let last = self.find_all(&span.table, &descending)?.next().transpose()?;
+                let after = last.map(|(key, _)| key).or_else(|| span.after.clone());
                 PartSelector::Items(Span { after, ..span.clone() })
             }
             PartSelector::Requests { after } => {

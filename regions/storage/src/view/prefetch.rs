@@ -9,7 +9,6 @@ use tombolo_datatypes::ItemState;
 use tombolo_replication::{Key, TableId};
 
 use super::{Fetch, View};
-use crate::StorageError;
 use crate::keys::filter::KeyHash;
 use crate::keys::item_bytes::{ItemBytes, stored_key};
 use crate::layer::weight;
@@ -41,17 +40,15 @@ impl Prefetched {
         }
     }
 
-    /// Returns the state that `snapshot` has for `key`.
-    pub(crate) fn get_or_read(
+    /// Returns the state that `snapshot` has for `key`, if it was read ahead.
+    pub(crate) fn get(
         &self,
         snapshot: &Arc<dyn StateSource>,
         key: &[u8],
-    ) -> Result<Option<Arc<ItemState>>, StorageError> {
-        let is_same = |it: &Weak<_>| core::ptr::addr_eq(it.as_ptr(), Arc::as_ptr(snapshot));
-        match self.rows.binary_search_by(|(known, _)| known[..].cmp(key)) {
-            Ok(at) if self.snapshot.as_ref().is_some_and(is_same) => Ok(self.rows[at].1.clone()),
-            _ => snapshot.get(key),
-        }
+    ) -> Option<&Option<Arc<ItemState>>> {
+        let is_same = core::ptr::addr_eq(self.snapshot.as_ref()?.as_ptr(), Arc::as_ptr(snapshot));
+        let at = self.rows.binary_search_by(|(known, _)| known[..].cmp(key)).ok()?;
+        is_same.then(|| &self.rows[at].1)
     }
 }
 

@@ -49,7 +49,7 @@ async fn try_get(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<HttpRe
     let table = view.table(&name)?;
     let item = ItemKey { table: table.id, key };
     // An item whose only writes are void has an empty context.
-    let state = view.get(table, &item.key)?.filter(|state| !state.context().is_empty());
+    let state = view.read(table, &item.key).await?.filter(|state| !state.context().is_empty());
     let state = state.ok_or(Problem::NoSuchItem)?;
     request.context.session.record_read(state.context());
     let resolver = table.shape.resolver;

@@ -55,8 +55,8 @@ pub(super) async fn apply(
             Some(json) => Ok((all, Some(selector(json.get())?))),
             None => Err(CouchError::bad_request("Selector must be specified in POST payload")),
         },
-        "_view" => Err(refusal(db, "view", query.text("view").unwrap_or_default())),
-        name => Err(refusal(db, "filter", name)),
+        "_view" => Err(refusal(db, "view", query.text("view").unwrap_or_default()).await),
+        name => Err(refusal(db, "filter", name).await),
     }
 }
 
@@ -84,8 +84,8 @@ fn selector(json: &str) -> Result<Selector, CouchError> {
 }
 
 /// Returns the error for a JavaScript function. `kind` is `view` or `filter`.
-fn refusal(db: &CouchDatabase, kind: &str, path: &str) -> CouchError {
-    if let Err(error) = check_function_exists(db, kind, path) {
+async fn refusal(db: &CouchDatabase, kind: &str, path: &str) -> CouchError {
+    if let Err(error) = check_function_exists(db, kind, path).await {
         return error;
     }
     CouchError::not_implemented(format!(
@@ -94,13 +94,17 @@ fn refusal(db: &CouchDatabase, kind: &str, path: &str) -> CouchError {
 }
 
 /// Fails as CouchDB does, unless a design document has the function at `path`.
-fn check_function_exists(db: &CouchDatabase, kind: &str, path: &str) -> Result<(), CouchError> {
+async fn check_function_exists(
+    db: &CouchDatabase,
+    kind: &str,
+    path: &str,
+) -> Result<(), CouchError> {
     let Some((design, name)) = path.split_once('/').filter(|(_, name)| !name.contains('/')) else {
         return Err(CouchError::bad_request(format!(
             "`{kind}` must be of the form `designname/{kind}name`"
         )));
     };
-    let item = db.item(&format!("_design/{design}"))?;
+    let item = db.item(&format!("_design/{design}")).await?;
     let Some(leaf) = item.as_ref().and_then(|item| item.revisions()?.winner()) else {
         return Err(CouchError::missing());
     };

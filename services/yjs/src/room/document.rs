@@ -11,7 +11,7 @@ use std::sync::Arc;
 use actix_web::http::StatusCode;
 use actix_web::web::Bytes;
 use tombolo_actors::memory::{Account, NoMemory, Purpose, Reservation};
-use tombolo_actors::{CheckedView, GrantedKey, TextWatch};
+use tombolo_actors::{CheckedView, Found, GrantedKey, TextWatch};
 use tombolo_api::mount::{Caller, Refusal};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemState, Operation, TextOperation, TextState, TextUpdate, UpdateKind};
@@ -97,9 +97,14 @@ impl TextSource {
         Ok(view)
     }
 
-    /// Reads the item just after a change, which has left it in memory.
-    pub(super) fn read(&self) -> Result<StoredText, CloseCause> {
-        Ok(StoredText(self.view()?.get_granted(&self.table, &self.granted)?))
+    /// Reads the item just after a change, which has usually left it in memory.
+    pub(super) async fn read(&self) -> Result<StoredText, CloseCause> {
+        let found = self.view()?.find_granted(&self.table, &self.granted)?;
+        match found {
+            None => Ok(StoredText(None)),
+            Some(Found::State(state)) => Ok(StoredText(Some(state))),
+            Some(Found::Unloaded(_)) => self.load().await,
+        }
     }
 
     /// Reads the item on another thread, because it may be large and on disk.

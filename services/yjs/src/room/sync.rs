@@ -46,7 +46,7 @@ impl Room {
         if !edits.is_empty() {
             let has_item_changed = self.document.changed().now_or_never().is_some();
             if has_item_changed {
-                self.broadcast_changes(self.document.source.read()?).await?;
+                self.broadcast_changes(self.document.source.read().await?).await?;
             }
             self.store(edits).await?;
         }

@@ -34,6 +34,11 @@ pub struct ItemHead {
 }
 
 impl ItemHead {
+    /// True if the item [exists](Self::exists), and has not expired at `now_ms`.
+    pub fn exists_at(&self, now_ms: u64) -> bool {
+        self.exists && self.deadline.is_none_or(|at_ms| at_ms > now_ms)
+    }
+
     /// True if collection within `horizon` drops the whole item for its deadline.
     pub fn has_expired(&self, horizon: Horizon<'_>) -> bool {
         self.collectable_at.is_some_and(|at_ms| at_ms <= horizon.expired_ms)

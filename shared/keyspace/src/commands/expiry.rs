@@ -121,10 +121,6 @@ fn persist(tx: &mut Transaction, request: &Request) -> Outcome {
 
 fn show_deadline(tx: &mut Transaction, request: &Request, form: TimeForm) -> Outcome {
     let [key] = arguments(request)?;
-    let key = tx.any(key)?;
-    Ok(Reply::Integer(match key.deadline() {
-        Some(at_ms) => form.amount(at_ms, key.now_ms),
-        None if key.is_empty() => MISSING_KEY,
-        None => NO_DEADLINE,
-    }))
+    let Some(key) = tx.existing(key)? else { return Ok(Reply::Integer(MISSING_KEY)) };
+    Ok(Reply::Integer(key.deadline.map_or(NO_DEADLINE, |at_ms| form.amount(at_ms, tx.now_ms))))
 }

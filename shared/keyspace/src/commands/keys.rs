@@ -1,6 +1,5 @@
 //! These commands work on keys of any kind.
 
-use tombolo_datatypes::redis::Kind;
 use tombolo_resp::Reply;
 
 use super::scans;
@@ -53,7 +52,7 @@ fn del(tx: &mut Transaction, request: &Request) -> Outcome {
 fn exists(tx: &mut Transaction, request: &Request) -> Outcome {
     let mut existing = 0;
     for key in all_arguments(request) {
-        if !tx.any(key)?.is_empty() {
+        if tx.existing(key)?.is_some() {
             existing += 1;
         }
     }
@@ -62,7 +61,7 @@ fn exists(tx: &mut Transaction, request: &Request) -> Outcome {
 
 fn type_of(tx: &mut Transaction, request: &Request) -> Outcome {
     let [key] = arguments(request)?;
-    let name = tx.any(key)?.kind().map_or("none", Kind::name);
+    let name = tx.existing(key)?.map_or("none", |key| key.kind.name());
     Ok(Reply::Status(name.into()))
 }
 

@@ -3,7 +3,7 @@
 //!
 //! A cursor stands for the last row of its page, so a full scan returns exactly once what exists throughout.
 
-use tombolo_datatypes::redis::{Draft, key_bytes, key_prefix};
+use tombolo_datatypes::redis::{Draft, Kind, key_bytes, key_prefix};
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
@@ -12,6 +12,7 @@ use crate::arguments::{
     Request, all_arguments, arguments, arguments_and_rest, integer, is, magnitude, word,
 };
 use crate::budget::TransactionBudget;
+use crate::existing_key::ExistingKey;
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::glob::literal_prefix;
 
@@ -24,7 +25,7 @@ const ROWS_PER_KEY: usize = 100;
 /// `RANDOMKEY` picks among this many keys.
 const RANDOM_KEYS: usize = 1000;
 
-type Visit<'a> = &'a mut dyn FnMut(&Key, &Draft, &mut TransactionBudget) -> Outcome<()>;
+type Visit<'a> = &'a mut dyn FnMut(&Key, Kind, &mut TransactionBudget) -> Outcome<()>;
 
 pub(super) struct ScanOptions<'a> {
     pub(super) pattern: &'a [u8],
@@ -64,8 +65,11 @@ fn walk(
     tx.budget.spend_steps(tx.drafts.len())?;
     for (key, draft) in &tx.drafts {
         let is_on_page = after < Some(key) && last.as_ref().is_none_or(|last| key <= last);
-        if is_on_page && !draft.is_empty() && key.as_str().starts_with(prefix) {
-            visit(key, draft, &mut tx.budget)?;
+        if is_on_page
+            && key.as_str().starts_with(prefix)
+            && let Some(kind) = draft.kind()
+        {
+            visit(key, kind, &mut tx.budget)?;
         }
     }
     Ok(last)
@@ -83,16 +87,18 @@ fn walk_stored(
     let mut last = None;
     let mut has_more = false;
     let mut outcome = Ok(());
-    tx.store.scan(prefix, after, &mut |key, state| {
+    tx.store.scan(prefix, after, &mut |key, head| {
         if rows_left == 0 {
             has_more = true;
             return false;
         }
-        let draft = Draft::new(Some(state), tx.now_ms);
-        if !draft.is_empty() && !tx.drafts.contains_key(key) {
-            outcome = visit(key, &draft, &mut tx.budget);
+        let existing = ExistingKey::of_head(head, tx.now_ms);
+        if let Some(existing) = existing
+            && !tx.drafts.contains_key(key)
+        {
+            outcome = visit(key, existing.kind, &mut tx.budget);
         }
-        rows_left = rows_left.saturating_sub(if draft.is_empty() { 1 } else { ROWS_PER_KEY });
+        rows_left = rows_left.saturating_sub(if existing.is_none() { 1 } else { ROWS_PER_KEY });
         if rows_left == 0 {
             last = Some(key.clone());
         }
@@ -112,12 +118,9 @@ fn matching(tx: &mut Transaction, options: &ScanOptions, after: Option<&Key>) ->
     let mut found = Vec::new();
     let mut bytes = 0;
     let prefix = key_prefix(literal_prefix(options.pattern));
-    let last = walk(tx, prefix, after, options.count, &mut |key, draft, budget| {
+    let last = walk(tx, prefix, after, options.count, &mut |key, kind, budget| {
         let key = key_bytes(key.as_str());
-        let has_kind = match (options.kind, draft.kind()) {
-            (Some(wanted), Some(kind)) => is(wanted, kind.name()),
-            _ => true,
-        };
+        let has_kind = options.kind.is_none_or(|wanted| is(wanted, kind.name()));
         if has_kind && budget.matches(options.pattern, &key)? {
             bytes += size_of::<Reply>() + key.len();
             budget.check_room(bytes)?;
@@ -178,16 +181,14 @@ pub(super) fn flushdb(tx: &mut Transaction, request: &Request) -> Outcome {
         _ => return Err(SYNTAX.into()),
     }
     let mut deleted = Vec::new();
-    walk(tx, "", None, usize::MAX, &mut |key, draft, budget| {
+    walk(tx, "", None, usize::MAX, &mut |key, _, budget| {
         budget.spend_bytes(size_of::<Draft>() + key.as_str().len())?;
-        let mut draft = Box::new(draft.clone());
-        draft.delete();
-        deleted.push((key.clone(), draft));
+        deleted.push(key.clone());
         Ok(())
     })?;
-    for (key, draft) in deleted {
+    for key in deleted {
         tx.save(&key);
-        tx.drafts.insert(key, draft);
+        tx.drafts.entry(key).or_default().clear();
     }
     Ok(Reply::OK)
 }

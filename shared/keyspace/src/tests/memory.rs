@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
 use tombolo_datatypes::{
-    Basis, DataType, Delta, Fields, ItemLimits, ItemState, Operation, Presence,
+    Basis, DataType, Delta, Fields, ItemHead, ItemLimits, ItemState, Operation, Presence,
 };
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
@@ -59,14 +59,18 @@ impl KeyStore for Memory {
         Ok(self.rows.get(key).cloned())
     }
 
+    fn head(&mut self, key: &Key) -> Result<Option<ItemHead>, Abort> {
+        Ok(self.rows.get(key).map(|state| state.head()))
+    }
+
     fn scan(
         &mut self,
         prefix: &str,
         after: Option<&Key>,
-        visit: &mut dyn FnMut(&Key, Arc<ItemState>) -> bool,
+        visit: &mut dyn FnMut(&Key, &ItemHead) -> bool,
     ) -> Result<(), Abort> {
         for (key, state) in &self.rows {
-            if key.as_str().starts_with(prefix) && Some(key) > after && !visit(key, state.clone()) {
+            if key.as_str().starts_with(prefix) && Some(key) > after && !visit(key, &state.head()) {
                 break;
             }
         }

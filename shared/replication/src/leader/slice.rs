@@ -54,13 +54,14 @@ impl SlicedBatch {
             .map(|entry| &entry.item)
     }
 
-    /// Limits the next slice to `count` entries, or one. Returns false if the batch cannot be sliced.
-    pub fn keep_first(&mut self, count: usize) -> bool {
-        let is_sliced = self.slicing == Slicing::ByWork;
-        if is_sliced {
-            self.reach = self.reach.min(count.max(1));
-        }
-        is_sliced
+    /// True if other writes may come between its entries.
+    pub fn is_sliced(&self) -> bool {
+        self.slicing == Slicing::ByWork
+    }
+
+    /// Limits the next slice of a [sliced](Self::is_sliced) batch to `count` entries, or one.
+    pub fn keep_first(&mut self, count: usize) {
+        self.reach = self.reach.min(count.max(1));
     }
 
     /// Drops the states of the planned slice.
@@ -106,6 +107,10 @@ impl Leader {
                 count += 1;
             }
         }
-        Ok(if batch.keep_first(count) { total } else { total.min(limits.turn) })
+        if !batch.is_sliced() {
+            return Ok(total.min(limits.turn));
+        }
+        batch.keep_first(count);
+        Ok(total)
     }
 }

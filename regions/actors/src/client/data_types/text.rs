@@ -20,6 +20,7 @@ use crate::client::ClientContext;
 use crate::client::call::ClientCall;
 use crate::client::folds::FOLDED_BYTES_MAX;
 use crate::error::{RequestError, SubmitError};
+use crate::host::reads::read_item;
 use crate::leader::{AnsweredItems, WriteAnswer};
 use crate::region::Region;
 
@@ -129,7 +130,7 @@ impl TextValues {
             }
             if written.has_current_values
                 && self.bytes <= FOLDED_BYTES_MAX
-                && let Ok(Some(state)) = { region.view().get(&item.id) }
+                && let Ok(Some(state)) = { Box::pin(read_item(&region.view(), &item.id)).await }
             {
                 let account = context.account(region.memory());
                 let read = region.read_text(&item.id, &state, &account);

@@ -10,6 +10,7 @@ use tombolo_storage::{LogRead, LogReader, StorageError};
 use super::Homes;
 use crate::error::{RequestError, SubmitError};
 use crate::host;
+use crate::host::reads::read_item;
 use crate::leader::WriteAnswer;
 
 impl Homes {
@@ -32,7 +33,7 @@ impl Homes {
             if resolver != Some(ResolverKind::LastWriteWins) {
                 continue;
             }
-            let latest = view.get(item)?.and_then(|state| state.latest_stamp());
+            let latest = read_item(&view, item).await?.and_then(|state| state.latest_stamp());
             if latest.is_none_or(|latest| latest.time() != kept.stamp) {
                 replaced.push(latest);
             }

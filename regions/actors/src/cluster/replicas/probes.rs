@@ -14,7 +14,7 @@ use tombolo_storage::View;
 use super::Replicas;
 use super::amnesia::AMNESIA;
 use crate::error::Shortfall;
-use crate::host::reads::fetch_items;
+use crate::host::reads::read_head;
 use crate::peers::forwarding::{
     ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest, NOT_DONE,
 };
@@ -128,19 +128,19 @@ impl Replicas {
     }
 
     /// Returns the changes to `item` in `view`, or the whole vector without an item.
-    pub(crate) fn changes(
-        view: &View,
+    pub(crate) async fn changes(
+        view: &Arc<View>,
         item: Option<&ItemKey>,
     ) -> Result<VersionVector, tombolo_storage::StorageError> {
         Ok(match item {
-            Some(item) => view.get(item)?.map(|state| state.context().clone()).unwrap_or_default(),
+            Some(item) => read_head(view, item).await?.map(|head| head.context).unwrap_or_default(),
             None => (**view.vector()).clone(),
         })
     }
 
-    fn reply_to(&self, body: &[u8]) -> Result<Vec<u8>, Box<dyn std::error::Error>> {
+    async fn reply_to(&self, body: &[u8]) -> Result<Vec<u8>, Box<dyn std::error::Error>> {
         let Probe { item, suspect } = Probe::decode(body)?;
-        let vector = Self::changes(&self.views.load(), item.as_ref())?;
+        let vector = Self::changes(&self.views.load_full(), item.as_ref()).await?;
         // Check this last: a state transfer may have begun while the view was read.
         if self.transfer.is_running() {
             return Err("the region is copying a snapshot".into());
@@ -153,21 +153,15 @@ impl Replicas {
 impl ForwardHandler for Replicas {
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer {
         self.record_headers(from, &request.headers);
-        Box::pin(async move {
-            let item = Probe::decode(&request.body).ok().and_then(|probe| probe.item);
-            match fetch_items(&self.views.load_full(), &item).await {
-                Ok(()) => self.reply(from, &request.body),
-                Err(error) => self.refuse(from, &error),
-            }
-        })
+        Box::pin(async move { self.reply(from, &request.body).await })
     }
 }
 
 impl Replicas {
-    fn reply(&self, from: RegionId, body: &[u8]) -> ForwardReply {
+    async fn reply(&self, from: RegionId, body: &[u8]) -> ForwardReply {
         let headers = self.own_headers();
         let status = if self.has_amnesia() { NOT_AUTHORITATIVE } else { ANSWERED };
-        match self.reply_to(body) {
+        match self.reply_to(body).await {
             Ok(body) => ForwardReply { status, headers, body },
             Err(error) => self.refuse(from, &*error),
         }

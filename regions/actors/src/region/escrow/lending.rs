@@ -42,7 +42,7 @@ impl Lender {
                 region.transfer([(item.clone(), transfer)], None).await?;
             }
         }
-        let vector = Replicas::changes(&region.view(), Some(&item))?;
+        let vector = Replicas::changes(&region.view(), Some(&item)).await?;
         // Check this last: a state transfer may have begun while the view was read.
         if region.is_catching_up() {
             return Err("the region is copying a snapshot".into());

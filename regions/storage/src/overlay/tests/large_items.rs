@@ -22,7 +22,7 @@ fn ids(range: Range<u32>) -> Vec<Element> {
     range.map(|nth| Element::from_checked(&format!("\"{:036}\"", nth.reverse_bits()))).collect()
 }
 
-fn add(range: Range<u32>) -> Operation {
+pub(super) fn add(range: Range<u32>) -> Operation {
     Operation::Elements { added: ids(range), removed: Vec::new() }
 }
 
@@ -82,17 +82,4 @@ fn an_add_allocates_at_most_twice_as_much_in_a_large_set() {
     let (small, large) = (allocated(SMALL), allocated(LARGE));
     assert!(large[0] <= 2 * small[0], "in the writer: {large:?} against {small:?}");
     assert!(large[1] <= 2 * small[1], "in a peer: {large:?} against {small:?}");
-}
-
-#[test]
-fn a_layer_counts_an_uncached_set_once() {
-    let (mut region, set) = with_set(2_000, OverlayOptions { recent_bytes_max: 0, ..NEVER_SEALS });
-    let whole = region.overlay.latest(&set).unwrap().unwrap().footprint().bytes;
-    // A reader keeps every version alive.
-    let _reader = region.view();
-    for nth in 2_000..2_010 {
-        region.operate(&set, add(nth..nth + 1));
-        region.commit();
-    }
-    assert!((whole..whole + whole / 4).contains(&region.overlay.bytes()));
 }

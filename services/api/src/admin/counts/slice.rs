@@ -6,12 +6,14 @@ use std::sync::Arc;
 use tombolo_datatypes::Outcome;
 use tombolo_protocol::encode_row;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
-use tombolo_storage::{KeyRange, StorageError, View};
+use tombolo_storage::{Found, KeyRange, StorageError, View};
 
 use crate::data::conflicts::records;
 
 /// The number of rows that one slice reads.
 const ROWS_MAX: usize = 1_024;
+/// A larger collection counts as the size of its elements. Encoding it would take long.
+const ENCODED_BYTES: usize = 1 << 20;
 
 /// Counts the slice that begins after a key, or the first slice, without what has expired at a time.
 pub(super) type CountSlice =
@@ -49,9 +51,22 @@ pub(super) fn items(
 ) -> Result<CountedSlice, StorageError> {
     let range = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key));
     let resolver = table.shape.resolver.resolver();
-    sum(view.scan(&table.id, &range)?.map(|row| {
-        let (key, state) = row?;
-        let bytes = (key.as_str().len() + encode_row(&state)?.len()) as u64;
+    sum(view.find_all(&table.id, &range)?.map(|row| {
+        let (key, found) = row?;
+        if let (Found::Unloaded(unloaded), Some(head)) = (&found, found.uncontested_head()) {
+            let bytes = (key.as_str().len() + unloaded.stored_bytes()) as u64;
+            return Ok((
+                key,
+                RowCount { number: head.exists_at(expiry_ms).into(), bytes },
+                head.deadline,
+            ));
+        }
+        let state = view.load(&table.id, &key, found)?;
+        let row_bytes = match state.head().size_bytes {
+            size_bytes @ ENCODED_BYTES.. => size_bytes,
+            _ => encode_row(&state)?.len(),
+        };
+        let bytes = (key.as_str().len() + row_bytes) as u64;
         let number = u64::from(resolver.exists_at(&state, expiry_ms));
         Ok((key, RowCount { number, bytes }, resolver.deadline(&state)))
     }))

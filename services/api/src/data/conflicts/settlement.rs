@@ -6,7 +6,7 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use tombolo_actors::host::permits::run_blocking;
-use tombolo_actors::host::reads::fetch_items;
+use tombolo_actors::host::reads::read_item;
 use tombolo_datatypes::{Operation, SettleAction, Settlement};
 use tombolo_protocol::encode_version;
 use tombolo_replication::access::Grant;
@@ -83,7 +83,11 @@ async fn find(
     if let (Ok(Some(table)), Some(key)) = (query.non_empty("table"), key) {
         let view = cx.region.view();
         let table = view.catalog().by_name(&table);
-        fetch_items(&view, &table.map(|it| ItemKey { table: it.id, key: key.clone() })).await?;
+        // The search finds the item in memory for as long as it is held here.
+        let _state = match table {
+            Some(table) => read_item(&view, &ItemKey { table: table.id, key: key.clone() }).await?,
+            None => None,
+        };
         if let Some(found) = page::find(&view, &grant, id, table, Some(&key), expiry_ms)? {
             return Ok(found);
         }

@@ -275,7 +275,8 @@ impl Draft {
         self.state.as_deref()?.redis()
     }
 
-    fn clear(&mut self) {
+    /// Deletes a key that is known to exist. The draft need not have its state.
+    pub fn clear(&mut self) {
         let edit = Edit { has_expired: self.edit.has_expired, clears: true, ..Edit::default() };
         *self = Self { edit, is_changed: true, ..Self::default() };
     }

@@ -1,0 +1,188 @@
+//! One push to a queue of a million jobs must not fill a layer, yet the layer keeps the whole queue in memory.
+//!
+//! So the item counts in the cache of large items, where the overlay *pins* it until its last layer is materialized.
+//! A layer is charged only for what its writes have added or copied. Pins that overflow the cache seal the layer.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tombolo_datatypes::ItemState;
+
+use super::Overlay;
+use crate::Prefetched;
+use crate::collections::{Found, ItemPin};
+use crate::keys::item_bytes::ItemBytes;
+
+/// Other pins may take this part of the cache beside an item that fills it alone.
+const BESIDE_LARGEST_DIVISOR: usize = 8;
+/// The most that a copied leaf costs without its value: its place in the copied nodes, and in the rewritten page.
+const COPIED_LEAF_BYTES: usize = 384;
+/// Measuring takes time for each copied leaf, so it waits until the journal has grown by this much for each.
+const JOURNAL_BYTES_PER_MEASURED_LEAF: usize = 2;
+
+/// The memory of several large items.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PinnedBytes {
+    total: usize,
+    largest: usize,
+}
+
+/// The large items of all layers.
+#[derive(Debug, Default)]
+pub(super) struct Pins {
+    items: BTreeMap<ItemBytes, PinnedItem>,
+    of_all_layers: PinnedBytes,
+    of_active_layer: PinnedBytes,
+}
+
+/// A large item, and its account in the last layer that has it.
+#[derive(Debug)]
+struct PinnedItem {
+    pin: ItemPin,
+    /// The memory of its largest version in that layer.
+    bytes: usize,
+    layer: u64,
+    /// Its state before that layer.
+    base: Option<Arc<ItemState>>,
+    charged_bytes: usize,
+    /// The journal size of the layer at which the item is measured again.
+    measure_at: usize,
+}
+
+impl PinnedBytes {
+    pub(super) fn of(bytes: usize) -> Self {
+        Self { total: bytes, largest: bytes }
+    }
+
+    /// Adds other items.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        Self { total: self.total + other.total, largest: self.largest.max(other.largest) }
+    }
+
+    /// Returns true if there is no item.
+    pub fn is_empty(self) -> bool {
+        self.total == 0
+    }
+
+    fn resize(&mut self, before: usize, after: usize) {
+        self.total = self.total - before + after;
+        self.largest = self.largest.max(after);
+    }
+
+    /// One item alone never overflows, because no seal could make it fit.
+    fn overflows(self, cache_bytes: usize) -> bool {
+        self.total > cache_bytes
+            && self.total.saturating_sub(self.largest) > cache_bytes / BESIDE_LARGEST_DIVISOR
+    }
+}
+
+impl Pins {
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
+        self.items.contains_key(key)
+    }
+
+    pub(super) fn begin_layer(&mut self) {
+        self.of_active_layer = PinnedBytes::default();
+    }
+
+    /// Unpins the items that no layer from the number `oldest` on has.
+    pub(super) fn release_before(&mut self, oldest: u64) -> ReleasedPins {
+        let released = self.items.extract_if(.., |_, item| item.layer < oldest);
+        let released = released.map(|(_, item)| item).collect();
+        let sizes = self.items.values().map(|item| PinnedBytes::of(item.bytes));
+        self.of_all_layers = sizes.fold(PinnedBytes::default(), PinnedBytes::and);
+        ReleasedPins { _items: released }
+    }
+}
+
+/// Pins that end when this is dropped, which may evict and free many items.
+#[derive(Debug)]
+pub(super) struct ReleasedPins {
+    _items: Vec<PinnedItem>,
+}
+
+impl PinnedItem {
+    /// Returns what the layer must add for `state`, once it has `journaled_bytes` of changes.
+    fn charge(&mut self, state: &ItemState, journaled_bytes: usize) -> usize {
+        let shared_bytes = state.footprint().shared_bytes;
+        let base_bytes = self.base.as_ref().map_or(0, |base| base.footprint().shared_bytes);
+        let mut changed_bytes = shared_bytes.saturating_sub(base_bytes);
+        if let Some(base) = self.base.as_ref().filter(|_| journaled_bytes >= self.measure_at) {
+            let leaves = state.unshared_leaves(base);
+            self.measure_at = journaled_bytes + leaves * JOURNAL_BYTES_PER_MEASURED_LEAF;
+            let with_all_values = leaves * (shared_bytes / state.leaf_count().max(1));
+            // A copied leaf shares its value. Only a value that has passed the journal is new.
+            let with_new_values = leaves * COPIED_LEAF_BYTES + journaled_bytes;
+            changed_bytes = changed_bytes.max(with_all_values.min(with_new_values));
+        }
+        let added = changed_bytes.saturating_sub(self.charged_bytes);
+        self.charged_bytes += added;
+        added
+    }
+}
+
+impl Overlay {
+    /// Returns true if the cache holds the layers' large items together with `more`, or if `more` would be alone.
+    pub fn has_room_to_pin(&self, more: PinnedBytes) -> bool {
+        self.pins.items.is_empty() || self.fits_cache(self.pins.of_all_layers.and(more))
+    }
+
+    /// Returns true if the cache holds these items together.
+    pub fn fits_cache(&self, items: PinnedBytes) -> bool {
+        !items.overflows(self.options.collections_bytes_max)
+    }
+
+    /// Returns the memory of the layers' large items that exceeds the cache and the largest of them.
+    pub(crate) fn excess_pinned_bytes(&self) -> usize {
+        let PinnedBytes { total, largest } = self.pins.of_all_layers;
+        total.saturating_sub(largest).saturating_sub(self.options.collections_bytes_max)
+    }
+
+    /// Returns true if the layers' large items overflow the cache.
+    pub fn pins_overflow(&self) -> bool {
+        !self.fits_cache(self.pins.of_all_layers)
+    }
+
+    pub(super) fn active_pins(&self) -> PinnedBytes {
+        self.pins.of_active_layer
+    }
+
+    /// Returns true for a large state whose versions share memory. A layer counts any other state whole.
+    pub fn needs_pin(&self, state: &ItemState) -> bool {
+        let shares =
+            |state: &ItemState| state.leaf_count() > 0 || state.footprint().shared_bytes > 0;
+        self.snapshot.collections().is_large(state) && (shares(state) || shares(state.committed()))
+    }
+
+    /// Pins an item, and charges the active layer for its change. Call it before `state` enters that layer.
+    pub(super) fn pin(&mut self, key: &[u8], state: &ItemState) {
+        if self.pins.items.get(key).is_none_or(|item| item.layer != self.active_number) {
+            self.open_account(key);
+        }
+        let Some(item) = self.pins.items.get_mut(key) else { return };
+        let bytes = state.loaded_bytes();
+        if bytes > item.bytes {
+            self.pins.of_all_layers.resize(item.bytes, bytes);
+            self.pins.of_active_layer.resize(item.bytes, bytes);
+            item.pin.grow(bytes);
+            item.bytes = bytes;
+        }
+        self.active.add_weight(item.charge(state, self.active_journaled_bytes));
+    }
+
+    fn open_account(&mut self, key: &[u8]) {
+        let base =
+            self.in_memory(key).or_else(|| match self.find_stored(key, &Prefetched::default()) {
+                Ok(Some(Found::State(state))) => Some(state),
+                // The write has read the item, and met any error. Without a base the layer counts all of it.
+                Ok(Some(Found::Unloaded(_)) | None) | Err(_) => None,
+            });
+        let pin = self.snapshot.collections().pin(key, 0);
+        let layer = self.active_number;
+        let item = PinnedItem { pin, bytes: 0, layer, base, charged_bytes: 0, measure_at: 0 };
+        if let Some(earlier) = self.pins.items.insert(key.into(), item) {
+            self.pins.of_all_layers.resize(earlier.bytes, 0);
+        }
+    }
+}
