@@ -313,6 +313,21 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations: { summary: "The disk of a is full", runbook: docs/alerts/storage-full.md }
 
+  - name: TomboloCacheReloading
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_collection_loads_total{instance="a"}', values: 0+60x90 }
+      - { series: 'tombolo_collection_evictions_total{instance="a"}', values: 0+60x90 }
+      - { series: 'tombolo_collection_loads_total{instance="quiet"}', values: 0+60x90 }
+      - { series: 'tombolo_collection_evictions_total{instance="quiet"}', values: 0x90 }
+    alert_rule_test:
+      - { alertname: TomboloCacheReloading, eval_time: 15m, exp_alerts: [] }
+      - alertname: TomboloCacheReloading
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a keeps loading large items that its cache cannot hold", runbook: docs/alerts/cache-reloading.md }
+
   - name: TomboloSlowDisk
     interval: 1m
     input_series:

@@ -194,6 +194,14 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full"
           runbook: docs/alerts/storage-full.md
 
+      - alert: TomboloCacheReloading
+        expr: rate(tombolo_collection_loads_total[5m]) > 0.1 and rate(tombolo_collection_evictions_total[5m]) > 0.1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps loading large items that its cache cannot hold"
+          runbook: docs/alerts/cache-reloading.md
+
       - alert: TomboloSlowDisk
         expr: histogram_quantile(0.99, rate(tombolo_journal_sync_duration_seconds_bucket[5m])) > 0.25
         for: 10m

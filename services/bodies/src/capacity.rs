@@ -52,6 +52,18 @@ pub struct CapacityResourceBody {
     /// The time until that growth reaches the limit. It is null without growth.
     #[cfg_attr(feature = "openapi", schema(required))]
     pub full_in_s: Option<u64>,
+    /// The items nearest to the limit, if it applies to each item. It lists only those that the caller may read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub items: Vec<CapacityItemBody>,
+}
+
+/// An item, and its use of a limit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = CapacityItem))]
+pub struct CapacityItemBody {
+    pub table: String,
+    pub key: String,
+    pub bytes: u64,
 }
 
 /// The unit of `used` and `limit`.

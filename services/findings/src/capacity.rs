@@ -36,6 +36,7 @@ pub(crate) fn of_disk(free_bytes: u64, total_bytes: u64) -> CapacityResourceBody
         },
         growth_per_s: None,
         full_in_s: None,
+        items: Vec::new(),
     }
 }
 
@@ -53,5 +54,6 @@ fn of_memory(used: u64, limit: u64) -> CapacityResourceBody {
         level: if used > limit { CapacityLevel::Warning } else { CapacityLevel::Ok },
         growth_per_s: None,
         full_in_s: None,
+        items: Vec::new(),
     }
 }

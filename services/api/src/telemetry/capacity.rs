@@ -10,6 +10,7 @@
 mod absences;
 mod assessment;
 mod history;
+mod items;
 mod machine;
 mod refusals;
 mod region;
@@ -22,12 +23,16 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::time::{Instant, sleep};
 use tombolo_actors::Region;
 use tombolo_actors::host::blocking;
+use tombolo_actors::host::reads::in_background;
 use tombolo_bodies::capacity::CapacityBody;
 use tombolo_causality::RegionId;
+use tombolo_replication::access::Grant;
+use tombolo_storage::{LargestItems, with_causes};
 
 use self::absences::{Absences, held_collection};
 use self::assessment::{assess, without_early_forecast};
 use self::history::{History, KEPT, Sample};
+use self::items::ItemResource;
 pub(crate) use self::machine::FileSystem;
 use self::refusals::RefusalHistory;
 pub use self::resource::{Fills, Resource};
@@ -44,6 +49,16 @@ pub(crate) struct CapacityReport {
     pub(crate) absences: BTreeMap<RegionId, Duration>,
 }
 
+impl CapacityReport {
+    /// Returns the body without the keys that `grant` may not read.
+    pub(crate) fn body_for(mut self, grant: &Grant) -> CapacityBody {
+        for resource in &mut self.body.resources {
+            resource.items.retain(|item| grant.may_read(&item.table, &item.key));
+        }
+        self.body
+    }
+}
+
 /// The recent samples of a region's resources.
 #[derive(Debug)]
 pub(crate) struct Capacity(Mutex<Samples>);
@@ -53,6 +68,7 @@ struct Samples {
     histories: BTreeMap<&'static str, History>,
     /// The latest reading of the resources that are too slow for each report.
     slow_resources: Vec<Resource>,
+    largest_items: LargestItems,
     refusals: RefusalHistory,
     absences: Absences,
 }
@@ -62,6 +78,7 @@ impl Capacity {
         Self(Mutex::new(Samples {
             histories: BTreeMap::new(),
             slow_resources: Vec::new(),
+            largest_items: LargestItems::new(),
             refusals: RefusalHistory::new(),
             absences: Absences::default(),
         }))
@@ -91,11 +108,26 @@ impl Capacity {
                 sleep(INTERVAL).await;
             }
         };
-        tokio::join!(sample, read_slow_resources);
+        let read_largest_items = async {
+            loop {
+                let view = region.view();
+                match in_background(move || view.largest_items()).await {
+                    Ok(items) => self.samples().largest_items = items,
+                    Err(error) => {
+                        tracing::warn!(
+                            error = with_causes(&error),
+                            "cannot list the largest items"
+                        );
+                    }
+                }
+                sleep(INTERVAL).await;
+            }
+        };
+        tokio::join!(sample, read_slow_resources, read_largest_items);
     }
 
     fn sample(&self, region: &Region, requests: &RequestMetrics, of_servers: Vec<Resource>) {
-        let resources = self.read(region, of_servers);
+        let resources = self.read(region, &self.read_items(region), of_servers);
         let mut samples = self.samples();
         let now = Instant::now();
         for Resource { name, used, .. } in resources {
@@ -111,7 +143,8 @@ impl Capacity {
         requests: &RequestMetrics,
         of_servers: Vec<Resource>,
     ) -> CapacityReport {
-        let resources = self.read(region, of_servers);
+        let of_items = self.read_items(region);
+        let resources = self.read(region, &of_items, of_servers);
         let mut samples = self.samples();
         let now = Instant::now();
         let absences = samples.absences.update(region, now);
@@ -124,7 +157,12 @@ impl Capacity {
             }
             let is_held = region::GROW_WHILE_HELD.contains(&resource.name);
             let history = samples.histories.entry(resource.name).or_default();
-            assess(resource, history, now, if is_held { absent_for } else { KEPT })
+            let mut body = assess(resource, history, now, if is_held { absent_for } else { KEPT });
+            if let Some(named) = of_items.iter().find(|named| named.resource.name == resource.name)
+            {
+                body.items.clone_from(&named.items);
+            }
+            body
         };
         let resources: Vec<_> = resources.into_iter().map(with_history).collect();
         let body = CapacityBody {
@@ -135,10 +173,21 @@ impl Capacity {
         CapacityReport { body, absences }
     }
 
-    fn read(&self, region: &Region, of_servers: Vec<Resource>) -> Vec<Resource> {
+    fn read_items(&self, region: &Region) -> [ItemResource; 3] {
+        let sample = self.samples().largest_items.clone();
+        items::resources(region, sample)
+    }
+
+    fn read(
+        &self,
+        region: &Region,
+        of_items: &[ItemResource],
+        of_servers: Vec<Resource>,
+    ) -> Vec<Resource> {
         let mut resources = machine::resources(region);
         resources.extend(&self.samples().slow_resources);
         resources.extend(region::resources(region).chain(of_servers));
+        resources.extend(of_items.iter().map(|named| named.resource));
         resources.retain(|resource| resource.limit > 0);
         resources
     }

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tombolo_bodies::capacity::{
-    CapacityBody, CapacityLevel, CapacityResourceBody, HeldCollectionBody, RefusalsBody,
+    CapacityBody, CapacityItemBody, CapacityLevel, CapacityResourceBody, HeldCollectionBody,
+    RefusalsBody,
 };
 use tombolo_bodies::members::AgreementBody;
 use tombolo_bodies::region::FeedBody;
@@ -27,6 +28,8 @@ const REFUSALS_LASTING_S: u64 = 30;
 const REFUSALS_WARNING_PERCENT: u64 = 1;
 /// The share from which they are an error.
 const REFUSALS_ERROR_PERCENT: u64 = 10;
+/// The largest items that an alarm names.
+const NAMED_ITEMS: usize = 3;
 /// A feed is reported if it reaches back less than its retention, divided by this.
 const REACH_DIVISOR: u64 = 2;
 
@@ -70,8 +73,12 @@ fn of_resource(name: &str, resource: &CapacityResourceBody) -> Option<Finding> {
         Some(left_s @ 1..) => format!("; at this rate it is full in {}", period(left_s)),
         _ => String::new(),
     };
+    let takes = |CapacityItemBody { table, key, bytes }: &CapacityItemBody| {
+        format!("; key {} in {table} takes {}", format::key(key), format::bytes(*bytes))
+    };
+    let items: String = resource.items.iter().take(NAMED_ITEMS).map(takes).collect();
     let problem = format!(
-        "{name} uses {percent}% of its limit for {description}: {} of {}{outlook}",
+        "{name} uses {percent}% of its limit for {description}: {} of {}{outlook}{items}",
         resource.used(),
         resource.limit()
     );

@@ -49,6 +49,18 @@ fn a_resource_has_the_level_that_its_region_gives_it() {
 }
 
 #[test]
+fn an_alarm_names_the_largest_items() {
+    let mut resource = journal("warning", 7_000, None);
+    resource["items"] = json!([
+        {"table": "redis-0", "key": "jobs", "bytes": 7_000},
+        {"table": "followers", "key": "ann", "bytes": 2_000},
+    ]);
+    let problem = only(with_capacity(&json!({"resources": [resource]}))).problem;
+    let named = "; key jobs in redis-0 takes 7.0 kB; key ann in followers takes 2.0 kB";
+    assert!(problem.ends_with(named), "{problem}");
+}
+
+#[test]
 fn a_missing_capacity_is_a_warning_unless_the_release_has_none() {
     let of_release = |version: &str| {
         let mut found = with_region(&json!({"version": version}));

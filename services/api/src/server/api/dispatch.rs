@@ -76,7 +76,10 @@ impl Api {
             Route::Settings => Ok(settings::list(cx)),
             Route::Counts => Ok(Box::pin(counts.get(cx, request.context.grant())).await),
             Route::Series => Ok(cx.responses.serialize(StatusCode::OK, &series.body())),
-            Route::Capacity => Ok(cx.responses.serialize(StatusCode::OK, &self.capacity().body)),
+            Route::Capacity => {
+                let body = self.capacity().body_for(request.context.grant());
+                Ok(cx.responses.serialize(StatusCode::OK, &body))
+            }
             Route::Metrics => Ok(self.metrics()),
             Route::Digests => Box::pin(digests::get(cx, request)).await,
             Route::Verify => Box::pin(verify::run(cx)).await,

@@ -58,6 +58,7 @@ pub(super) fn assess(
         level,
         growth_per_s,
         full_in_s,
+        items: Vec::new(),
     }
 }
 

@@ -6,16 +6,13 @@ use tombolo_replication::idempotency::keys_are_on_disk;
 use tombolo_replication::{Catalog, Exceptions, INDEXES_MAX, Membership, Reign, Streams};
 use tombolo_storage::Overlay;
 
+use super::items::LARGEST_ITEM;
 use super::resource::{Fills, Resource};
 
 pub(super) const JOURNAL: &str = "journal";
 /// The resources that grow while a member is away.
-pub(super) const GROW_WHILE_HELD: [&str; 3] = ["disk", JOURNAL, "largest_item"];
+pub(super) const GROW_WHILE_HELD: [&str; 3] = ["disk", JOURNAL, LARGEST_ITEM];
 
-/// A state transfer carries no larger item.
-const TRANSFERRED_ITEM_BYTES: u64 = 512 << 20;
-/// The shares of the caches and queues leave a quarter of the memory to everything else.
-const UNSHARED_MEMORY_DIVISOR: u64 = 4;
 /// A vector never loses an entry, so it warns early.
 const VECTOR_WARNING_PERCENT: u64 = 50;
 
@@ -25,9 +22,7 @@ pub(super) fn resources(region: &Region) -> impl Iterator<Item = Resource> {
 
 fn storage(region: &Region) -> Vec<Resource> {
     let settings = region.settings();
-    let metrics = region.metrics();
     let view = region.view();
-    let unshared_bytes = settings.memory_bytes_max().unwrap_or(u64::MAX) / UNSHARED_MEMORY_DIVISOR;
     let key_bytes = if keys_are_on_disk(view.catalog()) { 0 } else { view.ledger_use().bytes };
     vec![
         Resource::bytes(
@@ -40,15 +35,6 @@ fn storage(region: &Region) -> Vec<Resource> {
         .set_by("journal.journal_bytes_max")
         .fills(Fills::WithTime)
         .at(region.journal_kept_bytes(), settings.journal.journal_bytes_max),
-        Resource::bytes(
-            "largest_item",
-            "the memory of the largest item, with its tombstones",
-            "Bring back or remove a member that is away, so that tombstones are collected. \
-             Otherwise split the item, or give the region more memory.",
-        )
-        .set_by("region.memory_bytes_max")
-        .fills(Fills::WithTime)
-        .at(metrics.largest_item_bytes.get(), unshared_bytes.min(TRANSFERRED_ITEM_BYTES)),
         Resource::bytes(
             "idempotency_keys",
             "idempotency keys, until the cluster has recorded protocol 5",
