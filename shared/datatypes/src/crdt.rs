@@ -142,8 +142,6 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     const UNSUPPORTED: &'static [TableFeature] = &[];
     /// True if background tasks follow its items, so that each commit lists the changed ones.
     const IS_WATCHED: bool = false;
-    /// True if clients read single leaves, so that storage keeps large items decoded.
-    const IS_READ_BY_LEAF: bool = false;
     /// False if the item exists only while it has leaves, whatever its root cell holds.
     const ROOT_KEEPS_ALIVE: bool = true;
     /// True if its own size limit counts the tombstones of its leaves.

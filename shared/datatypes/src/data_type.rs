@@ -79,11 +79,6 @@ impl DataType {
         dispatch!(self, DataType::<T> => T::IS_WATCHED)
     }
 
-    /// See [`Crdt::IS_READ_BY_LEAF`].
-    pub fn is_read_by_leaf(self) -> bool {
-        dispatch!(self, DataType::<T> => T::IS_READ_BY_LEAF)
-    }
-
     /// See [`Crdt::check_key`].
     pub fn check_key(self, key: &str, operation: &Operation) -> Result<(), OperationError> {
         dispatch!(self, DataType::<T> => T::check_key(key, operation))

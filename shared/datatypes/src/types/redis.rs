@@ -94,7 +94,6 @@ impl Crdt for RedisState {
     const OPERATIONS: &'static [&'static str] = &[];
     const RECORDS_EVERY_EDIT: bool = true;
     const UNSUPPORTED: &'static [TableFeature] = &[TableFeature::Quorum];
-    const IS_READ_BY_LEAF: bool = true;
 
     fn cells(&self) -> (&Live<KeyWrite>, Option<&CellMap<ElementWrite>>) {
         (&self.root, Some(&self.elements.cells))
