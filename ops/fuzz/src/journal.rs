@@ -18,6 +18,7 @@ use tombolo_storage::journal::{
     Journal, JournalOptions, OpenError, SEGMENT_BYTES_MIN, StoredFrame,
 };
 
+use crate::pages::check_head_and_page;
 use crate::property::{check_error, check_round_trip};
 use crate::relative;
 
@@ -32,6 +33,7 @@ const CRC_AT: usize = 12;
 /// Decodes `bytes` in every stored format.
 pub fn journal(bytes: &[u8]) {
     stored(bytes);
+    check_head_and_page(bytes);
     // A mutated record has lost its checksum, so it gets a new one.
     let content = &bytes[..bytes.len().saturating_sub(size_of::<u32>())];
     for bytes in [bytes, &[content, &crc32c::crc32c(content).to_le_bytes()].concat()] {

@@ -19,6 +19,7 @@ mod editors;
 mod frames;
 mod journal;
 mod mutator;
+mod pages;
 mod property;
 mod relative;
 mod resp;

@@ -48,6 +48,7 @@ impl Target {
                 "journal-frame",
                 "position",
                 "request-record",
+                "page-",
                 "row-",
                 "catalog",
                 "exceptions",

@@ -11,6 +11,7 @@ mod expiry;
 mod frames;
 mod functions;
 mod large_joins;
+mod pages;
 mod protocol_4;
 mod protocol_5;
 mod redis;
@@ -409,7 +410,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
-    let names = names.chain(redis::NAMES).chain(relative::NAMES);
+    let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
     let files = files.map(|name| name.into_string().unwrap()).filter(|name| name != "README.md");
