@@ -141,3 +141,17 @@ impl PageDirectory {
         ENTRY_BYTES * self.leaves.len()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_key_and_the_hash_of_a_page_never_change() {
+        let key = PageKeys::of(b"tableid:key").key(PageDirectory::default().new_number());
+        let item = blake3::hash(b"tableid:key");
+        assert_eq!(key, [b"tableid:", &item.as_bytes()[8..], &[0, 0, 0, 1, 0, 0, 0, 0]].concat());
+        let page = blake3::hash(&[b"page", &key[..]].concat());
+        assert_eq!(PageSum::of(&key, b"page").hash.to_le_bytes(), page.as_bytes()[..16]);
+    }
+}

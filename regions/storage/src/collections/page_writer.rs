@@ -172,7 +172,7 @@ impl PageWriter {
                 let is_small = page.bytes.len() < self.cache.page_bytes() / MERGED_SHARE;
                 match range.end {
                     Some(next) if is_small && page.next.is_none() => {
-                        range.end = self.release(&next)
+                        range.end = self.release(&next);
                     }
                     _ => return Ok(Some(page)),
                 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use serde_json::json;
 use tombolo_datatypes::redis::{Draft, Kind};
 use tombolo_datatypes::{DataType, ItemState, JsonText, Operation, Path};
-use tombolo_replication::{Catalog, ItemKey};
+use tombolo_replication::ItemKey;
 
 use crate::database::MemoryDatabase;
 use crate::test_store::database::take_over;
@@ -67,19 +67,12 @@ impl Fixture {
                 None => TestStore::new(options),
             };
             let mut fixture = Self { region, database, options };
-            fixture.upgrade(protocol);
+            fixture.region.upgrade_to(protocol);
             for data_type in PAGED_TYPES.into_iter().chain([DataType::Register]) {
                 fixture.region.define(data_type.name(), data_type);
             }
             fixture
         })
-    }
-
-    fn upgrade(&mut self, protocol: u8) {
-        let mut catalog = Catalog::clone(self.region.leader.catalog());
-        catalog.upgrade(protocol);
-        self.region.leader.replace_catalog(Arc::new(catalog));
-        self.region.overlay.stage_catalog(self.region.leader.catalog()).unwrap();
     }
 
     fn restart(self) -> Self {
@@ -99,7 +92,8 @@ impl Fixture {
         let data_type = self.region.leader.catalog().by_id(&item.table).unwrap().shape.data_type;
         let state = self.region.overlay.latest(item).unwrap();
         let state = state.unwrap_or_else(|| Arc::new(ItemState::new(data_type)));
-        self.region.operate(item, edit(state, &Vec::from_iter(added), &Vec::from_iter(removed)));
+        self.region
+            .operate(item, edit(state, &added.collect::<Vec<_>>(), &removed.collect::<Vec<_>>()));
         self.region.overlay.latest(item).unwrap().unwrap()
     }
 

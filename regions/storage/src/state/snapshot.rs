@@ -19,7 +19,7 @@ use super::ledger::{SUMMARY_KEY, StoredLedger};
 use super::pages::{FileRows, PAGES, SIZES, split_size};
 use super::rows::{SMALL_ROW_BYTES, read_replicas};
 use super::runs::RowTables;
-use super::source::{EngineSnapshot, RowVisitor, Scan, StateSource};
+use super::source::{EngineSnapshot, RowVisitor, Scan, SizedKey, StateSource};
 use super::tentative::TentativeTables;
 use super::{
     CONTESTED, ITEMS, META, StateDatabase, catch_damage, deadlines, guard_scan, open_if_present,
@@ -213,7 +213,7 @@ impl StateSource for StateSnapshot {
         })?))
     }
 
-    fn largest(&self, count: usize) -> Result<Vec<(Box<[u8]>, usize)>, StorageError> {
+    fn largest(&self, count: usize) -> Result<Vec<SizedKey>, StorageError> {
         catch_damage(|| {
             let Some(sizes) = open_if_present(&self.transaction, SIZES)? else {
                 return Ok(Vec::new());

@@ -24,6 +24,9 @@ use crate::layer::Layer;
 /// The results of a scan, up to its first error.
 pub(crate) type Scan<'a, T> = Box<dyn Iterator<Item = Result<T, StorageError>> + 'a>;
 
+/// A stored key, and the memory of its item.
+pub(crate) type SizedKey = (Box<[u8]>, usize);
+
 /// A callback for a key and its row.
 pub(crate) type RowVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError>;
 
@@ -75,7 +78,7 @@ pub(crate) trait StateSource: Send + Sync + Debug {
     fn scan(&self, range: &ByteRange) -> Result<Source<'_, Found>, StorageError>;
 
     /// Returns the stored keys and the memory of the `count` largest paged items, the largest first.
-    fn largest(&self, count: usize) -> Result<Vec<(Box<[u8]>, usize)>, StorageError>;
+    fn largest(&self, count: usize) -> Result<Vec<SizedKey>, StorageError>;
 
     /// Iterates over the keys within `range`, each with the size of its row. It decodes nothing.
     fn row_sizes(&self, range: &ByteRange) -> Result<Source<'_, usize>, StorageError>;

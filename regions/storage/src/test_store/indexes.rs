@@ -24,8 +24,12 @@ fn schema(fields: &[&str]) -> Arc<Schema> {
 impl TestStore {
     /// Records protocol 4.
     pub(crate) fn record_protocol(&mut self) {
+        self.upgrade_to(4);
+    }
+
+    pub(crate) fn upgrade_to(&mut self, protocol: u8) {
         let mut catalog = Catalog::clone(self.leader.catalog());
-        catalog.upgrade(4);
+        catalog.upgrade(protocol);
         self.leader.replace_catalog(Arc::new(catalog));
         self.overlay.stage_catalog(self.leader.catalog()).unwrap();
     }

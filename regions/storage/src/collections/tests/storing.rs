@@ -85,7 +85,7 @@ fn a_row_gets_pages_at_its_first_write_under_protocol_5_and_loses_them_when_it_s
         let item = store.item(DataType::Redis, &"k".repeat(512));
         store.edit(&item, 0..100, 0..0);
         store.store();
-        store.upgrade(5);
+        store.region.upgrade_to(5);
         store.store();
         assert_eq!(store.count("pages"), 0);
         let bytes = store.edit(&item, 0..1, 0..0).loaded_bytes();
@@ -135,7 +135,7 @@ fn a_crash_between_chunks_leaves_the_pages_of_the_last_commit() {
 fn a_sweep_loads_an_item_once_for_its_tombstones_and_never_for_its_deadline() {
     for mut store in Fixture::both(5, TINY_PAGES) {
         let expiring = store.item(DataType::Set, "expiring");
-        let fill = edit(Arc::new(ItemState::new(DataType::Set)), &Vec::from_iter(0..40), &[]);
+        let fill = edit(Arc::new(ItemState::new(DataType::Set)), &(0..40).collect::<Vec<_>>(), &[]);
         store.region.submit(ItemCommand { ttl: Ttl::After(5), ..ItemCommand::new(expiring, fill) });
         let churned = store.item(DataType::Set, "churned");
         let mut horizons = Vec::new();

@@ -41,3 +41,64 @@ impl RemoteState {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tombolo_datatypes::{DataType, ItemState};
+    use tombolo_replication::Catalog;
+
+    use super::*;
+    use crate::CollectionCache;
+    use crate::database::MemoryDatabase;
+    use crate::keys::indexes::Indexes;
+    use crate::layer::Layer;
+    use crate::test_store::database::take_over;
+    use crate::test_store::{NEVER_SEALS, TestStore, item};
+
+    const KEY: &[u8] = b"tableid:key";
+
+    fn register(bytes: usize) -> Arc<ItemState> {
+        let mut region =
+            TestStore::leased(&take_over(&Arc::new(MemoryDatabase::default())), NEVER_SEALS);
+        let item = item(region.define("t", DataType::Register), "k");
+        region.put_json(&item, &format!("\"{}\"", "x".repeat(bytes)));
+        region.overlay.latest(&item).unwrap().unwrap()
+    }
+
+    #[test]
+    fn pages_that_a_crash_leaves_without_a_head_are_removed_or_replaced() {
+        let indexes = Indexes::default();
+        let mut catalog = Catalog::default();
+        catalog.upgrade(5);
+        for rewritten in [None, Some(register(1_000))] {
+            let database = Arc::new(MemoryDatabase::default());
+            let open = || {
+                RemoteState::open(
+                    &take_over(&database),
+                    &Arc::default(),
+                    4_096,
+                    &CollectionCache::disabled(8),
+                )
+                .unwrap()
+            };
+            let mut state = open();
+            let mut pending = PendingCommit::new(&indexes, catalog.gate());
+            pending.replace(&state.latest, KEY, &[], Some(&register(3_000))).unwrap();
+            let write = pending.paged.pop().unwrap();
+            state.write_pages(&mut pending, write).unwrap();
+
+            let mut state = open();
+            assert!(state.latest.count_entries("pages") >= 20);
+            let mut pending = pending.sibling();
+            pending.replace(&state.latest, KEY, &[], rewritten.as_ref()).unwrap();
+            state.commit(pending).unwrap();
+            while state.has_work(&catalog) {
+                state.slice(&catalog, &Layer::default()).unwrap();
+            }
+            assert_eq!(state.latest.count_entries("pages") > 0, rewritten.is_some());
+            assert_eq!(state.latest.get(KEY).unwrap(), rewritten);
+        }
+    }
+}

@@ -31,7 +31,7 @@ use crate::keys::merge::Source;
 use crate::state::builds::Builds;
 use crate::state::ledger::{SUMMARY_KEY, StoredLedger};
 use crate::state::pages::split_size;
-use crate::state::source::{EngineSnapshot, RowVisitor, Scan};
+use crate::state::source::{EngineSnapshot, RowVisitor, Scan, SizedKey};
 use crate::state::{StateCheckpoint, StateSource, deadlines, requests, tentative};
 
 #[derive(Debug)]
@@ -269,7 +269,7 @@ impl StateSource for RemoteSnapshot {
         })))
     }
 
-    fn largest(&self, count: usize) -> Result<Vec<(Box<[u8]>, usize)>, StorageError> {
+    fn largest(&self, count: usize) -> Result<Vec<SizedKey>, StorageError> {
         self.entries(KeySection::Sizes.all(), |entry, _| split_size(entry)).take(count).collect()
     }
 

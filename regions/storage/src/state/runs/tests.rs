@@ -177,3 +177,21 @@ fn a_prefetched_row_serves_only_until_its_item_is_written() {
     large.write_layer([]);
     assert_eq!(number(&latest(&large)), Some(-1));
 }
+
+#[test]
+fn an_item_moves_from_a_run_into_pages_and_back() {
+    let mut large = Large::new(true);
+    large.region.upgrade_to(5);
+    let item = large.item(7);
+    let others = || (0..ITEMS).step_by(20);
+    large.write_layer(others().chain([7]));
+    large.region.put_json(&item, &format!("\"{}\"", "x".repeat(250_000)));
+    let paged = large.region.overlay.latest(&item).unwrap();
+    large.write_layer(others());
+    assert_eq!(large.region.view().snapshot.count_entries("pages"), 5);
+    assert_eq!(large.region.view().get(&item).unwrap(), paged);
+    large.write_layer(others().chain([7]));
+    assert!(large.runs() > 0);
+    assert_eq!(large.region.view().snapshot.count_entries("pages"), 0);
+    large.assert_whole();
+}
