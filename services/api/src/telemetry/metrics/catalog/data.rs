@@ -33,6 +33,23 @@ pub(crate) fn report_storage(region: &Region, page: &mut Page) {
     .value(&[], view.overlay_layers());
     out.gauge("tombolo_state_runs", "Sorted runs that wait in the state file to be merged.")
         .value(&[], view.state_runs());
+    let collections = view.collection_use();
+    out.gauge("tombolo_collection_cache_bytes", "Estimated memory of the decoded large items. Those in use may exceed overlay.collections_bytes_max.").value(&[], collections.bytes);
+    out.counter(
+        "tombolo_collection_loads_total",
+        "Large items that were read whole from the state.",
+    )
+    .value(&[], collections.loads);
+    out.counter(
+        "tombolo_collection_evictions_total",
+        "Large items that left their cache for lack of room.",
+    )
+    .value(&[], collections.evictions);
+    out.counter(
+        "tombolo_collection_pages_written_total",
+        "Pages of large items that were written to the state.",
+    )
+    .value(&[], collections.pages_written);
     let reads = out.counter(
         "tombolo_database_reads_total",
         "Statements that read the state in a database, by thread: background, or serving, where clients or peers wait.",
