@@ -4,7 +4,7 @@
 //! waiting until the total fits again. Only one account has it at a time.
 //!
 //! *Light* accounts skip the queue and share a further eighth of the total, so an overdraft does not delay them.
-//! The use therefore stays below nine eighths of the total, plus one request, plus what cannot be refused.
+//! The use therefore stays below nine eighths of the total, plus one request, the unsent answers and what cannot be refused.
 
 use core::ops::{Index, IndexMut};
 use std::collections::BTreeMap;
@@ -205,8 +205,12 @@ impl Admission {
 
     /// Returns true if `account` no longer needs the overdraft.
     fn is_covered(&self, account: AccountId) -> bool {
-        let bytes = self.balance(account).request_bytes();
+        let balance = self.balance(account);
+        let bytes = balance.request_bytes();
+        // A slow reader must not keep the overdraft for an answer that its cap already bounds.
+        let unsent = self.usage(Purpose::Unsent);
         bytes == 0
+            || bytes == balance.held[Purpose::Unsent] && unsent.bytes <= unsent.bytes_max
             || self.used.sum() <= self.bytes_max
             || self.is_light(bytes) && self.light_bytes <= self.bytes_max / 8
     }

@@ -114,3 +114,14 @@ async fn a_refused_attempt_holds_nothing_while_it_waits_for_the_next() {
     assert_eq!(attempt(), Ok(()));
     assert_eq!(meter.make_room(0).await, Ok(false));
 }
+
+#[test]
+fn an_unread_answer_keeps_the_overdraft_only_beyond_its_cap() {
+    let budget = MemoryBudget::new(TOTAL).with_cap(Unsent, 1_000);
+    let _charge = budget.charge(TOTAL);
+    let mut first = take(&budget, Work, 600).unwrap();
+    first.convert(Unsent);
+    let mut second = take(&budget, Work, 600).unwrap();
+    second.convert(Unsent);
+    assert!(take(&budget, Work, 600).is_none());
+}
