@@ -5,6 +5,7 @@ mod differential;
 mod failover;
 mod import;
 mod lag;
+mod queue;
 mod regions;
 mod rest;
 mod restore;
