@@ -10,7 +10,7 @@ use super::{Findings, ItemCopy, ItemVerdict, Offer, Offered, Output, UnexpectedR
 use crate::{Key, TableId};
 
 /// An item with this much memory takes long to send, so it is sent only if no write explains its difference.
-pub(super) const SLOW_ITEM_BYTES: usize = 32 << 20;
+pub(super) const SLOW_ITEM_BYTES: usize = 4 << 20;
 
 /// Items of one table that may differ.
 #[derive(Debug)]

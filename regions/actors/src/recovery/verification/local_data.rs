@@ -10,6 +10,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_datatypes::ItemState;
+use tombolo_memory::MemoryBudget;
 use tombolo_protocol::RefusalCode;
 use tombolo_replication::leader::MergeAuthority;
 use tombolo_replication::reconciler::{ItemCopy, Listing, LogTimeout, Span};
@@ -39,6 +40,7 @@ pub(crate) struct LocalData {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) leader: Addr<LeaderActor>,
+    pub(crate) memory: MemoryBudget,
     pub(crate) thread: Thread,
     pub(crate) metrics: Arc<RegionMetrics>,
     pub(crate) frame_bytes_max: usize,
@@ -125,6 +127,8 @@ impl LocalData {
         items: Vec<(Key, Arc<ItemState>)>,
         authority: MergeAuthority,
     ) -> Result<u64, ConnectionError> {
+        let _held =
+            self.memory.charge(items.iter().map(|(_, state)| state.footprint().bytes).sum());
         let (reply, joined) = oneshot::channel();
         let repair = async {
             let sent = self.leader.send(RepairItems { table, items, authority, reply }).await;
