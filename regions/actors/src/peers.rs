@@ -8,3 +8,4 @@ pub(crate) mod lag_recorder;
 pub(crate) mod links;
 pub(crate) mod pubsub;
 pub(crate) mod quarantine_announcer;
+pub(crate) mod shared_log;

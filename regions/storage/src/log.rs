@@ -67,6 +67,15 @@ impl LogReader {
         Self { journal, cursors: BTreeMap::new(), last: None }
     }
 
+    /// Returns true if the next read of `origin` may pass many bytes, such as those of a huge joined item.
+    pub fn is_far_behind(&self, origin: ReplicaId) -> bool {
+        const NEAR_BYTES: u64 = 4 << 20;
+        let end = self.journal.end();
+        self.cursors.get(&origin).is_none_or(|Cursor { position, .. }| {
+            position.segment != end.segment || position.offset + NEAR_BYTES < end.offset
+        })
+    }
+
     /// Reads the changes of `origin` after `after` and through `up_to` that fit in `bytes_max`. An oversized
     /// first change is returned alone.
     pub fn read(

@@ -12,7 +12,7 @@ use core::cell::Cell;
 use core::mem::replace;
 use core::pin::pin;
 use core::time::Duration;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
@@ -29,13 +29,13 @@ use self::heartbeats::HeartbeatTimer;
 use self::pending_calls::PendingCalls;
 use crate::host::clock::{monotonic_us, wall_us};
 use crate::host::pacer::FramePacer;
-use crate::host::reads::read_view;
 use crate::host::watch;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
 use crate::peers::handshake::{dial, hello};
 use crate::peers::links::{CatalogCall, Link, Links};
 use crate::peers::pubsub::PeerQueue;
 use crate::peers::quarantine_announcer::QuarantineAnnouncer;
+use crate::peers::shared_log::SharedLog;
 use crate::status::membership_view::MembershipView;
 use crate::status::observer::ObserverSlot;
 
@@ -146,7 +146,7 @@ impl OutboundConnection {
         let has_pubsub = welcome.protocol >= Protocols::WITH_PUBSUB;
         let sender = SendHalf {
             shipper,
-            log: Arc::new(log.into()),
+            log: SharedLog::new(log, &self.views.load()),
             packer: BatchPacker::new(welcome.protocol, self.compression_level),
             writer,
             calls,
@@ -264,7 +264,7 @@ impl ReceiveHalf<'_> {
 
 struct SendHalf<'a> {
     shipper: Shipper,
-    log: Arc<Mutex<LogReader>>,
+    log: SharedLog,
     packer: BatchPacker,
     writer: FrameWriter,
     acknowledged: watch::Receiver<VersionVector>,
@@ -414,11 +414,7 @@ impl SendHalf<'_> {
         after: u64,
         up_to: u64,
     ) -> Result<Input, ConnectionError> {
-        let log = Arc::clone(&self.log);
-        let bytes_max = outbound.batch_bytes;
-        let read = read_view(outbound.views.load_full(), move |_| {
-            log.lock().unwrap_or_else(PoisonError::into_inner).read(origin, after, up_to, bytes_max)
-        });
+        let read = self.log.read(origin, after, up_to, outbound.batch_bytes);
         let run = match read.await? {
             LogRead::Changes(run) => run,
             // Treat an applied change that the log lacks as released, or it would be read for ever.

@@ -6,7 +6,7 @@
 use core::convert::Infallible;
 use core::time::Duration;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -14,10 +14,10 @@ use tokio::time::sleep;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{BatchFrame, Frame, decode_position};
 use tombolo_storage::journal::JournalReader;
-use tombolo_storage::{LogRead, LogReader, View};
+use tombolo_storage::{LogRead, View};
 
-use crate::host::reads::read_view;
 use crate::peers::connection::ConnectionError;
+use crate::peers::shared_log::SharedLog;
 
 /// The pause between two rounds over the streams.
 const ROUND_INTERVAL: Duration = Duration::from_millis(50);
@@ -45,7 +45,7 @@ pub(crate) struct LogSource {
 /// One recipient's position in the log.
 pub(super) struct LogSender {
     source: LogSource,
-    log: Arc<Mutex<LogReader>>,
+    log: SharedLog,
     window: Arc<Semaphore>,
     queue: mpsc::Sender<QueuedFrame>,
     sent: VersionVector,
@@ -61,7 +61,7 @@ impl LogSender {
     ) -> Self {
         Self {
             source: source.clone(),
-            log: Arc::new(source.journal.log().into()),
+            log: SharedLog::new(source.journal.log(), &source.views.load()),
             window: Arc::new(Semaphore::new(source.window_bytes_max)),
             queue,
             sent: after,
@@ -111,12 +111,8 @@ impl LogSender {
         origin: ReplicaId,
         up_to: u64,
     ) -> Result<Frame, ConnectionError> {
-        let log = Arc::clone(&self.log);
         let after = self.sent.get(&origin);
-        let bytes_max = self.source.batch_bytes;
-        let read = read_view(self.source.views.load_full(), move |_| {
-            log.lock().unwrap_or_else(PoisonError::into_inner).read(origin, after, up_to, bytes_max)
-        });
+        let read = self.log.read(origin, after, up_to, self.source.batch_bytes);
         let LogRead::Changes(run) = read.await? else {
             self.released.insert(origin);
             return Ok(Frame::OutOfLog { origin, after });

@@ -1,0 +1,45 @@
+//! The thread that ships changes also sends the heartbeats, so it must not wait long for the journal.
+//!
+//! It reads the newest frames of a file itself. Any other read runs on a blocking thread.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tombolo_causality::ReplicaId;
+use tombolo_storage::{LogRead, LogReader, StorageError, View};
+
+use crate::host::reads::in_background;
+
+/// One connection's reader of the log.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedLog {
+    reader: Arc<Mutex<LogReader>>,
+    is_remote: bool,
+}
+
+impl SharedLog {
+    pub(crate) fn new(reader: LogReader, view: &View) -> Self {
+        Self { reader: Arc::new(Mutex::new(reader)), is_remote: view.is_remote() }
+    }
+
+    /// Does [`LogReader::read`].
+    pub(crate) async fn read(
+        &self,
+        origin: ReplicaId,
+        after: u64,
+        up_to: u64,
+        bytes_max: usize,
+    ) -> Result<LogRead, StorageError> {
+        if !self.is_remote {
+            let mut reader = self.lock();
+            if !reader.is_far_behind(origin) {
+                return reader.read(origin, after, up_to, bytes_max);
+            }
+        }
+        let log = self.clone();
+        in_background(move || log.lock().read(origin, after, up_to, bytes_max)).await
+    }
+
+    fn lock(&self) -> MutexGuard<'_, LogReader> {
+        self.reader.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
