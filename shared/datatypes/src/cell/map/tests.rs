@@ -1,7 +1,7 @@
 //! A cell map behaves like a plain map, and its indexes and totals follow every change.
 
 use proptest::prelude::*;
-use tombolo_causality::{Incarnation, RegionId, ReplicaId};
+use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 
 use super::*;
 use crate::{ConflictDecision, Outcome, WriteId};
