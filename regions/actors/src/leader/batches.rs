@@ -113,6 +113,10 @@ impl ReadsItems for SubmitSlice {
         true
     }
 
+    fn mark_parked(&mut self) {
+        self.ticket.was_parked = true;
+    }
+
     fn refuse(self: Box<Self>, error: SubmitError) {
         send_reply(self.reply, Err(error));
     }

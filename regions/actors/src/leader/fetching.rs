@@ -48,6 +48,9 @@ pub(super) trait ReadsItems: 'static {
         false
     }
 
+    /// Learns that it is parked, so that it reads the clock again when it resumes.
+    fn mark_parked(&mut self) {}
+
     /// Answers a client's write that cannot wait. No other message is refused.
     fn refuse(self: Box<Self>, _: SubmitError) {}
 

@@ -143,11 +143,12 @@ impl LeaderActor {
         lookup.needs_load().then_some(Obstacle::OwnLoad(lookup))
     }
 
-    fn park(&mut self, message: Parked, obstacle: Obstacle, ctx: &mut Context<Self>) {
+    fn park(&mut self, mut message: Parked, obstacle: Obstacle, ctx: &mut Context<Self>) {
         if message.is_from_client() && self.parked.len() >= self.limits.mailbox_commands {
             self.metrics.refused_mailbox.inc();
             return message.refuse(SubmitError::Overloaded);
         }
+        message.mark_parked();
         match obstacle {
             Obstacle::Layers => self.parked.for_layers.push_back(message),
             Obstacle::OtherLoads => self.parked.for_cache.push_back(message),

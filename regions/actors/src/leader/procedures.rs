@@ -142,6 +142,10 @@ impl<P: Procedure> ReadsItems for RunProcedure<P> {
         true
     }
 
+    fn mark_parked(&mut self) {
+        self.ticket.was_parked = true;
+    }
+
     fn refuse(self: Box<Self>, error: SubmitError) {
         send_reply(self.reply, Err(error));
     }

@@ -54,15 +54,16 @@ pub(super) trait TakesTurns: ReadsItems + Send {
 #[derive(Debug, Default)]
 pub(crate) struct Ticket {
     has_turn: bool,
+    pub(super) was_parked: bool,
     preparations: u8,
     /// The reservations of the message's request and of its change.
     _memory: [Option<Meter>; 2],
 }
 
 impl Ticket {
-    /// True if the message was queued or prepared. The clock that its sender has read is then outdated.
+    /// True if the message was parked, queued or prepared. The clock that its sender has read is then outdated.
     pub(super) fn has_waited(&self) -> bool {
-        self.has_turn
+        self.has_turn || self.was_parked
     }
 
     pub(crate) fn holding(memory: [Option<Meter>; 2]) -> Self {
