@@ -47,7 +47,7 @@ pub struct SetDelta {
 
 impl DataType {
     /// True if its items are sets.
-    pub(crate) fn is_set(self) -> bool {
+    pub fn is_set(self) -> bool {
         self == Self::Set
     }
 }

@@ -7,7 +7,7 @@ use core::cmp::Reverse;
 
 use tombolo_actors::Region;
 use tombolo_bodies::capacity::CapacityItemBody;
-use tombolo_datatypes::{DataType, ItemHead};
+use tombolo_datatypes::ItemHead;
 use tombolo_storage::{LISTED_ITEM_BYTES, LargestItems};
 
 use super::resource::{Fills, Resource};
@@ -67,11 +67,9 @@ pub(super) fn resources(region: &Region, sample: LargestItems) -> [ItemResource;
     .set_by("items.item_bytes_max");
     [
         rank(memory, memory_bytes_max, |head| Some(head.memory_bytes)),
-        rank(redis, limits.redis_bytes_max, |head| size_as(DataType::Redis, head)),
-        rank(set, limits.item_bytes_max, |head| size_as(DataType::Set, head)),
+        rank(redis, limits.redis_bytes_max, |head| {
+            head.data_type.is_redis().then_some(head.size_bytes)
+        }),
+        rank(set, limits.item_bytes_max, |head| head.data_type.is_set().then_some(head.size_bytes)),
     ]
-}
-
-fn size_as(data_type: DataType, head: &ItemHead) -> Option<usize> {
-    (head.data_type == data_type).then_some(head.size_bytes)
 }
