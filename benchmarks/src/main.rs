@@ -7,6 +7,7 @@ mod application;
 mod arrivals;
 mod binary;
 mod cluster;
+mod collections;
 mod database;
 mod disk;
 mod endurance;
@@ -81,6 +82,8 @@ enum Measure {
     Database(BenchCommand<database::Options>),
     /// The cost of an add to a set of 100 and of 100,000 elements, in the writer and in a peer.
     Sets(BenchCommand<sets::Options>),
+    /// The cost of Redis commands at a hundred and at a million elements, in the writer and in a peer.
+    Collections(BenchCommand<collections::Options>),
     /// Loading a file, updates of documents, streams of the change feed, expiry, and bounded counters.
     Application(BenchCommand<application::Options>),
     /// Durable PUTs, compared with those of another binary.
@@ -167,6 +170,7 @@ impl Measure {
             Self::Keys(command) => command.run().await,
             Self::Database(command) => command.run().await,
             Self::Sets(command) => command.run().await,
+            Self::Collections(command) => command.run().await,
             Self::Application(command) => command.run().await,
             Self::Versus(command) => command.run().await,
             Self::Heal(command) => command.run().await,

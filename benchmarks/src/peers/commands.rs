@@ -1,6 +1,5 @@
 //! The `redis` benchmark runs `redis-benchmark` on a region's Redis listener and on a durable Redis.
 
-use std::fs;
 use std::net::SocketAddr;
 
 use anyhow::{Context as _, ensure};
@@ -50,8 +49,8 @@ impl Benchmark for Options {
         let programs = &StorePrograms::fetch()?;
         let ours = tombolo::as_redis(&run.binary, run.folder()).await?;
         let redis = super::redis::alone(programs, run.folder(), FsyncPolicy::Always).await?;
-        let sides = [(&ours, KEYS), (&redis, KEYS)];
-        for (store, _) in sides {
+        let sides = [&ours, &redis];
+        for store in sides {
             store.turn(async { fill(store.server, "MSET", "key:# xxx", KEYS) }).await?;
             store.turn(async { fill(store.server, "HSET myhash", "element:# xxx", KEYS) }).await?;
         }
@@ -59,7 +58,7 @@ impl Benchmark for Options {
         for (name, arguments, wanted, least) in LOADS {
             let found = self.alternate(run, programs, arguments, sides).await?;
             if name == "INCR" {
-                for ((store, _), sent) in sides.into_iter().zip(found.sent) {
+                for (store, sent) in sides.into_iter().zip(found.sent) {
                     store.turn(async { check_counters(store.server, sent) }).await?;
                 }
             }
@@ -70,54 +69,28 @@ impl Benchmark for Options {
         let text =
             format!("64 connections, {KEYS} keys. Redis {}.", programs.version("redis-server")?);
         run.report.push("Commands", &text, table);
-        self.sorted_sets(run, programs).await
+        Ok(())
     }
 }
 
 impl Options {
-    /// Gives each size its own region, so that it pays for its own background work.
-    async fn sorted_sets(
-        &self,
-        run: &mut BenchRun,
-        programs: &StorePrograms,
-    ) -> anyhow::Result<()> {
-        let start = async |members: u64| {
-            let folder = run.folder().join(members.to_string());
-            fs::create_dir(&folder)?;
-            let store = tombolo::as_redis(&run.binary, &folder).await?;
-            store.turn(async { fill(store.server, "ZADD scores", "# member:#", members) }).await?;
-            anyhow::Ok(store)
-        };
-        let sides = [(&start(100).await?, 100), (&start(KEYS).await?, KEYS)];
-        // The score has two random parts, so it rarely repeats even in the small set.
-        let arguments = "ZADD scores __rand_int__.__rand_int__ member:__rand_int__";
-        let found = self.alternate(run, programs, arguments, sides).await?;
-        let mut table =
-            ReportTable::new("commands/s", [("100 members", 0), ("100,000 members", 0)]);
-        table.push("ZADD", found.rates);
-        run.report.push("Sorted sets", "64 connections change scores in one set.", table);
-        let goal = "time of a ZADD, 100,000 members ÷ 100";
-        run.report.add_median_goal(goal, GoalThreshold::AtMost(2.0), &found.ratios);
-        Ok(())
-    }
-
-    /// Runs one load on two sides in turns. A side is a store and the bound of its random numbers.
+    /// Runs one load on two stores in turns.
     async fn alternate(
         &self,
         run: &mut BenchRun,
         programs: &StorePrograms,
         arguments: &str,
-        sides: [(&RunningStore, u64); 2],
+        sides: [&RunningStore; 2],
     ) -> anyhow::Result<PairedRates> {
         let program = programs.program("redis-benchmark")?;
         let mut requests = [WARM_UP_REQUESTS; 2];
         let mut sent = [0; 2];
         let mut turn = async |side: usize| {
-            let (store, range) = sides[side];
+            let store = sides[side];
             let count = requests[side];
             let host = store.server.ip();
             let port = store.server.port();
-            let line = format!("-h {host} -p {port} --csv -c 64 -r {range} -n {count} {arguments}");
+            let line = format!("-h {host} -p {port} --csv -c 64 -r {KEYS} -n {count} {arguments}");
             let mut command = Tether::kill(ProcessSession::Shared).command(&program);
             command.args(line.split(' '));
             let load = async { Ok(spawn_blocking(move || command.output()).await??) };
