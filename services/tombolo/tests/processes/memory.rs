@@ -1,5 +1,9 @@
 //! A region stays within `region.memory_bytes_max`.
 
+mod crowd;
+mod largest;
+mod request;
+
 use std::path::Path;
 use std::{fs, thread};
 

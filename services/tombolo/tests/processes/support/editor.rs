@@ -1,6 +1,6 @@
 //! An editor speaks y-websocket byte by byte, so a test decides what it sends and when it reads.
 
-use std::io::{BufReader, Read, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::net::TcpStream;
 
 use tombolo_text::lib0::{Reader, write_bytes, write_integers};
@@ -57,11 +57,15 @@ impl RawEditor {
     }
 
     pub(crate) fn send(&mut self, kind: &[u8], payload: &[u8]) {
+        self.try_send(kind, payload).unwrap();
+    }
+
+    fn try_send(&mut self, kind: &[u8], payload: &[u8]) -> io::Result<()> {
         let mut message = kind.to_vec();
         write_bytes(&mut message, payload);
         let length = (message.len() as u64).to_be_bytes();
         let frame = [&[0x82, 0xff][..], &length, &[0; 4], &message].concat();
-        self.0.get_mut().write_all(&frame).unwrap();
+        self.0.get_mut().write_all(&frame)
     }
 
     /// Returns the payload of the next message of this kind.
@@ -79,6 +83,19 @@ impl RawEditor {
     pub(crate) fn document(&mut self) -> Vec<u8> {
         self.send(Self::VECTOR, &[0]);
         self.receive(Self::DIFFERENCE)
+    }
+
+    /// Sends `update`. Returns the whole document, or the code and the reason with which the room closes the socket.
+    pub(crate) fn synchronize(mut self, update: &[u8]) -> Result<Vec<u8>, String> {
+        let sent = self.try_send(Self::DIFFERENCE, update);
+        if sent.and_then(|()| self.try_send(Self::VECTOR, &[0])).is_err() {
+            return Err(self.closed());
+        }
+        loop {
+            if let Some(payload) = self.frame()?.strip_prefix(Self::DIFFERENCE) {
+                return Ok(Reader(payload).bytes().unwrap().to_vec());
+            }
+        }
     }
 
     /// Reads up to the close frame. Returns its code and reason.
