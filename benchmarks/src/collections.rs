@@ -229,7 +229,7 @@ impl FilledPair {
             writer_cpu: writer.process.cpu()?,
             peer_cpu: peer.process.cpu()?,
             journal_bytes: writer.metric("tombolo_journal_written_bytes_total").await?,
-            pages: writer.metric("tombolo_pages_written_total").await?,
+            pages: writer.metric("tombolo_collection_pages_written_total").await?,
         })
     }
 }
