@@ -64,8 +64,7 @@ impl Unit {
     /// True if it is a deletion that has failed as a whole, and may succeed in steps. No later unit may run before that.
     pub(crate) fn needs_steps_after(&self, reply: &Reply) -> bool {
         let Reply::Error(line) = reply else { return false };
-        let is_too_large =
-            line.starts_with("ERR") || line.starts_with("OOM") || line == KEEPS_CHANGING;
+        let is_too_large = line.starts_with("ERR") || line == KEEPS_CHANGING;
         is_too_large && self.can_delete_in_steps()
     }
 
