@@ -7,6 +7,7 @@ mod agreement;
 mod bounded_counters;
 mod changes;
 mod documents;
+mod encoded_items;
 mod expiry;
 mod frames;
 mod functions;
