@@ -8,9 +8,9 @@ use std::vec;
 use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_datatypes::Work;
-use tombolo_replication::ItemKey;
 use tombolo_replication::intake::DeliveredChange;
 use tombolo_replication::leader::JoinedChange;
+use tombolo_replication::{Body, ItemKey};
 use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError};
 
 use super::commands::States;
@@ -34,6 +34,10 @@ impl RemainingDelivery {
     fn chunk(&self) -> &[DeliveredChange] {
         &self.changes.as_slice()[..self.chunk_len]
     }
+}
+
+fn is_horizon(delivered: &DeliveredChange) -> bool {
+    matches!(delivered.sealed.change.body, Body::Collect(..))
 }
 
 /// True if the work of the change depends on the size of its items.
@@ -117,6 +121,9 @@ impl LeaderActor {
     fn continue_delivery(&mut self, delivery: RemainingDelivery, ctx: &mut Context<Self>) {
         if self.is_failed || self.stopping.is_some() {
             // Dropping the reply channel tells the intake that the leader has stopped.
+        } else if self.turns.reserves_horizon() && delivery.chunk().iter().any(is_horizon) {
+            self.turns.block(delivery);
+            self.schedule_flush(ctx);
         } else if let Err(error) = self.pace_chunk(delivery, ctx) {
             self.fail(&error);
         }

@@ -185,7 +185,7 @@ impl Handler<ProposeHorizon> for LeaderActor {
         ProposeHorizon { horizon, due_ms }: ProposeHorizon,
         ctx: &mut Self::Context,
     ) {
-        if self.admission_error().is_some() {
+        if self.admission_error().is_some() || self.turns.reserves_horizon() {
             // The next round proposes it again.
             return;
         }

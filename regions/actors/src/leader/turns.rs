@@ -109,6 +109,8 @@ pub(super) struct Turns {
     current: LongMessage,
     /// The items of the current long message. A write to one would outdate its preparation.
     reserved: BTreeMap<TableId, BTreeSet<Key>>,
+    /// The preparations that the current long message has had, this one included.
+    preparations: u8,
     /// The messages that wait for those items, in their order. They precede the next long message.
     blocked: VecDeque<Waiting>,
     /// The work of the present turn.
@@ -135,6 +137,17 @@ impl Turns {
     /// True within a turn, whose end decides about the commit.
     pub(super) fn is_running(&self) -> bool {
         self.phase == TurnPhase::Running
+    }
+
+    /// True if a new horizon must wait. Horizons may come faster than a long message is prepared, and each outdates it.
+    pub(super) fn reserves_horizon(&self) -> bool {
+        !self.is_idle() && self.preparations > 1
+    }
+
+    /// Lets `message` wait until the current long message has ended.
+    pub(super) fn block(&mut self, mut message: impl TakesTurns) {
+        message.ticket().has_turn = true;
+        self.blocked.push_back(waiting(message));
     }
 
     fn is_idle(&self) -> bool {
@@ -176,8 +189,7 @@ impl LeaderActor {
             && message.ticket().preparations < PREPARATIONS_PER_MESSAGE;
         let is_reserved = |(table, key)| turns.is_reserved(table, key);
         if !is_long && !turns.is_idle() && message.items().any(is_reserved) {
-            message.ticket().has_turn = true;
-            self.turns.blocked.push_back(waiting(message));
+            self.turns.block(message);
             return Pace::Wait;
         }
         if self.is_small(work) {
@@ -209,6 +221,7 @@ impl LeaderActor {
         prepare: impl FnOnce(&mut M, Preparer) + Send + 'static,
     ) {
         message.ticket().preparations += 1;
+        self.turns.preparations = message.ticket().preparations;
         self.metrics.preparations.inc();
         self.turns.current = LongMessage::Preparing;
         for (table, key) in message.items() {
