@@ -197,7 +197,12 @@ impl LeaderActor {
             return Pace::Decide(message);
         }
         let ticket = message.ticket();
-        let has_turn = ticket.has_turn || !turns.has_next() && self.may_extend_turn();
+        // Messages that were parked in their turns may all come back at once.
+        let has_turn = if ticket.has_turn {
+            !self.is_turn_spent()
+        } else {
+            !turns.has_next() && self.may_extend_turn()
+        };
         if has_turn && !is_long {
             self.spend(work, ctx);
             return Pace::Decide(message);
@@ -322,8 +327,13 @@ impl LeaderActor {
         work.0 <= small.0 / HEADROOM_DIVISOR || work <= small && !self.overlay.is_full_for_peers()
     }
 
+    /// True from half the limit on, because the next message may be as long as those before.
+    fn is_turn_spent(&self) -> bool {
+        self.turns.spent + self.turns.spent >= self.limits.turns.turn
+    }
+
     fn may_extend_turn(&self) -> bool {
-        self.turns.spent < self.limits.turns.turn && self.has_room_for_turn()
+        !self.is_turn_spent() && self.has_room_for_turn()
     }
 
     /// True if the layers have room for a large change, or waiting for that is futile.

@@ -123,7 +123,7 @@ async fn log_order(running: &TestRegion, writes: &[(&str, usize)]) -> Vec<u64> {
 #[actix_rt::test]
 async fn a_small_write_waits_for_one_turn_of_the_large_ones_before_it() {
     let running = TestRegion::start(|settings| settings.journal.segment_bytes = 4 << 20).await;
-    let mut writes = vec![("large", 300_000); 6];
+    let mut writes = vec![("large", 150_000); 6];
     writes.push(("small", 1));
     assert_eq!(log_order(&running, &writes).await, [1, 2, 4, 5, 6, 7, 3]);
     running.region.stop().await;
