@@ -16,10 +16,10 @@ use tombolo_protocol::limits::LISTED_MAX;
 use tombolo_protocol::{Frame, Protocols, RefusalCode};
 use tombolo_replication::reconciler::Span;
 use tombolo_replication::state_transfer::{PartContent, PartSelector, Pull, PullAll, Pulled};
-use tombolo_storage::{StorageError, View};
 
 use super::log_sender::{LogSender, LogSource, QUEUED_FRAMES, QueuedFrame};
 use crate::host;
+use crate::host::reads::in_background;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, malformed};
 use crate::peers::links::Link;
 use crate::recovery::verification::{LocalData, PageSize};
@@ -229,12 +229,8 @@ impl DonorSession {
         let bytes = host::with_simulated(|host| 16 * host.part_bytes().get());
         let page = PageSize { bytes: bytes.unwrap_or(PART_LIMITS.bytes), ..PART_LIMITS };
         let limits = self.local_data.limits(page, self.protocol);
-        let read = self.local_data.read(move |view| {
-            let pulled = view.answer_pull(pull, limits)?;
-            Ok((oversized(view, &pulled.content, limits.row_bytes_max)?, pulled))
-        });
-        let (oversized, mut pulled) = read.await?;
-        if let Some(item) = oversized {
+        let mut pulled = self.local_data.read(move |view| view.answer_pull(pull, limits)).await?;
+        if let Some(item) = self.oversized(&pulled.content, limits.row_bytes_max).await? {
             self.check_oversized(&item, limits.row_bytes_max)?;
         }
         // If this region is in a state transfer itself, its items may reflect unapplied changes. Read that
@@ -257,20 +253,23 @@ impl DonorSession {
         tracing::error!(%peer, reason = detail, "cannot send a snapshot");
         Err(ConnectionError::Refusing { code: RefusalCode::Unavailable, detail })
     }
-}
 
-/// Describes the item of `content` that exceeds `bytes_max`. Such an item is alone on its page.
-fn oversized(
-    view: &View,
-    content: &PartContent,
-    bytes_max: usize,
-) -> Result<Option<String>, StorageError> {
-    let PartContent::Items { table, items, .. } = content else { return Ok(None) };
-    let ([(key, state)], Some(table)) = (&items[..], view.catalog().by_id(table)) else {
-        return Ok(None);
-    };
-    let key = key.as_str();
-    let table = table.name.as_str();
-    let bytes = view.row_bytes(state, bytes_max)?;
-    Ok((bytes > bytes_max).then(|| format!("key {key:?} in table {table:?} has {bytes} bytes")))
+    /// Describes the item of `content` that exceeds `bytes_max`. Such an item is alone on its page.
+    async fn oversized(
+        &self,
+        content: &PartContent,
+        bytes_max: usize,
+    ) -> Result<Option<String>, ConnectionError> {
+        let PartContent::Items { table, items, .. } = content else { return Ok(None) };
+        let [(key, state)] = &items[..] else { return Ok(None) };
+        let state = Arc::clone(state);
+        let views = Arc::clone(&self.local_data.views);
+        // On a busy machine, the low-priority thread would take minutes to encode a huge item.
+        let bytes = in_background(move || views.load_full().row_bytes(&state, bytes_max)).await?;
+        let view = self.local_data.views.load();
+        let Some(table) = view.catalog().by_id(table) else { return Ok(None) };
+        let key = key.as_str();
+        let table = table.name.as_str();
+        Ok((bytes > bytes_max).then(|| format!("key {key:?} in table {table:?} has {bytes} bytes")))
+    }
 }
