@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use tombolo_actors::host::permits::{ReadPermits, run_blocking};
 use tombolo_actors::{CheckedView, ClientContext, RequestError, RestrictedRegion};
 use tombolo_keyspace::Abort;
+use tombolo_replication::Key;
 use tombolo_resp::Reply;
 
 use crate::allowance::Allowance;
@@ -26,6 +27,9 @@ use crate::store::RowSource;
 
 /// The times that a long unit runs before it gives way to other writers.
 const BACKGROUND_ATTEMPTS: usize = 4;
+
+/// A unit begins again after this many slow loads at most. It loads further keys within its attempt.
+const SLOW_LOADS: usize = 2;
 
 /// The long scripts that run at once.
 const BACKGROUND_SCRIPTS: usize = 1;
@@ -139,34 +143,55 @@ impl PipelineJob {
         Ok(permit)
     }
 
-    /// Attempts the first unit on a blocking thread.
+    /// Attempts the first unit on a blocking thread. A slow load happens between two attempts, so that it holds no
+    /// permit and takes none of a script's time.
     async fn draft(
         &self,
-        permit: OwnedSemaphorePermit,
+        mut permit: OwnedSemaphorePermit,
         view: CheckedView,
         now_ms: u64,
     ) -> Result<Drafted, Interruption> {
-        let job = self.clone();
-        let drafted = run_blocking(permit, move || {
-            let mut reads = ReadSet::new(now_ms);
-            let source =
-                RowSource::Background { view: &view, reads: &mut reads, began: Instant::now() };
-            let unit = job.pipeline.first_unit();
-            let allowance = if job.pipeline.is_forwarded || unit.writes() {
-                Allowance::LONG
-            } else {
-                Allowance::long_read(job.executor.region.memory().total().bytes_max)
-            };
-            let effects = match job.attempt(source, now_ms, &[unit], allowance) {
-                Ok(effects) => effects,
-                Err(Abort::Failed(error)) => UnitEffects::reply(error),
-                Err(Abort::Exhausted) => {
-                    UnitEffects::reply(with_remedy(Reply::error(EXCEEDED), unit))
-                }
-                Err(Abort::NeedsMemory) => return Err(Interruption::NeedsMemory),
-            };
-            Ok(Drafted { reads: Arc::new(reads), effects })
-        });
-        drafted.await?
+        // These states stay in the cache for as long as they are held.
+        let mut loaded = Vec::new();
+        loop {
+            let may_restart =
+                loaded.len() < SLOW_LOADS && !self.pipeline.first_unit().can_delete_in_steps();
+            let job = self.clone();
+            let attempt_view = view.clone();
+            let attempted = run_blocking(permit, move || {
+                let mut slow_key = None;
+                let drafted =
+                    job.draft_once(&attempt_view, now_ms, may_restart.then_some(&mut slow_key));
+                (drafted, slow_key)
+            });
+            let (drafted, slow_key) = attempted.await?;
+            let Some(key) = slow_key else { return drafted };
+            loaded.push(view.read(view.table(self.pipeline.table)?, &key).await?);
+            permit = self.take_turn().await?;
+        }
+    }
+
+    fn draft_once(
+        &self,
+        view: &CheckedView,
+        now_ms: u64,
+        slow_key: Option<&mut Option<Key>>,
+    ) -> Result<Drafted, Interruption> {
+        let mut reads = ReadSet::new(now_ms);
+        let source =
+            RowSource::Background { view, reads: &mut reads, began: Instant::now(), slow_key };
+        let unit = self.pipeline.first_unit();
+        let allowance = if self.pipeline.is_forwarded || unit.writes() {
+            Allowance::LONG
+        } else {
+            Allowance::long_read(self.executor.region.memory().total().bytes_max)
+        };
+        let effects = match self.attempt(source, now_ms, &[unit], allowance) {
+            Ok(effects) => effects,
+            Err(Abort::Failed(error)) => UnitEffects::reply(error),
+            Err(Abort::Exhausted) => UnitEffects::reply(with_remedy(Reply::error(EXCEEDED), unit)),
+            Err(Abort::NeedsMemory) => return Err(Interruption::NeedsMemory),
+        };
+        Ok(Drafted { reads: Arc::new(reads), effects })
     }
 }

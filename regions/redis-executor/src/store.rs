@@ -25,6 +25,9 @@ const OPENED_KEY_BYTES: usize = 4 << 10;
 /// A key that needs no load costs at most this much more. A larger one was in memory.
 const DECODED_KEY_BYTES: usize = 256 << 10;
 
+/// A key with this much memory takes a good part of a second to load.
+const SLOW_LOAD_BYTES: usize = 64 << 20;
+
 /// The memory that a lone `DEL` loads for one change, before its last key.
 const ATOMIC_DELETION_BYTES: usize = 16 << 20;
 
@@ -44,6 +47,8 @@ pub(crate) enum RowSource<'a, 'leader> {
         view: &'a CheckedView,
         reads: &'a mut ReadSet,
         began: Instant,
+        /// If it is given, a key that is slow to load ends the attempt, and is left here.
+        slow_key: Option<&'a mut Option<Key>>,
     },
 }
 
@@ -123,7 +128,15 @@ impl KeyStore for AttemptStore<'_, '_> {
         let state = match self.find(key)? {
             None => None,
             Some(Found::State(state)) => Some(state),
-            Some(Found::Unloaded(_)) => self.load(key)?,
+            Some(Found::Unloaded(unloaded)) => {
+                if unloaded.bytes() >= SLOW_LOAD_BYTES
+                    && let RowSource::Background { slow_key: Some(slow_key), .. } = &mut self.source
+                {
+                    **slow_key = Some(key.clone());
+                    return Err(Abort::Exhausted);
+                }
+                self.load(key)?
+            }
         };
         if let (RowSource::Leader { table, declared }, Some(state)) = (&self.source, &state)
             && table.delays_writes_to(state)
@@ -151,7 +164,7 @@ impl KeyStore for AttemptStore<'_, '_> {
         after: Option<&Key>,
         visit: &mut dyn FnMut(&Key, &ItemHead) -> bool,
     ) -> Result<(), Abort> {
-        let RowSource::Background { view, reads, began } = &mut self.source else {
+        let RowSource::Background { view, reads, began, .. } = &mut self.source else {
             return Err(Abort::Exhausted);
         };
         if began.elapsed() >= SCANNING_TIME {
