@@ -15,8 +15,10 @@ use crate::keys::item_bytes::ItemBytes;
 
 /// Other pins may take this part of the cache beside an item that fills it alone.
 const BESIDE_LARGEST_DIVISOR: usize = 8;
-/// The most that a copied leaf costs without its value: its place in the copied nodes, and in the rewritten page.
-const COPIED_LEAF_BYTES: usize = 384;
+/// The cost of a copied leaf without its value: its place in the copied nodes, and a share of the rewritten page.
+const COPIED_LEAF_BYTES: usize = 160;
+/// A new value takes about this many times its size in the journal.
+const MEMORY_PER_JOURNAL_BYTE: usize = 3;
 /// Measuring takes time for each copied leaf, so it waits until the journal has grown by this much for each.
 const JOURNAL_BYTES_PER_MEASURED_LEAF: usize = 2;
 
@@ -113,7 +115,8 @@ impl PinnedItem {
             self.measure_at = journaled_bytes + leaves * JOURNAL_BYTES_PER_MEASURED_LEAF;
             let with_all_values = leaves * (shared_bytes / state.leaf_count().max(1));
             // A copied leaf shares its value. Only a value that has passed the journal is new.
-            let with_new_values = leaves * COPIED_LEAF_BYTES + journaled_bytes;
+            let with_new_values =
+                leaves * COPIED_LEAF_BYTES + journaled_bytes * MEMORY_PER_JOURNAL_BYTE;
             changed_bytes = changed_bytes.max(with_all_values.min(with_new_values));
         }
         let added = changed_bytes.saturating_sub(self.charged_bytes);
@@ -169,6 +172,18 @@ impl Overlay {
             item.bytes = bytes;
         }
         self.active.add_weight(item.charge(state, self.active_journaled_bytes));
+    }
+
+    /// Requests a seal if an item has lost more than a layer holds. The cache frees that memory only once the new
+    /// state is stored, and an idle region would never seal.
+    pub(super) fn follow_shrinking(&mut self, key: &[u8], state: &ItemState) {
+        let before = match self.pins.items.get(key) {
+            Some(item) if item.layer == self.active_number => item.base.clone(),
+            _ => self.in_layers(key).or_else(|| self.found.get(key)?.clone()),
+        };
+        let stored_bytes = before.map_or(0, |before| before.footprint().shared_bytes);
+        let lost_bytes = stored_bytes.saturating_sub(state.footprint().shared_bytes);
+        self.is_seal_requested |= lost_bytes >= self.options.seal_bytes;
     }
 
     fn open_account(&mut self, key: &[u8]) {

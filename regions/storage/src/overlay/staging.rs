@@ -116,6 +116,9 @@ impl Overlay {
         if is_pinned {
             self.pin(&key, &state);
         }
+        if self.snapshot.collections().may_contain(&key) {
+            self.follow_shrinking(&key, &state);
+        }
         // This may end the undo log's pin, so the layer's comes first.
         self.tentative.update(item, &state, self.snapshot.collections());
         if is_pinned {

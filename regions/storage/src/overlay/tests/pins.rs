@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tombolo_datatypes::{DataType, Operation};
+use tombolo_datatypes::{DataType, ItemState, Operation};
 use tombolo_protocol::StoredHead;
 use tombolo_replication::{Catalog, ItemKey};
 
@@ -71,6 +71,16 @@ fn pins_that_overflow_the_cache_seal_their_layer() {
     assert!(store.overlay.pins_overflow());
     store.install(&sealed);
     assert!(!store.overlay.pins_overflow());
+}
+
+#[test]
+fn an_item_that_loses_more_than_a_layer_holds_seals_it() {
+    let options = OverlayOptions { seal_bytes: 64 << 10, ..NEVER_SEALS };
+    let (mut store, [set]) = with_sets(ELEMENTS, options);
+    store.operate(&set, add(0..1));
+    assert!(store.commit().is_none());
+    store.overlay.stage_joined(&set, Arc::new(ItemState::new(DataType::Set))).unwrap();
+    assert!(store.commit().is_some());
 }
 
 #[test]
