@@ -12,7 +12,25 @@ use super::tree::{JsonNode, parse};
 
 /// Compares two validated, compact texts.
 pub(crate) fn compare(one: &str, other: &str) -> Ordering {
-    compare_values(one, other).then_with(|| one.cmp(other))
+    compare_strings(one.as_bytes(), other.as_bytes())
+        .unwrap_or_else(|| compare_values(one, other).then_with(|| one.cmp(other)))
+}
+
+/// Compares two strings by their first differing byte, unless that may belong to an escape. Each search in a set of
+/// strings makes dozens of comparisons.
+fn compare_strings(one: &[u8], other: &[u8]) -> Option<Ordering> {
+    let ([b'"', one @ .., b'"'], [b'"', other @ .., b'"']) = (one, other) else { return None };
+    let words = one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0);
+    let mut at = 8 * words.take_while(|(ours, theirs)| ours == theirs).count();
+    while at < one.len() && at < other.len() && one[at] == other[at] {
+        at += 1;
+    }
+    let (Some(ours), Some(theirs)) = (one.get(at), other.get(at)) else {
+        return Some(one.len().cmp(&other.len()));
+    };
+    // The longest escape has five bytes after its backslash.
+    let may_be_escaped = *theirs == b'\\' || one[at.saturating_sub(5)..=at].contains(&b'\\');
+    (!may_be_escaped).then(|| ours.cmp(theirs))
 }
 
 /// Compares by value only, so that equivalent texts are equal.
@@ -138,6 +156,35 @@ mod tests {
         let other = r#"{"b":2,"a":1}"#;
         assert!(cmp_nodes(&parse(one), &parse(other)).is_eq());
         assert_eq!(compare(one, other), Ordering::Less);
+    }
+
+    #[test]
+    fn strings_sort_by_their_characters_wherever_they_differ() {
+        let letters = [
+            "",
+            " ",
+            "J",
+            "K",
+            "a",
+            "é",
+            "😁",
+            r"\n",
+            r"\\",
+            r#"\""#,
+            r"\u004a",
+            r"\u004B",
+            r"\ud83d\ude00",
+        ];
+        for prefix in ["", "1234567", r"\t12345678"] {
+            let texts =
+                letters.map(|first| letters.map(|next| format!("\"{prefix}{first}{next}\"")));
+            for one in texts.as_flattened() {
+                for other in texts.as_flattened() {
+                    let expected = compare_values(one, other).then(one.cmp(other));
+                    assert_eq!(compare(one, other), expected, "{one} {other}");
+                }
+            }
+        }
     }
 
     fn value() -> impl Strategy<Value = String> {
