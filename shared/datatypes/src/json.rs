@@ -97,6 +97,7 @@ impl JsonText {
     }
 
     /// Returns the text.
+    #[inline]
     pub fn as_str(&self) -> &str {
         &self.0
     }

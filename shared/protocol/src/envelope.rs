@@ -7,6 +7,7 @@ use crate::{DecodeError, EncodeError};
 
 /// A buffer size that fits one small value and its metadata.
 pub(crate) const INITIAL_CAPACITY: usize = 256;
+const LONG_VALUE_BYTES: usize = 64 << 10;
 
 pub(crate) fn append<T: Serialize + ?Sized>(
     what: &'static str,
@@ -33,6 +34,10 @@ impl Flavor for Appended {
     }
 
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        // Without spare room, the bytes after a long value would copy it into a buffer of twice its size.
+        if bytes.len() > LONG_VALUE_BYTES {
+            self.0.reserve(bytes.len() + LONG_VALUE_BYTES);
+        }
         self.0.extend_from_slice(bytes);
         Ok(())
     }

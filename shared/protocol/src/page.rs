@@ -6,6 +6,8 @@
 
 mod decoder;
 
+use core::ptr;
+
 use tombolo_datatypes::{CellMap, ItemState, Live, Path, dispatch};
 
 pub use self::decoder::PageDecoder;
@@ -19,6 +21,8 @@ use crate::{DecodeError, EncodeError, encode_row};
 
 const VERSION: u8 = 1;
 pub(crate) const PAGE: &str = "page of an item";
+/// A buffer size that fits a usual page, and the leaf that overflows it.
+const BODY_CAPACITY: usize = 4 << 10;
 
 /// The states that have a leaf. Without an undo log, the two are one.
 const IN_BOTH: u8 = 0;
@@ -97,7 +101,7 @@ fn encode<T: Format>(
     let Some(format) = T::LEAF_FORMAT else { return Ok(None) };
     let mut leaves = leaves::<T>(state, range);
     let mut replicas = ReplicaTable::default();
-    let mut body = Vec::new();
+    let mut body = Vec::with_capacity(BODY_CAPACITY);
     let mut starts = Vec::new();
     let mut next = None;
     while let Some(leaf) = leaves.next() {
@@ -152,7 +156,8 @@ impl<L: Eq> LeafFormat<L> {
         leaf: &LeafVersions<'_, L>,
         replicas: &mut ReplicaTable,
     ) -> Result<Vec<u8>, EncodeError> {
-        let versions: &[_] = if leaf.committed == leaf.current {
+        let is_shared = leaf.committed.map(ptr::from_ref) == leaf.current.map(ptr::from_ref);
+        let versions: &[_] = if is_shared || leaf.committed == leaf.current {
             &[(IN_BOTH, leaf.current)]
         } else {
             &[(IN_COMMITTED, leaf.committed), (IN_CURRENT, leaf.current)]

@@ -49,7 +49,10 @@ impl Path {
 
 impl Ord for Path {
     fn cmp(&self, other: &Self) -> Ordering {
-        if self.is_redis() && other.is_redis() {
+        // A diff mostly compares clones, and need not fetch their text.
+        if core::ptr::eq(self.0.as_str(), other.0.as_str()) {
+            Ordering::Equal
+        } else if self.is_redis() && other.is_redis() {
             self.0.cmp(&other.0)
         } else if self.is_field() && other.is_field() {
             self.cmp_fields(other)
