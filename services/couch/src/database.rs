@@ -127,6 +127,7 @@ impl CouchDatabase {
         RevisionLimits {
             json_bytes_max: limits.value_bytes_max,
             attachments_bytes_max: RevisionsState::attachment_bytes_max(&limits),
+            attachments_max: RevisionsState::attachments_max(&limits),
         }
     }
 

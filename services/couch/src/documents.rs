@@ -20,7 +20,7 @@ use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::memory::RequestMemory;
 use crate::multipart::{self, MultipartWriter};
-use crate::plan::{Planner, SubmissionResult, WRITTEN_COPIES};
+use crate::plan::{SubmissionResult, WRITTEN_COPIES, WritePlanner};
 use crate::query::CouchQuery;
 use crate::render::{self, RenderOptions, StoredRevision, TypedBody};
 use crate::reply::{self, JSON, JsonList, Remaining};
@@ -219,7 +219,7 @@ pub(crate) async fn write(
     mode: RevisionMode,
     status: StatusCode,
 ) -> Result<HttpResponse, CouchError> {
-    match Planner::new(db, mode).write_one(submission).await?.pop() {
+    match WritePlanner::new(db, mode).write_one(submission).await?.pop() {
         Some(SubmissionResult { error: Some(error), .. }) => Err(error),
         Some(SubmissionResult { id, rev: Some(rev), .. }) => {
             let response = reply::json(status, &json!({"ok": true, "id": id, "rev": rev}));

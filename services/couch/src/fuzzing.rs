@@ -41,6 +41,7 @@ fn parser() -> SubmissionParser {
     SubmissionParser::new(RevisionLimits {
         json_bytes_max: 1 << 20,
         attachments_bytes_max: 1 << 16,
+        attachments_max: 1 << 10,
     })
 }
 

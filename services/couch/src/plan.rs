@@ -14,11 +14,11 @@ use tombolo_datatypes::{
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 
-use crate::checkpoints;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::server::random_id;
 use crate::submission::{RevisionMode, Submission};
+use crate::{body, checkpoints};
 
 /// Replicated revisions of one document share a write up to this size.
 const MERGE_BYTES: usize = 256 << 10;
@@ -85,13 +85,13 @@ struct LastRead {
 
 /// Makes the plans of one request. Consecutive submissions of one document see it as it was before the first.
 #[derive(Clone)]
-pub(crate) struct Planner {
+pub(crate) struct WritePlanner {
     db: CouchDatabase,
     mode: RevisionMode,
     last: Option<LastRead>,
 }
 
-impl Planner {
+impl WritePlanner {
     pub(crate) fn new(db: CouchDatabase, mode: RevisionMode) -> Self {
         Self { db, mode, last: None }
     }
@@ -115,8 +115,9 @@ impl Planner {
                 Err(error) => return Err(error),
             }
         }
-        let plan = self.plan([Ok(submission)])?;
-        drop(self);
+        let draft = &submission.draft;
+        let bytes = draft.json.as_str().len() + REVISION_BYTES * draft.attachments.len();
+        let plan = body::compute(bytes, move || self.plan([Ok(submission)])).await?;
         Ok(plan.execute().await)
     }
 

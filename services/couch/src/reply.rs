@@ -26,7 +26,7 @@ pub(crate) const CHUNK_BYTES: usize = 64 << 10;
 /// A chunk ends after this many pieces, so that short or empty ones do not hold up the worker.
 const CHUNK_PIECES: usize = 512;
 
-/// What is left of an answer after a piece of it.
+/// The rest of an answer after a piece of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Remaining {
     More,

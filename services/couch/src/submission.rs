@@ -67,9 +67,11 @@ impl Submission {
 
 /// The limits of one revision.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_field_names, reason = "the name of every limit ends so")]
 pub(crate) struct RevisionLimits {
     pub(crate) json_bytes_max: usize,
     pub(crate) attachments_bytes_max: usize,
+    pub(crate) attachments_max: usize,
 }
 
 /// The parser of one request's body.

@@ -14,7 +14,7 @@ use tombolo_replication::request::ENTRIES_MAX;
 use crate::database::{CouchDatabase, FETCHED_DOCUMENTS};
 use crate::error::CouchError;
 use crate::memory::RequestMemory;
-use crate::plan::{PLAN_BYTES, Planner, WRITTEN_COPIES, WritePlan};
+use crate::plan::{PLAN_BYTES, WRITTEN_COPIES, WritePlan, WritePlanner};
 use crate::submission::{RevisionMode, SubmissionParser};
 
 /// The memory of a document and its row in the answer, beside its text.
@@ -40,7 +40,7 @@ pub(super) struct PushSlices {
     /// The number of documents in earlier slices.
     planned: usize,
     parser: SubmissionParser,
-    planner: Planner,
+    planner: WritePlanner,
 }
 
 impl SentDocument {
@@ -75,7 +75,7 @@ impl PushSlices {
         }
         documents.sort_by_key(|document| document.first_place);
         let parser = SubmissionParser::new(db.limits());
-        let planner = Planner::new(db.clone(), mode);
+        let planner = WritePlanner::new(db.clone(), mode);
         Ok(Self {
             db,
             mode,

@@ -58,6 +58,10 @@ impl SubmissionParser {
         let mut bytes_total = 0;
         raw::members(object, "_attachments", |name, value| {
             self.count_reference()?;
+            if attachments.len() == self.limits.attachments_max {
+                let reason = "The attachments are too many for one write; split the document";
+                return Err(CouchError::too_large("document_too_large", reason));
+            }
             check_name(&name)?;
             let sent = SentAttachment::deserialize(value)?;
             // The digest of a compressed attachment is not that of the stored bytes.

@@ -6,7 +6,11 @@ use tombolo_datatypes::DraftAttachment;
 use super::*;
 
 fn parser() -> SubmissionParser {
-    SubmissionParser::new(RevisionLimits { json_bytes_max: 100, attachments_bytes_max: 6 })
+    SubmissionParser::new(RevisionLimits {
+        json_bytes_max: 100,
+        attachments_bytes_max: 6,
+        attachments_max: 2,
+    })
 }
 
 fn refusal(document: &serde_json::Value) -> Option<&'static str> {
@@ -56,6 +60,11 @@ fn a_revision_s_body_and_attachments_are_limited() {
         |data| refusal(&json!({"_attachments": {"a": {"data": "AAAA"}, "b": {"data": data}}}));
     assert_eq!(pair("AAAA"), None);
     assert_eq!(pair("AAAAAA=="), Some("attachment_too_large"));
+    let stub = json!({"stub": true});
+    assert_eq!(
+        refusal(&json!({"_attachments": {"a": stub, "b": stub, "c": stub}})),
+        Some("document_too_large")
+    );
     let name = |length| refusal(&json!({"_attachments": {"x".repeat(length): {"data": ""}}}));
     assert_eq!(name(1_024), None);
     assert_eq!(name(1_025), Some("bad_request"));

@@ -7,7 +7,7 @@ use super::{Blob, RevisionId};
 use crate::JsonText;
 
 /// The encoded size of an attachment, besides its texts and its bytes.
-const ATTACHMENT_BYTES: usize = 80;
+pub(super) const ATTACHMENT_BYTES: usize = 80;
 /// The encoded size of a link, besides its two hashes.
 const LINK_BYTES: usize = 64;
 

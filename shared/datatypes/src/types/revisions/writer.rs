@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tombolo_causality::ReplicaId;
 
 use super::operate::check_json_size;
+use super::revision::ATTACHMENT_BYTES;
 use super::{Blob, Revision, RevisionError, RevisionWrite, RevisionsDelta, RevisionsState};
 use crate::{CellDelta, DeltaHeader, ItemLimits, Live, OperationError, Path};
 
@@ -33,6 +34,11 @@ impl RevisionsState {
     /// Returns the largest total size of one revision's attachments.
     pub fn attachment_bytes_max(limits: &ItemLimits) -> usize {
         ATTACHMENT_ITEMS_MAX * limits.item_bytes_max
+    }
+
+    /// Returns a number of attachments beyond which no revision fits a change.
+    pub fn attachments_max(limits: &ItemLimits) -> usize {
+        limits.change_bytes_max.max(ItemLimits::ITEM_BYTES_DEFAULT) / ATTACHMENT_BYTES
     }
 
     /// Returns the size that the limit of a tree counts.
