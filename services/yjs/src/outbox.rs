@@ -19,7 +19,7 @@ use crate::message::YjsMessage;
 
 /// The most bytes that wait for an editor. The frame being sent and the largest frame do not count.
 const EDITOR_BACKLOG_BYTES_MAX: usize = 8 << 20;
-/// That limit once half the memory of unsent answers is used. Slow editors are then cut off before others are refused.
+/// The limit once half the memory of unsent answers is used. Slow editors are then cut off before others are refused.
 const EDITOR_SCARCE_BACKLOG_BYTES_MAX: usize = 256 << 10;
 /// A server masks no frame (RFC 6455, 5.1).
 const IS_MASKED: bool = false;

@@ -233,12 +233,13 @@ impl SharedText {
     pub(super) async fn write(
         &mut self,
         caller: &mut Caller,
-        difference: Difference,
+        mut difference: Difference,
     ) -> Result<Bytes, CloseCause> {
         // A write names its table, and a new table may have taken that name.
         self.source.check_available()?;
         self.reserve(&difference)?;
-        let update = difference.update.as_slice().into();
+        let update: Arc<[u8]> = take(&mut difference.update).into();
+        let sent = Bytes::from_owner(Arc::clone(&update));
         let operation =
             if self.exists { TextOperation::Append(update) } else { TextOperation::Create(update) };
         let write = ItemWrite {
@@ -263,7 +264,8 @@ impl SharedText {
         }
         self.source.rooms.metrics.writes.inc();
         self.exists = true;
-        self.apply(difference).await
+        self.apply(difference).await?;
+        Ok(sent)
     }
 
     /// Reserves the memory that the outline will have with `difference`.
