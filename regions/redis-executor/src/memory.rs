@@ -49,7 +49,7 @@ struct HeldMemory {
     need: MemoryNeed,
 }
 
-/// What the attempts so far have needed.
+/// The memory that the attempts so far have needed.
 #[derive(Clone, Copy, Debug, Default)]
 struct MemoryNeed {
     work: usize,

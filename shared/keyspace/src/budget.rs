@@ -30,7 +30,7 @@ pub struct BudgetLimits {
     pub bytes: usize,
 }
 
-/// What a transaction has spent, and may still spend.
+/// The memory that a transaction holds, and the rest of its limits.
 #[derive(Debug)]
 pub(crate) struct TransactionBudget {
     left: BudgetLimits,
