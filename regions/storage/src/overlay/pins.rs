@@ -13,6 +13,8 @@ use crate::Prefetched;
 use crate::collections::{Found, ItemPin};
 use crate::keys::item_bytes::ItemBytes;
 
+/// An item is pinned from the memory of this many pages on. Writes to a smaller one never wait for pins to end.
+const PINNED_PAGES: usize = 64;
 /// Other pins may take this part of the cache beside an item that fills it alone.
 const BESIDE_LARGEST_DIVISOR: usize = 8;
 /// The cost of a copied leaf without its value: its place in the copied nodes, and a share of the rewritten page.
@@ -151,11 +153,12 @@ impl Overlay {
         self.pins.of_active_layer
     }
 
-    /// Returns true for a large state whose versions share memory. A layer counts any other state whole.
+    /// Returns true for a large state whose versions share memory. A layer or the write cache counts any other.
     pub fn needs_pin(&self, state: &ItemState) -> bool {
         let shares =
             |state: &ItemState| state.leaf_count() > 0 || state.footprint().shared_bytes > 0;
-        self.snapshot.collections().is_large(state) && (shares(state) || shares(state.committed()))
+        state.loaded_bytes() >= PINNED_PAGES * self.options.page_bytes
+            && (shares(state) || shares(state.committed()))
     }
 
     /// Pins an item, and charges the active layer for its change. Call it before `state` enters that layer.

@@ -106,6 +106,14 @@ fn a_lookup_decodes_a_small_item_once() {
 }
 
 #[test]
+fn a_medium_item_is_not_pinned_and_waits_for_no_room() {
+    let (mut store, sets) = with_sets::<1>(200, TINY_CACHE);
+    store.operate(&sets[0], add(0..1));
+    assert_eq!(store.view().collection_use().pinned_bytes, 0);
+    assert!(!look_up(&mut store, &sets, Needed::All).has_large);
+}
+
+#[test]
 fn a_load_keeps_items_that_exceed_the_cache_together() {
     let (mut store, sets) = with_sets::<3>(ELEMENTS, TINY_CACHE);
     let lookup = look_up(&mut store, &sets, Needed::All);
