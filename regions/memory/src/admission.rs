@@ -9,7 +9,7 @@
 use core::ops::{Index, IndexMut};
 use std::collections::BTreeMap;
 
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use crate::{Purpose, SMALL_BYTES, Usage};
 
@@ -68,6 +68,8 @@ pub(crate) struct Admission {
     /// The memory of the requests of light accounts.
     light_bytes: usize,
     overdraft: Option<AccountId>,
+    /// True while an account has the overdraft.
+    is_overdrawn: watch::Sender<bool>,
     /// Dropping a sender wakes its task.
     queue: BTreeMap<Ticket, (Demand, oneshot::Sender<()>)>,
     awaited: Awaited,
@@ -95,11 +97,19 @@ impl Admission {
         !self.queue.is_empty()
     }
 
+    pub(crate) fn watch_overdraft(&self) -> watch::Receiver<bool> {
+        self.is_overdrawn.subscribe()
+    }
+
+    pub(crate) fn overdraft_bytes(&self) -> usize {
+        self.overdraft.map_or(0, |account| self.balance(account).request_bytes())
+    }
+
     /// Grants `demand` and returns true, unless it would have to wait.
     pub(crate) fn try_add(&mut self, demand: Demand) -> bool {
         match self.judge(demand) {
             Verdict::AwaitsCap | Verdict::AwaitsTotal => return false,
-            Verdict::Overdraws => self.overdraft = Some(demand.account),
+            Verdict::Overdraws => self.set_overdraft(Some(demand.account)),
             Verdict::Fits => {}
         }
         self.add(demand);
@@ -113,7 +123,7 @@ impl Admission {
     pub(crate) fn release(&mut self, demand: Demand) {
         self.update(demand.account, |balance| balance.held[demand.purpose] -= demand.bytes);
         if self.overdraft.is_some_and(|account| self.is_covered(account)) {
-            self.overdraft = None;
+            self.set_overdraft(None);
         }
         self.admit_waiting();
     }
@@ -184,6 +194,11 @@ impl Admission {
         } else {
             Verdict::AwaitsTotal
         }
+    }
+
+    fn set_overdraft(&mut self, account: Option<AccountId>) {
+        self.overdraft = account;
+        self.is_overdrawn.send_replace(account.is_some());
     }
 
     fn admit_waiting(&mut self) {

@@ -76,6 +76,18 @@ impl MemoryBudget {
         self.lock().has_waiters()
     }
 
+    /// Returns the memory of the request that runs alone, or 0 if none does.
+    pub fn overdraft_bytes(&self) -> usize {
+        self.lock().overdraft_bytes()
+    }
+
+    /// Waits until a request runs alone.
+    pub async fn overdrawn(&self) {
+        let mut overdraft = self.lock().watch_overdraft();
+        // The sender lives as long as the budget.
+        overdraft.wait_for(|is_overdrawn| *is_overdrawn).await.ok();
+    }
+
     pub(crate) fn lock(&self) -> MutexGuard<'_, Admission> {
         self.0.admission.lock().unwrap_or_else(PoisonError::into_inner)
     }

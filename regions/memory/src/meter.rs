@@ -18,7 +18,7 @@ pub struct Meter(Arc<Mutex<MeterState>>);
 struct MeterState {
     reservation: Reservation,
     used_bytes: usize,
-    /// The size that the budget has refused to this attempt.
+    /// The size that the budget has refused.
     refused_bytes: Option<usize>,
 }
 

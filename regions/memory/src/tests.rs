@@ -41,8 +41,11 @@ async fn a_request_beyond_the_total_runs_alone_and_only_light_ones_pass_it() {
     let account = budget.account();
     let large = waiting(account.reserve(Work, 2 * TOTAL));
     assert!(take(&budget, RedisBuffers, 101).is_none());
+    let overdrawn = waiting(budget.overdrawn());
     drop(first);
     let _large = large.await.unwrap();
+    overdrawn.await;
+    assert_eq!(budget.overdraft_bytes(), 2 * TOTAL);
     assert!(account.try_reserve(Unsent, TOTAL).is_ok());
     assert!(take(&budget, RedisBuffers, 101).is_none());
     let light: Vec<_> = (0..20).filter_map(|_| take(&budget, Work, 100)).collect();

@@ -14,6 +14,7 @@ mod prefetch;
 pub(crate) mod read_alarm;
 mod requests;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
@@ -103,6 +104,12 @@ impl View {
         let is_known = self.snapshot.collections().may_contain(&key)
             && self.missing([(&item.table, &item.key)]).is_none();
         if is_known { self.snapshot.find(&key) } else { Ok(None) }
+    }
+
+    /// Frees the large items that nobody uses, and adds their stored keys to `evicted`. An item that is already
+    /// in `evicted` stays, because a client has needed it again.
+    pub fn evict_idle_items(&self, evicted: &mut BTreeSet<Vec<u8>>) {
+        self.snapshot.collections().evict_idle(evicted);
     }
 
     /// Returns the size and the counters of the cache of large items.

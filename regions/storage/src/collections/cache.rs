@@ -11,6 +11,7 @@ mod guards;
 
 use core::fmt;
 use core::ops::RangeInclusive;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
@@ -219,6 +220,10 @@ impl CollectionCache {
     /// Follows the removal of the table with this prefix.
     pub(crate) fn remove_table(&self, prefix: &[u8]) {
         self.change(|entries| entries.remove_all(prefix));
+    }
+
+    pub(crate) fn evict_idle(&self, evicted: &mut BTreeSet<Vec<u8>>) {
+        self.change(|entries| entries.evict_idle(evicted));
     }
 
     pub(crate) fn may_contain(&self, key: &[u8]) -> bool {

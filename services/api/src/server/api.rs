@@ -10,6 +10,7 @@ mod dispatch;
 mod follower;
 mod forwarded;
 mod mounts;
+mod overdraft;
 mod peer_calls;
 mod retained;
 mod watch;
@@ -267,12 +268,13 @@ impl Api {
         Ok(())
     }
 
-    /// Samples the series and the capacity, records events and counts on demand, until the future is dropped.
+    /// Samples the series and the capacity, keeps the memory budget, records events and counts on demand, until the future is dropped.
     pub(crate) async fn gather_statistics(self) {
         let ApiState { cx, counts, series, requests, .. } = &*self.0;
         tokio::join!(
             series.run(&cx.region, requests),
             self.sample_capacity(),
+            overdraft::make_room(&cx.region),
             retained::charge(&cx.region),
             counts.run(&cx.region),
             events::changes::record(&cx.region, &self.0.events),

@@ -175,9 +175,7 @@ impl CacheEntries {
             if entry.is_in_use() {
                 self.entries.put(key, entry);
             } else {
-                self.count(&entry, |total, part| *total -= part);
-                self.usage.evictions += 1;
-                self.dropped.extend(entry.states);
+                self.discard(entry);
             }
         }
         let excess_bytes = self.usage.bytes.saturating_sub(self.usage.bytes_max);
@@ -185,6 +183,26 @@ impl CacheEntries {
             self.excess.set(excess_bytes);
         }
         core::mem::take(&mut self.dropped)
+    }
+
+    /// Evicts all items that are neither in use nor in `evicted`, and adds them to it.
+    pub(super) fn evict_idle(&mut self, evicted: &mut BTreeSet<Vec<u8>>) {
+        let idle = self
+            .entries
+            .iter()
+            .filter(|(key, entry)| !entry.is_in_use() && !evicted.contains(&key[..]));
+        for key in idle.map(|(key, _)| key.to_vec()).collect::<Vec<_>>() {
+            if let Some(entry) = self.entries.pop(&key[..]) {
+                self.discard(entry);
+            }
+            evicted.insert(key);
+        }
+    }
+
+    fn discard(&mut self, entry: CacheEntry) {
+        self.count(&entry, |total, part| *total -= part);
+        self.usage.evictions += 1;
+        self.dropped.extend(entry.states);
     }
 
     /// Passes `apply` each total, with the part of `entry` in it.

@@ -1,0 +1,54 @@
+//! The shares sum to the bound, so a request that exceeds the budget needs memory that another share holds.
+//!
+//! While it runs, this task empties the cache of large items. The items that it writes stay in memory until the state
+//! has them, so the task also makes the next such request wait for that.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use tokio::time::{Instant, sleep};
+use tombolo_actors::Region;
+use tombolo_actors::memory::Purpose;
+
+use crate::telemetry::memory::resident_bytes;
+
+/// The time between two checks during an overdraft.
+const INTERVAL: Duration = Duration::from_millis(10);
+/// The next request waits this long for written items. One that clients keep writing never leaves the layers.
+const SETTLING_TIME: Duration = Duration::from_secs(5);
+
+/// Makes room for each overdraft, until the future is dropped.
+pub(super) async fn make_room(region: &Region) {
+    let budget = region.memory();
+    let large_bytes = budget.total().bytes_max / 4;
+    let bound = region.settings().memory_bytes_max().unwrap_or(u64::MAX);
+    loop {
+        budget.overdrawn().await;
+        // Reservations are estimates, so a region with plenty of free memory keeps its cache.
+        if budget.overdraft_bytes() > large_bytes
+            && resident_bytes().is_none_or(|bytes| bytes > bound / 2)
+        {
+            evict_until_settled(region, large_bytes).await;
+        } else {
+            sleep(INTERVAL).await;
+        }
+    }
+}
+
+async fn evict_until_settled(region: &Region, large_bytes: usize) {
+    // This counts as running work, so no other request gets the overdraft.
+    let mut settling = region.memory().account().empty(Purpose::Work);
+    settling.set(large_bytes);
+    let mut evicted = BTreeSet::new();
+    let mut deadline = Instant::now() + SETTLING_TIME;
+    loop {
+        region.view().evict_idle_items(&mut evicted);
+        let cache = region.view().collection_use();
+        if region.memory().overdraft_bytes() > large_bytes {
+            deadline = Instant::now() + SETTLING_TIME;
+        } else if cache.pinned_bytes <= cache.bytes_max || Instant::now() >= deadline {
+            return;
+        }
+        sleep(INTERVAL).await;
+    }
+}
