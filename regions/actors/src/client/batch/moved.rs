@@ -10,9 +10,10 @@ use tokio::time::Instant;
 use tombolo_replication::request::{
     EntryResult, ErrorCode, ItemWrite, RequestOutcome, WriteOptions,
 };
+use tombolo_storage::View;
 
-use crate::client::Client;
 use crate::client::home::{MOVING, survives_failover};
+use crate::client::{Client, find_table};
 
 /// The moves that one batch follows.
 const MOVES_PER_BATCH: usize = 3;
@@ -28,12 +29,22 @@ fn is_unapplied(result: &EntryResult) -> bool {
     result.as_ref().is_err_and(|failure| failure.outcome == RequestOutcome::NotApplied)
 }
 
+/// True if the result of a resent entry replaces its `earlier` one.
+fn supersedes(later: &EntryResult, earlier: &EntryResult) -> bool {
+    if !is_unapplied(later) {
+        return earlier.is_err();
+    }
+    // A region that cannot serve the entry does not know whether another attempt has applied it.
+    let is_unserved = later.as_ref().is_err_and(|failure| failure.code.status() >= 500);
+    is_moved(earlier) && (is_unapplied(earlier) || !is_unserved)
+}
+
 /// Returns the places of the entries that a move has refused, unless a later entry of their table may be applied.
 fn moved_entries(writes: &[ItemWrite], results: &[EntryResult]) -> Vec<usize> {
     let mut written_tables = BTreeSet::new();
     let mut moved = Vec::new();
     for (place, (write, result)) in zip(writes, results).enumerate().rev() {
-        if !is_unapplied(result) {
+        if !is_unapplied(result) && !is_moved(result) {
             written_tables.insert(&write.table);
         } else if is_moved(result) && !written_tables.contains(&write.table) {
             moved.push(place);
@@ -71,7 +82,7 @@ impl Client<'_> {
             let later = later.unwrap_or_else(|error| vec![Err(error.failure()); resent.len()]);
             for (place, later) in zip(places, later) {
                 let earlier = &mut results[place];
-                if is_moved(earlier) || earlier.is_err() && !is_unapplied(&later) {
+                if supersedes(&later, earlier) {
                     *earlier = later;
                 }
             }
@@ -84,9 +95,22 @@ impl Client<'_> {
         if tables.iter().all(|name| self.table(name).is_ok_and(|table| survives_failover(&table))) {
             return true;
         }
-        let is_everywhere =
-            || self.region.applied_everywhere().descends(self.context.session.written());
-        self.region.await_progress(deadline, |_| is_everywhere()).await;
-        is_everywhere()
+        // This region may not have learned of the move yet.
+        let catalog_order = &self.region.0.tables.catalog_order;
+        let knows_homes = catalog_order.read_index(deadline - Instant::now()).await.is_ok();
+        let replicas = &self.region.0.replicas;
+        let written = self.context.session.written();
+        let has_records = |view: &View, name: &str| {
+            let home = find_table(view, name).ok().and_then(|table| table.shape.strategy.home());
+            match home.filter(|_| knows_homes) {
+                Some(home) => {
+                    view.vector().descends(written)
+                        && replicas.holders(view, written).contains(&home)
+                }
+                None => self.region.applied_everywhere().descends(written),
+            }
+        };
+        let find = |view: &View| tables.iter().all(|name| has_records(view, name)).then_some(());
+        replicas.until(deadline, find).await.is_some()
     }
 }

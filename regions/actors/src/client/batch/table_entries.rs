@@ -27,6 +27,8 @@ pub(in crate::client) struct TableEntries {
     /// The results of the first entries.
     results: Vec<EntryResult>,
     unconfirmed: Vec<UnconfirmedSubBatch>,
+    /// True once a record has answered. Its attempt may have applied the later entries too.
+    is_repetition: bool,
 }
 
 /// A sub-batch that is durable in this region.
@@ -44,7 +46,7 @@ impl TableEntries {
         indices: Vec<usize>,
     ) -> Self {
         let results = Vec::with_capacity(indices.len());
-        Self { table, command, indices, results, unconfirmed: Vec::new() }
+        Self { table, command, indices, results, unconfirmed: Vec::new(), is_repetition: false }
     }
 
     /// Returns the result of each entry, with its place in the part.
@@ -61,6 +63,7 @@ impl TableEntries {
                 (items, Some(answer))
             }
             AnsweredSubBatch::Repeated { start, answer } => {
+                self.is_repetition = true;
                 self.results.truncate(start);
                 self.unconfirmed.retain(|earlier| earlier.places.start < start);
                 (answer.items.clone(), Some(answer))
@@ -93,11 +96,14 @@ impl TableEntries {
     /// Gives `error` to the entries that have no result yet.
     pub(super) fn fail_rest(&mut self, call: &ClientCall<'_>, error: &SubmitError) {
         let unavailable = |cause| call.unavailable(call.region.name(), cause).failure();
-        let failure = match error {
+        let mut failure = match error {
             SubmitError::NotHome => unavailable(MOVING.to_owned()),
             SubmitError::TooManyUnconfirmed => unavailable(error.to_string()),
             _ => error.failure(),
         };
+        if self.is_repetition {
+            failure.outcome = RequestOutcome::Unknown;
+        }
         self.results.resize(self.indices.len(), Err(failure));
     }
 
