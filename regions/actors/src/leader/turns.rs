@@ -150,6 +150,10 @@ impl Turns {
         self.blocked.push_back(waiting(message));
     }
 
+    fn pop_any(&mut self) -> Option<Waiting> {
+        self.blocked.pop_front().or_else(|| self.long.pop()).or_else(|| self.short.pop())
+    }
+
     fn is_idle(&self) -> bool {
         matches!(self.current, LongMessage::None)
     }
@@ -305,12 +309,9 @@ impl LeaderActor {
             }
             LongMessage::Preparing => {
                 self.turns.current = LongMessage::Preparing;
-                self.turns.short.pop()
+                if self.is_ending() { self.turns.pop_any() } else { self.turns.short.pop() }
             }
-            LongMessage::None => {
-                let Turns { blocked, long, short, .. } = &mut self.turns;
-                blocked.pop_front().or_else(|| long.pop()).or_else(|| short.pop())
-            }
+            LongMessage::None => self.turns.pop_any(),
         };
         next.map(|message| message(self, ctx)).is_some()
     }
