@@ -129,6 +129,9 @@ impl LeaderActor {
         if let Some((id, _)) = loads.iter().find(|(_, load)| load.lookup.overlaps(&lookup)) {
             return Some(Obstacle::SharedLoad(*id));
         }
+        if self.overlay.is_below_pin_size(&lookup) && loads.len() < CONCURRENT_LOADS {
+            return lookup.needs_load().then_some(Obstacle::OwnLoad(lookup));
+        }
         let mut added = lookup.unpinned;
         if lookup.needs_load() {
             added = loads.values().fold(added, |sum, load| sum.and(load.lookup.unpinned));

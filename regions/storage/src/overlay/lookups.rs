@@ -44,6 +44,8 @@ pub struct ItemLookup {
     pub stopped_after: Option<usize>,
     /// True if it has met a large item.
     pub has_large: bool,
+    /// True if it has met an item that a layer pins.
+    pub(super) has_pinned: bool,
     /// The large items that no layer has.
     pub unpinned: PinnedBytes,
     /// The stored keys that are left to a load.
@@ -110,6 +112,7 @@ impl Overlay {
             let key = stored_key(table, key);
             if self.pins.contains(&key) {
                 lookup.has_large = true;
+                lookup.has_pinned = true;
                 continue;
             }
             let is_known = prefetched.get(&self.snapshot, &key).is_some()

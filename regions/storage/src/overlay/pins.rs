@@ -9,9 +9,9 @@ use std::sync::Arc;
 use tombolo_datatypes::ItemState;
 
 use super::Overlay;
-use crate::Prefetched;
 use crate::collections::{Found, ItemPin};
 use crate::keys::item_bytes::ItemBytes;
+use crate::{ItemLookup, Prefetched};
 
 /// An item is pinned from the memory of this many pages on. Writes to a smaller one never wait for pins to end.
 const PINNED_PAGES: usize = 64;
@@ -159,6 +159,11 @@ impl Overlay {
             |state: &ItemState| state.leaf_count() > 0 || state.footprint().shared_bytes > 0;
         state.loaded_bytes() >= PINNED_PAGES * self.options.page_bytes
             && (shares(state) || shares(state.committed()))
+    }
+
+    /// Returns true if the items of `lookup` are too small for a pin, even together.
+    pub fn is_below_pin_size(&self, lookup: &ItemLookup) -> bool {
+        !lookup.has_pinned && lookup.unpinned.total < PINNED_PAGES * self.options.page_bytes
     }
 
     /// Pins an item, and charges the active layer for its change. Call it before `state` enters that layer.
