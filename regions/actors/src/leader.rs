@@ -94,6 +94,16 @@ pub(crate) struct LeaderActorLimits {
     pub(crate) turns: TurnLimits,
 }
 
+/// A change that would damage the region's own stream.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "this region's change {seq} does not follow its change {last}; restart the region and report this bug"
+)]
+struct OutOfSequence {
+    seq: u64,
+    last: u64,
+}
+
 /// The callers that wait for a group to be durable.
 type Waiters = Vec<CommitWaiter>;
 
@@ -307,6 +317,10 @@ impl LeaderActor {
         crate::planted::acknowledge_early(&mut self.group_waiters, |it| {
             it.notify(Ok(instant()), &self.metrics);
         });
+        let last = self.overlay.staged_seq(&change.dot.replica);
+        if change.dot.replica == self.machine.replica() && change.dot.seq != last + 1 {
+            return self.fail(&OutOfSequence { seq: change.dot.seq, last });
+        }
         self.metrics.changes_local.inc();
         self.observe_authored(&change);
         let is_long = encoded.is_some();

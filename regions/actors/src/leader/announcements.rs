@@ -20,6 +20,11 @@ impl LeaderActor {
         if !self.overlay.has_unannounced() || self.is_catching_up {
             return Ok(());
         }
+        let own = self.machine.replica();
+        if self.machine.applied().get(&own) > self.overlay.staged_seq(&own) {
+            // A change with an earlier dot must be staged first. That schedules another flush.
+            return Ok(());
+        }
         if self.disk_space.is_short() {
             ctx.run_later(SPACE_RETRY_INTERVAL, Self::flush);
             return Ok(());

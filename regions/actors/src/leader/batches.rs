@@ -257,15 +257,25 @@ impl LeaderActor {
         let mut answered = Vec::new();
         for (place, entries) in batch.tables.iter_mut().enumerate() {
             while entries.has_slice() && !self.is_failed {
-                let mut deletions = Vec::new();
-                let sub_batch = self.machine.decide_sub_batch(wall_ms(), entries, &mut deletions);
-                for deletion in deletions {
-                    self.stage_ahead(deletion, None, ctx);
-                }
+                let sub_batch = self.with_deletions(ctx, |machine, deletions| {
+                    machine.decide_sub_batch(wall_ms(), entries, deletions)
+                });
+                let is_written = matches!(sub_batch, Ok(SubBatch::Written(_)));
                 answered.push((place, self.stage_sub_batch(entries, sub_batch, None, ctx)));
+                if is_written && entries.has_slice() && self.needs_admission(entries) {
+                    break;
+                }
             }
         }
         answered
+    }
+
+    /// True if the next sub-batch may have a record, or the ledger refuses it. The next slice then answers it.
+    fn needs_admission(&mut self, entries: &BatchEntries) -> bool {
+        entries.next_identity().is_some_and(|request| {
+            self.overlay.missing_with(core::iter::empty(), request.keys()).is_some()
+                || !matches!(self.repeated(Some(request)), Ok(None))
+        })
     }
 
     /// Stages what was prepared. Returns `None` if that only deletes expired items, and so answers no entry.

@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::EncodedItems;
 use tombolo_replication::leader::{
-    Decided, DecidedItem, PerItem, Preparer, WriteCommand, WriteRefusal,
+    Decided, DecidedItem, Leader, PerItem, Preparer, WriteCommand, WriteRefusal,
 };
 use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError, with_causes};
 
@@ -197,8 +197,23 @@ impl LeaderActor {
         states: &mut [Option<Arc<ItemState>>],
         ctx: &mut Context<Self>,
     ) -> Result<(), WriteRefusal> {
+        self.with_deletions(ctx, |machine, deletions| {
+            machine.delete_expired(wall_ms(), command, states, deletions)
+        })
+    }
+
+    /// Runs `decide`, and stages the deletions of expired items that it adds.
+    pub(super) fn with_deletions<T>(
+        &mut self,
+        ctx: &mut Context<Self>,
+        decide: impl FnOnce(&mut Leader, &mut Vec<Decided>) -> T,
+    ) -> T {
+        // The group may close between two of these changes, where no announcement can join it.
+        if let Err(error) = self.announce(ctx) {
+            self.fail(&error);
+        }
         let mut deletions = Vec::new();
-        let result = self.machine.delete_expired(wall_ms(), command, states, &mut deletions);
+        let result = decide(&mut self.machine, &mut deletions);
         for deletion in deletions {
             self.stage_ahead(deletion, None, ctx);
         }

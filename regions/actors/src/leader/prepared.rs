@@ -63,11 +63,8 @@ impl LeaderActor {
         preparation: Preparation,
         ctx: &mut Context<Self>,
     ) -> Result<(), WriteRefusal> {
-        let mut deletions = Vec::new();
-        let result = self.machine.finish_deletions(wall_ms(), command, preparation, &mut deletions);
-        for deletion in deletions {
-            self.stage_ahead(deletion, None, ctx);
-        }
-        result
+        self.with_deletions(ctx, |machine, deletions| {
+            machine.finish_deletions(wall_ms(), command, preparation, deletions)
+        })
     }
 }

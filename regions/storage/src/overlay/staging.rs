@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::HybridTimestamp;
+use tombolo_causality::{HybridTimestamp, ReplicaId};
 use tombolo_datatypes::ItemState;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::AppliedChange;
@@ -47,6 +47,11 @@ impl Overlay {
         self.stage_change(sealed, states)?;
         self.stage_record(sealed);
         Ok(())
+    }
+
+    /// Returns the sequence number of the last change of `replica` that is staged or durable.
+    pub fn staged_seq(&self, replica: &ReplicaId) -> u64 {
+        self.position.streams.get(replica).seq
     }
 
     fn stage_record(&mut self, sealed: &SealedChange) {
