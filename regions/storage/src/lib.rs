@@ -58,7 +58,7 @@ pub use state::redb_backend::{RedbBackend, WriteBufferOptions};
 pub use state::{DatabaseReads, OpenMode};
 pub use store::{Followed, Follower, OverlayOptions, Store, StoreOptions};
 pub use threads::{allow_database_reads, lower_thread_priority, name_thread, start_freeing_thread};
-pub use transfer::importer::large_join::{BegunJoin, JoinedState, LargeJoin};
+pub use transfer::importer::large_join::{JoinedState, LargeJoin};
 pub use transfer::importer::{Imported, StateImportError, StateImporter};
 pub use transfer::spool::{Spool, SpoolError};
 pub use view::read_alarm::ReadAlarm;

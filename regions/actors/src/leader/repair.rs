@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
+use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::leader::MergeAuthority;
 use tombolo_replication::{Key, TableId};
@@ -20,6 +21,8 @@ pub(crate) struct RepairItems {
     pub(crate) table: TableId,
     pub(crate) items: Vec<(Key, Arc<ItemState>)>,
     pub(crate) authority: MergeAuthority,
+    /// The peer's vector when it read the items.
+    pub(crate) read_at: VersionVector,
     pub(crate) reply: oneshot::Sender<Result<Imported, ImportError>>,
 }
 
@@ -49,9 +52,10 @@ impl LeaderActor {
             // The region may not write now, and a repair must be durable together with its announcement.
             return self.handle_with_capacity(repair, ctx);
         }
-        let RepairItems { table, items, authority, reply } = repair;
+        let RepairItems { table, items, authority, read_at, reply } = repair;
         let is_open = self.check_repairable().map_err(ImportError::from);
-        let repaired = is_open.and_then(|()| Ok(self.states().repair(table, items, &authority)?));
+        let repaired =
+            is_open.and_then(|()| Ok(self.states().repair(table, items, &authority, &read_at)?));
         if let Ok(repaired) = &repaired {
             self.metrics.states_joined.inc_by(repaired.changed);
         }

@@ -5,7 +5,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use tombolo_replication::leader::ItemUpdate;
-use tombolo_replication::{Catalog, Change, ItemKey};
+use tombolo_replication::tentative::CommitPoint;
+use tombolo_replication::{Catalog, Change, ItemKey, TableId};
 
 /// The updates of one item that its join has not taken yet.
 #[derive(Debug)]
@@ -64,15 +65,21 @@ impl Recordings {
         }
     }
 
+    pub(super) fn record_commit(&mut self, table: &TableId, point: CommitPoint) {
+        for recording in self.running().filter(|recording| recording.item.table == *table) {
+            recording.push(ItemUpdate::Commit(point));
+        }
+    }
+
     pub(super) fn record_catalog(&mut self, catalog: &Arc<Catalog>) {
         for recording in self.running() {
             recording.push(ItemUpdate::Catalog(Arc::clone(catalog)));
         }
     }
 
-    /// Interrupts the recordings of `item`, which changes in a way that no update describes.
-    pub(super) fn interrupt(&mut self, item: &ItemKey) {
-        for recording in self.running().filter(|recording| recording.item == *item) {
+    /// Interrupts the recordings of the items that change in a way that no update describes.
+    pub(super) fn interrupt(&mut self, is_affected: impl Fn(&ItemKey) -> bool) {
+        for recording in self.running().filter(|recording| is_affected(&recording.item)) {
             *recording.backlog() = None;
         }
     }

@@ -139,6 +139,7 @@ impl Overlay {
         table: &TableId,
         point: CommitPoint,
     ) -> Result<(), StorageError> {
+        self.recordings.record_commit(table, point);
         let Some(table) = self.catalog.by_id(table).cloned() else { return Ok(()) };
         self.resolve_table(&table, |written| point.fate(written))
     }

@@ -53,7 +53,7 @@ impl Overlay {
         }
         self.active_journaled_bytes += self.frame.bytes() - bytes_before;
         self.joined.join(state.context());
-        self.recordings.interrupt(item);
+        self.recordings.interrupt(|recorded| recorded == item);
         self.stage_state(item, state);
         Ok(())
     }
@@ -100,6 +100,8 @@ impl Overlay {
         streams: &Streams,
         stamp_floor: HybridTimestamp,
     ) -> Result<(), StorageError> {
+        // The state transfer may have brought deletions that no update shows.
+        self.recordings.interrupt(|_| true);
         let adopted = RegionPosition { streams: streams.clone(), stamp_floor };
         let record = encode_position(&adopted)?;
         let ours = &self.position.streams;

@@ -67,7 +67,7 @@ pub struct Imported {
     pub changed: u64,
     /// One error for each skipped item.
     pub skipped: Vec<StateImportError>,
-    /// The joins that the caller must still run; see [`StateImporter::begin_join`].
+    /// The joins that the caller must still run, and pass to [`StateImporter::finish_join`].
     pub large: Vec<LargeJoin>,
 }
 
@@ -120,12 +120,13 @@ pub struct StateImporter<'a> {
 
 impl StateImporter<'_> {
     /// Joins a peer's states of divergent items, whose keys must be distinct. Stages nothing if any state is
-    /// refused. The changed items then wait for their announcement.
+    /// refused. The changed items then wait for their announcement. `read_at` is the peer's vector when it read them.
     pub fn repair(
         &mut self,
         table: TableId,
         items: Vec<(Key, Arc<ItemState>)>,
         authority: &MergeAuthority,
+        read_at: &VersionVector,
     ) -> Result<Imported, StateImportError> {
         let mut repaired = Imported::default();
         let rule = JoinRule {
@@ -138,7 +139,11 @@ impl StateImporter<'_> {
             let item = ItemKey { table, key };
             let ours = self.overlay.latest(&item)?;
             if ours.iter().chain([&theirs]).any(|state| self.overlay.is_slow_to_join(state)) {
-                repaired.large.push(LargeJoin { item, theirs, rule: rule.clone() });
+                if self.may_resurrect(&item, ours.as_deref(), &theirs, read_at) {
+                    repaired.skipped.push(StateImportError::Overtaken);
+                } else {
+                    repaired.large.push(self.begin_join(item, ours, theirs, &rule));
+                }
                 continue;
             }
             match rule.join(self.leader, &item, ours.as_ref(), theirs) {
@@ -214,7 +219,7 @@ impl StateImporter<'_> {
             let item = ItemKey { table, key };
             let ours = self.overlay.latest(&item)?;
             if ours.iter().chain([&theirs]).any(|state| self.overlay.is_slow_to_join(state)) {
-                imported.large.push(LargeJoin { item, theirs, rule: rule.clone() });
+                imported.large.push(self.begin_join(item, ours, theirs, rule));
             } else if let Some(state) = rule.join(self.leader, &item, ours.as_ref(), theirs)? {
                 self.overlay.stage_joined(&item, state)?;
                 imported.changed += 1;

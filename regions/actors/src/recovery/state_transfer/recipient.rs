@@ -359,7 +359,7 @@ impl TransferRecipient {
             let completed = async {
                 let result = done?;
                 for join in result.large {
-                    join_beside(&leader, &join).await?;
+                    join_beside(&leader, join).await?;
                 }
                 Ok(result.adopted)
             };

@@ -307,7 +307,7 @@ impl PeerComparison {
                     quarantined,
                     ..MergeAuthority::default()
                 };
-                let left_over = ours.join(table, items, authority).await?;
+                let left_over = ours.join(table, items, authority, vector).await?;
                 return Ok(Some(Input::Joined { left_over }));
             }
             Output::Done(_) => return Ok(None),

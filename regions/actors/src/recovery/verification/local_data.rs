@@ -126,16 +126,18 @@ impl LocalData {
         table: TableId,
         items: Vec<(Key, Arc<ItemState>)>,
         authority: MergeAuthority,
+        read_at: VersionVector,
     ) -> Result<u64, ConnectionError> {
         let _held =
             self.memory.charge(items.iter().map(|(_, state)| state.footprint().bytes).sum());
         let (reply, joined) = oneshot::channel();
         let repair = async {
-            let sent = self.leader.send(RepairItems { table, items, authority, reply }).await;
+            let sent =
+                self.leader.send(RepairItems { table, items, authority, read_at, reply }).await;
             sent.map_err(|_| SubmitError::Stopping)?;
             let mut repaired = joined.await.map_err(|_| SubmitError::Stopping)??;
             for join in repaired.large {
-                match join_beside(&self.leader, &join).await {
+                match join_beside(&self.leader, join).await {
                     Err(ImportError::Rejected(error)) if !error.is_refused() => {
                         repaired.skipped.push(error);
                     }

@@ -133,10 +133,11 @@ impl VerifyResponder {
         ours.wait_until_applied(&offer.vector, lag_timeout).await?;
         let limits = ours.limits(OFFER_LIMITS, self.protocol);
         let table = offer.table;
+        let read_at = offer.vector.clone();
         let authority = MergeAuthority::for_responder(ours.own, &offer.authority, quarantined);
         let (offered, states) = ours.read(move |view| view.answer_offer(&offer, limits)).await?;
         if !states.is_empty() {
-            ours.join(table, states, authority).await?;
+            ours.join(table, states, authority, read_at).await?;
         }
         Ok(offered)
     }

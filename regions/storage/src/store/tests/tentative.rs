@@ -146,8 +146,9 @@ impl Home {
     fn repair_from(&mut self, theirs: Arc<ItemState>) -> u64 {
         let TestStore { leader, overlay, .. } = &mut self.region;
         let items = vec![(self.item.key.clone(), theirs)];
+        let read_at = leader.applied().clone();
         let repaired = StateImporter { leader, overlay }
-            .repair(self.item.table, items, &MergeAuthority::default())
+            .repair(self.item.table, items, &MergeAuthority::default(), &read_at)
             .unwrap();
         assert!(repaired.skipped.is_empty(), "{repaired:?}");
         repaired.changed

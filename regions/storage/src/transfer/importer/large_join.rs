@@ -10,6 +10,7 @@
 
 use std::sync::Arc;
 
+use tombolo_causality::VersionVector;
 use tombolo_datatypes::{DataType, ItemDiff, ItemState};
 use tombolo_protocol::{Protocols, encode_item_diff, encode_joined_item};
 use tombolo_replication::leader::{ItemUpdate, JoinScope, Leader, StateJoinError};
@@ -25,19 +26,15 @@ const DIFF_LEAVES: usize = 4_096;
 /// The other thread takes updates this often. Each round is shorter, and the leader does the last.
 const CATCH_UP_ROUNDS: usize = 16;
 
-/// A join that the importer has left to its caller.
-#[derive(Clone, Debug)]
-pub struct LargeJoin {
-    /// The item.
-    pub item: ItemKey,
-    pub(super) theirs: Arc<ItemState>,
-    pub(super) rule: JoinRule,
-}
-
-/// A join with all that it needs from the leader.
+/// A join that the importer has left to its caller, with all that it needs from the leader.
+///
+/// It takes effect as of its beginning, however long it waits. The item may be deleted and collected meanwhile, and a
+/// later join would bring the peer's copy back.
 #[derive(Debug)]
-pub struct BegunJoin {
-    join: LargeJoin,
+pub struct LargeJoin {
+    item: ItemKey,
+    theirs: Arc<ItemState>,
+    rule: JoinRule,
     ours: Option<Arc<ItemState>>,
     leader: Leader,
     recording: Arc<Recording>,
@@ -62,10 +59,10 @@ struct EncodedState {
     record: Vec<u8>,
 }
 
-impl BegunJoin {
+impl LargeJoin {
     /// Joins the states, which takes long. Returns `None` if the item is unchanged.
     pub fn run(self) -> Result<Option<JoinedState>, StateImportError> {
-        let Self { join: LargeJoin { item, theirs, rule }, ours, leader, recording } = self;
+        let Self { item, theirs, rule, ours, leader, recording } = self;
         let Some(state) = rule.join(&leader, &item, ours.as_ref(), theirs)? else {
             return Ok(None);
         };
@@ -99,12 +96,37 @@ impl JoinedState {
 }
 
 impl StateImporter<'_> {
-    /// Takes the item's latest state for `join`, and records its updates until the result is dropped or finished.
-    pub fn begin_join(&mut self, join: LargeJoin) -> Result<BegunJoin, StateImportError> {
-        self.overlay.follow_catalog(self.leader.catalog())?;
-        let ours = self.overlay.latest(&join.item)?;
-        let recording = self.overlay.record_updates(&join.item);
-        Ok(BegunJoin { join, ours, leader: self.leader.copy_for_join(), recording })
+    /// Begins a join with the item's latest state `ours`, and records its updates until that is dropped or finished.
+    pub(super) fn begin_join(
+        &mut self,
+        item: ItemKey,
+        ours: Option<Arc<ItemState>>,
+        theirs: Arc<ItemState>,
+        rule: &JoinRule,
+    ) -> LargeJoin {
+        let recording = self.overlay.record_updates(&item);
+        self.overlay.record_catalog(self.leader.catalog());
+        let leader = self.leader.copy_for_join();
+        LargeJoin { item, theirs, rule: rule.clone(), ours, leader, recording }
+    }
+
+    /// Returns true if a deletion may have been collected here since the peer read `theirs` at `read_at`. A large copy
+    /// is on its way for long enough.
+    pub(super) fn may_resurrect(
+        &self,
+        item: &ItemKey,
+        ours: Option<&ItemState>,
+        theirs: &ItemState,
+        read_at: &VersionVector,
+    ) -> bool {
+        let horizon = self.leader.catalog().horizon_in(&item.table);
+        if read_at.descends(horizon.vector) {
+            return false;
+        }
+        let Some(ours) = ours else { return true };
+        let mut collected = ours.committed().clone();
+        collected.collect_for_decision(horizon);
+        !collected.context().descends(theirs.context())
     }
 
     /// Applies the last updates, and stages the result. Stages nothing on error.

@@ -6,10 +6,10 @@
 use core::convert::Infallible;
 use std::sync::Arc;
 
-use tombolo_datatypes::ItemState;
+use tombolo_datatypes::{ItemState, WriteId};
 
 use crate::leader::{AppliedChange, ApplyError, Leader};
-use crate::tentative::{self, Tentative};
+use crate::tentative::{self, CommitPoint, Fate, Tentative};
 use crate::{Body, Catalog, Change, ItemKey};
 
 /// A step of the leader that may change an item.
@@ -17,6 +17,8 @@ use crate::{Body, Catalog, Change, ItemKey};
 pub enum ItemUpdate {
     /// A change, with only its delta for the item.
     Write(Box<Change>),
+    /// A commit point of the item's table.
+    Commit(CommitPoint),
     /// A new catalog, which may decide tentative writes and advance the collection horizon.
     Catalog(Arc<Catalog>),
 }
@@ -75,15 +77,30 @@ impl Leader {
                 }
                 applied.states.into_iter().next().map(|(_, next)| next)
             }
+            ItemUpdate::Commit(point) => {
+                self.resolved(item, &state, &|written| point.fate(written))
+            }
             ItemUpdate::Catalog(catalog) => {
                 self.applier.replace_catalog(Arc::clone(catalog));
-                let table = catalog.by_id(&item.table).filter(|_| state.undo_log().is_some());
-                table.map(|table| {
-                    let resolver = table.shape.resolver.resolver();
-                    tentative::resolve(resolver, &state, catalog.fates(table), catalog.horizon()).0
-                })
+                let table = catalog.by_id(&item.table);
+                table.and_then(|table| self.resolved(item, &state, &catalog.fates(table)))
             }
         };
         Ok(next.map_or(state, Arc::new))
+    }
+
+    /// Returns `state` after `fate` has decided its tentative writes, or `None` if that decides none.
+    fn resolved(
+        &self,
+        item: &ItemKey,
+        state: &ItemState,
+        fate: &dyn Fn(WriteId) -> Fate,
+    ) -> Option<ItemState> {
+        let earliest = state.undo_log()?.writes.first()?;
+        if fate(earliest.written) == Fate::Tentative {
+            return None;
+        }
+        let resolver = self.catalog().by_id(&item.table)?.shape.resolver.resolver();
+        Some(tentative::resolve(resolver, state, fate, self.catalog().horizon()).0)
     }
 }

@@ -2,8 +2,10 @@
 
 use core::ops::Range;
 
+use tombolo_causality::VersionVector;
+
 use super::*;
-use crate::{BegunJoin, StateImportError};
+use crate::{Imported, LargeJoin, StateImportError};
 
 const OPTIONS: OverlayOptions = OverlayOptions { page_bytes: 64, ..NEVER_SEALS };
 const ELEMENTS: u32 = 300;
@@ -45,15 +47,21 @@ impl Home {
     }
 
     /// Replaces the item with `damaged`, and begins its repair.
-    fn damage(&mut self, damaged: Arc<ItemState>) -> BegunJoin {
-        let items = vec![(self.item.key.clone(), self.latest())];
+    fn damage(&mut self, damaged: Arc<ItemState>) -> LargeJoin {
+        let theirs = self.latest();
         self.region.overlay.stage_joined(&self.item, damaged).unwrap();
         self.region.commit_and_install();
+        let read_at = self.region.leader.applied().clone();
+        self.offer(theirs, &read_at).large.remove(0)
+    }
+
+    fn offer(&mut self, theirs: Arc<ItemState>, read_at: &VersionVector) -> Imported {
+        let items = vec![(self.item.key.clone(), theirs)];
         let table = self.item.table;
-        let mut repaired =
-            self.importer().repair(table, items, &MergeAuthority::default()).unwrap();
+        let repaired =
+            self.importer().repair(table, items, &MergeAuthority::default(), read_at).unwrap();
         assert_eq!(self.region.overlay.staged_records(), 0);
-        self.importer().begin_join(repaired.large.remove(0)).unwrap()
+        repaired
     }
 
     fn members(&self) -> Vec<u32> {
@@ -138,4 +146,36 @@ fn an_item_that_always_has_tentative_writes_shares_its_cells_with_its_base() {
             [&*state, state.committed()].map(|state| state.cell(Some(&path)).unwrap());
         assert!(core::ptr::addr_eq(own, committed), "{nth}");
     }
+}
+
+#[test]
+fn a_write_that_is_committed_during_a_join_stays_committed() {
+    let mut home = Home::large_set(OPTIONS, 5);
+    let join = home.damage(Arc::new(ItemState::new(DataType::Set)));
+    home.change(300..301, 0..0);
+    home.confirm();
+    home.importer().finish_join(join.run().unwrap().unwrap()).unwrap();
+    assert_eq!(home.members().len(), 301);
+    assert!(home.latest().undo_log().is_none());
+}
+
+#[test]
+fn a_copy_that_waits_brings_back_no_item_that_was_deleted_and_collected() {
+    let mut home = Home::large_set(OPTIONS, 5);
+    let earlier = home.latest();
+    home.change(0..0, 0..1);
+    let theirs = home.latest();
+    let read_at = home.region.leader.applied().clone();
+    let waiting = home.damage(earlier);
+    assert!(home.write(home.command(Operation::Delete, home.seq())));
+    home.region.advance_horizon();
+    home.region.commit();
+
+    let late = home.offer(theirs, &read_at);
+    assert!(late.large.is_empty() && matches!(late.skipped[..], [StateImportError::Overtaken]));
+    home.importer().finish_join(waiting.run().unwrap().unwrap()).unwrap();
+    // The deletion had not seen the lost write, which keeps the empty set in every region.
+    let state = home.latest();
+    let (value, _) = state.visible(tombolo_datatypes::Presence::Added).unwrap();
+    assert_eq!(value.to_json().as_str(), "[]");
 }
