@@ -200,8 +200,12 @@ impl RedisConnection<'_> {
             self.needs_token().then(|| Box::pin(sleep_until(self.login_deadline)));
         let budget = self.server.region.memory();
         let is_in_transfer = self.stream.is_congested() || self.is_queueing();
-        let has_deadline = input != InputState::Open || is_in_transfer && self.memory.is_used();
-        let mut memory = has_deadline.then(|| Box::pin(self.memory.watch(input, budget)));
+        let stalled_since = self.stream.stalled_since();
+        let holds_messages = stalled_since.is_some() && !self.subscriptions.outbox.is_empty();
+        let has_deadline =
+            input != InputState::Open || holds_messages || is_in_transfer && self.memory.is_used();
+        let mut memory =
+            has_deadline.then(|| Box::pin(self.memory.watch(input, stalled_since, budget)));
         let mut timeout = None;
 
         let wakeup = {

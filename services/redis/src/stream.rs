@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use std::io;
 
 use tokio::io::{AsyncReadExt as _, AsyncWrite as _};
+use tokio::time::Instant;
 use tombolo_api::mount::Socket;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply, ReplyEncoder, RespLimits, RespRequestError};
 
@@ -26,6 +27,8 @@ pub(crate) struct BufferedSocket {
     /// The replies that follow `output`, and their memory until the last is encoded.
     unencoded: ReplyEncoder,
     unencoded_bytes: usize,
+    /// The start of a congestion, or the last time that bytes were sent during it.
+    stalled_since: Option<Instant>,
     /// False if the input holds no whole request.
     pub(crate) has_input: bool,
     /// True once the client sends no more.
@@ -64,6 +67,7 @@ impl BufferedSocket {
             output: Buffer::default(),
             unencoded: ReplyEncoder::default(),
             unencoded_bytes: 0,
+            stalled_since: None,
             has_input: false,
             has_ended: false,
         }
@@ -81,6 +85,11 @@ impl BufferedSocket {
 
     pub(crate) fn is_congested(&self) -> bool {
         self.output.rest().len() > UNSENT_BYTES || !self.unencoded.is_empty()
+    }
+
+    /// Returns the time since which the client has read nothing, if the socket is congested.
+    pub(crate) fn stalled_since(&mut self) -> Option<Instant> {
+        self.is_congested().then(|| *self.stalled_since.get_or_insert_with(Instant::now))
     }
 
     /// Takes the next request that has arrived. A long one takes several calls.
@@ -168,6 +177,7 @@ impl BufferedSocket {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 count => self.output.consume(count),
             }
+            self.stalled_since = self.is_congested().then(Instant::now);
         }
         Pin::new(&mut self.socket).poll_flush(cx)
     }

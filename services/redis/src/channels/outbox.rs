@@ -113,6 +113,10 @@ impl SubscriberOutbox {
         core::mem::take(&mut queue.messages)
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        lock(&self.queue).messages.is_empty()
+    }
+
     pub(crate) fn has_overflowed(&self) -> bool {
         lock(&self.queue).has_overflowed
     }

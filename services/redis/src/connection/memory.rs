@@ -6,7 +6,7 @@
 
 use core::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_redis_executor::REDIS_MEMORY_WAIT_MAX;
 use tombolo_resp::{Reply, RespRequestError};
@@ -65,9 +65,12 @@ impl ConnectionMemory {
     }
 
     /// Ends once the awaited memory is reserved, or a time is up. The caller drops it when bytes move.
+    ///
+    /// A stall counts from `stalled_since`, so that neither requests nor messages prolong it.
     pub(super) async fn watch(
         &mut self,
         input: InputState,
+        stalled_since: Option<Instant>,
         budget: &MemoryBudget,
     ) -> Result<(), MemoryTimeout> {
         match input {
@@ -80,7 +83,7 @@ impl ConnectionMemory {
                 Err(MemoryTimeout::AtLimit)
             }
             InputState::Open => {
-                sleep(REDIS_STALL_MAX).await;
+                sleep_until(stalled_since.unwrap_or_else(Instant::now) + REDIS_STALL_MAX).await;
                 while !budget.has_waiters() {
                     sleep(FULL_WAIT).await;
                 }
@@ -129,8 +132,14 @@ impl RedisConnection<'_> {
 
     /// Refuses the long request or transaction that is arriving, or else closes.
     pub(super) fn give_up_memory(&mut self, timeout: MemoryTimeout) -> Result<(), Closed> {
-        let is_unread = timeout == MemoryTimeout::ForClient && self.stream.is_congested();
-        if is_unread || timeout == MemoryTimeout::AtLimit {
+        if timeout == MemoryTimeout::ForClient
+            && let Some(since) = self.stream.stalled_since()
+        {
+            // The client may have read a little during the wait.
+            let is_reading = since.elapsed() < REDIS_STALL_MAX;
+            return if is_reading { Ok(()) } else { Err(self.close_for_memory()) };
+        }
+        if timeout == MemoryTimeout::AtLimit {
             return Err(self.close_for_memory());
         }
         let parser = &self.stream.parser;
