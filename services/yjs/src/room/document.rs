@@ -161,12 +161,11 @@ impl SharedText {
         self.outline.state_vector().into()
     }
 
-    /// Adds the item's new updates. `memory` then covers their message, if the room has `editors`.
+    /// Adds the item's new updates. `memory` then covers the work on them.
     pub(super) async fn advance(
         &mut self,
         stored: &StoredText,
         memory: &mut StepMemory,
-        editors: usize,
     ) -> Result<Advanced, CloseCause> {
         let Some((text, version)) = stored.text() else {
             return if self.exists { Err(CloseCause::Deleted) } else { Ok(Advanced::Nothing) };
@@ -181,7 +180,7 @@ impl SharedText {
         } else {
             stored.updates()
         };
-        let mut size = StepSize { read_bytes: total_bytes(&updates), sent_bytes: 0 };
+        let size = StepSize { read_bytes: total_bytes(&updates), sent_bytes: 0 };
         if !memory.try_cover(size) {
             return Ok(Advanced::NeedsMemory(size));
         }
@@ -189,12 +188,6 @@ impl SharedText {
             self.check_continued(updates.clone()).await?;
         }
         let difference = self.difference(updates.clone()).await?.ok_or(NoMemory)?;
-        if editors > 0 {
-            size.sent_bytes = difference.update.len();
-        }
-        if !memory.try_cover(size) {
-            return Ok(Advanced::NeedsMemory(size));
-        }
         self.exists = true;
         self.seen_version = version.clone();
         self.seen_updates = text.updates.count();

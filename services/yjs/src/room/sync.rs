@@ -93,13 +93,15 @@ impl Room {
     }
 
     /// Sends the editors what `stored` adds to the document. Returns it, or a later state if it had to wait.
+    ///
+    /// The change is durable, so its frame is charged even if slow readers have filled the cap.
     pub(super) async fn broadcast_changes(
         &mut self,
         mut stored: StoredText,
     ) -> Result<StoredText, CloseCause> {
         let mut memory = StepMemory::new(&self.account);
         loop {
-            match self.document.advance(&stored, &mut memory, self.editors.len()).await? {
+            match self.document.advance(&stored, &mut memory).await? {
                 Advanced::By(update) if !self.editors.is_empty() => {
                     self.broadcast(&YjsMessage::Update(update));
                     return Ok(stored);
