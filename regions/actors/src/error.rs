@@ -145,6 +145,15 @@ pub enum SubmitError {
         /// The cause.
         detail: String,
     },
+    /// A loaded text would exceed the region's whole memory bound. Nothing was done.
+    #[error(
+        "the text takes about {bytes} bytes of memory to load, which exceeds this region's bound; raise \
+         region.memory_bytes_max"
+    )]
+    TextExceedsMemory {
+        /// The estimated memory.
+        bytes: usize,
+    },
     /// The commit failed, so the write may or may not be durable. The region stops.
     #[error("the storage failed during the write; the outcome is unknown")]
     Unknown,

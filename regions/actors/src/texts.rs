@@ -18,6 +18,7 @@ use tombolo_resolvers::{TextDocument, TextEngine, TextError};
 use self::cache::TextCache;
 pub(crate) use self::cache::Turn;
 pub(crate) use self::memory::LoadMemory;
+use self::memory::check_bound;
 use crate::error::SubmitError;
 use crate::host::{self, clock};
 use crate::status::metrics::{IntCounter, metrics};
@@ -35,6 +36,7 @@ pub(crate) struct Texts {
     pub(crate) metrics: TextMetrics,
     threads: Arc<Semaphore>,
     budget: MemoryBudget,
+    memory_bound: Option<u64>,
 }
 
 metrics! {
@@ -46,7 +48,7 @@ metrics! {
         IntCounter "tombolo_text_compactions_total" => compactions;
         /// Texts that a read or an edit had to build from all their updates.
         IntCounter "tombolo_text_loads_total" => loads;
-        /// Reads, edits and compactions of a text that failed in the Yjs engine. The updates are kept.
+        /// Reads, edits and compactions of a text that failed in the Yjs engine, and texts too large for a scan or feed. The updates are kept.
         IntCounter "tombolo_text_failures_total" => failures;
     }
 }
@@ -64,9 +66,10 @@ pub(crate) struct Loaded {
 }
 
 impl Texts {
-    pub(crate) fn new(cache_bytes: usize, budget: MemoryBudget) -> Self {
+    pub(crate) fn new(cache_bytes: usize, memory_bound: Option<u64>, budget: MemoryBudget) -> Self {
         Self {
             budget,
+            memory_bound,
             engine: OnceLock::new(),
             cache: TextCache::new(cache_bytes),
             metrics: TextMetrics::default(),
@@ -83,28 +86,35 @@ impl Texts {
         input_bytes: usize,
         work: impl FnOnce(&mut dyn TextDocument) -> Result<T, TextError> + Send + 'static,
     ) -> Result<(Option<Loaded>, T), SubmitError> {
+        if cached.as_ref().is_some_and(|cached| cached.is_far_behind(state)) {
+            self.measure(state).await?;
+        }
         let state = Arc::clone(state);
+        let bound = self.memory_bound;
         let budget = self.budget.clone();
         let loads = self.metrics.loads.clone();
         let random = clock::random()
             .map_err(|error| SubmitError::Unreadable { detail: error.to_string() })?;
         let text = state.text().filter(|text| text.exists()).cloned().unwrap_or_default();
         self.run(text.updates.bytes() + input_bytes, move |engine| {
-            let (mut document, memory) = if let Some(advanced) =
-                cached.and_then(|cached| cached.advance(&state))
-            {
-                advanced
-            } else {
-                let is_long = text.updates.bytes() > SMALL_BYTES;
-                let memory = budget.charge(if is_long { engine.memory_bytes(&text) } else { 0 });
-                (engine.load(&text, random).inspect(|_| loads.inc())?, memory)
-            };
+            let (mut document, memory) =
+                if let Some(advanced) = cached.and_then(|cached| cached.advance(&state)) {
+                    advanced
+                } else {
+                    let is_long = text.updates.bytes() > SMALL_BYTES;
+                    let bytes = if is_long { engine.memory_bytes(&text) } else { 0 };
+                    if let Err(refusal) = check_bound(bytes, bound) {
+                        return Ok(Err(refusal));
+                    }
+                    let memory = budget.charge(bytes);
+                    (engine.load(&text, random).inspect(|_| loads.inc())?, memory)
+                };
             let result = work(&mut *document)?;
             let is_kept = memory.bytes() == 0 || memory.bytes() <= budget.total().bytes_max / 2;
             let loaded = Loaded { document, memory, version: state.context().clone(), state };
-            Ok((is_kept.then_some(loaded), result))
+            Ok(Ok((is_kept.then_some(loaded), result)))
         })
-        .await
+        .await?
     }
 
     /// Returns the value of `state`, and leaves its document in `slot`.
@@ -148,6 +158,12 @@ impl Loaded {
     /// Returns true if the document has updates that `state` has yet to see.
     pub(crate) fn is_ahead_of(&self, state: &ItemState) -> bool {
         self.version.strictly_descends(state.context())
+    }
+
+    /// Returns true if `state` has grown so much that the document may no longer fit the memory.
+    fn is_far_behind(&self, state: &ItemState) -> bool {
+        let stored_bytes = |state: &ItemState| state.text().map_or(0, |text| text.updates.bytes());
+        stored_bytes(state) > stored_bytes(&self.state) + SMALL_BYTES
     }
 
     /// Notes that `state` stores the document's latest edits.

@@ -122,6 +122,8 @@ pub(crate) enum CliError {
     Settings(#[source] SettingsError),
     #[error("cannot restore {} to {}: {source}", from.display(), to.display())]
     Restore { from: PathBuf, to: PathBuf, source: Box<RegionRestoreError> },
+    #[error("the text {key:?} exceeds the region's memory bound; raise region.memory_bytes_max")]
+    TextExceedsMemory { key: String },
     /// Backups cannot be listed or read.
     #[error(transparent)]
     Repository(anyhow::Error),

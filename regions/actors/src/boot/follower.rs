@@ -99,7 +99,7 @@ pub(crate) fn parts(
         expired_conflicts: watch::channel(Arc::default()).1,
         text_status: wiring.text_status,
         home_clock: wiring.home_clock,
-        texts: Texts::new(shares.cache_bytes, wiring.memory),
+        texts: Texts::new(shares.cache_bytes, settings.memory_bytes_max(), wiring.memory),
         folding: Folding::new(engine, shares.cache_bytes),
         audit: Arc::new(Audit::start(&disk, &threads.links)),
         backups: Backups::new(&identity.cluster, own, None, &disk),

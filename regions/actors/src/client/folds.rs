@@ -25,6 +25,9 @@ pub(super) const FOLDED_BYTES_MAX: usize = 4 << 20;
 /// The longest time for which functions delay the response to a write.
 const WRITTEN_WAIT_MAX: Duration = Duration::from_secs(5);
 
+/// The required items of a read that names its keys. Unlike a page, it fails if one has no value to show.
+pub(super) const ALL_ITEMS: usize = usize::MAX;
+
 /// The renderings that a list of items needs, by the items' places.
 #[derive(Default)]
 pub(super) struct Renderings(BTreeMap<usize, Rendering>);
@@ -57,10 +60,12 @@ impl Renderings {
         for (index, item) in items {
             let is_required = index < required;
             if let Some(rendering) = self.0.get(&index) {
-                if is_required {
+                if required == ALL_ITEMS {
                     region.resolve(item, rendering, account).await?;
+                } else if is_required {
+                    region.resolve_listed(item, rendering, account).await?;
                 } else if Instant::now() >= until
-                    || region.resolve(item, rendering, account).await.is_err()
+                    || region.resolve_listed(item, rendering, account).await.is_err()
                 {
                     // The next page begins with this item, and reports the error if it persists.
                     return Ok(Some(index));

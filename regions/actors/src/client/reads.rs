@@ -18,7 +18,7 @@ use tombolo_replication::{ItemKey, Key, TableDefinition, TableId};
 use tombolo_storage::View;
 
 use super::call::{ClientCall, Routing, Served};
-use super::folds::Renderings;
+use super::folds::{ALL_ITEMS, Renderings};
 use super::session::Freshness;
 use super::{Client, check_entry_count, find_table};
 use crate::error::{RequestError, SubmitError};
@@ -91,7 +91,7 @@ impl Client<'_> {
             run_blocking(permit, move || read_items(&view, reads, now_ms, &meter)).await??;
         self.context.session.record_read(&changes);
         let resolved =
-            renderings.resolve(self, items.iter_mut().enumerate(), usize::MAX, READ_BYTES_MAX);
+            renderings.resolve(self, items.iter_mut().enumerate(), ALL_ITEMS, READ_BYTES_MAX);
         if let Some(index) = in_time(resolved).await? {
             return Err(RequestError::ReadTooLarge { bytes_max: READ_BYTES_MAX }.at_entry(index));
         }

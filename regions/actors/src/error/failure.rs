@@ -80,7 +80,9 @@ impl SubmitError {
             Self::SettingsDiffer { .. } => ErrorCode::SettingsDiffer,
             Self::Stopping => ErrorCode::Stopping,
             Self::Refused(refusal) => refusal.into(),
-            Self::Unreadable { .. } => ErrorCode::StorageUnreadable,
+            Self::Unreadable { .. } | Self::TextExceedsMemory { .. } => {
+                ErrorCode::StorageUnreadable
+            }
             // The client retries the first two itself, so no caller gets them.
             Self::NotHome | Self::TooManyUnconfirmed | Self::Unknown => ErrorCode::StorageFailed,
         };

@@ -1,5 +1,6 @@
 //! These calls run the functions of custom resolvers. They check no grant.
 
+use tombolo_datatypes::JsonText;
 use tombolo_memory::Account;
 use tombolo_replication::Digest;
 use tombolo_replication::request::{Item, ItemValue};
@@ -52,6 +53,23 @@ impl Region {
             (Rendering::Text(_), _) => {}
         }
         Ok(())
+    }
+
+    /// Gives an item of a scan or a feed its value. A text beyond the memory bound gets `null`, so that the reader can go on.
+    pub async fn resolve_listed(
+        &self,
+        item: &mut Item,
+        rendering: &Rendering,
+        account: &Account,
+    ) -> Result<(), SubmitError> {
+        match (self.resolve(item, rendering, account).await, &mut item.value) {
+            (Err(SubmitError::TextExceedsMemory { .. }), Some(ItemValue::Json(value, _))) => {
+                *value = JsonText::from_checked("null");
+                self.0.texts.metrics.failures.inc();
+                Ok(())
+            }
+            (resolved, _) => resolved,
+        }
     }
 
     /// Lists the items whose function has failed for a reader, and would fail again.

@@ -1,7 +1,7 @@
 //! A text of a million keystrokes is stored in 7 MB, and takes 300 MB in the engine.
 //!
 //! So a text is measured and its memory reserved before it is loaded. A caller gives up its turn while it waits,
-//! because those behind it may hold the memory.
+//! because those behind it may hold the memory. A text that exceeds the region's whole bound is never loaded.
 
 use tombolo_datatypes::ItemState;
 use tombolo_memory::{Account, Purpose, Reservation, SMALL_BYTES};
@@ -18,12 +18,23 @@ pub(crate) struct LoadMemory {
 }
 
 impl Texts {
-    /// Estimates the memory of a loaded text. A short one counts as nothing.
+    /// Estimates the memory of a loaded text. A short one counts as nothing, and one beyond the bound fails.
     pub(crate) async fn measure(&self, state: &ItemState) -> Result<usize, SubmitError> {
         let long = state.text().filter(|text| text.updates.bytes() > SMALL_BYTES);
         let Some(text) = long.cloned() else { return Ok(0) };
-        self.run(text.updates.bytes(), move |engine| Ok(engine.memory_bytes(&text))).await
+        let bytes =
+            self.run(text.updates.bytes(), move |engine| Ok(engine.memory_bytes(&text))).await?;
+        check_bound(bytes, self.memory_bound)?;
+        Ok(bytes)
     }
+}
+
+/// Fails if a document of this size would exhaust the region's memory even alone.
+pub(super) fn check_bound(bytes: usize, bound: Option<u64>) -> Result<(), SubmitError> {
+    if bound.is_some_and(|bound| bytes as u64 > bound) {
+        return Err(SubmitError::TextExceedsMemory { bytes });
+    }
+    Ok(())
 }
 
 impl LoadMemory {

@@ -10,7 +10,7 @@ use indicatif::ProgressBar;
 use serde_json::value::RawValue;
 use tombolo_datatypes::DataType;
 use tombolo_datatypes::JsonText;
-use tombolo_files::{Columns, FileItem, ItemExpiry, TextPosition};
+use tombolo_files::{Columns, FileItem, ItemContent, ItemExpiry, TextPosition};
 
 use super::tables;
 use super::{CommandContext, scan};
@@ -58,6 +58,7 @@ fn for_each_item(
     let table = &arguments.items.table;
     let definition = tables::fetch(cx, table)?;
     let has_default_ttl = definition.ttl_ms.is_some();
+    let is_text = matches!(definition.r#type.parse(), Ok(DataType::Text));
     if let Ok(data_type) = definition.r#type.parse() {
         note_omissions(data_type);
         if data_type.is_redis() && arguments.format != FileFormat::Json {
@@ -70,6 +71,9 @@ fn for_each_item(
         seen += page.len();
         for item in page {
             let mut item = parse_item(&item)?;
+            if is_text {
+                check_text(&item)?;
+            }
             // The lack of a deadline needs a mark only where a load would apply a default.
             if item.expiry == ItemExpiry::Never && !has_default_ttl {
                 item.expiry = ItemExpiry::Unnamed;
@@ -85,6 +89,14 @@ fn for_each_item(
         print_note(&format!(
             "`put --from` cannot load {unloadable} of these keys, which are no strings of UTF-8 text"
         ));
+    }
+    Ok(())
+}
+
+/// Fails if the region could not load a text. A scan shows `null` for it, and the file would lack its content.
+fn check_text(item: &FileItem) -> Result<(), CliError> {
+    if matches!(&item.content, ItemContent::Value(value) if value.as_str() == "null") {
+        return Err(CliError::TextExceedsMemory { key: item.key.clone() });
     }
     Ok(())
 }

@@ -131,7 +131,7 @@ impl SharedEntry {
                 return Ok(None);
             };
             if let Some(rendering) = rendering {
-                region.resolve(&mut found, &rendering, &meter().account()).await?;
+                region.resolve_listed(&mut found, &rendering, &meter().account()).await?;
             }
             item = Some(found);
         }

@@ -129,6 +129,8 @@ impl<'a> TextEditor<'a> {
     async fn creation(&self, mut update: Arc<[u8]>) -> Result<Operation, SubmitError> {
         let deleted = self.state.text().filter(|text| !text.exists() && text.updates.count() > 0);
         if let Some(deleted) = deleted.cloned() {
+            // A turn that began with a cached document has not checked the bound.
+            self.region.0.texts.measure(&self.state).await?;
             let bytes = deleted.updates.bytes() + update.len();
             let whole = self.region.0.texts.run(bytes, move |engine| {
                 // A text that cannot be read must still be replaceable.
