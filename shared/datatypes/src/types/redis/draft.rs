@@ -31,12 +31,35 @@ pub struct Edit {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ElementEdit {
-    /// True if `base` takes the place of the earlier value and increments.
+    /// True if [`Self::base`] takes the place of the earlier value and increments.
     pub(super) assigns: bool,
-    pub(super) base: Option<Bytes>,
-    /// The increments after that.
-    pub(super) by: Option<Amount>,
+    /// The box keeps the edits of a long `SADD` small.
+    increment: Option<Box<ElementIncrement>>,
     result: Option<Bytes>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct ElementIncrement {
+    base: Option<Bytes>,
+    by: Amount,
+}
+
+impl ElementEdit {
+    /// Returns the value that the edit assigns.
+    pub(super) fn base(&self) -> Option<&Bytes> {
+        self.increment.as_ref().map_or(&self.result, |increment| &increment.base).as_ref()
+    }
+
+    /// Returns the sum of the increments after the assignment.
+    pub(super) fn by(&self) -> Option<Amount> {
+        self.increment.as_ref().map(|increment| increment.by)
+    }
+}
+
+/// Rebuilds a large map with full nodes. Insertions leave them half empty.
+pub(super) fn packed<K: Ord, V>(map: BTreeMap<K, V>) -> BTreeMap<K, V> {
+    const LARGE_ENTRIES: usize = 1 << 14;
+    if map.len() < LARGE_ENTRIES { map } else { map.into_iter().collect() }
 }
 
 /// A key as commands see it. A write to an element must name the key's kind, if the key exists.
@@ -82,7 +105,9 @@ impl Draft {
     }
 
     /// Returns the operation with the effect of all writes, if there were any.
-    pub fn into_operation(self) -> Option<Operation> {
+    pub fn into_operation(mut self) -> Option<Operation> {
+        drop(self.unindexed);
+        self.edit.elements = packed(self.edit.elements);
         self.is_changed.then(|| Operation::Redis(Arc::new(self.edit)))
     }
 
@@ -200,11 +225,10 @@ impl Draft {
         if kind == Kind::String {
             self.set(value, self.deadline());
         } else {
-            let change = ValueChange { old: old.clone(), new: Some(value.clone()) };
+            let change = ValueChange { old: old.clone(), new: Some(value) };
             let edit = self.change(kind, name, change);
             edit.assigns = true;
-            edit.base = Some(value);
-            edit.by = None;
+            edit.increment = None;
         }
         old
     }
@@ -218,8 +242,10 @@ impl Draft {
             self.insert(kind, name, result);
             return;
         };
+        let base = self.edit.elements.get(&name).and_then(ElementEdit::base).cloned();
         let edit = self.change(kind, name, ValueChange { old, new: Some(result) });
-        edit.by = Some(kind.sum(edit.by.unwrap_or_default(), kind.difference(after, before)));
+        let by = kind.sum(edit.by().unwrap_or_default(), kind.difference(after, before));
+        edit.increment = Some(Box::new(ElementIncrement { base, by }));
     }
 
     /// Removes an element and returns its value. The key ends with its last element.
@@ -232,8 +258,7 @@ impl Draft {
             let change = ValueChange { old: Some(old.clone()), new: None };
             let edit = self.change(kind, name.clone(), change);
             edit.assigns = true;
-            edit.base = None;
-            edit.by = None;
+            edit.increment = None;
         }
         Some(old)
     }

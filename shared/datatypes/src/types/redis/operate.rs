@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 
 use super::clearing::Removal;
-use super::draft::ElementEdit;
+use super::draft::{ElementEdit, packed};
 use super::{
     Action, Bytes, Edit, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState, Spared,
 };
@@ -75,6 +75,7 @@ impl RedisState {
             self.edit_element(author, kind, name, element, kept, &mut touched);
         }
         self.check_size(&touched, clears.as_ref().map(|_| &spared), limits)?;
+        let touched = packed(touched);
         let action = match &edit.string {
             Some(value) => Action::Set(value.clone()),
             None if edit.clears => Action::Delete,
@@ -120,7 +121,7 @@ impl RedisState {
         let leaves = self.elements.leaves(path.stem());
         let empty = Live::default();
         let cell = leaves.increments.map_or(&empty, |(_, cell)| cell);
-        let increments = match edit.by {
+        let increments = match edit.by() {
             Some(by) if !edit.assigns && kept.is_some() => {
                 let by = kind.difference(by, cell.rounded_off(kind, leaves.base()));
                 Some(cell.increment(kind, author, by))
@@ -137,13 +138,13 @@ impl RedisState {
             touched.insert(Path::redis(kind, name, LeafRole::Increments), increments);
         }
         // Lost values would win after a removal, so they go with the element.
-        let removes = edit.base.is_none() || kept.is_none();
+        let removes = edit.base().is_none() || kept.is_none();
         let replaced = leaves.values.unwrap_or(&empty).dots_of(&|entry| {
             removes || entry.is_in_effect() && entry.value.value() == leaves.base()
         });
         touched.insert(
             path,
-            CellDelta { replaced, content: edit.base.clone().map(ElementWrite::Value) },
+            CellDelta { replaced, content: edit.base().cloned().map(ElementWrite::Value) },
         );
     }
 

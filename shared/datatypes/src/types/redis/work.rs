@@ -10,7 +10,7 @@ impl Edit {
     pub(crate) fn work(&self, state: Option<&ItemState>) -> Work {
         let mut bytes = self.string.as_ref().map_or(0, |value| value.len());
         for (name, element) in self.elements.iter().take(MEASURED_ELEMENTS) {
-            bytes += name.len() + element.base.as_ref().map_or(0, |value| value.len());
+            bytes += name.len() + element.base().map_or(0, |value| value.len());
         }
         let is_removal = self.clears || self.has_expired || self.spared.is_some();
         let removed = state.filter(|state| is_removal || state.has_hidden_data());
