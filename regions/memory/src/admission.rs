@@ -4,7 +4,7 @@
 //! waiting until the total fits again. Only one account has it at a time.
 //!
 //! *Light* accounts skip the queue and share a further eighth of the total, so an overdraft does not delay them.
-//! The use therefore stays below nine eighths of the total, plus one request, the unsent answers and what cannot be refused.
+//! The use therefore stays below nine eighths of the total, plus one request, the capped buffers and what cannot be refused.
 
 use core::ops::{Index, IndexMut};
 use std::collections::BTreeMap;
@@ -113,6 +113,7 @@ impl Admission {
             Verdict::Fits => {}
         }
         self.add(demand);
+        self.end_covered_overdraft();
         true
     }
 
@@ -122,9 +123,7 @@ impl Admission {
 
     pub(crate) fn release(&mut self, demand: Demand) {
         self.update(demand.account, |balance| balance.held[demand.purpose] -= demand.bytes);
-        if self.overdraft.is_some_and(|account| self.is_covered(account)) {
-            self.set_overdraft(None);
-        }
+        self.end_covered_overdraft();
         self.admit_waiting();
     }
 
@@ -154,7 +153,7 @@ impl Admission {
         }
         let own = self.balance(account);
         let others = self.used[purpose] - own.held[purpose];
-        let is_light = self.is_light(own.held.sum().saturating_add(bytes));
+        let is_light = self.is_light(own.request_bytes().saturating_add(bytes));
         match purpose {
             // An editor can still type in a room that is open.
             Purpose::Rooms => {
@@ -173,7 +172,7 @@ impl Admission {
         let Demand { account, purpose, bytes } = demand;
         let fits = self.used.sum().saturating_add(bytes) <= self.bytes_max;
         let own = self.balance(account);
-        let is_light = self.is_light(own.held.sum().saturating_add(bytes))
+        let is_light = self.is_light(own.request_bytes().saturating_add(bytes))
             && (fits || self.light_bytes + bytes <= self.bytes_max / 8);
         if purpose == Purpose::Rooms {
             return if self.passes_cap(demand) { Verdict::Fits } else { Verdict::AwaitsCap };
@@ -185,6 +184,11 @@ impl Admission {
         let other_work = self.running[Purpose::Work] - own.running()[Purpose::Work];
         if is_behind || !self.passes_cap(demand) {
             Verdict::AwaitsCap
+        } else if matches!(purpose, Purpose::Arriving | Purpose::Uploading)
+            && self.is_within_cap(purpose, bytes)
+        {
+            // A body of HTTP/2 cannot wait before it has arrived, so it waits afterwards.
+            Verdict::Fits
         } else if self.awaited.total {
             Verdict::AwaitsTotal
         } else if fits {
@@ -193,6 +197,12 @@ impl Admission {
             Verdict::Overdraws
         } else {
             Verdict::AwaitsTotal
+        }
+    }
+
+    fn end_covered_overdraft(&mut self) {
+        if self.overdraft.is_some_and(|account| self.is_covered(account)) {
+            self.set_overdraft(None);
         }
     }
 
@@ -222,12 +232,15 @@ impl Admission {
     fn is_covered(&self, account: AccountId) -> bool {
         let balance = self.balance(account);
         let bytes = balance.request_bytes();
-        // A slow reader must not keep the overdraft for an answer that its cap already bounds.
-        let unsent = self.usage(Purpose::Unsent);
-        bytes == 0
-            || bytes == balance.held[Purpose::Unsent] && unsent.bytes <= unsent.bytes_max
+        // A slow or idle client must not keep the overdraft for memory that a cap already bounds.
+        let capped = Purpose::BUFFERS.into_iter().filter(|purpose| self.is_within_cap(*purpose, 0));
+        bytes == capped.map(|purpose| balance.held[purpose]).sum::<usize>()
             || self.used.sum() <= self.bytes_max
             || self.is_light(bytes) && self.light_bytes <= self.bytes_max / 8
+    }
+
+    fn is_within_cap(&self, purpose: Purpose, more_bytes: usize) -> bool {
+        self.caps[purpose].is_some_and(|cap| self.used[purpose].saturating_add(more_bytes) <= cap)
     }
 
     fn is_light(&self, bytes: usize) -> bool {

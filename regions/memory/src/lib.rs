@@ -47,6 +47,9 @@ pub enum Purpose {
 
 impl Purpose {
     const COUNT: usize = Self::Retained as usize + 1;
+    /// The purposes of a request whose end a client decides.
+    const BUFFERS: [Self; 5] =
+        [Self::Arriving, Self::Uploading, Self::Queued, Self::Unsent, Self::RedisBuffers];
 
     fn wait_max(self) -> Duration {
         if self == Self::Work { WORK_WAIT_MAX } else { BUFFER_WAIT_MAX }

@@ -128,3 +128,14 @@ fn an_unread_answer_keeps_the_overdraft_only_beyond_its_cap() {
     second.convert(Unsent);
     assert!(take(&budget, Work, 600).is_none());
 }
+
+#[test]
+fn buffers_within_their_caps_keep_no_overdraft_and_bodies_arrive_during_one() {
+    let budget = MemoryBudget::new(TOTAL).with_cap(RedisBuffers, 1_000).with_cap(Arriving, 1_000);
+    let _charge = budget.charge(TOTAL);
+    let _idle = take(&budget, RedisBuffers, 600).unwrap();
+    let _alone = take(&budget, Work, TOTAL).unwrap();
+    assert!(take(&budget, Arriving, 1_000).is_some());
+    let room = take(&budget, Rooms, 600).unwrap();
+    assert!(room.account().try_reserve(Work, 100).is_ok());
+}

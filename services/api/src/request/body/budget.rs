@@ -36,16 +36,16 @@ pub(crate) async fn read_reserved(
     // An unread stream of HTTP/2 would fill the window that it shares with those that have room.
     let may_wait = matches!(payload, Payload::H1 { .. });
     let mut arriving = None;
-    // A body without a declared length may be short, so it reserves the limit only once it has proved long.
+    // A body without a declared length doubles its reservation as it arrives.
     let reserve = async |received: usize| {
         let length = match declared {
             Some(length) => length,
             None if received <= SMALL_BODY_BYTES => 0,
-            None if received <= SHORT_UPLOAD_BYTES => SHORT_UPLOAD_BYTES.min(limits.bytes_max),
-            None => limits.bytes_max,
+            None => received.next_power_of_two().min(limits.bytes_max),
         };
         if length > arriving.as_ref().map_or(SMALL_BODY_BYTES, Reservation::bytes) {
-            arriving = Some(Box::pin(reserve_arriving(account(), may_wait, length, limits)).await?);
+            let held = arriving.take().unwrap_or_else(|| account().empty(Purpose::Arriving));
+            arriving = Some(Box::pin(reserve_arriving(held, may_wait, length, limits)).await?);
         }
         Ok(length)
     };
@@ -69,20 +69,24 @@ pub(crate) async fn parse_aside<T: Send + 'static>(
 }
 
 async fn reserve_arriving(
-    account: Account,
+    mut held: Reservation,
     may_wait: bool,
     length: usize,
     limits: BodyLimits,
 ) -> Result<Reservation, NoMemory> {
     let is_long = limits.is_upload && length > SHORT_UPLOAD_BYTES;
     let purpose = if is_long { Purpose::Uploading } else { Purpose::Arriving };
-    let reserved = account.try_reserve(purpose, length);
-    if reserved.is_ok() || !may_wait {
-        return reserved;
+    held.try_convert(purpose)?;
+    if held.try_resize(length).is_ok() {
+        return Ok(held);
     }
-    let mut buffer = account.charge(length.min(READ_AHEAD_BYTES));
+    if !may_wait {
+        return Err(NoMemory);
+    }
+    let mut buffer = held.account().charge(length.min(READ_AHEAD_BYTES));
     buffer.try_convert(Purpose::Queued)?;
-    account.reserve(purpose, length).await
+    held.resize(length).await?;
+    Ok(held)
 }
 
 async fn reserve_decoded(mut arriving: Reservation, body: Bytes) -> Result<Reservation, Problem> {
@@ -134,7 +138,9 @@ mod tests {
             .with_cap(Purpose::Uploading, 1 << 19)
             .with_cap(Purpose::Queued, READ_AHEAD_BYTES);
         let limits = BodyLimits { is_upload: true, ..LIMITS };
-        let upload = |length| reserve_arriving(budget.account(), true, length, limits);
+        let upload = |length| {
+            reserve_arriving(budget.account().empty(Purpose::Arriving), true, length, limits)
+        };
         let _first = upload(8 << 20).await.unwrap();
         let mut second = Box::pin(upload(SHORT_UPLOAD_BYTES + 1));
         assert!((&mut second).now_or_never().is_none());
