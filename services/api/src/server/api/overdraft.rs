@@ -16,6 +16,8 @@ use crate::telemetry::memory::resident_bytes;
 const INTERVAL: Duration = Duration::from_millis(10);
 /// The next request waits this long for written items. One that clients keep writing never leaves the layers.
 const SETTLING_TIME: Duration = Duration::from_secs(5);
+/// While a long row is stored, it is also held encoded, as a page of up to twice its size, and in the write buffer.
+const STORED_COPIES: usize = 5;
 
 /// Makes room for each overdraft, until the future is dropped.
 pub(super) async fn make_room(region: &Region) {
@@ -46,7 +48,9 @@ async fn evict_until_settled(region: &Region, large_bytes: usize) {
         let cache = region.view().collection_use();
         if region.memory().overdraft_bytes() > large_bytes {
             deadline = Instant::now() + SETTLING_TIME;
-        } else if cache.pinned_bytes <= cache.bytes_max || Instant::now() >= deadline {
+        } else if STORED_COPIES * cache.pinned_bytes <= cache.bytes_max
+            || Instant::now() >= deadline
+        {
             return;
         }
         sleep(INTERVAL).await;
