@@ -5,7 +5,7 @@
 //! only if it keeps state beside its cells, or its delta has more than writes to cells.
 //!
 //! [`Crdt`] holds what data types share. A step that only one type needs is a method of the item or the delta in
-//! that type's files, and does nothing for other types. [`ItemState::respell`](crate::ItemState::respell) is one.
+//! that type's files, and does nothing for other types. [`ItemState::respell`] is one.
 
 use core::any::Any;
 
@@ -13,8 +13,8 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::{
     Basis, CellConflict, CellDeltas, CellEntry, CellMap, Content, Delta, DeltaHeader, Disputed,
-    Footprint, ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Portion,
-    Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
+    Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path,
+    Portion, Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 /// Defines the three enums over data types, and `dispatch!`. `$d` is a dollar sign for the inner macro.
@@ -253,7 +253,7 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     }
 
     /// Drops the state beside the cells that `theirs` has removed; see
-    /// [`ItemState::drop_removed_writes`](crate::ItemState::drop_removed_writes). `stays` judges a write, and
+    /// [`ItemState::drop_removed_writes`]. `stays` judges a write, and
     /// `is_ahead` tells whether a replica has written the item beyond the horizon.
     fn drop_removed(
         &mut self,
@@ -261,6 +261,11 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         _stays: &dyn Fn(&Dot) -> bool,
         _is_ahead: &dyn Fn(&ReplicaId) -> bool,
     ) {
+    }
+
+    /// Estimates from above the JSON that a reader of `item` builds, whose live cells hold `content_bytes`.
+    fn built_json_bytes(&self, content_bytes: usize, _item: &ItemState) -> usize {
+        content_bytes
     }
 
     /// Estimates from above what `delta` encodes beside its writes to cells.

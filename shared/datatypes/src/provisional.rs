@@ -5,16 +5,13 @@
 
 use std::sync::Arc;
 
-use crate::{Crdt, DataType, Delta, ItemState, Work, WriteId};
+use crate::{Crdt, Delta, ItemState, Work, WriteId};
 
 impl Delta {
-    /// True if [`ItemState::rename_write`] takes this delta. Its data type must keep the ids of writes only in cells.
+    /// True if [`ItemState::rename_write`] takes this delta. Collections keep the ids of writes only in cells.
     pub fn may_be_provisional(&self) -> bool {
-        let data_type = self.body.data_type();
         let touches_leaves = self.work() > Work::ITEM || self.clears_leaves();
-        touches_leaves
-            && self.decisions.is_none()
-            && matches!(data_type, DataType::Set | DataType::Document | DataType::Redis)
+        touches_leaves && self.decisions.is_none() && self.body.data_type().is_collection()
     }
 }
 

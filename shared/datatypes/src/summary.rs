@@ -2,14 +2,12 @@
 
 use tombolo_causality::HybridTimestamp;
 
-use crate::{CellEntry, CellMap, Content, Crdt, DataType, ItemState, Presence, memory};
+use crate::{CellEntry, CellMap, Content, Crdt, ItemState, Presence, memory};
 
 /// The memory that one write is assumed to copy from the leaves: a chunk and the way to it.
 const COPIED_BYTES: usize = 2 << 10;
 /// A value is built in a growing buffer, and then copied.
 const RENDERED_COPIES: usize = 3;
-/// The longest escape of one byte in JSON.
-const ESCAPED_BYTES: usize = 6;
 
 /// The approximate memory of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,19 +53,12 @@ impl ItemState {
     }
 
     /// Estimates the memory that building the state's JSON takes. Tombstones add nothing.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the others join their cells' texts")]
     pub fn rendering_bytes(&self) -> usize {
-        let content = dispatch!(&self.value, TypeState(state) => {
+        dispatch!(&self.value, TypeState(state) => {
             let (root, leaves) = state.cells();
-            root.memory_bytes() + leaves.map_or(0, |leaves| leaves.present_bytes(Presence::Added))
-        });
-        match self.data_type() {
-            // A reader shares the stored text.
-            DataType::Register => 0,
-            DataType::Text => RENDERED_COPIES * self.footprint().bytes,
-            DataType::Redis => RENDERED_COPIES * ESCAPED_BYTES * content,
-            _ => RENDERED_COPIES * content,
-        }
+            let present = leaves.map_or(0, |leaves| leaves.present_bytes(Presence::Added));
+            RENDERED_COPIES * state.built_json_bytes(root.memory_bytes() + present, self)
+        })
     }
 
     /// True if concurrent or settled writes may be conflicts under some resolver.

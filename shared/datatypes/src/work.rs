@@ -60,8 +60,9 @@ impl Operation {
     /// Estimates its work on `state`. It leaves out the stored fields that a patch replaces.
     pub fn work(&self, data_type: DataType, fields: &Fields, state: Option<&ItemState>) -> Work {
         let removal = || state.map_or(Work::NONE, ItemState::removal_work);
+        let splits_json = data_type.is_collection() && !data_type.is_redis();
         let of_json = |json: &JsonText| match json.as_str().len() {
-            bytes if data_type != DataType::Set && !data_type.has_fields() => Work::of_bytes(bytes),
+            bytes if !splits_json => Work::of_bytes(bytes),
             bytes if bytes > SCANNED_BYTES => Work(bytes),
             _ => Work::of_bytes(self.memory_bytes(data_type, fields, &ItemLimits::default())),
         };

@@ -99,6 +99,12 @@ impl Crdt for RedisState {
         (&self.root, Some(&self.elements.cells))
     }
 
+    fn built_json_bytes(&self, content_bytes: usize, _: &ItemState) -> usize {
+        /// The longest escape of one byte in JSON.
+        const ESCAPED_BYTES: usize = 6;
+        ESCAPED_BYTES * content_bytes
+    }
+
     fn cells_mut(&mut self) -> (&mut Live<KeyWrite>, Option<&mut CellMap<ElementWrite>>) {
         (&mut self.root, Some(&mut self.elements.cells))
     }

@@ -131,6 +131,11 @@ impl Crdt for RegisterState {
         (&self.live, None)
     }
 
+    /// A reader shares the stored text.
+    fn built_json_bytes(&self, _: usize, _: &ItemState) -> usize {
+        0
+    }
+
     fn cells_mut(&mut self) -> (&mut Live<Write>, Option<&mut CellMap<()>>) {
         (&mut self.live, None)
     }

@@ -144,6 +144,10 @@ impl Crdt for TextState {
         (&self.live, None)
     }
 
+    fn built_json_bytes(&self, _: usize, item: &ItemState) -> usize {
+        item.footprint().bytes
+    }
+
     fn cells_mut(&mut self) -> (&mut Live<TextWrite>, Option<&mut CellMap<()>>) {
         (&mut self.live, None)
     }
