@@ -108,7 +108,7 @@ counted! {
         DialFailed => "connection failed and retried",
         StorageFull => "write refused for a full disk",
         RoomAgain => "space freed after a full disk",
-        Overloaded => "write refused for a full overlay",
+        OverlayFull => "no layer can be sealed, so large writes wait",
         WaitedForSession => "request waited for its session",
         Forwarded => "request forwarded",
         RefusedStale => "request refused as stale",

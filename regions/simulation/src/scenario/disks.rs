@@ -63,7 +63,7 @@ pub(super) const ALL: &[Scenario] = &[
             short_logs(plan);
             plan.tuning.materialize_us = 200_000;
         },
-        steps: &[Quiet, Ready, Inject(F::DiskSlow, 0), Fill(0), Until(&[P::Overloaded])],
+        steps: &[Quiet, Ready, Inject(F::DiskSlow, 0), Fill(0), Until(&[P::OverlayFull])],
     },
     Scenario {
         name: "a deleted item",

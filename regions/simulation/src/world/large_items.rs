@@ -19,7 +19,9 @@ impl World {
         } else {
             PathKind::PagedInFile
         };
+        let is_full = open.view().overlay_layers() > env.plan.tuning.sealed_layers_max;
         let counts = [
+            (PathKind::OverlayFull, u64::from(is_full)),
             (paged, used.pages_written),
             (PathKind::LargeItemLoaded, used.loads),
             (PathKind::LargeItemEvicted, used.evictions),

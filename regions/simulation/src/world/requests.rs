@@ -127,7 +127,6 @@ impl World {
         match reply {
             SimulatedReply::Stale => self.env.record_path(PathKind::RefusedStale),
             SimulatedReply::CatchingUp => self.env.record_path(PathKind::RefusedSilent),
-            SimulatedReply::Overloaded => self.env.record_path(PathKind::Overloaded),
             SimulatedReply::NotAMember => {
                 self.env.record_path(PathKind::WriteOfRemovedRefused);
             }
