@@ -35,7 +35,7 @@ fn no_metric_is_declared_twice() {
 #[test]
 fn names_end_in_their_unit() {
     const UNITS: [&str; 5] = ["_seconds", "_bytes", "_changes", "_ratio", "_level"];
-    const COUNTS: [&str; 20] = [
+    const COUNTS: [&str; 21] = [
         "_entries",
         "_nodes",
         "_rooms",
@@ -56,6 +56,7 @@ fn names_end_in_their_unit() {
         "_items",
         "_messages",
         "_keys",
+        "_writes",
     ];
     for Family { name, kind, help, .. } in scrape().into_families() {
         let measured = name.trim_end_matches("_total");
