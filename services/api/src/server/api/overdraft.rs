@@ -45,14 +45,19 @@ async fn evict_until_settled(region: &Region, large_bytes: usize) {
     let mut deadline = Instant::now() + SETTLING_TIME;
     loop {
         region.view().evict_idle_items(&mut evicted);
-        let cache = region.view().collection_use();
         if region.memory().overdraft_bytes() > large_bytes {
             deadline = Instant::now() + SETTLING_TIME;
-        } else if STORED_COPIES * cache.pinned_bytes <= cache.bytes_max
-            || Instant::now() >= deadline
-        {
+        } else if is_settled(region) || Instant::now() >= deadline {
             return;
         }
         sleep(INTERVAL).await;
     }
+}
+
+/// Returns true once the layers hold no more than ordinary writes put there.
+fn is_settled(region: &Region) -> bool {
+    let view = region.view();
+    let cache = view.collection_use();
+    STORED_COPIES * cache.pinned_bytes <= cache.bytes_max
+        && view.overlay_bytes() <= 2 * region.settings().overlay.seal_bytes
 }
