@@ -103,7 +103,7 @@ fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
     let root = tempfile::tempdir().unwrap();
     let cluster = start_alone(&|_| ());
     let (_redis, from, mut source) = start_redis(root.path(), &[]);
-    source.call(&format!("SADD set {}", numbered(9, &|n| n.to_string().repeat(500_000))));
+    source.call(&format!("SADD set {}", numbered(9, &|n| n.to_string().repeat(1_000_000))));
     source.call("PEXPIREAT set 4102444800001");
     let run = import(&format!("{from} --to {}", cluster.at("a").redis()));
     assert!(run.code == 0 && run.errors.contains("\"set\": copying it in place"), "{run:?}");
