@@ -10,9 +10,12 @@ use std::{env, io};
 use tombolo_settings::Settings;
 
 /// By default mimalloc keeps freed memory for a second, and asks for huge pages. That is faster, but can
-/// double the size of a small region.
-const ALLOCATOR_OPTIONS: [(&str, &str); 2] =
-    [("MIMALLOC_PURGE_DELAY", "10"), ("MIMALLOC_ALLOW_THP", "0")];
+/// double the size of a small region. Threads also take back pages in which they free something, and an idle one then keeps them.
+const ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
+    ("MIMALLOC_PURGE_DELAY", "10"),
+    ("MIMALLOC_ALLOW_THP", "0"),
+    ("MIMALLOC_PAGE_RECLAIM_ON_FREE", "-1"),
+];
 
 /// Applies the memory bound to `settings`, which were read from `config`. Call it before the region opens
 /// anything, because it may start the program again in this process.
