@@ -294,7 +294,7 @@ proptest! {
     fn records_of_unknown_kinds_are_kept_and_skipped(
         first in vec(any::<u8>(), 0..20),
         unknown in vec(any::<u8>(), 0..20),
-        kind in 8..=u8::MAX,
+        kind in 9..=u8::MAX,
         replica in values::replica(),
     ) {
         let mut bytes = journal_frame(&[(replica, StreamPosition::default(), first.clone())]);
