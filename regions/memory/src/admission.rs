@@ -41,7 +41,7 @@ struct Balance {
     waits: usize,
 }
 
-/// What the earlier demands in the queue wait for.
+/// The limits that the earlier demands in the queue wait for.
 #[derive(Clone, Copy, Debug, Default)]
 struct Awaited {
     total: bool,

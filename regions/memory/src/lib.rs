@@ -24,10 +24,10 @@ const WORK_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The longest wait for a buffer. Other clients decide when one becomes free.
 const BUFFER_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// What memory is reserved for.
+/// The use for which memory is reserved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// What a running request becomes. It ends without its client, so others can wait for it.
+    /// The memory of a running request. It ends without its client, so others can wait for it.
     Work,
     /// The bodies of HTTP requests while they arrive.
     Arriving,
