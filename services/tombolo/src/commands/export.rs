@@ -58,7 +58,7 @@ fn for_each_item(
     let table = &arguments.items.table;
     let definition = tables::fetch(cx, table)?;
     let has_default_ttl = definition.ttl_ms.is_some();
-    let is_text = matches!(definition.r#type.parse(), Ok(DataType::Text));
+    let is_text = definition.r#type.parse().is_ok_and(DataType::is_text);
     if let Ok(data_type) = definition.r#type.parse() {
         note_omissions(data_type);
         if data_type.is_redis() && arguments.format != FileFormat::Json {
