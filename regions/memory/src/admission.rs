@@ -1,7 +1,7 @@
 //! Requests grow while they hold memory, so they could wait for each other in a circle. Some exceed the whole budget.
 //!
 //! One rule solves both. Once little else runs, the first waiting account gets the *overdraft*: it grows without
-//! waiting until the total fits again. Only one account has it at a time.
+//! waiting until the total fits again, and it holds at most half. Only one account has it at a time.
 //!
 //! *Light* accounts skip the queue and share a further eighth of the total, so an overdraft does not delay them.
 //! The use therefore stays below nine eighths of the total, plus one request, the capped buffers and what cannot be refused.
@@ -182,6 +182,9 @@ impl Admission {
         }
         let is_behind = self.awaited.caps[purpose] && own.held[purpose] == 0;
         let other_work = self.running[Purpose::Work] - own.running()[Purpose::Work];
+        // Such a body must not wait in memory while another request has the overdraft.
+        let is_long_upload = purpose == Purpose::Uploading
+            && own.request_bytes().saturating_add(bytes) > self.bytes_max / 2;
         if is_behind || !self.passes_cap(demand) {
             Verdict::AwaitsCap
         } else if matches!(purpose, Purpose::Arriving | Purpose::Uploading)
@@ -191,7 +194,7 @@ impl Admission {
             Verdict::Fits
         } else if self.awaited.total {
             Verdict::AwaitsTotal
-        } else if fits {
+        } else if fits && !is_long_upload {
             Verdict::Fits
         } else if self.overdraft.is_none() && other_work <= self.bytes_max / 8 {
             Verdict::Overdraws
@@ -235,7 +238,7 @@ impl Admission {
         // A slow or idle client must not keep the overdraft for memory that a cap already bounds.
         let capped = Purpose::BUFFERS.into_iter().filter(|purpose| self.is_within_cap(*purpose, 0));
         bytes == capped.map(|purpose| balance.held[purpose]).sum::<usize>()
-            || self.used.sum() <= self.bytes_max
+            || self.used.sum() <= self.bytes_max && bytes <= self.bytes_max / 2
             || self.is_light(bytes) && self.light_bytes <= self.bytes_max / 8
     }
 

@@ -139,3 +139,12 @@ fn buffers_within_their_caps_keep_no_overdraft_and_bodies_arrive_during_one() {
     let room = take(&budget, Rooms, 600).unwrap();
     assert!(room.account().try_reserve(Work, 100).is_ok());
 }
+
+#[test]
+fn a_long_upload_keeps_the_overdraft_until_it_has_shrunk() {
+    let budget = MemoryBudget::new(TOTAL);
+    let mut upload = take(&budget, Purpose::Uploading, TOTAL - 1).unwrap();
+    assert!(take(&budget, Work, TOTAL).is_none());
+    upload.set(TOTAL / 2);
+    assert!(take(&budget, Work, TOTAL).is_some());
+}
