@@ -7,6 +7,7 @@ mod sharing;
 mod unshared;
 
 use core::fmt;
+use core::mem::take;
 use core::ops::Range;
 use std::sync::Arc;
 
@@ -23,7 +24,21 @@ pub(crate) struct OrderedMap<K, V = ()>(Option<Arc<TreeNode<K, V>>>);
 #[derive(Clone)]
 enum TreeNode<K, V> {
     Leaf(Vec<(K, V)>),
-    Branch { first: K, len: usize, children: Vec<Arc<Self>> },
+    Branch {
+        first: K,
+        /// The first keys of all children but the first, so that a search reads only one child. Most changes leave
+        /// them as they are, and the node's copies then share them.
+        separators: Arc<[K]>,
+        len: usize,
+        children: Vec<Arc<Self>>,
+    },
+}
+
+/// The result of setting or removing an entry beneath a node.
+struct Replaced<V> {
+    before: Option<V>,
+    /// True if the node's first key may have changed.
+    is_first: bool,
 }
 
 /// The entries of consecutive ranks.
@@ -64,7 +79,8 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
     /// Estimates the memory of the nodes. They are half full after ascending insertions, and have no spare room.
     pub(crate) fn memory_bytes(&self) -> usize {
         let nodes = self.len().div_ceil(FANOUT / 2 - 1);
-        let node_bytes = memory::shared(size_of::<TreeNode<K, V>>()) + size_of::<usize>();
+        let node_bytes =
+            memory::shared(size_of::<TreeNode<K, V>>()) + size_of::<usize>() + size_of::<K>();
         // The allocator rounds up by a sixteenth on average.
         nodes * node_bytes + self.len() * size_of::<(K, V)>() * 17 / 16
     }
@@ -74,8 +90,8 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
         loop {
             match node {
                 TreeNode::Leaf(entries) => return Some(&entries[find(entries, key).ok()?].1),
-                TreeNode::Branch { children, .. } => {
-                    node = &children[TreeNode::child_for(children, key)];
+                TreeNode::Branch { separators, children, .. } => {
+                    node = &children[child_for(separators, key)];
                 }
             }
         }
@@ -90,8 +106,8 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
                 TreeNode::Leaf(entries) => {
                     return rank + entries.partition_point(|it| is_before(&it.0));
                 }
-                TreeNode::Branch { children, .. } => {
-                    let at = children[1..].partition_point(|child| is_before(child.first()));
+                TreeNode::Branch { separators, children, .. } => {
+                    let at = separators.partition_point(is_before);
                     rank += children[..at].iter().map(|child| child.len()).sum::<usize>();
                     next = children.get(at);
                 }
@@ -124,7 +140,7 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
             self.0 = Some(Arc::new(TreeNode::Leaf(vec![(key, value)])));
             return None;
         };
-        let before = Arc::make_mut(root).put(key, Some(value));
+        let before = Arc::make_mut(root).put(key, Some(value)).before;
         if let Some(upper) = Arc::make_mut(root).split() {
             *root = Arc::new(TreeNode::branch(vec![Arc::clone(root), upper]));
         }
@@ -133,7 +149,7 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         let root = Arc::make_mut(self.0.as_mut()?);
-        let before = root.put(key.clone(), None);
+        let before = root.put(key.clone(), None).before;
         match root {
             TreeNode::Leaf(entries) if entries.is_empty() => self.0 = None,
             TreeNode::Branch { children, .. } if children.len() == 1 => self.0 = children.pop(),
@@ -153,10 +169,36 @@ fn find<K: Ord, V>(entries: &[(K, V)], key: &K) -> Result<usize, usize> {
     entries.binary_search_by(|(other, _)| other.cmp(key))
 }
 
+fn child_for<K: Ord>(separators: &[K], key: &K) -> usize {
+    separators.partition_point(|first| first <= key)
+}
+
+fn put_entry<K: Ord, V>(entries: &mut Vec<(K, V)>, key: K, value: Option<V>) -> Replaced<V> {
+    let place = find(entries, &key);
+    let before = match (place, value) {
+        (Ok(at), Some(value)) => Some(core::mem::replace(&mut entries[at], (key, value)).1),
+        (Ok(at), None) => {
+            let (_, before) = entries.remove(at);
+            if 2 * entries.len() < entries.capacity() && !entries.is_empty() {
+                entries.shrink_to_fit();
+            }
+            Some(before)
+        }
+        (Err(at), Some(value)) => {
+            entries.reserve_exact(1);
+            entries.insert(at, (key, value));
+            None
+        }
+        (Err(_), None) => None,
+    };
+    Replaced { before, is_first: matches!(place, Ok(0) | Err(0)) }
+}
+
 impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
     fn branch(children: Vec<Arc<Self>>) -> Self {
         let len = children.iter().map(|child| child.len()).sum();
-        Self::Branch { first: children[0].first().clone(), len, children }
+        let separators = children[1..].iter().map(|child| child.first().clone()).collect();
+        Self::Branch { first: children[0].first().clone(), separators, len, children }
     }
 
     /// Spreads `parts` evenly over as few nodes as hold them.
@@ -192,10 +234,6 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
         }
     }
 
-    fn child_for(children: &[Arc<Self>], key: &K) -> usize {
-        children[1..].partition_point(|child| child.first() <= key)
-    }
-
     /// Returns the leaf with the entry of `rank`, and the entry's place in it.
     fn leaf(&self, mut rank: usize) -> (&[(K, V)], usize) {
         match self {
@@ -212,57 +250,49 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
     }
 
     /// Sets or removes an entry. The caller rebalances this node.
-    fn put(&mut self, key: K, value: Option<V>) -> Option<V> {
+    fn put(&mut self, key: K, value: Option<V>) -> Replaced<V> {
         match self {
-            Self::Leaf(entries) => match (find(entries, &key), value) {
-                (Ok(at), Some(value)) => Some(core::mem::replace(&mut entries[at], (key, value)).1),
-                (Ok(at), None) => {
-                    let (_, before) = entries.remove(at);
-                    if 2 * entries.len() < entries.capacity() && !entries.is_empty() {
-                        entries.shrink_to_fit();
-                    }
-                    Some(before)
-                }
-                (Err(at), Some(value)) => {
-                    entries.reserve_exact(1);
-                    entries.insert(at, (key, value));
-                    None
-                }
-                (Err(_), None) => None,
-            },
-            Self::Branch { first, len, children } => {
-                let mut at = Self::child_for(children, &key);
+            Self::Leaf(entries) => put_entry(entries, key, value),
+            Self::Branch { first, separators, len, children } => {
+                let at = child_for(separators, &key);
                 *len += usize::from(value.is_some());
-                let before = Arc::make_mut(&mut children[at]).put(key, value);
+                let child = Arc::make_mut(&mut children[at]);
+                let Replaced { before, is_first } = child.put(key, value);
                 *len -= usize::from(before.is_some());
-                if children[at].width() < FANOUT / 4 {
-                    at = at.saturating_sub(1);
-                    let upper = Arc::unwrap_or_clone(children.remove(at + 1));
-                    Arc::make_mut(&mut children[at]).append(upper);
+                if !(FANOUT / 4..=FANOUT).contains(&child.width()) {
+                    *self = Self::rebalanced(take(children), at);
+                } else if is_first && at == 0 {
+                    first.clone_from(child.first());
+                } else if is_first {
+                    Arc::make_mut(separators)[at - 1].clone_from(child.first());
                 }
-                if let Some(upper) = Arc::make_mut(&mut children[at]).split() {
-                    children.insert(at + 1, upper);
-                }
-                if at == 0 {
-                    first.clone_from(children[0].first());
-                }
-                before
+                Replaced { before, is_first: is_first && at == 0 }
             }
         }
     }
 
+    /// Returns the branch of `children`, of which the one `at` is too narrow or too wide.
+    fn rebalanced(mut children: Vec<Arc<Self>>, mut at: usize) -> Self {
+        if children[at].width() < FANOUT / 4 {
+            at = at.saturating_sub(1);
+            let upper = Arc::unwrap_or_clone(children.remove(at + 1));
+            Arc::make_mut(&mut children[at]).append(upper);
+        }
+        if let Some(upper) = Arc::make_mut(&mut children[at]).split() {
+            children.insert(at + 1, upper);
+        }
+        Self::branch(children)
+    }
+
     fn append(&mut self, upper: Self) {
-        match (self, upper) {
+        match (&mut *self, upper) {
             (Self::Leaf(entries), Self::Leaf(mut more)) => {
                 entries.reserve_exact(more.len());
                 entries.append(&mut more);
             }
-            (
-                Self::Branch { len, children, .. },
-                Self::Branch { len: added, children: mut more, .. },
-            ) => {
-                *len += added;
+            (Self::Branch { children, .. }, Self::Branch { children: mut more, .. }) => {
                 children.append(&mut more);
+                *self = Self::branch(take(children));
             }
             _ => unreachable!("all leaves have one depth"),
         }
@@ -277,9 +307,9 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
                 entries.shrink_to_fit();
                 Self::Leaf(upper)
             }
-            Self::Branch { len, children, .. } => {
+            Self::Branch { children, .. } => {
                 let upper = Self::branch(children.split_off(half));
-                *len -= upper.len();
+                *self = Self::branch(take(children));
                 upper
             }
         }))

@@ -5,7 +5,7 @@
 use core::ptr;
 use std::sync::Arc;
 
-use super::{OrderedMap, TreeNode};
+use super::{FANOUT, OrderedMap, TreeNode};
 
 impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
     /// True if dropping this map would free more than `entries`. It stops counting there.
@@ -65,22 +65,25 @@ fn remove_shared<K: Ord + Clone, V: Clone>(
     ours: &mut Vec<&TreeNode<K, V>>,
     theirs: &mut Vec<&TreeNode<K, V>>,
 ) {
-    let mut rest = core::mem::take(theirs).into_iter().peekable();
+    let all = core::mem::take(theirs);
+    let mut rest = &all[..];
     ours.retain(|node| {
-        while rest.next_if(|other| ptr::eq(*other, *node)).is_none() {
-            match rest.next_if(|other| other.first() < node.first()) {
-                Some(passed) => theirs.push(passed),
-                None => return true,
-            }
-        }
-        false
+        let is_same = |other: &&TreeNode<K, V>| ptr::eq(*other, *node);
+        // A shared node is mostly near. Finding it by its address reads no key.
+        let near = rest.iter().take(FANOUT).position(is_same);
+        let passed = near.unwrap_or_else(|| {
+            rest.iter().take_while(|other| other.first() < node.first()).count()
+        });
+        theirs.extend(&rest[..passed]);
+        let is_shared = rest.get(passed).is_some_and(is_same);
+        rest = &rest[passed + usize::from(is_shared)..];
+        !is_shared
     });
     theirs.extend(rest);
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::FANOUT;
     use super::*;
 
     fn map_of(len: usize) -> OrderedMap<usize> {

@@ -15,14 +15,14 @@ fn edit_node<K: Ord + Clone, V: Clone>(
     node: &mut Arc<TreeNode<K, V>>,
     edit: &mut dyn FnMut(&mut K, &mut V) -> bool,
 ) -> usize {
-    match Arc::get_mut(node) {
-        None => 0,
-        Some(TreeNode::Leaf(entries)) => {
+    let Some(node) = Arc::get_mut(node) else { return 0 };
+    match node {
+        TreeNode::Leaf(entries) => {
             entries.iter_mut().map(|(key, value)| usize::from(edit(key, value))).sum()
         }
-        Some(TreeNode::Branch { first, children, .. }) => {
+        TreeNode::Branch { children, .. } => {
             let count = children.iter_mut().map(|child| edit_node(child, edit)).sum();
-            first.clone_from(children[0].first());
+            *node = TreeNode::branch(core::mem::take(children));
             count
         }
     }
