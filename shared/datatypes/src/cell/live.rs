@@ -150,7 +150,9 @@ impl<T> Live<T> {
     /// Returns the sorted dots of the matching entries, in effect or not.
     pub(crate) fn dots_of(&self, predicate: &dyn Fn(&CellEntry<T>) -> bool) -> Vec<Dot> {
         let matching = self.all().filter(|entry| predicate(entry));
-        let mut dots: Vec<_> = matching.map(|entry| entry.dot).collect();
+        // A delta keeps such a list for each cell, and `collect` would give it room for four.
+        let mut dots = Vec::with_capacity(self.0.len());
+        dots.extend(matching.map(|entry| entry.dot));
         dots.sort_unstable();
         dots
     }

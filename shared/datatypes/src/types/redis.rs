@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId};
 
-pub use self::amount::{Amount, add_decimals, score_bytes, score_of};
+pub use self::amount::{Amount, add_decimals, is_score, score_bytes, score_of};
 pub use self::clearing::{Clearing, Spared};
 pub use self::draft::{Draft, Edit};
 use self::elements::BoxedElements;

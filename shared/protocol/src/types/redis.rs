@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::redis::{
     Action, Amount, Clearing, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share,
-    Spared, score_bytes, score_of,
+    Spared, is_score,
 };
 use tombolo_datatypes::{CellDelta, CellMap, Crdt, Live, Path, RedisDelta, RedisState};
 
@@ -218,9 +218,7 @@ fn check_element(
     let fits = match (kind, role, write) {
         (Kind::Hash | Kind::List, LeafRole::Values, ElementWrite::Value(_)) => true,
         (Kind::Set, LeafRole::Values, ElementWrite::Value(value)) => value.is_empty(),
-        (Kind::SortedSet, LeafRole::Values, ElementWrite::Value(value)) => {
-            !score_of(value).is_nan() && score_bytes(score_of(value)) == *value
-        }
+        (Kind::SortedSet, LeafRole::Values, ElementWrite::Value(value)) => is_score(value),
         (
             Kind::String | Kind::Hash | Kind::SortedSet,
             LeafRole::Increments,
@@ -285,11 +283,12 @@ fn encode_leaf(
     cell: &Live<ElementWrite>,
     replicas: &mut ReplicaTable,
 ) -> Result<Vec<u8>, EncodeError> {
-    let (kind, name, role) = path.redis_parts();
-    let cell = encode_live(cell, replicas, |write, replicas| {
-        encode_element((kind, role), write, replicas)
-    })?;
-    append(WHAT, out, &(encode_path(kind, &name, role), cell))
+    path.with_redis_parts(|kind, name, role| {
+        let cell = encode_live(cell, replicas, |write, replicas| {
+            encode_element((kind, role), write, replicas)
+        })?;
+        append(WHAT, out, &(encode_path(kind, name, role), cell))
+    })
 }
 
 fn decode_leaf<'a>(bytes: &'a [u8], replicas: ReplicaLookup<'_>) -> DecodedLeaf<'a, ElementWrite> {

@@ -31,6 +31,12 @@ pub fn score_of(value: &[u8]) -> f64 {
     value.try_into().map_or(0.0, f64::from_be_bytes)
 }
 
+/// True if `value` is the [`score_bytes`] of a number.
+pub fn is_score(value: &[u8]) -> bool {
+    let score = score_of(value);
+    !score.is_nan() && (score + 0.0).to_be_bytes() == value
+}
+
 /// Adds two numbers to 17 decimal places. Returns `None` unless both are below 10^19.
 pub fn add_decimals(one: &[u8], other: &[u8]) -> Option<Bytes> {
     Some(Kind::String.value_of(Amount(decimal(one)? + decimal(other)?)))

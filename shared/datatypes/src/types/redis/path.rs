@@ -38,8 +38,12 @@ impl Path {
 
     /// The inverse of [`Self::redis`].
     pub fn redis_parts(&self) -> (Kind, Bytes, LeafRole) {
-        let name = key_bytes(self.tagged_name().get(1..).unwrap_or_default()).into();
-        (self.kind(), name, self.role())
+        self.with_redis_parts(|kind, name, role| (kind, name.into(), role))
+    }
+
+    /// Passes the [parts](Self::redis_parts) to `read`. It copies only a name that has escapes.
+    pub fn with_redis_parts<T>(&self, read: impl FnOnce(Kind, &[u8], LeafRole) -> T) -> T {
+        read(self.kind(), &key_bytes(self.tagged_name().get(1..).unwrap_or_default()), self.role())
     }
 
     /// Validates a peer's path of such a leaf, which must be canonical.
