@@ -139,6 +139,9 @@ pub enum SubmitError {
     /// The leader refused the command. Nothing was done.
     #[error(transparent)]
     Refused(#[from] WriteRefusal),
+    /// The items of an atomic write do not fit the memory together. Nothing was done.
+    #[error(transparent)]
+    ItemsTooLarge(#[from] tombolo_memory::ItemsTooLarge),
     /// The present state could not be read. Nothing was done.
     #[error("cannot read stored data: {detail}")]
     Unreadable {

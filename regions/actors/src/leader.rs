@@ -40,6 +40,7 @@ use std::time::{Duration, Instant};
 use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_datatypes::{ItemState, Work};
+use tombolo_memory::{HeldItemsLimits, MemoryBudget};
 use tombolo_protocol::{EncodedItems, seal_with};
 use tombolo_replication::leader::{Leader, TurnLimits, WriteRefusal};
 use tombolo_replication::{Change, ItemKey};
@@ -59,6 +60,7 @@ pub(crate) use self::group_commit::ReleaseSegments;
 pub(crate) use self::importing::ImportError;
 use self::journal::LeaderJournal;
 pub(crate) use self::large_join::join_beside;
+pub(crate) use self::layers::SealForPins;
 use self::materializer::{CloseState, MaterializerActor};
 pub(crate) use self::messages::{
     ApplyDelivery, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision,
@@ -92,6 +94,7 @@ pub(crate) struct LeaderActorLimits {
     pub(crate) group_changes: usize,
     pub(crate) group_bytes: usize,
     pub(crate) turns: TurnLimits,
+    pub(crate) held_items: HeldItemsLimits,
 }
 
 /// A change that would damage the region's own stream.
@@ -134,6 +137,7 @@ pub(crate) struct LeaderActor {
     machine: Leader,
     overlay: Overlay,
     limits: LeaderActorLimits,
+    memory: MemoryBudget,
     journal: LeaderJournal,
     materializer: Addr<MaterializerActor>,
     /// Signals each published view.
@@ -179,6 +183,7 @@ pub(crate) struct LeaderParts {
     pub(crate) machine: Leader,
     pub(crate) overlay: Overlay,
     pub(crate) limits: LeaderActorLimits,
+    pub(crate) memory: MemoryBudget,
     pub(crate) journal: LeaderJournal,
     pub(crate) materializer: Addr<MaterializerActor>,
     /// A sealed layer to materialize first.
@@ -203,6 +208,7 @@ impl LeaderActor {
             machine: parts.machine,
             overlay: parts.overlay,
             limits: parts.limits,
+            memory: parts.memory,
             journal: parts.journal,
             materializer: parts.materializer,
             published: parts.published,

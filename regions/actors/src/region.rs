@@ -10,6 +10,7 @@ mod follower;
 mod functions;
 mod links;
 mod members;
+mod memory;
 mod nodes;
 mod peer_relay;
 mod procedures;
@@ -29,7 +30,6 @@ use actix::{Handler, Message};
 use futures_util::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
-use tombolo_memory::MemoryBudget;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{BatchEntries, SlicedBatch, TableCommand, WriteCommand};
 use tombolo_replication::{ItemKey, Key, TableId};
@@ -219,11 +219,6 @@ impl Region {
     /// The region's metrics.
     pub fn metrics(&self) -> &RegionMetrics {
         &self.0.metrics
-    }
-
-    /// The memory budget of the region's requests.
-    pub fn memory(&self) -> &MemoryBudget {
-        &self.0.memory
     }
 
     /// A reader of the retained journal.

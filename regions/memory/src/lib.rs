@@ -5,6 +5,7 @@
 
 mod admission;
 mod budget;
+mod held_items;
 mod meter;
 mod reservation;
 #[cfg(test)]
@@ -13,6 +14,7 @@ mod tests;
 use core::time::Duration;
 
 pub use self::budget::{MemoryBudget, Usage};
+pub use self::held_items::{HeldItems, HeldItemsLimits, ItemsTooLarge};
 pub use self::meter::Meter;
 pub use self::reservation::{Account, NoMemory, Reservation};
 

@@ -29,7 +29,7 @@ use crate::store::RowSource;
 const BACKGROUND_ATTEMPTS: usize = 4;
 
 /// A unit begins again after this many slow loads at most. It loads further keys within its attempt.
-const SLOW_LOADS: usize = 2;
+pub(crate) const SLOW_LOADS: usize = 2;
 
 /// The long scripts that run at once.
 const BACKGROUND_SCRIPTS: usize = 1;

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use tombolo_actors::host::permits::ReadPermits;
-use tombolo_actors::memory::NoMemory;
+use tombolo_actors::memory::{HeldItemsLimits, NoMemory};
 use tombolo_actors::{
     CheckedView, ClientContext, Commands, Executed, RequestError, RestrictedRegion, SubmitError,
 };
@@ -20,6 +20,7 @@ use crate::background::BackgroundTurns;
 use crate::channel::Subscribers;
 use crate::combining::{Combined, Combiner};
 use crate::cursors::{CursorNames, Cursors};
+use crate::error::error_reply;
 use crate::memory::{Interruption, UnitMemory};
 use crate::observer::ExecutionObserver;
 use crate::pipeline::Pipeline;
@@ -42,6 +43,7 @@ pub struct Executor {
     pub(crate) cursors: Cursors,
     pub(crate) cursor_names: CursorNames,
     pub(crate) turns: BackgroundTurns,
+    pub(crate) held_items_limits: HeldItemsLimits,
 }
 
 /// A pipeline, with all that another thread needs to execute it.
@@ -64,7 +66,17 @@ impl Executor {
         let turns = BackgroundTurns::new(&region);
         let cursors = Cursors::default();
         let cursor_names = CursorNames::default();
-        Arc::new(Self { region, run_script, subscribers, observer, cursors, cursor_names, turns })
+        let held_items_limits = region.settings().held_items_limits();
+        Arc::new(Self {
+            region,
+            run_script,
+            subscribers,
+            observer,
+            cursors,
+            cursor_names,
+            turns,
+            held_items_limits,
+        })
     }
 
     /// Returns the permits that a command needs to run on a blocking thread.
@@ -167,9 +179,14 @@ impl PipelineJob {
         procedure: &dyn Fn() -> RedisProcedure,
     ) -> Result<Attempt, RequestError> {
         let commands = Commands { table: self.pipeline.table, encode: &|| self.encode() };
-        match self.executor.region.client(context).run(commands, procedure).await? {
-            Executed::Here(attempt) => Ok(attempt),
-            Executed::Elsewhere(answer) => Ok(Attempt::Done(self.read_answer(&answer))),
+        match self.executor.region.client(context).run(commands, procedure).await {
+            Ok(Executed::Here(attempt)) => Ok(attempt),
+            Ok(Executed::Elsewhere(answer)) => Ok(Attempt::Done(self.read_answer(&answer))),
+            // Only a lone unit needs all its keys at once, so the following units can still run.
+            Err(RequestError::Submit(error @ SubmitError::ItemsTooLarge(_))) => {
+                Ok(Attempt::Done(UnitEffects::reply(error_reply(error))))
+            }
+            Err(error) => Err(error),
         }
     }
 

@@ -26,6 +26,7 @@ mod forwarding;
 mod key_locks;
 mod memory;
 mod observer;
+mod open_keys;
 mod pipeline;
 mod procedure;
 mod read_set;

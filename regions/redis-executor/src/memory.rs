@@ -8,7 +8,9 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use tombolo_actors::memory::{Account, MemoryBudget, NoMemory, Purpose, Reservation};
+use tombolo_actors::memory::{
+    Account, HeldItems, HeldItemsLimits, MemoryBudget, NoMemory, Purpose, Reservation,
+};
 use tombolo_actors::{RequestError, SubmitError};
 use tombolo_keyspace::{Abort, MemoryMeter};
 
@@ -18,7 +20,7 @@ use crate::lock;
 pub const REDIS_MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// A unit stops once it would take more than this, and more than the region's bound. The largest change takes less.
-const REDIS_UNIT_MEMORY_BYTES_MAX: usize = 384 << 20;
+const REDIS_UNIT_MEMORY_BYTES_MAX: usize = 256 << 20;
 
 /// Replies up to this size count as part of their connection.
 pub(crate) const SHORT_REPLIES_BYTES: usize = 64 << 10;
@@ -47,6 +49,8 @@ struct HeldMemory {
     work: Reservation,
     replies: Reservation,
     need: MemoryNeed,
+    /// The open keys beyond their cache count towards the limit, even if others have loaded them.
+    excess_key_bytes: usize,
 }
 
 /// The memory that the attempts so far have needed.
@@ -56,6 +60,14 @@ struct MemoryNeed {
     replies: usize,
     /// The interpreter's part, beside `work`.
     script: usize,
+    /// The part of the keys that exceed their cache, beside `work`.
+    keys: usize,
+}
+
+impl MemoryNeed {
+    fn all_work(self) -> usize {
+        self.work + self.script + self.keys
+    }
 }
 
 /// The reason why a pipeline has no replies.
@@ -84,6 +96,7 @@ impl HeldMemory {
             work: account.empty(Purpose::Work),
             replies: account.empty(Purpose::RedisBuffers),
             need: MemoryNeed::default(),
+            excess_key_bytes: 0,
         }
     }
 }
@@ -104,6 +117,22 @@ impl UnitMemory {
         if bytes > held.replies.bytes() && held.replies.try_resize(bytes).is_err() {
             // The keys may grow during the wait.
             held.need.replies = bytes + bytes / 16;
+            return Err(Abort::NeedsMemory);
+        }
+        Ok(())
+    }
+
+    /// Reserves the open keys that exceed their cache.
+    pub(crate) fn cover_keys(&self, keys: HeldItems, limits: HeldItemsLimits) -> Result<(), Abort> {
+        let HeldMemory { work, need, excess_key_bytes, .. } = &mut *self.held();
+        *excess_key_bytes = keys.excess_bytes(limits).min(self.work_bytes_max / 2);
+        let bytes = keys.uncached_bytes(limits);
+        if bytes == 0 {
+            return Ok(());
+        }
+        need.keys = need.keys.max(bytes);
+        if need.all_work() > work.bytes() && work.try_resize(need.all_work()).is_err() {
+            need.keys = GROWTH * bytes;
             return Err(Abort::NeedsMemory);
         }
         Ok(())
@@ -132,7 +161,7 @@ impl UnitMemory {
         let need = self.held().need;
         self.release();
         // An account that exceeds the budget runs alone, and grows freely.
-        let work = (need.work + need.script).min(budget.total().bytes_max.saturating_add(1));
+        let work = need.all_work().min(budget.total().bytes_max.saturating_add(1));
         let mut held = HeldMemory { need, ..HeldMemory::new(&self.account) };
         held.replies.resize_within(need.replies, REDIS_MEMORY_WAIT_MAX).await?;
         held.work.resize_within(work, REDIS_MEMORY_WAIT_MAX).await?;
@@ -158,12 +187,13 @@ impl MemoryMeter for UnitMemory {
         if bytes <= THREAD_BYTES {
             return Ok(());
         }
-        if bytes > self.work_bytes_max {
+        let HeldMemory { work, need, excess_key_bytes, .. } = &mut *self.held();
+        if bytes + *excess_key_bytes > self.work_bytes_max {
             return Err(Abort::Exhausted);
         }
-        let HeldMemory { work, need, .. } = &mut *self.held();
         let wanted = (bytes - THREAD_BYTES).next_multiple_of(STEP_BYTES);
-        if wanted + need.script > work.bytes() && work.try_resize(wanted + need.script).is_err() {
+        let total = MemoryNeed { work: wanted, ..*need }.all_work();
+        if total > work.bytes() && work.try_resize(total).is_err() {
             need.work = GROWTH * bytes;
             return Err(Abort::NeedsMemory);
         }
@@ -194,6 +224,22 @@ mod tests {
         assert_eq!(budget.total().bytes, 32 * MIB);
         memory.release();
         assert_eq!(budget.total().bytes, 0);
+    }
+
+    #[test]
+    fn keys_beyond_their_cache_are_reserved_and_count_towards_the_limit() {
+        let budget = MemoryBudget::new(64 * MIB);
+        let memory = UnitMemory::new(budget.account(), 0);
+        let mut keys = HeldItems::default();
+        keys.add_resident(40 * MIB);
+        keys.add_loaded(2 * MIB);
+        memory
+            .cover_keys(keys, HeldItemsLimits { cache_bytes: 32 * MIB, bytes_max: 128 * MIB })
+            .unwrap();
+        assert_eq!(budget.total().bytes, 2 * MIB);
+        let room = REDIS_UNIT_MEMORY_BYTES_MAX - 10 * MIB;
+        memory.cover(room).unwrap();
+        assert!(matches!(memory.cover(room + 1), Err(Abort::Exhausted)));
     }
 
     #[test]

@@ -14,9 +14,11 @@ use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
+use crate::background::SLOW_LOADS;
 use crate::channel::{self, ChannelMessage};
 use crate::error::abort;
 use crate::executor::PipelineJob;
+use crate::open_keys::OpenKeys;
 use crate::read_set::ReadSet;
 
 /// The work that opening any key costs. It bounds the keys that the leader checks again.
@@ -59,6 +61,7 @@ pub(crate) struct AttemptStore<'a, 'leader> {
     /// It is `None` once it is overdrawn. Only the next call fails, so one key of any size always fits.
     work_left: Option<usize>,
     loaded_bytes: usize,
+    open_keys: OpenKeys,
     pub(crate) seen: VersionVector,
     pub(crate) messages: Vec<ChannelMessage>,
 }
@@ -70,6 +73,7 @@ impl<'a, 'leader> AttemptStore<'a, 'leader> {
             source,
             work_left: Some(work),
             loaded_bytes: 0,
+            open_keys: OpenKeys::default(),
             seen: VersionVector::new(),
             messages: Vec::new(),
         }
@@ -125,17 +129,25 @@ impl<'a, 'leader> AttemptStore<'a, 'leader> {
 
 impl KeyStore for AttemptStore<'_, '_> {
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
-        let state = match self.find(key)? {
+        let found = self.find(key)?;
+        if let (RowSource::Background { .. }, Some(found)) = (&self.source, &found) {
+            self.open_keys.open(self.job, key, found)?;
+        }
+        let state = match found {
             None => None,
             Some(Found::State(state)) => Some(state),
             Some(Found::Unloaded(unloaded)) => {
-                if unloaded.bytes() >= SLOW_LOAD_BYTES
+                // Such keys stay in memory even if the attempt closes them.
+                let slow_bytes_max = self.job.executor.held_items_limits.bytes_max / SLOW_LOADS;
+                if (SLOW_LOAD_BYTES..=slow_bytes_max).contains(&unloaded.bytes())
                     && let RowSource::Background { slow_key: Some(slow_key), .. } = &mut self.source
                 {
                     **slow_key = Some(key.clone());
                     return Err(Abort::Exhausted);
                 }
-                self.load(key)?
+                let state = self.load(key)?;
+                self.open_keys.set_loaded(key, state.as_deref().map_or(0, ItemState::loaded_bytes));
+                state
             }
         };
         if let (RowSource::Leader { table, declared }, Some(state)) = (&self.source, &state)
@@ -146,6 +158,10 @@ impl KeyStore for AttemptStore<'_, '_> {
         }
         self.record_read(key, state.as_deref().map(ItemState::context));
         Ok(state)
+    }
+
+    fn close(&mut self, key: &Key) {
+        self.open_keys.close(key);
     }
 
     fn head(&mut self, key: &Key) -> Result<Option<ItemHead>, Abort> {

@@ -4,6 +4,8 @@
 //! asks the operating system: the binary passes in the available memory,
 //! and settings without a bound keep every default.
 
+use tombolo_memory::HeldItemsLimits;
+
 use super::region::MEMORY;
 use super::{Origin, Settings, SettingsError};
 
@@ -78,6 +80,13 @@ impl Settings {
             pages: (bound / (256 << 20)).max(1),
             workers: if self.has_ample_memory() { usize::MAX } else { bound.div_ceil(64 << 20) },
         }
+    }
+
+    /// Returns the room for the items of one request: half the bound, or the cache and the budget if they are larger.
+    pub fn held_items_limits(&self) -> HeldItemsLimits {
+        let cache_bytes = self.overlay.collections_bytes_max;
+        let shares_bytes = cache_bytes + self.memory_shares().budget_bytes;
+        HeldItemsLimits { cache_bytes, bytes_max: shares_bytes.max(self.bound() / 2) }
     }
 
     /// Lowers the defaults to their shares of the bound. The bound defaults to three quarters of

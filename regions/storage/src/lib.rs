@@ -43,7 +43,8 @@ pub use log::{
 };
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
 pub use overlay::{
-    ChangedItems, CommitGroup, ItemLookup, Load, Loaded, Needed, Overlay, PinnedBytes, RetiredLayer,
+    ChangedItems, CommitGroup, ItemLookup, Load, LoadError, Loaded, Needed, Overlay, PinnedBytes,
+    RetiredLayer,
 };
 pub use records::amnesia::Amnesia;
 pub use records::identity::Identity;

@@ -9,6 +9,7 @@
 mod announcements;
 mod changed_items;
 mod indexing;
+mod load;
 mod lookups;
 mod pins;
 mod readers;
@@ -32,8 +33,9 @@ use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
 pub use self::changed_items::ChangedItems;
 use self::indexing::StaleHints;
+pub use self::load::{Load, LoadError, Loaded};
 use self::lookups::FoundItems;
-pub use self::lookups::{ItemLookup, Load, Loaded, Needed};
+pub use self::lookups::{ItemLookup, Needed};
 pub use self::pins::PinnedBytes;
 use self::pins::Pins;
 use self::readers::Readers;

@@ -14,6 +14,9 @@ pub trait KeyStore {
     /// Returns a row, which may be deleted or expired.
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort>;
 
+    /// Learns that the transaction no longer holds a row from [`Self::get`].
+    fn close(&mut self, _: &Key) {}
+
     /// Returns the head of a row, for which no large key is loaded.
     fn head(&mut self, key: &Key) -> Result<Option<ItemHead>, Abort>;
 

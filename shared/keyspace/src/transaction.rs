@@ -31,7 +31,7 @@ const OPEN_KEY_BYTES: usize = 512;
 /// Once the open states have this size, the unchanged keys are closed.
 const OPEN_STATES_BYTES: usize = 8 << 20;
 
-/// A state counts for at most this size. The store's cache accounts for larger ones.
+/// A state counts for at most this size. The store accounts for larger ones.
 const STATE_BYTES: usize = 2 << 20;
 
 /// A pipeline, a `MULTI` or a script on one database.
@@ -47,6 +47,8 @@ pub struct Transaction<'a> {
     closed: BTreeSet<Key>,
     /// The memory of the states that were first opened since the last closing.
     closable_bytes: usize,
+    /// The part of it that the budget counts.
+    closable_counted_bytes: usize,
     /// The stored keys of which only the head was read.
     heads: BTreeMap<Key, Option<ExistingKey>>,
     /// While a script runs: the keys that it has opened, each with its draft from before the script.
@@ -79,6 +81,7 @@ impl<'a> Transaction<'a> {
             budget: TransactionBudget::new(limits),
             closed: BTreeSet::new(),
             closable_bytes: 0,
+            closable_counted_bytes: 0,
             now_ms,
             random: Random(seed),
             drafts: BTreeMap::new(),
@@ -142,7 +145,11 @@ impl<'a> Transaction<'a> {
 
     fn stored(&mut self, key: &[u8]) -> Result<Option<Arc<ItemState>>, Abort> {
         let Some(key) = item_key(key) else { return Ok(None) };
-        self.store.get(&key)
+        let state = self.store.get(&key)?;
+        if !self.drafts.contains_key(&key) {
+            self.store.close(&key);
+        }
+        Ok(state)
     }
 
     /// Returns the operation for each written key, in key order.
@@ -207,8 +214,14 @@ impl<'a> Transaction<'a> {
     }
 
     fn close_unchanged_keys(&mut self) {
-        self.drafts.retain(|key, draft| draft.is_changed() || !self.closed.insert(key.clone()));
-        self.budget.release(core::mem::take(&mut self.closable_bytes));
+        let closes = |key: &Key, draft: &mut Box<Draft>| {
+            !draft.is_changed() && self.closed.insert(key.clone())
+        };
+        for (key, _) in self.drafts.extract_if(.., closes) {
+            self.store.close(&key);
+        }
+        self.closable_bytes = 0;
+        self.budget.release(core::mem::take(&mut self.closable_counted_bytes));
     }
 
     /// Looks at a key without opening it.
@@ -240,11 +253,12 @@ impl<'a> Transaction<'a> {
             Entry::Vacant(entry) => {
                 self.budget.spend_bytes(key.len())?;
                 let state = self.store.get(entry.key())?;
-                let bytes =
-                    state.as_ref().map_or(0, |state| state.footprint().bytes.min(STATE_BYTES));
-                self.budget.hold(OPEN_KEY_BYTES + bytes)?;
+                let bytes = state.as_ref().map_or(0, |state| state.footprint().bytes);
+                let counted_bytes = bytes.min(STATE_BYTES);
+                self.budget.hold(OPEN_KEY_BYTES + counted_bytes)?;
                 if !self.closed.contains(entry.key()) {
                     self.closable_bytes += bytes;
+                    self.closable_counted_bytes += counted_bytes;
                 }
                 entry.insert(Box::new(Draft::new(state, self.now_ms)))
             }

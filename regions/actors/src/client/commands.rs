@@ -234,7 +234,9 @@ impl<P: Procedure> WriteMessage for ProcedureMessage<'_, P> {
             principal: call.context.principal.clone(),
             commit_point: home_table.map(|table| call.region.commit_point(table)),
         };
-        let (output, last_write) = call.region.run_procedure((self.create)(), scope).await?;
+        let ticket = call.context.memory.ticket();
+        let (output, last_write) =
+            call.region.run_procedure((self.create)(), scope, ticket).await?;
         if let Some(write) = &last_write {
             write.record_in(&mut call.context.session);
         }

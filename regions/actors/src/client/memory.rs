@@ -29,7 +29,7 @@ impl ClientMemory {
 
     /// Returns the ticket of a message to the leader. It keeps the reservations if the client hangs up.
     pub(super) fn ticket(&self) -> Ticket {
-        Ticket::holding([self.request.clone(), self.result.clone()])
+        Ticket::holding(self.account.clone(), [self.request.clone(), self.result.clone()])
     }
 
     /// Returns the size of both reservations.

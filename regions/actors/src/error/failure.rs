@@ -80,6 +80,7 @@ impl SubmitError {
             Self::SettingsDiffer { .. } => ErrorCode::SettingsDiffer,
             Self::Stopping => ErrorCode::Stopping,
             Self::Refused(refusal) => refusal.into(),
+            Self::ItemsTooLarge(_) => ErrorCode::ValueTooLarge,
             Self::Unreadable { .. } | Self::TextExceedsMemory { .. } => {
                 ErrorCode::StorageUnreadable
             }

@@ -41,12 +41,8 @@ impl ReadsItems for Submit {
         self.prepared.is_some()
     }
 
-    fn is_from_client(&self) -> bool {
-        true
-    }
-
-    fn mark_parked(&mut self) {
-        self.ticket.was_parked = true;
+    fn client_ticket(&mut self) -> Option<&mut Ticket> {
+        Some(&mut self.ticket)
     }
 
     fn refuse(self: Box<Self>, error: SubmitError) {

@@ -11,7 +11,7 @@ use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::{Key, TableId};
 use tombolo_storage::{Fetch, ItemLookup, Needed, Overlay, Prefetched, StorageError, with_causes};
 
-use super::LeaderActor;
+use super::{LeaderActor, Ticket};
 use crate::error::SubmitError;
 use crate::host::reads::in_background;
 
@@ -43,13 +43,14 @@ pub(super) trait ReadsItems: 'static {
         false
     }
 
-    /// True for a client's write. Any other sender has one message under way, and slows down by itself.
-    fn is_from_client(&self) -> bool {
-        false
+    /// Returns the ticket of a client's write. Any other sender has one message under way, and slows down by itself.
+    fn client_ticket(&mut self) -> Option<&mut Ticket> {
+        None
     }
 
-    /// Learns that it is parked, so that it reads the clock again when it resumes.
-    fn mark_parked(&mut self) {}
+    fn is_from_client(&mut self) -> bool {
+        self.client_ticket().is_some()
+    }
 
     /// Answers a client's write that cannot wait. No other message is refused.
     fn refuse(self: Box<Self>, _: SubmitError) {}

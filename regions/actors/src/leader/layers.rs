@@ -7,7 +7,29 @@ use tombolo_storage::{MaterializedLayer, SPACE_RETRY_INTERVAL, SealedLayer};
 use super::LeaderActor;
 use crate::leader::materializer::{Materialize, Retire};
 
+/// Asks for the large items of the active layer to be stored, so that they can be evicted.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct SealForPins;
+
+impl Handler<SealForPins> for LeaderActor {
+    type Result = ();
+
+    fn handle(&mut self, _: SealForPins, ctx: &mut Self::Context) {
+        if !self.is_ending() {
+            self.seal_for_pins(ctx);
+        }
+    }
+}
+
 impl LeaderActor {
+    pub(super) fn seal_for_pins(&mut self, ctx: &mut Context<Self>) {
+        if let Some(sealed) = self.overlay.seal_for_pins() {
+            self.materialize(sealed, ctx);
+        }
+        self.schedule_flush(ctx);
+    }
+
     pub(super) fn materialize(&mut self, sealed: SealedLayer, ctx: &mut Context<Self>) {
         self.send_to_materializer(Some(sealed), ctx);
     }

@@ -4,6 +4,7 @@
 //!
 //! - a load on a blocking thread. Its items are pinned until it resumes, so it ends even if they exceed the cache;
 //! - room in the cache, in the order of arrival. The layers' pins end when they are materialized;
+//! - room in the memory budget, if its items exceed the cache;
 //! - room in the layers. Writes to large items wait first, and leave the rest of the room to small ones.
 //!
 //! Later messages overtake a parked one. A connection and the intake keep their order, because each awaits its reply.
@@ -15,7 +16,7 @@ use std::time::Instant;
 
 use actix::prelude::*;
 use tokio::time::sleep;
-use tombolo_storage::{ItemLookup, Loaded, StorageError, with_causes};
+use tombolo_storage::{ItemLookup, LoadError, Loaded, with_causes};
 
 use super::LeaderActor;
 use super::fetching::ReadsItems;
@@ -59,6 +60,8 @@ struct RunningLoad {
 pub(super) struct ParkedMessages {
     for_layers: VecDeque<Parked>,
     for_cache: VecDeque<Parked>,
+    /// By the load that has lacked the memory.
+    for_memory: BTreeMap<u64, Parked>,
     /// True while the first of `for_cache` waits for pins to end. No write may renew one then.
     is_unpinning: bool,
     loads: BTreeMap<u64, RunningLoad>,
@@ -71,7 +74,7 @@ pub(super) struct ParkedMessages {
 impl ParkedMessages {
     fn len(&self) -> usize {
         let loading: usize = self.loads.values().map(|load| 1 + load.sharers.len()).sum();
-        self.for_layers.len() + self.for_cache.len() + loading
+        self.for_layers.len() + self.for_cache.len() + self.for_memory.len() + loading
     }
 }
 
@@ -151,17 +154,16 @@ impl LeaderActor {
             self.metrics.refused_mailbox.inc();
             return message.refuse(SubmitError::Overloaded);
         }
-        message.mark_parked();
+        if let Some(ticket) = message.client_ticket() {
+            ticket.was_parked = true;
+        }
         match obstacle {
             Obstacle::Layers => self.parked.for_layers.push_back(message),
             Obstacle::OtherLoads => self.parked.for_cache.push_back(message),
             Obstacle::Pins => {
                 self.parked.for_cache.push_back(message);
                 self.parked.is_unpinning = true;
-                if let Some(sealed) = self.overlay.seal_for_pins() {
-                    self.materialize(sealed, ctx);
-                }
-                self.schedule_flush(ctx);
+                self.seal_for_pins(ctx);
             }
             Obstacle::SharedLoad(id) => {
                 self.parked.loads.entry(id).and_modify(|load| load.sharers.push(message));
@@ -171,35 +173,42 @@ impl LeaderActor {
         self.watch_parked(ctx);
     }
 
-    fn begin_load(&mut self, message: Parked, lookup: ItemLookup, ctx: &mut Context<Self>) {
-        let load = self.overlay.begin_load(&mut message.items(), &lookup);
+    fn begin_load(&mut self, mut message: Parked, lookup: ItemLookup, ctx: &mut Context<Self>) {
+        let mut load = self.overlay.begin_load(&mut message.items(), &lookup);
+        if !message.is_prepared()
+            && let Some(ticket) = message.client_ticket()
+        {
+            load.limit(ticket.load_meter(&self.memory), self.limits.held_items);
+        }
         let id = self.parked.next_load;
         self.parked.next_load += 1;
         self.parked.loads.insert(id, RunningLoad { lookup, message, sharers: Vec::new() });
-        let loaded = in_background(|| load.run());
+        let loaded = in_background(|| Ok(load.run()));
+        let loaded = async { loaded.await? };
         Self::spawn_then(ctx, loaded, move |leader, loaded, ctx| leader.end_load(id, loaded, ctx));
     }
 
     fn end_load(
         &mut self,
         id: u64,
-        mut loaded: Result<Loaded, StorageError>,
+        mut loaded: Result<Loaded, LoadError>,
         ctx: &mut Context<Self>,
     ) {
         let Some(RunningLoad { message, sharers, .. }) = self.parked.loads.remove(&id) else {
             return;
         };
         match &mut loaded {
-            Ok(loaded) => self.overlay.finish_load(loaded),
-            // The handler reads the item again, and reports the error.
-            Err(error) => {
-                tracing::warn!(error = with_causes(error), "cannot load the items of a write");
+            Ok(loaded) => {
+                self.overlay.finish_load(loaded);
+                self.resume_loaded(message, ctx);
             }
-        }
-        if self.overlay.is_full() && message.is_from_client() {
-            self.park(message, Obstacle::Layers, ctx);
-        } else {
-            message.resume(self, ctx);
+            Err(LoadError::TooLarge(error)) => message.refuse((*error).into()),
+            Err(LoadError::NoMemory(_)) => self.wait_for_memory(id, message, ctx),
+            // The handler reads the item again, and reports the error.
+            Err(LoadError::Storage(error)) => {
+                tracing::warn!(error = with_causes(error), "cannot load the items of a write");
+                self.resume_loaded(message, ctx);
+            }
         }
         // The sharers go before any message that would evict their item.
         self.parked.is_unpinning = false;
@@ -210,9 +219,33 @@ impl LeaderActor {
         self.resume_for_cache(ctx);
     }
 
+    fn resume_loaded(&mut self, mut message: Parked, ctx: &mut Context<Self>) {
+        if self.overlay.is_full() && message.is_from_client() {
+            self.park(message, Obstacle::Layers, ctx);
+        } else {
+            message.resume(self, ctx);
+        }
+    }
+
+    /// The message holds up no other meanwhile, because the request that has the memory may need a load too.
+    fn wait_for_memory(&mut self, id: u64, mut message: Parked, ctx: &mut Context<Self>) {
+        let Some(ticket) = message.client_ticket() else { return message.resume(self, ctx) };
+        let meter = ticket.load_meter(&self.memory);
+        self.parked.for_memory.insert(id, message);
+        let room = async move { meter.make_room(0).await };
+        Self::spawn_then(ctx, room, move |leader, room, ctx| {
+            let Some(message) = leader.parked.for_memory.remove(&id) else { return };
+            match room {
+                Ok(_) => leader.resume_or_park(message, ctx),
+                Err(error) => message.refuse(error.into()),
+            }
+        });
+    }
+
     /// Resumes the messages for which a stored layer has made room, or all if the leader is ending.
     pub(super) fn resume_parked(&mut self, ctx: &mut Context<Self>) {
         if self.is_ending() {
+            self.parked.for_cache.extend(take(&mut self.parked.for_memory).into_values());
             for load in take(&mut self.parked.loads).into_values() {
                 self.parked.for_cache.push_back(load.message);
                 self.parked.for_cache.extend(load.sharers);
@@ -265,7 +298,7 @@ impl LeaderActor {
         };
         if let Some(error) = error {
             for queue in [&mut self.parked.for_layers, &mut self.parked.for_cache] {
-                for message in take(queue) {
+                for mut message in take(queue) {
                     if message.is_from_client() {
                         self.metrics
                             .refused_overlay

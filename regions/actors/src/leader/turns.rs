@@ -20,7 +20,7 @@ use std::time::Instant;
 
 use actix::prelude::*;
 use tombolo_datatypes::Work;
-use tombolo_memory::Meter;
+use tombolo_memory::{Account, MemoryBudget, Meter};
 use tombolo_replication::leader::Preparer;
 use tombolo_replication::{Key, TableId};
 
@@ -58,6 +58,9 @@ pub(crate) struct Ticket {
     preparations: u8,
     /// The reservations of the message's request and of its change.
     _memory: [Option<Meter>; 2],
+    /// The request's account. A small request has none.
+    account: Option<Account>,
+    load_meter: Option<Meter>,
 }
 
 impl Ticket {
@@ -66,8 +69,14 @@ impl Ticket {
         self.has_turn || self.was_parked
     }
 
-    pub(crate) fn holding(memory: [Option<Meter>; 2]) -> Self {
-        Self { _memory: memory, ..Self::default() }
+    pub(crate) fn holding(account: Option<Account>, memory: [Option<Meter>; 2]) -> Self {
+        Self { _memory: memory, account, ..Self::default() }
+    }
+
+    /// Returns the meter of the items that the message loads beyond their cache.
+    pub(super) fn load_meter(&mut self, budget: &MemoryBudget) -> Meter {
+        let account = self.account.get_or_insert_with(|| budget.account());
+        self.load_meter.get_or_insert_with(|| account.meter()).clone()
     }
 }
 

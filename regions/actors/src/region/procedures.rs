@@ -54,6 +54,7 @@ impl Region {
         &self,
         procedure: P,
         scope: ProcedureScope,
+        ticket: Ticket,
     ) -> Result<Finished<P::Output>, SubmitError> {
         let prefetched =
             self.prefetch_items(&mut procedure.keys().iter().map(|key| (&scope.table.id, key)));
@@ -65,7 +66,7 @@ impl Region {
             prefetched,
             enqueued,
             reply,
-            ticket: Ticket::default(),
+            ticket,
             prepared: None,
         });
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))

@@ -1,19 +1,18 @@
 //! Loading a large item takes up to seconds, and the leader cannot tell by a key whether its item is large.
 //!
 //! So it looks up a message's items before it decides anything. The lookup decodes each small item once, however many
-//! entries name it, and keeps it for [`Overlay::latest`]. It leaves the others to a [`Load`] on another thread.
+//! entries name it, and keeps it for [`Overlay::latest`]. It leaves the others to a [load](super::Load) on another thread.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use tombolo_datatypes::ItemState;
 use tombolo_replication::{ItemKey, Key, TableId};
 
 use super::Overlay;
 use super::pins::PinnedBytes;
-use crate::collections::{Found, ItemPin};
+use crate::collections::Found;
 use crate::keys::item_bytes::{ItemBytes, item_bytes, stored_key};
-use crate::state::StateSource;
 use crate::{Prefetched, StorageError};
 
 /// A lookup decodes items of about this many pages, in a few milliseconds. It leaves the rest to a load.
@@ -49,23 +48,9 @@ pub struct ItemLookup {
     /// The large items that no layer has.
     pub unpinned: PinnedBytes,
     /// The stored keys that are left to a load.
-    unloaded: BTreeSet<ItemBytes>,
-}
-
-/// The stored items of a message, of which some are not in memory.
-#[derive(Debug)]
-pub struct Load {
-    snapshot: Arc<dyn StateSource>,
-    unloaded: BTreeSet<ItemBytes>,
-    loaded: Loaded,
-}
-
-/// The result of a load. The message's large items stay in the cache for as long as it lives, whatever their size.
-#[derive(Debug)]
-pub struct Loaded {
-    snapshot: Weak<dyn StateSource>,
-    found: FoundItems,
-    _pins: Vec<ItemPin>,
+    pub(super) unloaded: BTreeSet<ItemBytes>,
+    /// True if the message needs all its items at once.
+    pub(super) is_atomic: bool,
 }
 
 impl ItemLookup {
@@ -85,17 +70,6 @@ impl ItemLookup {
     }
 }
 
-impl Load {
-    /// Loads the items. It blocks.
-    pub fn run(mut self) -> Result<Loaded, StorageError> {
-        for key in self.unloaded {
-            let state = self.snapshot.get(&key)?;
-            self.loaded.found.insert(key, state);
-        }
-        Ok(self.loaded)
-    }
-}
-
 impl Overlay {
     /// Finds out which of `items` need a load. It never loads, and reads no row that is `prefetched`.
     pub fn look_up_items<'a>(
@@ -106,7 +80,7 @@ impl Overlay {
     ) -> Result<ItemLookup, StorageError> {
         self.forget_found();
         let page_bytes = self.options.page_bytes;
-        let mut lookup = ItemLookup::default();
+        let mut lookup = ItemLookup { is_atomic: needed == Needed::All, ..ItemLookup::default() };
         let mut bytes = 0;
         for (nth, (table, key)) in items.enumerate() {
             let key = stored_key(table, key);
@@ -150,35 +124,6 @@ impl Overlay {
             }
         }
         Ok(lookup)
-    }
-
-    /// Returns the load for the last lookup, which was that of `items`.
-    pub fn begin_load<'a>(
-        &mut self,
-        items: &mut dyn Iterator<Item = (&'a TableId, &'a Key)>,
-        lookup: &ItemLookup,
-    ) -> Load {
-        let cache = self.snapshot.collections();
-        // An item that is in a layer now may be materialized before the load ends.
-        let is_large = |key: &ItemBytes| {
-            let state = || self.in_memory(key).or_else(|| self.found.get(key)?.clone());
-            lookup.unloaded.contains(key) || state().is_some_and(|state| cache.is_large(&state))
-        };
-        let keys: BTreeSet<_> =
-            items.map(|(table, key)| stored_key(table, key)).filter(is_large).collect();
-        let loaded = Loaded {
-            snapshot: Arc::downgrade(&self.snapshot),
-            _pins: keys.iter().map(|key| cache.pin(key, 0)).collect(),
-            found: core::mem::take(&mut self.found),
-        };
-        Load { snapshot: Arc::clone(&self.snapshot), unloaded: lookup.unloaded.clone(), loaded }
-    }
-
-    /// Takes the states of a load for [`Self::latest`], unless the snapshot has changed since.
-    pub fn finish_load(&mut self, loaded: &mut Loaded) {
-        if loaded.snapshot.ptr_eq(&Arc::downgrade(&self.snapshot)) {
-            self.found = core::mem::take(&mut loaded.found);
-        }
     }
 
     /// Works like [`Self::latest_with`], but never loads. It keeps a stored state as a lookup does.

@@ -2,6 +2,7 @@
 
 mod crowd;
 mod largest;
+mod many_items;
 mod request;
 
 use std::path::Path;

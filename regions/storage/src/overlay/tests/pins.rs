@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use tombolo_datatypes::{DataType, ItemState, Operation};
+use tombolo_memory::{HeldItemsLimits, MemoryBudget, Purpose};
 use tombolo_protocol::StoredHead;
 use tombolo_replication::{Catalog, ItemKey};
 
 use super::large_items::add;
 use crate::test_store::{NEVER_SEALS, TestStore, item, open};
-use crate::{ItemLookup, Needed, OpenMode, OverlayOptions, Prefetched};
+use crate::{ItemLookup, LoadError, Needed, OpenMode, OverlayOptions, Prefetched};
 
 const ELEMENTS: u32 = 1_500;
 
@@ -122,6 +123,30 @@ fn a_load_keeps_items_that_exceed_the_cache_together() {
     let _loaded = store.overlay.begin_load(&mut items, &lookup).run().unwrap();
     assert!(!look_up(&mut store, &sets, Needed::All).needs_load());
     assert_eq!(loads(&store), 3);
+}
+
+#[test]
+fn a_load_without_room_stops_before_it_loads_any_item() {
+    let (mut store, sets) = with_sets::<3>(ELEMENTS, TINY_CACHE);
+    let stored = store.view().largest_stored(sets.len()).unwrap();
+    let bytes: usize = stored.iter().map(|(_, bytes)| bytes).sum();
+    let budget = MemoryBudget::new(2 * bytes);
+    let meter = budget.account().meter();
+    let load = |store: &mut TestStore, bytes_max| {
+        let lookup = look_up(store, &sets, Needed::All);
+        let mut items = sets.iter().map(|item| (&item.table, &item.key));
+        let mut load = store.overlay.begin_load(&mut items, &lookup);
+        load.limit(meter.clone(), HeldItemsLimits { cache_bytes: 0, bytes_max });
+        load.run()
+    };
+
+    assert!(matches!(load(&mut store, bytes - 1), Err(LoadError::TooLarge(_))));
+    let other = budget.account().try_reserve(Purpose::Work, 2 * bytes).unwrap();
+    assert!(matches!(load(&mut store, bytes), Err(LoadError::NoMemory(_))));
+    assert_eq!(loads(&store), 0);
+    drop(other);
+    load(&mut store, bytes).unwrap();
+    assert!(meter.bytes() >= bytes);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The shares sum to the bound, so a request that exceeds the budget needs memory that another share holds.
 //!
-//! While it runs, this task empties the cache of large items. The items that it writes stay in memory until the state
-//! has them, so the task also makes the next such request wait for that.
+//! While it runs, this task empties the cache of large items. Written items stay in memory until the state has them, so
+//! the task also seals their layer, and makes the next such request wait until it is stored.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -14,6 +14,8 @@ use crate::telemetry::memory::resident_bytes;
 
 /// The time between two checks during an overdraft.
 const INTERVAL: Duration = Duration::from_millis(10);
+/// The least time between two seals.
+const SEAL_INTERVAL: Duration = Duration::from_millis(500);
 /// The next request waits this long for written items. One that clients keep writing never leaves the layers.
 const SETTLING_TIME: Duration = Duration::from_secs(5);
 /// While a long row is stored, it is also held encoded, as a page of up to twice its size, and in the write buffer.
@@ -43,7 +45,12 @@ async fn evict_until_settled(region: &Region, large_bytes: usize) {
     settling.set(large_bytes);
     let mut evicted = BTreeSet::new();
     let mut deadline = Instant::now() + SETTLING_TIME;
+    let mut next_seal = Instant::now();
     loop {
+        if has_large_pins(region) && Instant::now() >= next_seal {
+            region.store_pinned_items();
+            next_seal = Instant::now() + SEAL_INTERVAL;
+        }
         region.view().evict_idle_items(&mut evicted);
         if region.memory().overdraft_bytes() > large_bytes {
             deadline = Instant::now() + SETTLING_TIME;
@@ -56,8 +63,11 @@ async fn evict_until_settled(region: &Region, large_bytes: usize) {
 
 /// Returns true once the layers hold no more than ordinary writes put there.
 fn is_settled(region: &Region) -> bool {
-    let view = region.view();
-    let cache = view.collection_use();
-    STORED_COPIES * cache.pinned_bytes <= cache.bytes_max
-        && view.overlay_bytes() <= 2 * region.settings().overlay.seal_bytes
+    !has_large_pins(region)
+        && region.view().overlay_bytes() <= 2 * region.settings().overlay.seal_bytes
+}
+
+fn has_large_pins(region: &Region) -> bool {
+    let cache = region.view().collection_use();
+    STORED_COPIES * cache.pinned_bytes > cache.bytes_max
 }

@@ -7,6 +7,9 @@ use tombolo_text::lib0::{Reader, write_bytes, write_integers};
 
 use super::{LocalRegion, WAIT_TIMEOUT, connect, read_head, until};
 
+const PING: usize = 0x89;
+const PONG_FRAME: [u8; 6] = [0x8a, 0x80, 0, 0, 0, 0];
+
 pub(crate) struct RawEditor(BufReader<TcpStream>);
 
 impl RawEditor {
@@ -92,8 +95,12 @@ impl RawEditor {
             return Err(self.closed());
         }
         loop {
-            if let Some(payload) = self.frame()?.strip_prefix(Self::DIFFERENCE) {
+            let (kind, message) = self.any_frame()?;
+            if let Some(payload) = message.strip_prefix(Self::DIFFERENCE) {
                 return Ok(Reader(payload).bytes().unwrap().to_vec());
+            }
+            if kind == PING && self.0.get_mut().write_all(&PONG_FRAME).is_err() {
+                return Err(self.closed());
             }
         }
     }
@@ -104,6 +111,11 @@ impl RawEditor {
     }
 
     fn frame(&mut self) -> Result<Vec<u8>, String> {
+        self.any_frame().map(|(_, message)| message)
+    }
+
+    /// Returns the first byte of the next frame, and its payload.
+    fn any_frame(&mut self) -> Result<(usize, Vec<u8>), String> {
         let (kind, length) = match (self.number(1), self.number(1)) {
             (kind, 126) => (kind, self.number(2)),
             (kind, 127) => (kind, self.number(8)),
@@ -112,7 +124,7 @@ impl RawEditor {
         if kind == 0x88 {
             return Err(format!("{} {}", self.number(2), self.bytes(length - 2).escape_ascii()));
         }
-        Ok(self.bytes(length))
+        Ok((kind, self.bytes(length)))
     }
 
     fn number(&mut self, bytes: usize) -> usize {

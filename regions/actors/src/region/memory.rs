@@ -1,0 +1,19 @@
+//! These calls let a server reserve the region's memory, and free some of it.
+
+use tombolo_memory::MemoryBudget;
+
+use super::Region;
+use crate::leader::SealForPins;
+
+impl Region {
+    /// The memory budget of the region's requests.
+    pub fn memory(&self) -> &MemoryBudget {
+        &self.0.memory
+    }
+
+    /// Begins to store the large items that were written, so that they can be evicted. A busy leader ignores it, so
+    /// the caller repeats it while items are pinned.
+    pub fn store_pinned_items(&self) {
+        self.0.leader.try_send(SealForPins).ok();
+    }
+}
