@@ -14,11 +14,13 @@ const ORDERS: [(&str, &str); 2] = [
     ),
 ];
 
-/// Every module has a place in its crate's order, and names no module after it.
+/// Every module has a place in its crate's order, and names no module after it. A file of tests may, to start a region.
 pub fn modules_point_down(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (root, order) in ORDERS {
-        for (path, text) in tree.texts_ending(".rs") {
+        for (path, text) in
+            tree.texts_ending(".rs").filter(|(path, _)| !path.ends_with("/tests.rs"))
+        {
             let Some(module) = path.strip_prefix(root).map(first_word) else { continue };
             let Some(place) = order.split(' ').position(|name| name == module) else {
                 findings.push(Finding::of(path, format!("belongs in one of these: {order}")));
