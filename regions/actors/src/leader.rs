@@ -31,6 +31,8 @@ mod remote_changes;
 mod repair;
 mod requests;
 pub(crate) mod retention;
+#[cfg(test)]
+mod tests;
 mod transfer;
 mod turns;
 

@@ -14,7 +14,7 @@ type Continuation = dyn FnOnce(&mut LeaderActor, &mut Context<LeaderActor>) + Se
 
 #[derive(Message)]
 #[rtype(result = "()")]
-struct Resume(Box<Continuation>);
+pub(super) struct Resume(pub(super) Box<Continuation>);
 
 impl LeaderActor {
     /// Spawns `work`, then runs the continuation on the leader with its result.
