@@ -47,6 +47,10 @@ mod scale;
 mod scenario;
 mod scheduled_event;
 mod seeds;
+#[cfg(test)]
+mod sliced_batches;
+#[cfg(test)]
+mod slow_loads;
 mod strategies;
 mod survey;
 #[cfg(test)]

@@ -152,9 +152,13 @@ impl Cluster {
     }
 
     pub(crate) fn define(&self, name: &str, strategy: Strategy) {
+        self.define_as(name, DataType::Register, strategy);
+    }
+
+    pub(crate) fn define_as(&self, name: &str, data_type: DataType, strategy: Strategy) {
         let shape = TableShape {
-            data_type: DataType::Register,
-            resolver: ResolverKind::LastWriteWins,
+            data_type,
+            resolver: ResolverKind::for_type(data_type)[0],
             strategy,
             consistency: Consistency::Eventual,
             schema: Arc::default(),

@@ -65,7 +65,7 @@ async fn set_strategy(region: Region, strategy: Strategy) {
     region.call_table(command, ConfirmationScope::Here).await.unwrap();
 }
 
-fn make_first_region_the_home(cluster: &Cluster, acks: Acks) {
+pub(crate) fn make_first_region_the_home(cluster: &Cluster, acks: Acks) {
     let home = cluster.regions[0].clone();
     let settings = LeaderFollower { home: home.name(), acks, failover_after_ms: None, group: None };
     cluster.run_all([(0, set_strategy(home, Strategy::LeaderFollower(settings)))]);
