@@ -1,5 +1,7 @@
 //! These tests count the loads that readers cause.
 
+use std::collections::BTreeSet;
+
 use super::*;
 use crate::keys::item_bytes::item_bytes;
 use crate::test_store::database::small_options;
@@ -47,6 +49,29 @@ fn the_least_recently_used_large_item_is_evicted_unless_it_is_pinned() {
         drop(pin);
         assert_eq!([&second, &third, &first].map(loads_after), [4, 4, 5]);
         assert_eq!(store.usage().evictions, 3);
+    }
+}
+
+#[test]
+fn an_overdraft_evicts_each_idle_item_once_and_none_in_use() {
+    for (store, [idle, read, pinned]) in stored(5, [50; 3]) {
+        let view = store.region.view();
+        let loads_after = |item| {
+            store.get(item).unwrap();
+            store.usage().loads
+        };
+        assert_eq!([&read, &pinned, &idle].map(loads_after), [1, 2, 3]);
+        let reader = store.get(&read);
+        let pin = view.snapshot.collections().pin(&item_bytes(&pinned), 0);
+        let mut evicted = BTreeSet::new();
+        view.evict_idle_items(&mut evicted);
+        assert_eq!([&read, &pinned, &idle].map(loads_after), [3, 3, 4]);
+        drop(reader);
+        drop(pin);
+        view.evict_idle_items(&mut evicted);
+        assert_eq!([&read, &pinned, &idle].map(loads_after), [5, 6, 6]);
+        view.evict_idle_items(&mut BTreeSet::new());
+        assert_eq!(store.usage().bytes, 0);
     }
 }
 
