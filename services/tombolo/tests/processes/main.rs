@@ -32,6 +32,7 @@ mod forks;
 mod functions;
 mod getting_started;
 mod hostile;
+mod huge_text;
 mod idempotency;
 mod identity;
 mod indexes;
