@@ -14,6 +14,7 @@ mod count;
 mod inbox;
 mod memory;
 mod message;
+mod message_bytes;
 mod metrics;
 mod outbox;
 mod room;
@@ -78,7 +79,8 @@ impl Mount for Yjs {
 
     fn report_metrics(&self, page: &mut Page) {
         let usage = self.rooms.region.memory().usage(Purpose::Rooms);
-        self.rooms.metrics.memory_bytes.set(usage.bytes as u64);
+        let bytes = usage.bytes + self.rooms.message_bytes.get();
+        self.rooms.metrics.memory_bytes.set(bytes as u64);
         self.rooms.metrics.report(page);
     }
 

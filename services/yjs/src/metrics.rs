@@ -11,7 +11,7 @@ metrics! {
         UintGauge "tombolo_yjs_rooms" => rooms;
         /// Editors that are connected with y-websocket.
         UintGauge "tombolo_yjs_sockets" => sockets;
-        /// Memory of editors' rooms.
+        /// Memory of rooms and of editors' messages.
         UintGauge "tombolo_yjs_memory_bytes" => memory_bytes;
         /// Updates that editors have sent.
         IntCounter "tombolo_yjs_updates_total" => updates;

@@ -16,6 +16,7 @@ use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_
 use crate::close::CloseCause;
 use crate::memory::counted;
 use crate::message::YjsMessage;
+use crate::message_bytes::MessageBytes;
 
 /// The most bytes that wait for an editor. The frame being sent and the largest frame do not count.
 const EDITOR_BACKLOG_BYTES_MAX: usize = 8 << 20;
@@ -31,6 +32,7 @@ const CHUNK_BYTES: usize = 32 << 10;
 #[derive(Debug)]
 pub(crate) struct EditorOutbox {
     budget: MemoryBudget,
+    message_bytes: MessageBytes,
     backlog: Mutex<Backlog>,
     changed: Notify,
     closed: SetOnce<CloseCause>,
@@ -71,9 +73,10 @@ fn short_bytes(frame: &Bytes) -> usize {
 }
 
 impl EditorOutbox {
-    pub(crate) fn new(budget: MemoryBudget) -> Arc<Self> {
+    pub(crate) fn new(budget: MemoryBudget, message_bytes: MessageBytes) -> Arc<Self> {
         Arc::new(Self {
             budget,
+            message_bytes,
             backlog: Mutex::default(),
             changed: Notify::new(),
             closed: SetOnce::new(),
@@ -87,7 +90,7 @@ impl EditorOutbox {
         let reserved =
             account.try_reserve(Purpose::Unsent, payload.len().saturating_sub(SMALL_BYTES));
         match reserved.map(|_covered| frame(&account, OpCode::Binary, &payload)) {
-            Ok(frame) => self.push(frame),
+            Ok(frame) => self.push(self.message_bytes.track(frame)),
             Err(cause) => self.close(cause.into()),
         }
     }
@@ -214,7 +217,7 @@ mod tests {
     async fn a_backlog_ends_in_a_close_frame_and_sooner_if_memory_is_scarce() {
         for (memory_mib, frames) in [(64, 9), (5, 3)] {
             let memory = MemoryBudget::new(memory_mib << 20);
-            let outbox = EditorOutbox::new(memory.clone());
+            let outbox = EditorOutbox::new(memory.clone(), MessageBytes::default());
             for _ in 0..frames {
                 assert_eq!(outbox.closed.get(), None);
                 outbox.send(&YjsMessage::Update(vec![0; 1 << 20].into()));
@@ -227,7 +230,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_close_frame_may_replace_only_the_first_chunk_of_another_frame() {
-        let outbox = EditorOutbox::new(MemoryBudget::new(1 << 20));
+        let outbox = EditorOutbox::new(MemoryBudget::new(1 << 20), MessageBytes::default());
         let may_close = Rc::new(Cell::new(false));
         outbox.send(&YjsMessage::Update(vec![0; CHUNK_BYTES].into()));
         let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));

@@ -234,6 +234,7 @@ impl Room {
 
     fn broadcast(&self, message: &YjsMessage) {
         let frame = frame(&self.account, OpCode::Binary, &message.encode());
+        let frame = self.rooms.message_bytes.track(frame);
         for editor in self.editors.values() {
             editor.outbox.push(frame.clone());
         }

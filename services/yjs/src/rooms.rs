@@ -19,6 +19,7 @@ use crate::close::CloseCause;
 use crate::count::{CountedPlace, LimitedCount};
 use crate::inbox::{EditorId, RoomEvent, RoomInbox};
 use crate::message::YjsMessage;
+use crate::message_bytes::MessageBytes;
 use crate::metrics::YjsMetrics;
 use crate::room::Room;
 
@@ -35,6 +36,7 @@ pub(crate) const CHANNEL_PREFIX: &str = "yjs/";
 pub(crate) struct Rooms {
     pub(crate) region: RestrictedRegion,
     pub(crate) metrics: Arc<YjsMetrics>,
+    pub(crate) message_bytes: MessageBytes,
     count: LimitedCount,
     sockets: LimitedCount,
     threads: Semaphore,
@@ -47,6 +49,7 @@ pub(crate) struct RoomHandle {
     pub(crate) editor: EditorId,
     pub(crate) inbox: RoomInbox,
     pub(crate) metrics: Arc<YjsMetrics>,
+    pub(crate) message_bytes: MessageBytes,
     _socket: CountedPlace,
 }
 
@@ -61,6 +64,7 @@ impl Rooms {
             count: LimitedCount::new("rooms", &metrics.rooms, ROOMS_MAX),
             sockets: LimitedCount::new("sockets", &metrics.sockets, sockets),
             metrics,
+            message_bytes: MessageBytes::default(),
             threads: Semaphore::new(ROOM_THREADS_MAX),
             inboxes: Mutex::default(),
             next_editor: AtomicU64::new(0),
@@ -116,7 +120,9 @@ impl Rooms {
             inboxes.insert(item.clone(), inbox);
         }
         let metrics = Arc::clone(&self.metrics);
-        Ok(RoomHandle { editor, inbox: inboxes[&item].clone(), metrics, _socket: socket })
+        let message_bytes = self.message_bytes.clone();
+        let inbox = inboxes[&item].clone();
+        Ok(RoomHandle { editor, inbox, metrics, message_bytes, _socket: socket })
     }
 
     fn open(

@@ -54,7 +54,7 @@ pub(crate) fn open(
     mut response: HttpResponseBuilder,
     incoming: ClientBytes,
 ) -> HttpResponse {
-    let outbox = EditorOutbox::new(caller.region().memory().clone());
+    let outbox = EditorOutbox::new(caller.region().memory().clone(), room.message_bytes.clone());
     let editor = Editor {
         caller: caller.clone(),
         outbox: Arc::clone(&outbox),
@@ -123,9 +123,11 @@ impl EditorSocket {
             } else {
                 deadline = began + EDITOR_SILENCE_MAX;
             }
+            let unfinished = self.room.message_bytes.share(frames.bytes());
             let Ok(read) = timeout_at(deadline, bytes.read()).await else {
                 return Err(CloseCause::Silent);
             };
+            drop(unfinished);
             let Some(chunk) = read? else { return Err(CloseCause::Left) };
             frames.extend(&chunk);
             deadline += Duration::from_millis((chunk.len() / UPLOAD_BYTES_PER_MS) as u64);
@@ -139,7 +141,7 @@ impl EditorSocket {
                             bytes = counted(bytes, &inbox.account, Purpose::Uploading);
                         }
                         arriving.set(0);
-                        self.pass_on(bytes).await?;
+                        self.pass_on(self.room.message_bytes.track(bytes)).await?;
                         deadline = Instant::now() + EDITOR_SILENCE_MAX;
                     }
                 }

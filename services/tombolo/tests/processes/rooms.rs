@@ -27,13 +27,16 @@ fn a_slow_editor_is_cut_off_and_the_others_go_on() {
     let mut fast = RawEditor::join(a, "docs/k");
     let json = format!("{:?}", "x".repeat(60_000));
     let mut clocks = 1..;
+    let mut peak_bytes = 0.0;
     while shows(a, r#"tombolo_yjs_closed_total{cause="slow"}"#, 0.0) {
         assert!(clocks.start < 2_000, "the slow editor is not cut off");
         for state in clocks.by_ref().take(50).map(|clock| awareness(clock, Some(&json))) {
             fast.send(RawEditor::AWARENESS, &state);
             assert_eq!(fast.receive(RawEditor::AWARENESS), state);
         }
+        peak_bytes = a.metric("tombolo_yjs_memory_bytes").max(peak_bytes);
     }
+    assert!(peak_bytes > 1e6, "the unread messages do not count: {peak_bytes}");
     assert_eq!(slow.closed(), "1008 The editor reads too slowly");
     assert_eq!(fast.document(), [0, 0]);
 }

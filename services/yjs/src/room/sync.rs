@@ -73,9 +73,10 @@ impl Room {
                 let account = self.rooms.region.memory().account();
                 let answer = long_answer(self.document.source.clone(), account, size, vector);
                 let outbox = Arc::clone(&editor.outbox);
+                let message_bytes = self.rooms.message_bytes.clone();
                 let task = spawn_local(async move {
                     match answer.await {
-                        Ok(frame) => outbox.push(frame),
+                        Ok(frame) => outbox.push(message_bytes.track(frame)),
                         Err(close) => outbox.close(close),
                     }
                 });
