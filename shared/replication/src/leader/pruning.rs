@@ -9,7 +9,7 @@
 use core::iter::zip;
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp, Partition, ReplicaId, VersionVector};
 use tombolo_datatypes::{Delta, ItemLimits, ItemState, Path, Restoration, Work, WriteId};
 use tombolo_resolvers::{Resolver, VisibleItem};
 
@@ -73,7 +73,7 @@ impl Pruning {
         state.collect_tombstones(catalog.horizon_in(&item.table));
         let limits = catalog.gate().restrict(ItemLimits::default());
         let (delta, after) = pruning_delta(resolver, &state, &limits)?;
-        // The increments of a Redis key can depend on a losing write. Such a key keeps its conflicts.
+        // The increments of a Redis key and the lifetime of a flag can depend on a losing write. Such an item keeps its conflicts.
         if !looks_alike(resolver, &state, &after) {
             return None;
         }
@@ -156,10 +156,13 @@ fn first_pruned<'a>(
     lost.chain(settled).find(|(path, dot)| delta.superseded(*path).binary_search(dot).is_ok())
 }
 
-/// Applies `delta` to a copy of `state`, as the latest possible change of one of its writers.
+/// Applies `delta` to a copy of `state`, as the latest possible change of a replica that has not written it.
+///
+/// Any region may prune. The change of a writer would replace that writer's deadline, which can stay in effect otherwise.
 fn dry_run(resolver: &dyn Resolver, state: &ItemState, delta: &Delta) -> Option<ItemState> {
     let (writer, _) = state.context().iter().next()?;
-    let written = WriteId { stamp: HybridTimestamp::MAX, dot: Dot::new(writer, u64::MAX) };
+    let author = ReplicaId { partition: Partition::AGREED, ..writer };
+    let written = WriteId { stamp: HybridTimestamp::MAX, dot: Dot::new(author, u64::MAX) };
     let mut after = state.clone();
     resolver.join(&mut after, written, delta);
     Some(after)

@@ -11,7 +11,8 @@ use crate::{Reconfiguration, Schema};
 
 impl Site {
     fn plan(&self, expired: &VersionVector) -> Option<Pruning> {
-        Pruning::plan(self.leader.catalog(), &self.item, self.state.as_ref()?, expired, 0)
+        let catalog = self.leader.catalog();
+        Pruning::plan(catalog, &self.item, self.state.as_ref()?, expired, catalog.expiry_ms(0))
     }
 
     fn commit(&mut self, pruning: Pruning) -> Option<usize> {
@@ -136,6 +137,15 @@ fn a_pruning_is_not_mistaken_for_a_deletion() {
         let delta = &site.log.last().unwrap().deltas()[0].delta;
         assert!(delta.is_pruning());
         assert_eq!(delta.operation(None), None, "{data_type}");
+    }
+}
+
+#[test]
+fn a_flag_that_only_its_losing_write_keeps_from_expiring_stays() {
+    let table = TableShape { resolver: ResolverKind::DisableWins, ..shape(DataType::Flag) };
+    for mut site in contested(&table, [(put("false"), Ttl::After(5)), (put("true"), Ttl::Never)]) {
+        site.prune();
+        assert_eq!(site.shows(200), Some(("false".into(), None)));
     }
 }
 
