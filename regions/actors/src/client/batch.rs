@@ -16,6 +16,7 @@
 mod by_key;
 mod moved;
 mod part;
+mod siblings;
 mod table_entries;
 
 use core::iter::zip;

@@ -1,6 +1,7 @@
 //! These tests cover transactions, batches and reads of several items.
 
 mod refusals;
+mod siblings;
 
 use serde_json::{Value, json};
 

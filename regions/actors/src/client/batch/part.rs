@@ -167,6 +167,12 @@ impl PartMessage {
         home_tables: &[HomeTable],
         inspect: &mut dyn FnMut(&AnsweredSubBatch),
     ) -> Result<(), RequestError> {
+        let mut room = None;
+        if self.slicing == Slicing::ByWork && self.tables.iter().any(TableEntries::keeps_siblings) {
+            let began = Instant::now();
+            room = Box::pin(call.reserve_siblings(&self.tables)).await?;
+            self.deadline += began.elapsed();
+        }
         let mut commands = Vec::with_capacity(self.tables.len());
         for (place, entries) in self.tables.iter_mut().enumerate() {
             commands.push(call.for_leader(&mut entries.command, home_tables.get(place)));
@@ -174,6 +180,14 @@ impl PartMessage {
         let mut rest = SlicedBatch::new(commands, self.slicing);
         let mut has_begun = false;
         while !rest.is_done() {
+            if let Some(covered) = room.as_ref().and_then(|room| room.entries) {
+                let answered: usize = self.tables.iter().map(TableEntries::answered).sum();
+                if answered >= covered {
+                    self.fail_rest(call, &SubmitError::Overloaded);
+                    break;
+                }
+                rest.keep_first(covered - answered);
+            }
             for (entries, table) in rest.tables.iter_mut().zip(home_tables) {
                 entries.set_commit_point(call.region.commit_point(table));
             }
@@ -184,7 +198,7 @@ impl PartMessage {
                     Ok(answered) => answered,
                     Err(error) if !has_begun => return Err(error.into()),
                     Err(error) => {
-                        self.tables.iter_mut().for_each(|entries| entries.fail_rest(call, &error));
+                        self.fail_rest(call, &error);
                         break;
                     }
                 };
@@ -210,6 +224,13 @@ impl PartMessage {
                 }
             }
         }
+        if let Some(room) = room {
+            call.context.memory.hold_result(room.reservation);
+        }
         Ok(())
+    }
+
+    fn fail_rest(&mut self, call: &ClientCall<'_>, error: &SubmitError) {
+        self.tables.iter_mut().for_each(|entries| entries.fail_rest(call, error));
     }
 }

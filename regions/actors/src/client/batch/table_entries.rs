@@ -54,6 +54,15 @@ impl TableEntries {
         zip(self.indices, self.results)
     }
 
+    /// Returns the number of entries that have a result.
+    pub(super) fn answered(&self) -> usize {
+        self.results.len()
+    }
+
+    pub(super) fn keeps_siblings(&self) -> bool {
+        self.table.shape.resolver.keeps_siblings()
+    }
+
     /// Adds the next sub-batch to the results and to the session.
     pub(super) fn add(&mut self, call: &mut ClientCall<'_>, sub_batch: AnsweredSubBatch) {
         let (items, write) = match sub_batch {
