@@ -35,8 +35,10 @@ pub enum Purpose {
     Arriving,
     /// The long bodies that may take minutes to arrive.
     Uploading,
-    /// The buffers of connections whose bodies wait for their turn to arrive.
+    /// The buffers of connections whose bodies wait for their turn to arrive, or that have sent a long head.
     Queued,
+    /// The small requests and answers that HTTP connections hold beyond their own shares.
+    Connections,
     /// The HTTP answers that clients have not read.
     Unsent,
     /// The commands, replies and messages in the buffers of Redis clients.

@@ -2,6 +2,7 @@
 
 pub(crate) mod api;
 mod client;
+mod connection_memory;
 pub(crate) mod cors;
 mod file_budget;
 mod framing;
@@ -11,6 +12,7 @@ mod listener;
 mod node;
 mod origin;
 pub(crate) mod paced;
+mod pipelining;
 mod redis;
 pub(crate) mod startup_gate;
 mod unsent;

@@ -56,6 +56,7 @@ fn memory_budget(settings: &Settings) -> MemoryBudget {
         .with_cap(Purpose::Arriving, shares.arriving_bytes)
         .with_cap(Purpose::Uploading, shares.arriving_bytes / 2)
         .with_cap(Purpose::Queued, shares.budget_bytes / 4)
+        .with_cap(Purpose::Connections, shares.budget_bytes / 4)
         .with_cap(Purpose::Unsent, settings.http.unsent_bytes_max)
         .with_cap(Purpose::RedisBuffers, shares.redis_bytes)
         .with_cap(Purpose::Rooms, shares.rooms_bytes)

@@ -35,6 +35,8 @@ impl MessageBody for BodyWithPayload {
 pub(crate) fn close_if_unread(reply: HttpResponse, payload: Payload) -> HttpResponse {
     match payload {
         Payload::None => reply,
+        // HTTP/2 ends only the stream. A held body would stay in memory until the client reads the answer.
+        Payload::Stream { .. } if reply.body().size() != BodySize::Stream => reply,
         payload => {
             reply.map_body(|_, body| BoxBody::new(BodyWithPayload { body, _payload: payload }))
         }

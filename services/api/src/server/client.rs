@@ -1,4 +1,4 @@
-//! A client stream gives each request head a deadline.
+//! A client stream gives each request head a deadline, and keeps it from the library until there is memory for it.
 //!
 //! actix-http times only a connection's first head, so one byte of a second would hold it forever.
 //! `http.keep_alive_s` bounds the time between requests, and `http.body_timeout_ms` the time for a body.
@@ -6,7 +6,6 @@
 //! Some clients send an empty line after a body. actix-http then stops its idle timer, so this stream takes
 //! over.
 
-use core::cell::Cell;
 use core::pin::Pin;
 use core::task::{Context, Poll, ready};
 use core::time::Duration;
@@ -16,7 +15,8 @@ use std::rc::Rc;
 use actix_web::rt::time::{Sleep, sleep};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::framing::Framing;
+use super::connection_memory::ConnectionMemory;
+use super::pipelining::Pipelining;
 
 /// The longest waits for a client.
 #[derive(Clone, Copy, Debug)]
@@ -27,33 +27,48 @@ pub(super) struct Timeouts {
     pub(super) idle: Duration,
 }
 
-/// A flag that is set once the connection has left HTTP. It then has no heads.
-pub(super) type Upgraded = Rc<Cell<bool>>;
-
-#[derive(Debug)]
 pub(super) struct ClientStream<S, D> {
     /// The facts about the connection that its requests need.
     pub(super) data: D,
-    pub(super) upgraded: Upgraded,
+    pub(super) pipelining: Pipelining,
     stream: S,
-    framing: Framing,
     timeouts: Timeouts,
     /// The deadline for the next head to begin or the current one to end. It is set once a read must wait.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
 impl<S, D> ClientStream<S, D> {
-    pub(super) fn new(stream: S, timeouts: Timeouts, data: D) -> Self {
-        let upgraded = Upgraded::default();
-        Self { data, upgraded, stream, framing: Framing::default(), timeouts, deadline: None }
+    pub(super) fn new(
+        stream: S,
+        timeouts: Timeouts,
+        memory: Rc<ConnectionMemory>,
+        data: D,
+    ) -> Self {
+        Self { data, pipelining: Pipelining::new(memory), stream, timeouts, deadline: None }
     }
 
     /// Returns the timeout that this stream enforces at its current position.
     fn timeout(&self) -> Option<Duration> {
-        if self.framing.is_within_head() {
+        if self.pipelining.framing.is_within_head() {
             return Some(self.timeouts.head);
         }
-        self.framing.is_after_empty_lines().then_some(self.timeouts.idle)
+        self.pipelining.framing.is_after_empty_lines().then_some(self.timeouts.idle)
+    }
+}
+
+impl<S: AsyncRead + Unpin, D> ClientStream<S, D> {
+    /// Reads the next bytes. The stream ends at a long head that has got no memory.
+    fn poll_bytes(
+        &mut self,
+        task: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let head_bytes = self.pipelining.framing.head_bytes();
+        let room = ready!(self.pipelining.progress.memory.poll_head(task, head_bytes));
+        if room.is_err() || self.pipelining.read_withheld(buffer) {
+            return Poll::Ready(Ok(()));
+        }
+        Pin::new(&mut self.stream).poll_read(task, buffer)
     }
 }
 
@@ -65,11 +80,14 @@ impl<S: AsyncRead + Unpin, D: Unpin> AsyncRead for ClientStream<S, D> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let client = &mut *self;
-        if client.upgraded.get() {
-            return Pin::new(&mut client.stream).poll_read(task, buffer);
+        if client.pipelining.progress.is_upgraded.get() {
+            return client.poll_bytes(task, buffer);
+        }
+        if client.pipelining.is_paused() {
+            return Poll::Pending;
         }
         let before = buffer.filled().len();
-        match Pin::new(&mut client.stream).poll_read(task, buffer) {
+        match client.poll_bytes(task, buffer) {
             Poll::Pending => {
                 let Some(timeout) = client.timeout() else { return Poll::Pending };
                 let deadline = client.deadline.get_or_insert_with(|| Box::pin(sleep(timeout)));
@@ -78,8 +96,11 @@ impl<S: AsyncRead + Unpin, D: Unpin> AsyncRead for ClientStream<S, D> {
                 Poll::Ready(Ok(()))
             }
             Poll::Ready(Ok(())) => {
-                if client.framing.advance(&buffer.filled()[before..]) {
+                if client.pipelining.admit(buffer, before) {
                     client.deadline = None;
+                }
+                if client.pipelining.is_paused() && buffer.filled().len() == before {
+                    return Poll::Pending;
                 }
                 Poll::Ready(Ok(()))
             }
@@ -94,11 +115,18 @@ impl<S: AsyncWrite + Unpin, D: Unpin> AsyncWrite for ClientStream<S, D> {
         task: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(task, bytes)
+        let written = Pin::new(&mut self.stream).poll_write(task, bytes);
+        self.pipelining.is_stalled |= written.is_pending();
+        written
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(task)
+        let flushed = Pin::new(&mut self.stream).poll_flush(task);
+        match flushed {
+            Poll::Ready(_) => self.pipelining.flushed(task),
+            Poll::Pending => self.pipelining.is_stalled = true,
+        }
+        flushed
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -108,8 +136,10 @@ impl<S: AsyncWrite + Unpin, D: Unpin> AsyncWrite for ClientStream<S, D> {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
     use tokio::time::{Instant, timeout};
+    use tombolo_actors::memory::{MemoryBudget, Purpose};
 
     use super::*;
 
@@ -120,7 +150,41 @@ mod tests {
     /// Returns both ends of a connection, the client's first.
     fn connect() -> (DuplexStream, ClientStream<DuplexStream, ()>) {
         let (client, stream) = duplex(1 << 10);
-        (client, ClientStream::new(stream, TIMEOUTS, ()))
+        let full = || MemoryBudget::unlimited().with_cap(Purpose::Connections, 0);
+        (client, ClientStream::new(stream, TIMEOUTS, ConnectionMemory::new(full), ()))
+    }
+
+    /// Returns the number of requests that can be read at once.
+    fn read_requests(server: &mut ClientStream<DuplexStream, ()>) -> usize {
+        let mut received = Vec::new();
+        assert!(server.read_to_end(&mut received).now_or_never().is_none());
+        let count = received.len() / REQUEST.len();
+        assert_eq!(received, REQUEST.repeat(count));
+        count
+    }
+
+    #[tokio::test]
+    async fn pipelined_requests_wait_for_the_answers_to_earlier_ones() {
+        let (mut client, mut server) = connect();
+        client.write_all(&REQUEST.repeat(8)).await.unwrap();
+        let mut answered = 0;
+        while answered < 8 {
+            let count = read_requests(&mut server);
+            assert!((1..=5).contains(&count), "{count} requests at once");
+            answered += count as u64;
+            server.pipelining.progress.answered.set(answered);
+            server.flush().await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn no_request_begins_while_the_client_takes_no_answers() {
+        let (mut client, mut server) = connect();
+        assert!(server.write_all(&[0; 2 << 10]).now_or_never().is_none());
+        client.write_all(REQUEST).await.unwrap();
+        assert_eq!(read_requests(&mut server), 0);
+        server.flush().await.unwrap();
+        assert_eq!(read_requests(&mut server), 1);
     }
 
     #[tokio::test]
@@ -159,7 +223,7 @@ mod tests {
     #[tokio::test]
     async fn an_upgraded_connection_has_no_deadline() {
         let (mut client, mut server) = connect();
-        server.upgraded.set(true);
+        server.pipelining.progress.is_upgraded.set(true);
         client.write_all(b"G").await.unwrap();
         let read = timeout(3 * HEAD_TIMEOUT, server.read_to_end(&mut Vec::new())).await;
         assert!(read.is_err(), "the connection ended");

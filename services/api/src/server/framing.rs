@@ -22,6 +22,8 @@ pub(super) struct Framing {
     next: NextPart,
     /// The beginning of the current line, if it arrived in parts.
     line: Vec<u8>,
+    heads: u64,
+    head_bytes: usize,
 }
 
 /// The part of a request to which the next bytes belong.
@@ -65,19 +67,35 @@ impl Framing {
         matches!(self.next, NextPart::Request { has_empty_lines: true })
     }
 
-    /// Moves past `bytes`. Returns whether a head began or ended in them.
-    pub(super) fn advance(&mut self, mut bytes: &[u8]) -> bool {
+    /// Returns the number of complete heads.
+    pub(super) fn heads(&self) -> u64 {
+        self.heads
+    }
+
+    /// Returns the bytes since the last complete head that belong to no body.
+    pub(super) fn head_bytes(&self) -> usize {
+        self.head_bytes
+    }
+
+    /// Consumes `bytes`, up to a request that may not begin after so many heads. Returns whether a head began or ended.
+    pub(super) fn advance_while(
+        &mut self,
+        bytes: &mut &[u8],
+        mut may_begin: impl FnMut(u64) -> bool,
+    ) -> bool {
         let mut has_changed = false;
         loop {
             let skipped = usize::try_from(self.body_left).unwrap_or(usize::MAX).min(bytes.len());
             self.body_left -= skipped as u64;
-            bytes = &bytes[skipped..];
+            *bytes = &bytes[skipped..];
             let Some((first, after_first)) = bytes.split_first() else { return has_changed };
             match &mut self.next {
                 NextPart::Request { has_empty_lines } if matches!(first, b'\r' | b'\n') => {
                     *has_empty_lines = true;
-                    bytes = after_first;
+                    self.head_bytes += 1;
+                    *bytes = after_first;
                 }
+                NextPart::Request { .. } if !may_begin(self.heads) => return has_changed,
                 NextPart::Request { .. } => {
                     self.next = NextPart::Head(BodyFraming::Bytes(0));
                     has_changed = true;
@@ -91,14 +109,21 @@ impl Framing {
                     if *matched == TRAILERS_END.len() {
                         self.next = NextPart::default();
                     }
-                    bytes = after_first;
+                    *bytes = after_first;
                 }
-                NextPart::Lost => return has_changed,
+                NextPart::Lost => self.head_bytes += take(bytes).len(),
                 NextPart::Head(_) | NextPart::ChunkSize => {
                     let end = memchr(b'\n', bytes);
                     let (line, rest) = bytes.split_at(end.map_or(bytes.len(), |end| end + 1));
-                    bytes = rest;
-                    has_changed |= self.advance_line(line, end.is_some());
+                    *bytes = rest;
+                    if self.is_within_head() {
+                        self.head_bytes += line.len();
+                    }
+                    if self.advance_line(line, end.is_some()) {
+                        self.heads += 1;
+                        self.head_bytes = 0;
+                        has_changed = true;
+                    }
                 }
             }
         }
@@ -183,6 +208,12 @@ mod tests {
         "\r\nDELETE /k HTTP/1.1\ncontent-length:0\n\n",
         "POST / HTTP/1.1\r\nCONTENT-LENGTH: 3\r\nA: b\r\n\r\n\r\n\r",
     ];
+
+    impl Framing {
+        fn advance(&mut self, mut bytes: &[u8]) -> bool {
+            self.advance_while(&mut bytes, |_| true)
+        }
+    }
 
     /// Counts the starts and ends of heads, and records for each position whether it is within one.
     fn positions(request: &str) -> (usize, Vec<bool>) {

@@ -3,27 +3,32 @@
 //! actix-http has such a loop, but it limits neither streams nor idle time, runs a request on after its reset,
 //! and does not announce a stop.
 
+mod arriving;
 mod heads;
+mod memory;
 
 use core::future::poll_fn;
 use core::pin::pin;
 use core::time::Duration;
+use std::rc::{Rc, Weak};
 
 use actix_http::error::PayloadError;
 use actix_web::HttpResponse;
 use actix_web::body::{BodySize, MessageBody as _};
 use actix_web::dev::Payload;
 use actix_web::http::Method;
-use actix_web::web::Bytes;
 use futures_util::stream::{self, FuturesUnordered, StreamExt as _};
 use h2::server::{Builder, SendResponse};
 use h2::{Reason, RecvStream};
 use tokio::time::{Instant, sleep, timeout};
-use tombolo_actors::memory::SMALL_BYTES;
+use tombolo_actors::memory::{NoMemory, SMALL_BYTES};
 use tombolo_tls::TlsStream;
 
+pub(super) use self::arriving::ArrivingHeads;
 use self::heads::Received;
+use self::memory::{Chunk, StreamMemory, StreamTables};
 use super::api::RequestHead;
+use super::connection_memory::ConnectionMemory;
 use super::listener::HEAD_TIMEOUT;
 use super::paced::Paced;
 use super::startup_gate::StartupGate;
@@ -39,6 +44,8 @@ const WINDOW_BYTES: u32 = 1 << 20;
 const SHORT_FRAMES_MAX: usize = 4_096;
 /// h2 charges a frame the bytes by which it is shorter than this.
 const FRAME_OVERHEAD_BYTES: usize = 256;
+/// The memory of a chunk in the queue of h2, with the head that may wait before it.
+const CHUNK_OVERHEAD_BYTES: usize = 2 << 10;
 /// The time in which an idle client must confirm that its connection ends.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -56,6 +63,7 @@ pub(super) async fn serve(
     stream: Box<TlsStream>,
     gate: &StartupGate,
     connection: &ClientConnection,
+    memory: &Rc<ConnectionMemory>,
     timeouts: Timeouts,
     stopping: impl Future<Output = ()>,
 ) {
@@ -64,11 +72,13 @@ pub(super) async fn serve(
     builder.initial_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
     builder.max_send_buffer_size(SMALL_BYTES);
     builder.data_frame_budget(SHORT_FRAMES_MAX * (FRAME_OVERHEAD_BYTES - 1));
-    let Ok(Ok(mut server)) = timeout(HEAD_TIMEOUT, builder.handshake(Paced::new(stream))).await
-    else {
+    let socket = Paced::new(stream, Some(ArrivingHeads::new(Rc::clone(memory))));
+    let Ok(Ok(mut server)) = timeout(HEAD_TIMEOUT, builder.handshake(socket)).await else {
         return tracing::debug!("a client did not begin HTTP/2");
     };
     let mut running = FuturesUnordered::new();
+    let mut window = Weak::new();
+    let mut tables = StreamTables::default();
     let mut is_closing = false;
     let mut stopping = pin!(stopping);
     let mut idle = pin!(sleep(timeouts.idle));
@@ -77,10 +87,19 @@ pub(super) async fn serve(
             // Finished requests come first, so that one write to the socket takes all their responses.
             biased;
             Some(()) = running.next() => false,
-            accepted = server.accept() => {
-                let Some(Ok((request, respond))) = accepted else { return };
-                running.push(answer(gate, connection, request, respond, timeouts.stall));
-                false
+            accepted = poll_fn(|task| tables.count(server.poll_accept(task))) => {
+                let Some(Ok((request, mut respond))) = accepted else { return };
+                tables.charge(memory, running.len());
+                match memory::admit(memory, &mut window, &request) {
+                    Ok(held) => {
+                        let stall = timeouts.stall;
+                        let task = answer(gate, connection, memory, held, request, respond, stall);
+                        debug_assert!(size_of_val(&task) < memory::STREAM_BYTES);
+                        running.push(task);
+                    }
+                    Err(NoMemory) => respond.send_reset(Reason::REFUSED_STREAM),
+                }
+                !is_closing && memory.should_close()
             }
             () = &mut idle, if running.is_empty() => {
                 if is_closing {
@@ -104,8 +123,10 @@ pub(super) async fn serve(
 async fn answer(
     gate: &StartupGate,
     connection: &ClientConnection,
+    memory: &Rc<ConnectionMemory>,
+    _held: StreamMemory,
     request: http::Request<RecvStream>,
-    mut respond: SendResponse<Bytes>,
+    mut respond: SendResponse<Chunk>,
     stall: Duration,
 ) {
     let (head, body) = request.into_parts();
@@ -123,7 +144,7 @@ async fn answer(
         reply = gate.answer(head, payload(body)) => reply,
         _ = poll_fn(|task| respond.poll_reset(task)) => return,
     };
-    if let Err(error) = send(reply, &method, &mut respond, stall).await {
+    if let Err(error) = send(reply, &method, &mut respond, memory, stall).await {
         tracing::debug!(%error, "cannot send an HTTP/2 response");
     }
 }
@@ -145,7 +166,8 @@ fn payload(mut body: RecvStream) -> Payload {
 async fn send(
     reply: HttpResponse,
     method: &Method,
-    respond: &mut SendResponse<Bytes>,
+    respond: &mut SendResponse<Chunk>,
+    memory: &Rc<ConnectionMemory>,
     stall: Duration,
 ) -> Result<(), h2::Error> {
     let (head, body) = reply.into_parts();
@@ -168,8 +190,10 @@ async fn send(
             next = poll_fn(|task| body.as_mut().poll_next(task)) => next,
             reset = poll_fn(|task| stream.poll_reset(task)) => return reset.map(drop),
         };
-        let Some(chunk) = next else { return stream.send_data(Bytes::new(), true) };
+        let Some(chunk) = next else { return stream.send_data(Chunk::default(), true) };
         let mut chunk = chunk.map_err(|_| Reason::INTERNAL_ERROR)?;
+        // The body has reserved a longer chunk itself.
+        let mut charged = Some(memory.charge(CHUNK_OVERHEAD_BYTES + chunk.len().min(SMALL_BYTES)));
         while !chunk.is_empty() {
             stream.reserve_capacity(chunk.len());
             while stream.capacity() == 0 {
@@ -178,6 +202,7 @@ async fn send(
             }
             let part = chunk.split_to(stream.capacity().min(chunk.len()));
             left = left.map(|left| left.saturating_sub(part.len() as u64));
+            let part = Chunk { bytes: part, _held: charged.take_if(|_| chunk.is_empty()) };
             stream.send_data(part, left == Some(0))?;
         }
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use actix_http::HttpService;
 use actix_http::error::DispatchError;
-use actix_server::Server;
+use actix_server::{Server, ServerBuilder};
 use actix_service::{
     IntoServiceFactory as _, Service as _, ServiceFactory, apply_fn_factory, fn_factory,
     fn_service, map_config,
@@ -23,12 +23,15 @@ use actix_web::{App, HttpRequest, HttpResponse, web};
 use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio_util::either::Either;
+use tombolo_actors::memory::SMALL_BYTES;
 use tombolo_settings::{Http, TlsMode};
-use tombolo_tls::{Accepted, HandshakeError};
+use tombolo_tls::{Accepted, HandshakeError, TlsStream};
 
 use super::api::RequestHead;
-use super::client::{ClientStream, Timeouts, Upgraded};
+use super::client::{ClientStream, Timeouts};
+use super::connection_memory::ConnectionMemory;
 use super::paced::Paced;
+use super::pipelining::Progress;
 use super::startup_gate::StartupGate;
 use super::{http2, redis};
 use crate::http::connections::{ClientConnection, Connections};
@@ -70,19 +73,7 @@ pub(super) fn server(
     let keep_alive = http.keep_alive;
     let stall_timeout = http.stall_timeout;
     if let Some(listener) = redis {
-        listen(&listener, BACKLOG_MAX)?;
-        let gate = gate.clone();
-        let connections = Arc::clone(&connections);
-        let serve = move |stream: TcpStream| {
-            set_options(&stream, stall_timeout);
-            let gate = gate.clone();
-            let open = connections.open();
-            async move {
-                let _open = open;
-                Box::pin(redis::serve(&gate, stream)).await
-            }
-        };
-        builder = builder.listen("redis", listener, move || fn_service(serve.clone()))?;
+        builder = add_redis(builder, listener, &gate, &connections, stall_timeout)?;
     }
     let service = move || {
         tombolo_storage::name_thread(match kind {
@@ -108,7 +99,7 @@ pub(super) fn server(
             // Idle connections end at once when the server is stopped.
             .graceful_shutdown_signal(stopping.clone())
             .on_connect_ext(|stream: &Http1Stream, data| {
-                data.insert((Rc::clone(&stream.data), Rc::clone(&stream.upgraded)));
+                data.insert((Rc::clone(&stream.data), Rc::clone(&stream.pipelining.progress)));
             })
             .h1(map_config(app.into_factory(), |()| AppConfig::default()));
         apply_fn_factory(shared(http1), move |stream: TcpStream, http1| {
@@ -120,10 +111,12 @@ pub(super) fn server(
             let open = connections.open();
             async move {
                 // The handshake has counted and logged its failure.
-                let Ok(accepted) = gate.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
+                let Ok(mut accepted) =
+                    gate.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
                 else {
                     return Ok::<_, DispatchError>(());
                 };
+                limit_tls_buffer(&mut accepted);
                 let connection = Rc::new(ClientConnection {
                     listener: kind,
                     bound: address.ip(),
@@ -134,11 +127,20 @@ pub(super) fn server(
                     counted: RefCell::default(),
                     _open: open,
                 });
+                let memory_gate = Rc::clone(&gate);
+                let memory = ConnectionMemory::new(move || memory_gate.memory());
                 let stream = match accepted {
                     Accepted::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(b"h2") => {
                         let timeouts = http2::Timeouts { idle: keep_alive, stall: stall_timeout };
-                        Box::pin(http2::serve(stream, &gate, &connection, timeouts, stopping))
-                            .await;
+                        Box::pin(http2::serve(
+                            stream,
+                            &gate,
+                            &connection,
+                            &memory,
+                            timeouts,
+                            stopping,
+                        ))
+                        .await;
                         return Ok(());
                     }
                     Accepted::Tls(stream) => Either::Right(stream),
@@ -149,13 +151,44 @@ pub(super) fn server(
                     gate.tls().record(kind.into(), from, &HandshakeError::PlainText);
                 }
                 let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
-                http1
-                    .call((ClientStream::new(Paced::new(stream), timeouts, connection), from))
-                    .await
+                let stream =
+                    ClientStream::new(Paced::new(stream, None), timeouts, memory, connection);
+                http1.call((stream, from)).await
             }
         })
     };
     Ok(builder.listen(address.to_string(), listener, service)?.run())
+}
+
+fn add_redis(
+    builder: ServerBuilder,
+    listener: TcpListener,
+    gate: &StartupGate,
+    connections: &Arc<Connections>,
+    stall_timeout: Duration,
+) -> io::Result<ServerBuilder> {
+    listen(&listener, BACKLOG_MAX)?;
+    let gate = gate.clone();
+    let connections = Arc::clone(connections);
+    let serve = move |stream: TcpStream| {
+        set_options(&stream, stall_timeout);
+        let gate = gate.clone();
+        let open = connections.open();
+        async move {
+            let _open = open;
+            Box::pin(redis::serve(&gate, stream)).await
+        }
+    };
+    builder.listen("redis", listener, move || fn_service(serve.clone()))
+}
+
+/// By default, rustls alone would fill a connection's share of memory for a slow reader.
+fn limit_tls_buffer(accepted: &mut Accepted<Box<TlsStream>>) {
+    if let Accepted::Tls(stream) = accepted
+        && let TlsStream::Server(stream) = &mut **stream
+    {
+        stream.get_mut().1.set_buffer_limit(Some(SMALL_BYTES));
+    }
 }
 
 /// Makes a factory's services shareable, so that a connection can call one after its handshake.
@@ -184,7 +217,7 @@ async fn answer_http1(
     request: HttpRequest,
     payload: web::Payload,
 ) -> HttpResponse {
-    let Some((connection, upgraded)) = request.conn_data::<(Rc<ClientConnection>, Upgraded)>()
+    let Some((connection, progress)) = request.conn_data::<(Rc<ClientConnection>, Rc<Progress>)>()
     else {
         return HttpResponse::InternalServerError().finish();
     };
@@ -195,9 +228,10 @@ async fn answer_http1(
         headers: request.headers(),
     };
     let mut reply = gate.answer(head, payload.into_inner()).await;
+    progress.answered.set(progress.answered.get() + 1);
     if reply.status() == StatusCode::SWITCHING_PROTOCOLS {
-        upgraded.set(true);
-    } else if request.head().upgrade() {
+        progress.is_upgraded.set(true);
+    } else if request.head().upgrade() || progress.memory.should_close() {
         // After a refused upgrade, the library closes the connection without announcing it.
         reply.head_mut().set_connection_type(ConnectionType::Close);
     }

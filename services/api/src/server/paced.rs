@@ -5,10 +5,12 @@
 //! actix-http reads likewise, and each connection would keep the large buffer that one long body has filled.
 
 use core::pin::Pin;
-use core::task::{Context, Poll};
+use core::task::{Context, Poll, ready};
 use std::io::{self, IoSlice};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::http2::ArrivingHeads;
 
 /// The bytes after which reading pauses. With the rest of a TLS record they hold fewer frames than may wait.
 const TURN_BYTES: usize = 16 << 10;
@@ -17,11 +19,13 @@ pub(super) struct Paced<S> {
     socket: S,
     /// The bytes that were read since the last pause.
     read_bytes: usize,
+    /// In HTTP/2, reading also pauses while a long head waits for memory.
+    heads: Option<ArrivingHeads>,
 }
 
 impl<S> Paced<S> {
-    pub(super) fn new(socket: S) -> Self {
-        Self { socket, read_bytes: 0 }
+    pub(super) fn new(socket: S, heads: Option<ArrivingHeads>) -> Self {
+        Self { socket, read_bytes: 0, heads }
     }
 }
 
@@ -36,9 +40,15 @@ impl<S: AsyncRead + Unpin> AsyncRead for Paced<S> {
             task.waker().wake_by_ref();
             return Poll::Pending;
         }
+        if let Some(heads) = &self.heads {
+            ready!(heads.poll_room(task))?;
+        }
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.socket).poll_read(task, buffer);
         self.read_bytes += buffer.filled().len() - before;
+        if let Some(heads) = &mut self.heads {
+            heads.advance(&buffer.filled()[before..]);
+        }
         if polled.is_pending() {
             self.read_bytes = 0;
         }

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
+use tombolo_actors::memory::MemoryBudget;
 use tombolo_actors::{SubmitError, Witness};
 use tombolo_causality::RegionId;
 use tombolo_settings::Settings;
@@ -35,6 +36,8 @@ struct StartupGateState {
     sessions: SessionCodec,
     cors: Cors,
     tls: Tls,
+    /// The budget of connections while no region runs.
+    memory: MemoryBudget,
     /// Set once the region runs.
     service: OnceLock<Service>,
 }
@@ -56,6 +59,7 @@ impl StartupGate {
             sessions: SessionCodec::new(&settings.cluster),
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
             tls: tls.clone(),
+            memory: MemoryBudget::new(settings.memory_shares().budget_bytes),
             service: OnceLock::new(),
         }))
     }
@@ -68,6 +72,15 @@ impl StartupGate {
     /// Returns `None` while the region starts.
     pub(super) fn service(&self) -> Option<&Service> {
         self.0.service.get()
+    }
+
+    /// Returns the budget in which connections count now.
+    pub(super) fn memory(&self) -> MemoryBudget {
+        match self.service() {
+            Some(Service::Region(api)) => api.cx().region.memory().clone(),
+            Some(Service::Node(node)) => node.memory().unwrap_or_else(|| self.0.memory.clone()),
+            Some(Service::Witness(_)) | None => self.0.memory.clone(),
+        }
     }
 
     pub(crate) fn tls(&self) -> &Tls {

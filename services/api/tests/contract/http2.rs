@@ -1,6 +1,7 @@
 //! These tests speak HTTP/2 over TLS to both listeners.
 
 mod frames;
+mod memory;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -2,6 +2,8 @@
 
 use futures_util::future::{Either, select};
 use serde_json::{Map, Value, json};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 use tokio::task::yield_now;
 use tombolo_actors::memory::Purpose;
 use tombolo_settings::MEMORY_BYTES_MIN;
@@ -70,5 +72,23 @@ async fn slow_readers_get_a_long_read_refused_but_not_the_answer_to_a_write() {
     drop(unread);
     assert_eq!(added["value"].as_array().unwrap().len(), 901);
     assert_eq!(running.get(SET).await.json()["value"], added["value"]);
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_long_pipeline_is_answered_in_order_while_other_connections_hold_the_memory() {
+    let running = with_large_set().await;
+    let mut others = running.region().memory().account().empty(Purpose::Connections);
+    others.set(MEMORY_BYTES_MIN);
+    let head = "/v1/tables/reg/items/k HTTP/1.1\r\nHost: localhost\r\n";
+    let pairs = (100..200)
+        .map(|value| format!("PUT {head}{JSON}Content-Length: 3\r\n\r\n{value}GET {head}\r\n"));
+    let mut stream = TcpStream::connect(running.api).await.unwrap();
+    stream.write_all(pairs.collect::<Vec<_>>().concat().as_bytes()).await.unwrap();
+    stream.shutdown().await.unwrap();
+    let mut answers = String::new();
+    stream.read_to_string(&mut answers).await.unwrap();
+    let values = answers.split(r#""value":"#).skip(1).map(|rest| rest[..3].parse::<u8>().unwrap());
+    assert!(values.eq(100..200), "{answers}");
     running.stop().await;
 }

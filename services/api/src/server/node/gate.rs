@@ -12,6 +12,7 @@ use actix_web::dev::Payload;
 use arc_swap::ArcSwapOption;
 use tokio::net::TcpStream;
 use tombolo_actors::SubmitError;
+use tombolo_actors::memory::MemoryBudget;
 
 use super::exchange::content_length;
 use super::relay::{RELAY, Relay, read_mark};
@@ -36,6 +37,11 @@ pub(crate) struct NodeGate {
 }
 
 impl NodeGate {
+    /// Returns the budget of the node's current region.
+    pub(crate) fn memory(&self) -> Option<MemoryBudget> {
+        self.api.load().as_ref().map(|api| api.cx().region.memory().clone())
+    }
+
     /// Answers a request, or returns the reason why no node does.
     pub(crate) async fn answer(
         &self,
