@@ -24,14 +24,18 @@ pub(crate) struct OrderedMap<K, V = ()>(Option<Arc<TreeNode<K, V>>>);
 #[derive(Clone)]
 enum TreeNode<K, V> {
     Leaf(Vec<(K, V)>),
-    Branch {
-        first: K,
-        /// The first keys of all children but the first, so that a search reads only one child. Most changes leave
-        /// them as they are, and the node's copies then share them.
-        separators: Arc<[K]>,
-        len: usize,
-        children: Vec<Arc<Self>>,
-    },
+    /// The box keeps the leaves small.
+    Branch(Box<Branch<K, V>>),
+}
+
+#[derive(Clone)]
+struct Branch<K, V> {
+    first: K,
+    /// The first keys of all children but the first, so that a search reads only one child. Most changes leave them
+    /// as they are, and the branch's copies then share them.
+    separators: Arc<[K]>,
+    len: usize,
+    children: Vec<Arc<TreeNode<K, V>>>,
 }
 
 /// The result of setting or removing an entry beneath a node.
@@ -90,8 +94,8 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
         loop {
             match node {
                 TreeNode::Leaf(entries) => return Some(&entries[find(entries, key).ok()?].1),
-                TreeNode::Branch { separators, children, .. } => {
-                    node = &children[child_for(separators, key)];
+                TreeNode::Branch(branch) => {
+                    node = &branch.children[branch.child_for(key)];
                 }
             }
         }
@@ -106,7 +110,8 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
                 TreeNode::Leaf(entries) => {
                     return rank + entries.partition_point(|it| is_before(&it.0));
                 }
-                TreeNode::Branch { separators, children, .. } => {
+                TreeNode::Branch(branch) => {
+                    let Branch { separators, children, .. } = &**branch;
                     let at = separators.partition_point(is_before);
                     rank += children[..at].iter().map(|child| child.len()).sum::<usize>();
                     next = children.get(at);
@@ -152,8 +157,10 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
         let before = root.put(key.clone(), None).before;
         match root {
             TreeNode::Leaf(entries) if entries.is_empty() => self.0 = None,
-            TreeNode::Branch { children, .. } if children.len() == 1 => self.0 = children.pop(),
-            TreeNode::Leaf(_) | TreeNode::Branch { .. } => {}
+            TreeNode::Branch(branch) if branch.children.len() == 1 => {
+                self.0 = branch.children.pop();
+            }
+            TreeNode::Leaf(_) | TreeNode::Branch(_) => {}
         }
         before
     }
@@ -167,10 +174,6 @@ impl<K: Ord + Clone> OrderedMap<K> {
 
 fn find<K: Ord, V>(entries: &[(K, V)], key: &K) -> Result<usize, usize> {
     entries.binary_search_by(|(other, _)| other.cmp(key))
-}
-
-fn child_for<K: Ord>(separators: &[K], key: &K) -> usize {
-    separators.partition_point(|first| first <= key)
 }
 
 fn put_entry<K: Ord, V>(entries: &mut Vec<(K, V)>, key: K, value: Option<V>) -> Replaced<V> {
@@ -196,9 +199,7 @@ fn put_entry<K: Ord, V>(entries: &mut Vec<(K, V)>, key: K, value: Option<V>) -> 
 
 impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
     fn branch(children: Vec<Arc<Self>>) -> Self {
-        let len = children.iter().map(|child| child.len()).sum();
-        let separators = children[1..].iter().map(|child| child.first().clone()).collect();
-        Self::Branch { first: children[0].first().clone(), separators, len, children }
+        Self::Branch(Box::new(Branch::new(children)))
     }
 
     /// Spreads `parts` evenly over as few nodes as hold them.
@@ -216,21 +217,21 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
     fn first(&self) -> &K {
         match self {
             Self::Leaf(entries) => &entries[0].0,
-            Self::Branch { first, .. } => first,
+            Self::Branch(branch) => &branch.first,
         }
     }
 
     fn len(&self) -> usize {
         match self {
             Self::Leaf(entries) => entries.len(),
-            Self::Branch { len, .. } => *len,
+            Self::Branch(branch) => branch.len,
         }
     }
 
     fn width(&self) -> usize {
         match self {
             Self::Leaf(entries) => entries.len(),
-            Self::Branch { children, .. } => children.len(),
+            Self::Branch(branch) => branch.children.len(),
         }
     }
 
@@ -238,7 +239,8 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
     fn leaf(&self, mut rank: usize) -> (&[(K, V)], usize) {
         match self {
             Self::Leaf(entries) => (entries, rank),
-            Self::Branch { children, .. } => {
+            Self::Branch(branch) => {
+                let children = &branch.children;
                 let mut at = 0;
                 while rank >= children[at].len() {
                     rank -= children[at].len();
@@ -253,46 +255,19 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
     fn put(&mut self, key: K, value: Option<V>) -> Replaced<V> {
         match self {
             Self::Leaf(entries) => put_entry(entries, key, value),
-            Self::Branch { first, separators, len, children } => {
-                let at = child_for(separators, &key);
-                *len += usize::from(value.is_some());
-                let child = Arc::make_mut(&mut children[at]);
-                let Replaced { before, is_first } = child.put(key, value);
-                *len -= usize::from(before.is_some());
-                if !(FANOUT / 4..=FANOUT).contains(&child.width()) {
-                    *self = Self::rebalanced(take(children), at);
-                } else if is_first && at == 0 {
-                    first.clone_from(child.first());
-                } else if is_first {
-                    Arc::make_mut(separators)[at - 1].clone_from(child.first());
-                }
-                Replaced { before, is_first: is_first && at == 0 }
-            }
+            Self::Branch(branch) => branch.put(key, value),
         }
-    }
-
-    /// Returns the branch of `children`, of which the one `at` is too narrow or too wide.
-    fn rebalanced(mut children: Vec<Arc<Self>>, mut at: usize) -> Self {
-        if children[at].width() < FANOUT / 4 {
-            at = at.saturating_sub(1);
-            let upper = Arc::unwrap_or_clone(children.remove(at + 1));
-            Arc::make_mut(&mut children[at]).append(upper);
-        }
-        if let Some(upper) = Arc::make_mut(&mut children[at]).split() {
-            children.insert(at + 1, upper);
-        }
-        Self::branch(children)
     }
 
     fn append(&mut self, upper: Self) {
-        match (&mut *self, upper) {
+        match (self, upper) {
             (Self::Leaf(entries), Self::Leaf(mut more)) => {
                 entries.reserve_exact(more.len());
                 entries.append(&mut more);
             }
-            (Self::Branch { children, .. }, Self::Branch { children: mut more, .. }) => {
-                children.append(&mut more);
-                *self = Self::branch(take(children));
+            (Self::Branch(branch), Self::Branch(mut more)) => {
+                branch.children.append(&mut more.children);
+                branch.refresh();
             }
             _ => unreachable!("all leaves have one depth"),
         }
@@ -307,12 +282,59 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
                 entries.shrink_to_fit();
                 Self::Leaf(upper)
             }
-            Self::Branch { children, .. } => {
-                let upper = Self::branch(children.split_off(half));
-                *self = Self::branch(take(children));
+            Self::Branch(branch) => {
+                let upper = Self::branch(branch.children.split_off(half));
+                branch.refresh();
                 upper
             }
         }))
+    }
+}
+
+impl<K: Ord + Clone, V: Clone> Branch<K, V> {
+    fn new(children: Vec<Arc<TreeNode<K, V>>>) -> Self {
+        let len = children.iter().map(|child| child.len()).sum();
+        let separators = children[1..].iter().map(|child| child.first().clone()).collect();
+        Self { first: children[0].first().clone(), separators, len, children }
+    }
+
+    /// Reads the keys and the length from the children again.
+    fn refresh(&mut self) {
+        *self = Self::new(take(&mut self.children));
+    }
+
+    fn child_for(&self, key: &K) -> usize {
+        self.separators.partition_point(|first| first <= key)
+    }
+
+    fn put(&mut self, key: K, value: Option<V>) -> Replaced<V> {
+        let at = self.child_for(&key);
+        self.len += usize::from(value.is_some());
+        let child = Arc::make_mut(&mut self.children[at]);
+        let Replaced { before, is_first } = child.put(key, value);
+        self.len -= usize::from(before.is_some());
+        if !(FANOUT / 4..=FANOUT).contains(&child.width()) {
+            self.rebalance(at);
+        } else if is_first && at == 0 {
+            self.first.clone_from(child.first());
+        } else if is_first {
+            Arc::make_mut(&mut self.separators)[at - 1].clone_from(child.first());
+        }
+        Replaced { before, is_first: is_first && at == 0 }
+    }
+
+    /// Merges or splits the child `at`, which is too narrow or too wide.
+    fn rebalance(&mut self, mut at: usize) {
+        let children = &mut self.children;
+        if children[at].width() < FANOUT / 4 {
+            at = at.saturating_sub(1);
+            let upper = Arc::unwrap_or_clone(children.remove(at + 1));
+            Arc::make_mut(&mut children[at]).append(upper);
+        }
+        if let Some(upper) = Arc::make_mut(&mut children[at]).split() {
+            children.insert(at + 1, upper);
+        }
+        self.refresh();
     }
 }
 

@@ -60,8 +60,8 @@ impl<'a, K, V> Unvisited<'a, K, V> {
     /// Opens the first node, or visits the first entry, which the other map lacks.
     fn advance(&mut self, visit: &mut dyn FnMut(&K)) {
         match self.0.pop() {
-            Some(Subtree::Node(TreeNode::Branch { children, .. })) => {
-                self.0.extend(children.iter().rev().map(|child| Subtree::Node(child)));
+            Some(Subtree::Node(TreeNode::Branch(branch))) => {
+                self.0.extend(branch.children.iter().rev().map(|child| Subtree::Node(child)));
             }
             Some(Subtree::Node(TreeNode::Leaf(entries))) => {
                 self.0.extend(entries.iter().rev().map(|(key, value)| Subtree::Entry(key, value)));

@@ -37,15 +37,15 @@ fn subtract_owned<K, V>(node: &Arc<TreeNode<K, V>>, entries: usize) -> Option<us
     match &**node {
         _ if Arc::strong_count(node) > 1 => Some(entries),
         TreeNode::Leaf(owned) => entries.checked_sub(owned.len()),
-        TreeNode::Branch { children, .. } => {
-            children.iter().try_fold(entries, |left, child| subtract_owned(child, left))
+        TreeNode::Branch(branch) => {
+            branch.children.iter().try_fold(entries, |left, child| subtract_owned(child, left))
         }
     }
 }
 
 fn height<K, V>(level: &[&TreeNode<K, V>]) -> usize {
     match level.first() {
-        Some(TreeNode::Branch { children, .. }) => 1 + height(&[&*children[0]]),
+        Some(TreeNode::Branch(branch)) => 1 + height(&[&*branch.children[0]]),
         Some(TreeNode::Leaf(_)) | None => 0,
     }
 }
@@ -53,8 +53,8 @@ fn height<K, V>(level: &[&TreeNode<K, V>]) -> usize {
 fn children<'a, K, V>(level: &[&'a TreeNode<K, V>]) -> Vec<&'a TreeNode<K, V>> {
     let mut below = Vec::new();
     for node in level {
-        if let TreeNode::Branch { children, .. } = node {
-            below.extend(children.iter().map(Arc::as_ref));
+        if let TreeNode::Branch(branch) = node {
+            below.extend(branch.children.iter().map(Arc::as_ref));
         }
     }
     below

@@ -7,7 +7,8 @@ use super::*;
 /// Checks the width and the summary of each node, and returns the depth.
 fn depth(node: &TreeNode<u32, u32>) -> usize {
     assert!(node.width() <= FANOUT);
-    let TreeNode::Branch { first, separators, len, children } = node else { return 1 };
+    let TreeNode::Branch(branch) = node else { return 1 };
+    let Branch { first, separators, len, children } = &**branch;
     assert!(separators.iter().eq(children[1..].iter().map(|child| child.first())));
     assert_eq!((first, *len), (children[0].first(), children.iter().map(|it| it.len()).sum()));
     assert!(children.len() > 1 && children.iter().all(|child| child.width() >= FANOUT / 4));

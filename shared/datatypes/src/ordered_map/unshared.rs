@@ -20,9 +20,9 @@ fn edit_node<K: Ord + Clone, V: Clone>(
         TreeNode::Leaf(entries) => {
             entries.iter_mut().map(|(key, value)| usize::from(edit(key, value))).sum()
         }
-        TreeNode::Branch { children, .. } => {
-            let count = children.iter_mut().map(|child| edit_node(child, edit)).sum();
-            *node = TreeNode::branch(core::mem::take(children));
+        TreeNode::Branch(branch) => {
+            let count = branch.children.iter_mut().map(|child| edit_node(child, edit)).sum();
+            branch.refresh();
             count
         }
     }
