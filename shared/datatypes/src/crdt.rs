@@ -221,6 +221,11 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     /// has `changed`, it gets its path and the earlier leaves.
     fn reindex(&mut self, _changed: Option<(&Path, &CellMap<Self::Leaf>)>) {}
 
+    /// Does [`Self::reindex`] after a change to any number of the leaves `before`.
+    fn reindex_since(&mut self, _before: &CellMap<Self::Leaf>) {
+        self.reindex(None);
+    }
+
     /// Drops the leaves that hold only tombstones within `horizon`, unless `theirs` holds one of them.
     fn collect(&mut self, horizon: &VersionVector, portion: Portion<'_>, theirs: Option<&Self>) {
         let theirs = theirs.and_then(|theirs| theirs.cells().1);
@@ -241,10 +246,11 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         let (root, leaves) = self.cells_mut();
         let (their_root, their_leaves) = other.cells();
         root.join(seen, their_root, other_seen);
+        let before = leaves.as_deref().cloned().unwrap_or_default();
         if let Some((leaves, theirs)) = leaves.zip(their_leaves) {
             leaves.join(seen, theirs, other_seen);
         }
-        self.reindex(None);
+        self.reindex_since(&before);
     }
 
     /// Makes two states agree by `rules`.

@@ -131,9 +131,10 @@ impl ItemState {
         let is_ahead = |replica: &ReplicaId| self.context.get(replica) > horizon.get(replica);
         dispatch!(&mut self.value, TypeState(ours) => {
             let theirs = theirs.and_then(|theirs| theirs.value.of());
+            let before = ours.cells().1.cloned().unwrap_or_default();
             drop_removed_from_cells(ours, theirs, &stays, horizon);
             ours.drop_removed(theirs, &stays, &is_ahead);
-            ours.reindex(None);
+            ours.reindex_since(&before);
         });
     }
 }

@@ -82,7 +82,7 @@ impl Repair<'_> {
 /// Reindexes `state`, unless it has leaves and they are as `before`. Comparing them costs far less.
 pub(crate) fn reindex_if_changed<T: Crdt>(state: &mut T, before: &CellMap<T::Leaf>) {
     if before.is_empty() || state.cells().1 != Some(before) {
-        state.reindex(None);
+        state.reindex_since(before);
     }
 }
 

@@ -235,6 +235,17 @@ impl Crdt for RedisState {
         }
     }
 
+    /// A new index would share no memory with that of the earlier state.
+    fn reindex_since(&mut self, before: &CellMap<ElementWrite>) {
+        if before.is_empty() || self.elements.cells.is_empty() {
+            return self.reindex(None);
+        }
+        let mut changed = Vec::new();
+        before.diff(&self.elements.cells, &mut |path| changed.push(path.clone()));
+        changed.sort();
+        self.elements.update_all(changed.iter(), before);
+    }
+
     fn extra_delta_bytes(delta: &RedisDelta) -> usize {
         write::KEY_BYTES + delta.clears.as_deref().map_or(0, Clearing::bytes)
     }

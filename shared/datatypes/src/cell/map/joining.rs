@@ -19,7 +19,11 @@ impl<T: Content> CellMap<T> {
             for (path, ours, theirs) in self.clone().differences(other, &empty) {
                 let mut joined = ours.clone();
                 joined.join(seen, theirs, other_seen);
-                self.put_changed(path, ours, joined);
+                if joined != *ours {
+                    let before = self.find(path).cloned();
+                    // The result is mostly their cell, which it then shares.
+                    self.replace(path, before.as_deref(), joined, other.find(path));
+                }
             }
         }
         self.refresh_latest_stamp();

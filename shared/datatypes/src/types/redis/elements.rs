@@ -172,16 +172,25 @@ impl Elements {
     pub(super) fn apply(&mut self, header: &DeltaHeader<'_>, touched: &CellDeltas<ElementWrite>) {
         let before = self.cells.clone();
         self.cells.apply(header, touched);
-        if touched.len() > self.cells.present_len() {
+        self.update_all(touched.keys(), &before);
+    }
+
+    /// Does [`Self::update`] for `paths`, which ascend.
+    pub(super) fn update_all<'a>(
+        &mut self,
+        paths: impl ExactSizeIterator<Item = &'a Path>,
+        before: &CellMap<ElementWrite>,
+    ) {
+        if paths.len() > self.cells.present_len() {
             *self = Self::new(core::mem::take(&mut self.cells));
             return;
         }
         // The two leaves of an element are adjacent, and need one update.
         let mut last_stem = "";
-        for path in touched.keys() {
+        for path in paths {
             if path.stem() != last_stem {
                 last_stem = path.stem();
-                self.update(path, &before);
+                self.update(path, before);
             }
         }
     }
