@@ -179,14 +179,16 @@ impl PartMessage {
         }
         let mut rest = SlicedBatch::new(commands, self.slicing);
         let mut has_begun = false;
+        let mut is_repeating = false;
         while !rest.is_done() {
             if let Some(covered) = room.as_ref().and_then(|room| room.entries) {
-                let answered: usize = self.tables.iter().map(TableEntries::answered).sum();
-                if answered >= covered {
+                let left = covered.saturating_sub(self.answered_in_order());
+                // A retry first reads all records of its earlier attempt.
+                if left == 0 && !is_repeating {
                     self.fail_rest(call, &SubmitError::Overloaded);
                     break;
                 }
-                rest.keep_first(covered - answered);
+                rest.keep_first(left);
             }
             for (entries, table) in rest.tables.iter_mut().zip(home_tables) {
                 entries.set_commit_point(call.region.commit_point(table));
@@ -206,6 +208,9 @@ impl PartMessage {
             match outcome {
                 SliceOutcome::Decided(sub_batches) => {
                     has_begun = true;
+                    is_repeating = sub_batches
+                        .iter()
+                        .any(|(_, answer)| matches!(answer, AnsweredSubBatch::Repeated { .. }));
                     self.deadline += submitted.elapsed();
                     for (place, sub_batch) in sub_batches {
                         inspect(&sub_batch);
@@ -228,6 +233,12 @@ impl PartMessage {
             call.context.memory.hold_result(room.reservation);
         }
         Ok(())
+    }
+
+    /// Counts the leading entries that have a result. A later table may fail or repeat before its turn.
+    fn answered_in_order(&self) -> usize {
+        let finished = self.tables.iter().take_while(|entries| entries.is_answered()).count();
+        self.tables.iter().take(finished + 1).map(TableEntries::answered).sum()
     }
 
     fn fail_rest(&mut self, call: &ClientCall<'_>, error: &SubmitError) {

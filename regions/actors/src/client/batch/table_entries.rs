@@ -59,6 +59,10 @@ impl TableEntries {
         self.results.len()
     }
 
+    pub(super) fn is_answered(&self) -> bool {
+        self.results.len() == self.indices.len()
+    }
+
     pub(super) fn keeps_siblings(&self) -> bool {
         self.table.shape.resolver.keeps_siblings()
     }

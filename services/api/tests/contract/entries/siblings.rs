@@ -9,10 +9,10 @@ use crate::support::Running;
 /// An eighth of this holds two of the test's items.
 const BOUND_BYTES: usize = 2 << 20;
 
-async fn batch(running: &Running, writes: &[Value]) -> Value {
+async fn batch(running: &Running, key: &str, writes: &[Value]) -> Value {
+    let headers = format!("Content-Type: application/json\r\nIdempotency-Key: {key}\r\n");
     let body = json!({"writes": writes}).to_string();
-    let reply =
-        running.call("POST", "/v1/batch", "Content-Type: application/json\r\n", &body).await;
+    let reply = running.call("POST", "/v1/batch", &headers, &body).await;
     reply.json()["results"].take()
 }
 
@@ -33,7 +33,7 @@ async fn a_batch_waits_for_the_memory_of_its_siblings_and_leaves_the_excess_to_a
 
     let budget = running.region().memory();
     let other = budget.account().reserve(Purpose::Work, BOUND_BYTES).await.unwrap();
-    let mut waiting = Box::pin(batch(&running, &writes));
+    let mut waiting = Box::pin(batch(&running, "all", &writes));
     while !budget.has_waiters() {
         tokio::select! {
             _ = &mut waiting => panic!("the batch has not waited"),
@@ -41,14 +41,15 @@ async fn a_batch_waits_for_the_memory_of_its_siblings_and_leaves_the_excess_to_a
         }
     }
     let replacing = json!({"table": "cart", "key": "d", "put": 1, "if_match": current});
-    assert_eq!(batch(&running, &[replacing]).await[0]["status"], 200);
+    assert_eq!(batch(&running, "one", &[replacing]).await[0]["status"], 200);
     drop(other);
 
     let results = waiting.await;
     assert!((0..3).all(|place| results[place]["siblings"].is_array()));
     assert_eq!(results[3]["code"], "overloaded");
     assert_eq!(results[3]["outcome"], "not_applied");
-    let retried = batch(&running, &writes[3..]).await;
-    assert_eq!(retried[0]["siblings"].as_array().unwrap().len(), 2);
+    let retried = batch(&running, "all", &writes).await;
+    assert_eq!(retried[2]["version"], results[2]["version"]);
+    assert_eq!(retried[3]["siblings"].as_array().unwrap().len(), 2);
     running.stop().await;
 }
