@@ -153,7 +153,8 @@ impl Admission {
         }
         let own = self.balance(account);
         let others = self.used[purpose] - own.held[purpose];
-        let is_light = self.is_light(own.request_bytes().saturating_add(bytes));
+        let is_light =
+            purpose != Purpose::Queued && self.is_light(own.request_bytes().saturating_add(bytes));
         match purpose {
             // An editor can still type in a room that is open.
             Purpose::Rooms => {
@@ -250,6 +251,12 @@ impl Admission {
         bytes <= LIGHT_BYTES.min(self.bytes_max / 64)
     }
 
+    /// An idle connection may keep its buffers for long, so they take nothing from light requests.
+    fn light_part(&self, balance: Balance) -> usize {
+        let bytes = balance.request_bytes();
+        if self.is_light(bytes) { bytes - balance.held[Purpose::Queued] } else { 0 }
+    }
+
     fn balance(&self, account: AccountId) -> Balance {
         self.balances.get(&account).copied().unwrap_or_default()
     }
@@ -261,9 +268,7 @@ impl Admission {
         change(&mut after);
         self.used.replace(before.held, after.held);
         self.running.replace(before.running(), after.running());
-        let light = |bytes| if self.is_light(bytes) { bytes } else { 0 };
-        self.light_bytes =
-            self.light_bytes - light(before.request_bytes()) + light(after.request_bytes());
+        self.light_bytes = self.light_bytes - self.light_part(before) + self.light_part(after);
         if after.held.sum() == 0 && after.waits == 0 {
             self.balances.remove(&account);
         } else {
@@ -279,7 +284,8 @@ impl Balance {
 
     /// Returns the memory that ends with a request.
     fn request_bytes(&self) -> usize {
-        self.held.sum() - self.held[Purpose::Rooms] - self.held[Purpose::Retained]
+        let lasting = [Purpose::Connections, Purpose::Rooms, Purpose::Retained];
+        self.held.sum() - lasting.into_iter().map(|purpose| self.held[purpose]).sum::<usize>()
     }
 }
 

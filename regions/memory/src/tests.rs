@@ -148,3 +148,14 @@ fn a_long_upload_keeps_the_overdraft_until_it_has_shrunk() {
     upload.set(TOTAL / 2);
     assert!(take(&budget, Work, TOTAL).is_some());
 }
+
+#[test]
+fn idle_connections_leave_light_requests_their_share() {
+    let budget = MemoryBudget::new(TOTAL).with_cap(Purpose::Queued, 1_000);
+    let idle = [Purpose::Queued, Purpose::Connections].repeat(10);
+    let _idle: Vec<_> =
+        idle.into_iter().map(|purpose| take(&budget, purpose, 100).unwrap()).collect();
+    assert!(take(&budget, Purpose::Queued, 100).is_none());
+    let _overdraft = take(&budget, Work, 2 * TOTAL).unwrap();
+    assert!(take(&budget, Work, 100).is_some());
+}

@@ -36,6 +36,8 @@ pub struct MemoryShares {
     pub budget_bytes: usize,
     /// For the bodies of requests while they arrive.
     pub arriving_bytes: usize,
+    /// For the concurrent requests of HTTP connections, and as much for their long heads and waiting bodies.
+    pub connections_bytes: usize,
     /// For the results of custom resolvers, and as much for texts and for the feed's newest entries.
     pub cache_bytes: usize,
     /// For the buffers of all Redis clients.
@@ -74,6 +76,7 @@ impl Settings {
         MemoryShares {
             budget_bytes: bound / 4,
             arriving_bytes: bound / 32,
+            connections_bytes: bound / 16,
             cache_bytes: bound / 64,
             redis_bytes: (bound / 12).min(REDIS_CLIENTS_BYTES_MAX),
             rooms_bytes: (bound / 8).min(ROOMS_BYTES_MAX),

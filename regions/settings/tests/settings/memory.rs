@@ -74,6 +74,9 @@ fn the_table_for_sizing_shows_every_share() {
     assert_row("`region.memory_bytes_max`", &|it| it.region.memory_bytes_max >> 20);
     assert_row("bodies that are arriving", &|it| it.memory_shares().arriving_bytes >> 20);
     assert_row("the budget of requests", &|settings| settings.memory_shares().budget_bytes >> 20);
+    for name in ["concurrent requests of HTTP connections", "long heads, and bodies that wait"] {
+        assert_row(name, &|settings| settings.memory_shares().connections_bytes >> 20);
+    }
     assert_row("rooms of editors", &|settings| settings.memory_shares().rooms_bytes >> 20);
     assert_row("the sum", &|settings| settings.planned_memory_bytes() >> 20);
     assert_row("buffers of Redis clients", &|it| it.memory_shares().redis_bytes >> 20);

@@ -18,6 +18,8 @@ const STEP_BYTES: usize = 64 << 10;
 const SHORT_HEAD_BYTES: usize = 16 << 10;
 /// The buffers that a longer head fills. The libraries keep them until the connection ends.
 const LONG_HEAD_BUFFER_BYTES: usize = 256 << 10;
+/// The buffers of HTTP and TLS that fill beyond the share while a client reads nothing.
+const STALL_BUFFER_BYTES: usize = 128 << 10;
 
 /// The memory of one connection.
 pub(super) struct ConnectionMemory {
@@ -27,6 +29,7 @@ pub(super) struct ConnectionMemory {
     reservation: RefCell<Option<Reservation>>,
     head_wait: RefCell<Option<LocalBoxFuture<'static, Result<Reservation, NoMemory>>>>,
     head_buffers: OnceCell<Result<Reservation, NoMemory>>,
+    stall_buffers: RefCell<Option<Reservation>>,
 }
 
 /// A part of a connection's memory, until it is dropped.
@@ -44,6 +47,7 @@ impl ConnectionMemory {
             reservation: RefCell::default(),
             head_wait: RefCell::default(),
             head_buffers: OnceCell::new(),
+            stall_buffers: RefCell::default(),
         })
     }
 
@@ -75,6 +79,17 @@ impl ConnectionMemory {
             self.set_reserved(needed);
         }
         Held { memory: Rc::clone(self), bytes }
+    }
+
+    /// Counts the full buffers of a socket that takes no more.
+    pub(super) fn begin_stall(&self) {
+        self.stall_buffers
+            .borrow_mut()
+            .get_or_insert_with(|| self.budget().charge(STALL_BUFFER_BYTES));
+    }
+
+    pub(super) fn end_stall(&self) {
+        self.stall_buffers.take();
     }
 
     /// Waits until more may be read of an unfinished head that has `length` so far.
@@ -127,7 +142,7 @@ impl Drop for Held {
         let used = self.memory.used_bytes.get() - self.bytes;
         self.memory.used_bytes.set(used);
         // The margin spares a busy connection a lock for each request.
-        if used < self.memory.reserved_bytes() / 4 {
+        if used <= SMALL_BYTES || used < self.memory.reserved_bytes() / 4 {
             self.memory.set_reserved(used.saturating_sub(SMALL_BYTES));
         }
     }

@@ -72,7 +72,7 @@ pub(super) async fn serve(
     builder.initial_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
     builder.max_send_buffer_size(SMALL_BYTES);
     builder.data_frame_budget(SHORT_FRAMES_MAX * (FRAME_OVERHEAD_BYTES - 1));
-    let socket = Paced::new(stream, Some(ArrivingHeads::new(Rc::clone(memory))));
+    let socket = Paced::new(stream, memory, Some(ArrivingHeads::new(Rc::clone(memory))));
     let Ok(Ok(mut server)) = timeout(HEAD_TIMEOUT, builder.handshake(socket)).await else {
         return tracing::debug!("a client did not begin HTTP/2");
     };

@@ -151,8 +151,12 @@ pub(super) fn server(
                     gate.tls().record(kind.into(), from, &HandshakeError::PlainText);
                 }
                 let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
-                let stream =
-                    ClientStream::new(Paced::new(stream, None), timeouts, memory, connection);
+                let stream = ClientStream::new(
+                    Paced::new(stream, &memory, None),
+                    timeouts,
+                    memory,
+                    connection,
+                );
                 http1.call((stream, from)).await
             }
         })
