@@ -175,10 +175,15 @@ impl LeaderActor {
 
     fn begin_load(&mut self, mut message: Parked, lookup: ItemLookup, ctx: &mut Context<Self>) {
         let mut load = self.overlay.begin_load(&mut message.items(), &lookup);
+        let mut limits = self.limits.held_items;
+        // The items may have grown since the first attempt. A final refusal would deny that it was applied.
+        if message.requests().any(|request| self.may_have_record(&request)) {
+            limits.bytes_max = usize::MAX;
+        }
         if !message.is_prepared()
             && let Some(ticket) = message.client_ticket()
         {
-            load.limit(ticket.load_meter(&self.memory), self.limits.held_items);
+            load.limit(ticket.load_meter(&self.memory), limits);
         }
         let id = self.parked.next_load;
         self.parked.next_load += 1;

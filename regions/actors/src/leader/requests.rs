@@ -90,6 +90,13 @@ impl LeaderActor {
         Ok(Some((record, lookup)))
     }
 
+    /// False if `request` is known to be no repetition.
+    pub(super) fn may_have_record(&mut self, request: &RequestIdentity) -> bool {
+        // After an error the handler reads the record again, and reports that.
+        let Ok(lookup) = self.overlay.look_up(request) else { return true };
+        matches!(self.machine.repeated(request, &lookup), Ok(Some(_)))
+    }
+
     /// Advances the ledger's clock, and has it stored from time to time.
     pub(super) fn age_requests(&mut self, ctx: &mut Context<Self>) {
         self.overlay.set_uptime(instant() - self.started);

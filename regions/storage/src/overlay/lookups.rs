@@ -97,8 +97,9 @@ impl Overlay {
             if is_known {
                 continue;
             }
+            let may_stop = matches!(needed, Needed::First(count) if nth >= count);
             if bytes / page_bytes + self.found.len() / ROWS_PER_PAGE >= LOOKUP_PAGES {
-                if matches!(needed, Needed::First(count) if nth >= count) {
+                if may_stop {
                     lookup.stopped_after = Some(nth);
                     break;
                 }
@@ -117,6 +118,11 @@ impl Overlay {
                     self.found.insert(key, Some(state));
                 }
                 Some(Found::Unloaded(unloaded)) => {
+                    let together = lookup.unpinned.and(PinnedBytes::of(unloaded.bytes()));
+                    if may_stop && !self.fits_cache(together) {
+                        lookup.stopped_after = Some(nth);
+                        break;
+                    }
                     bytes += unloaded.bytes();
                     lookup.add_large(unloaded.bytes());
                     lookup.unloaded.insert(key);

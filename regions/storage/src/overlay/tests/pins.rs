@@ -183,3 +183,9 @@ fn the_largest_items_are_known_after_a_restart_until_their_table_is_dropped() {
     store.commit();
     assert!(store.view().largest_items().unwrap().is_empty());
 }
+
+#[test]
+fn the_lookup_of_a_batch_stops_before_an_item_that_overflows_the_cache() {
+    let (mut store, sets) = with_sets::<2>(ELEMENTS, TINY_CACHE);
+    assert_eq!(look_up(&mut store, &sets, Needed::First(1)).stopped_after, Some(1));
+}

@@ -11,7 +11,7 @@ const FEW_ITEMS: usize = 8;
 /// The elements of an item of about 5 MiB.
 const ELEMENTS: usize = 500;
 const ELEMENT_BYTES: usize = 10_000;
-const REFUSAL: &str = "the items of this request take more than 100663296 bytes of memory together";
+const REFUSAL: &str = "items of this request take more than 100663296 bytes of memory together";
 
 fn bounded_region() -> LocalCluster {
     let mut cluster = LocalCluster::unstarted_alone(&|settings| {
@@ -39,6 +39,17 @@ fn a_transaction_on_more_items_than_fit_is_refused_and_a_batch_is_not() {
     let region = cluster.at("a");
     region.define("sets", "set");
     let mut client = region.client();
+    let zero = |key: usize| json!({"table": "sets", "key": key.to_string(), "patch": {"add": [0]}});
+    let keyed = json!({"writes": (0..ITEMS / 2).map(zero).collect::<Value>()}).to_string();
+    let send_keyed = || {
+        let headers = [("Idempotency-Key", "early")];
+        region
+            .client()
+            .send("POST", "/v1/transactions", &headers, keyed.as_bytes())
+            .unwrap()
+            .expect(200)
+    };
+    let first_answer = send_keyed();
     let mut add = |call: &str, keys: core::ops::Range<usize>, elements: &[String]| {
         let write = |key: usize| json!({"table": "sets", "key": key.to_string(), "patch": {"add": elements}});
         let body = json!({"writes": keys.map(write).collect::<Value>()});
@@ -51,16 +62,21 @@ fn a_transaction_on_more_items_than_fit_is_refused_and_a_batch_is_not() {
     }
 
     let refused = add("transactions", 0..ITEMS, &["refused".into()]);
-    assert_eq!(refused.expect(413)["code"], "value_too_large");
     assert!(refused.text().contains(REFUSAL), "{refused:?}");
+    assert_eq!(refused.expect(413)["code"], "value_too_large");
     add("transactions", 0..FEW_ITEMS, &["few".into()]).expect(200);
     add("batch", 0..ITEMS, &["batch".into()]).expect(200);
 
-    for (key, added) in [(0, 2), (ITEMS - 1, 1)] {
+    for (key, added) in [(0, 3), (ITEMS - 1, 1)] {
         let set = send(&mut client, "GET", &item("sets", &key.to_string()), "").expect(200);
         assert_eq!(set["value"].as_array().unwrap().len(), ELEMENTS + added);
     }
     assert_within_bound(region);
+    assert_eq!(
+        send_keyed(),
+        first_answer,
+        "a retry must learn its outcome, however its items have grown"
+    );
 }
 
 #[test]
