@@ -2,6 +2,7 @@
 
 mod available;
 
+use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
@@ -17,17 +18,27 @@ const ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
     ("MIMALLOC_PAGE_RECLAIM_ON_FREE", "-1"),
 ];
 
+/// Below this bound, one request can take half the memory.
+const SCARCE_BYTES: usize = 512 << 20;
+
+/// These options then take precedence. With any delay, freed memory stays until the allocator next looks for it.
+const SCARCE_ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
+    ("MIMALLOC_PURGE_DELAY", "0"),
+    ("MIMALLOC_GENERIC_COLLECT", "100"),
+    ("MIMALLOC_PAGE_FULL_RETAIN", "0"),
+];
+
 /// Applies the memory bound to `settings`, which were read from `config`. Call it before the region opens
 /// anything, because it may start the program again in this process.
 pub(crate) fn fit(settings: &mut Settings, config: &Path) {
     let available = available::bytes(Path::new("/"));
     let excessive = settings.fit_memory(available);
+    let bound = settings.region.memory_bytes_max;
     if !settings.has_ample_memory()
-        && let Err(error) = configure_allocator(config)
+        && let Err(error) = configure_allocator(config, bound)
     {
         tracing::warn!(%error, "cannot configure the allocator; see docs/operating/sizing.md");
     }
-    let bound = settings.region.memory_bytes_max;
     match available {
         None if bound == 0 => {
             tracing::warn!("cannot read the size of the memory; set region.memory_bytes_max");
@@ -48,9 +59,12 @@ pub(crate) fn fit(settings: &mut Settings, config: &Path) {
 
 /// Executes the program again with the options that its environment lacks. mimalloc reads them before
 /// `main`, and has no safe call to set them.
-fn configure_allocator(config: &Path) -> io::Result<()> {
-    let missing: Vec<_> =
-        ALLOCATOR_OPTIONS.into_iter().filter(|(name, _)| env::var_os(name).is_none()).collect();
+fn configure_allocator(config: &Path, bound: usize) -> io::Result<()> {
+    let mut missing = BTreeMap::from(ALLOCATOR_OPTIONS);
+    if bound < SCARCE_BYTES {
+        missing.extend(SCARCE_ALLOCATOR_OPTIONS);
+    }
+    missing.retain(|name, _| env::var_os(name).is_none());
     if missing.is_empty() {
         return Ok(());
     }

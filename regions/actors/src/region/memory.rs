@@ -11,6 +11,11 @@ impl Region {
         &self.0.memory
     }
 
+    /// Frees the idle texts that exceed their cache.
+    pub fn evict_excess_texts(&self) {
+        self.0.texts.cache.evict_excess();
+    }
+
     /// Begins to store the large items that were written, so that they can be evicted. A busy leader ignores it, so
     /// the caller repeats it while items are pinned.
     pub fn store_pinned_items(&self) {

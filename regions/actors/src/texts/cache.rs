@@ -49,6 +49,14 @@ impl TextCache {
         Turn { cache: self, item: item.clone(), slot: slot.lock_owned().await }
     }
 
+    /// Frees an idle document that exceeds the cache. The last one used stays otherwise.
+    pub(crate) fn evict_excess(&self) {
+        let evicted = self.slots().evict();
+        if !evicted.is_empty() {
+            drop(crate::host::blocking(move || drop(evicted)));
+        }
+    }
+
     pub(crate) fn bytes(&self) -> usize {
         self.slots().bytes
     }
@@ -59,11 +67,16 @@ impl TextCache {
 }
 
 impl TextSlots {
-    /// Sets the size of a slot, and returns those that must go. A slot in use stays, because it orders edits.
+    /// Sets the size of a slot, and returns those that must go.
     fn weigh(&mut self, item: &ItemKey, bytes: usize) -> Vec<Slot> {
         if let Some((_, counted)) = self.by_use.get_mut(item) {
             self.bytes = self.bytes + bytes - core::mem::replace(counted, bytes);
         }
+        self.evict()
+    }
+
+    /// Takes out slots until the rest fit. A slot in use stays, because it orders edits.
+    fn evict(&mut self) -> Vec<Slot> {
         let mut evicted = Vec::new();
         while self.bytes > self.bytes_max {
             let idle = self.by_use.iter().rev().find(|(_, (slot, _))| Arc::strong_count(slot) == 1);
@@ -105,6 +118,12 @@ mod tests {
         }
         assert_eq!(cache.bytes(), 3 * SLOT_BYTES);
         assert!(cache.turn(&item(0)).now_or_never().is_none());
+
+        let tiny = TextCache::new(0);
+        tiny.turn(&item(0)).await;
+        assert_eq!(tiny.bytes(), SLOT_BYTES);
+        tiny.evict_excess();
+        assert_eq!(tiny.bytes(), 0);
         assert_eq!(TextCache::new(usize::MAX).slots().bytes_max, TEXT_CACHE_BYTES_MAX);
     }
 }

@@ -51,6 +51,7 @@ async fn evict_until_settled(region: &Region, large_bytes: usize) {
             region.store_pinned_items();
             next_seal = Instant::now() + SEAL_INTERVAL;
         }
+        region.evict_excess_texts();
         region.view().evict_idle_items(&mut evicted);
         if region.memory().overdraft_bytes() > large_bytes {
             deadline = Instant::now() + SETTLING_TIME;
