@@ -26,6 +26,9 @@ pub struct TableBody {
     /// The time for which conflicts are kept, if the table has its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conflict_retention_s: Option<u64>,
+    /// True if a text table keeps deleted content.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub keep_history: bool,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub indexes: BTreeMap<String, IndexBody>,
     pub consistency: String,

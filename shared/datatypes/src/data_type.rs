@@ -59,6 +59,11 @@ impl DataType {
         matches!(self, Self::Set | Self::Document | Self::Redis)
     }
 
+    /// True if its tables can keep deleted content.
+    pub fn can_keep_history(self) -> bool {
+        self == Self::Text
+    }
+
     /// True if its items have a floor and shares.
     pub fn has_floor(self) -> bool {
         dispatch!(self, DataType::<T> => T::HAS_FLOOR)

@@ -1,9 +1,10 @@
 //! This module encodes table definitions for changes and catalogs. Options are written by name.
 //!
 //! Version 2 appends the strategy and reign. A multi-leader table that never had a home stays in version 1.
-//! Versions 3, 4 and 5 each append an extension, and are written only if that is not empty.
+//! Versions 3 to 6 each append an extension, and are written only if that is not empty.
 
 mod extension;
+mod history;
 mod retention;
 mod schema;
 mod strategy;
@@ -15,6 +16,7 @@ use tombolo_replication::{
 use tombolo_resolvers::ResolverKind;
 
 use self::extension::ExtensionV3;
+use self::history::ExtensionV6;
 use self::retention::ExtensionV5;
 use self::schema::ExtensionV4;
 use crate::envelope::{append, decode_exact, strip_version, take};
@@ -28,6 +30,7 @@ const WITH_STRATEGY: u8 = 2;
 const WITH_EXTENSION: u8 = 3;
 const WITH_SCHEMA: u8 = 4;
 const WITH_RETENTION: u8 = 5;
+const WITH_HISTORY: u8 = 6;
 
 /// Encodes a definition without its id and its last change.
 pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
@@ -44,13 +47,15 @@ pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, Encode
     let v3 = ExtensionV3::of(definition)?;
     let v4 = ExtensionV4::of(definition);
     let v5 = ExtensionV5::of(definition);
-    let Some(version) = version_of(definition, &v3, &v4, &v5) else { return Ok(out) };
+    let v6 = ExtensionV6::of(definition);
+    let Some(version) = version_of(definition, &v3, &v4, &v5, v6) else { return Ok(out) };
     let v2 = strategy::encode(definition)?;
     match version {
         WITH_STRATEGY => append(WHAT, out, &(version, v2)),
         WITH_EXTENSION => append(WHAT, out, &(version, v2, v3)),
         WITH_SCHEMA => append(WHAT, out, &(version, v2, v3, v4)),
-        _ => append(WHAT, out, &(version, v2, v3, v4, v5)),
+        WITH_RETENTION => append(WHAT, out, &(version, v2, v3, v4, v5)),
+        _ => append(WHAT, out, &(version, v2, v3, v4, v5, v6)),
     }
 }
 
@@ -60,7 +65,11 @@ fn version_of(
     v3: &ExtensionV3,
     v4: &ExtensionV4,
     v5: &ExtensionV5,
+    v6: ExtensionV6,
 ) -> Option<u8> {
+    if v6 != ExtensionV6::default() {
+        return Some(WITH_HISTORY);
+    }
     if *v5 != ExtensionV5::default() {
         return Some(WITH_RETENTION);
     }
@@ -79,8 +88,15 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     let (wire, rest) = take::<DefinitionV1<'_>>(WHAT, bytes)?;
     let version = rest.first().copied();
     let mut v5 = ExtensionV5::default();
+    let mut v6 = ExtensionV6::default();
     let ((strategy, reign), v3, v4) = match version {
         None => Default::default(),
+        Some(WITH_HISTORY) => {
+            let (v2, v3, v4, retention, history) = decode_exact(WHAT, &rest[1..])?;
+            v5 = retention;
+            v6 = history;
+            (strategy::decode(v2)?, v3, v4)
+        }
         Some(WITH_RETENTION) => {
             let (v2, v3, v4, retention) = decode_exact(WHAT, &rest[1..])?;
             v5 = retention;
@@ -121,10 +137,12 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     v3.apply(&mut table)?;
     v4.apply(&mut table)?;
     v5.apply(&mut table);
+    v6.apply(&mut table);
     check(&table)?;
     // Equal tables have equal bytes, so the table must hold exactly these extensions.
     require(WHAT, ExtensionV3::of(&table)? == v3 && ExtensionV4::of(&table) == v4)?;
-    require(WHAT, ExtensionV5::of(&table) == v5 && version_of(&table, &v3, &v4, &v5) == version)?;
+    require(WHAT, ExtensionV5::of(&table) == v5 && ExtensionV6::of(&table) == v6)?;
+    require(WHAT, version_of(&table, &v3, &v4, &v5, v6) == version)?;
     Ok(table)
 }
 

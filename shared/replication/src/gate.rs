@@ -104,7 +104,9 @@ impl Strategy {
 impl Schema {
     /// Returns the first protocol that reads this schema.
     fn protocol_min(&self) -> u8 {
-        needs(4, *self != Self::default()).max(needs(5, self.conflict_retention_s.is_some()))
+        needs(4, *self != Self::default())
+            .max(needs(5, self.conflict_retention_s.is_some()))
+            .max(needs(5, self.keep_history))
     }
 }
 

@@ -1,5 +1,5 @@
 //! A schema holds the optional parts of a table's definition: declared fields, a lifetime, indexes, a
-//! function and the retention of conflicts.
+//! function, the retention of conflicts and the history of texts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +29,8 @@ pub struct Schema {
     pub function: Option<FunctionName>,
     /// The time for which conflicts are kept. Without it, each region's setting holds.
     pub conflict_retention_s: Option<u64>,
+    /// True if a `text` table keeps deleted content, so that Yjs snapshots open.
+    pub keep_history: bool,
 }
 
 /// An index orders a table's items by some of their fields.
@@ -65,6 +67,9 @@ pub enum SchemaError {
     /// The table has an index, and its data type takes none.
     #[error("a `{0}` table cannot have `indexes`")]
     IndexedType(DataType),
+    /// The table keeps history, and its data type has none.
+    #[error("a `{0}` table cannot have `keep_history`; only a `text` table can")]
+    NoHistory(DataType),
     /// The table has too many indexes.
     #[error("`indexes` cannot have more than {INDEXES_MAX} entries")]
     TooManyIndexes,
@@ -122,6 +127,9 @@ impl Schema {
         }
         if !shape.data_type.supports(TableFeature::Indexes) && !self.indexes.is_empty() {
             return Err(SchemaError::IndexedType(shape.data_type));
+        }
+        if self.keep_history && !shape.data_type.can_keep_history() {
+            return Err(SchemaError::NoHistory(shape.data_type));
         }
         if self.indexes.len() > INDEXES_MAX {
             return Err(SchemaError::TooManyIndexes);

@@ -52,6 +52,7 @@ fn table_body(table: &TableDefinition, regions: &[&str]) -> TableBody {
         fields: FieldsBody(RawValue::from_string(schema.fields.to_json().as_str().to_owned()).ok()),
         ttl_ms: schema.ttl_ms,
         conflict_retention_s: schema.conflict_retention_s,
+        keep_history: schema.keep_history,
         indexes: indexes.collect(),
         consistency: table.shape.consistency.name().to_owned(),
     }

@@ -91,7 +91,7 @@ pub(crate) const PROTOCOL_4_PARAMETERS: [&str; 4] = ["ttl_ms", "reverse", "keys_
 /// The parameters that select a call's data.
 pub(crate) const SELECTORS: [&str; 7] = ["key", "table", "state", "prefix", "from", "to", "equal"];
 
-pub(crate) const DEFINITION_MEMBERS: [&str; 10] = [
+pub(crate) const DEFINITION_MEMBERS: [&str; 11] = [
     "type",
     "resolver",
     "function",
@@ -102,13 +102,14 @@ pub(crate) const DEFINITION_MEMBERS: [&str; 10] = [
     "ttl_ms",
     "indexes",
     "conflict_retention_s",
+    "keep_history",
 ];
 
 /// The immutable members of a table's definition. Only the move to `custom` changes `resolver`.
 pub(crate) const FIXED_MEMBERS: [&str; 4] = ["type", "resolver", "regions", "fields"];
 
 /// The members of a table's PATCH.
-pub(crate) const ALTERATION_MEMBERS: [&str; 8] = [
+pub(crate) const ALTERATION_MEMBERS: [&str; 9] = [
     "strategy",
     "resolver",
     "function",
@@ -117,6 +118,7 @@ pub(crate) const ALTERATION_MEMBERS: [&str; 8] = [
     "ttl_ms",
     "indexes",
     "conflict_retention_s",
+    "keep_history",
 ];
 
 /// The operations that a PATCH can name, of all data types.

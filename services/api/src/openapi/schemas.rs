@@ -72,6 +72,9 @@ struct TableDefinition {
     /// The time for which conflicts are kept. The default is the region's `items.conflict_retention_s`.
     #[schema(required = false, minimum = 1)]
     conflict_retention_s: Option<u64>,
+    /// True if a text table keeps deleted content, so that Yjs snapshots open.
+    #[schema(required = false)]
+    keep_history: bool,
     /// The indexes of a register, document or revisions table, by name.
     #[schema(required = false)]
     indexes: BTreeMap<String, IndexBody>,
@@ -98,6 +101,9 @@ struct TableAlteration {
     /// The time for which conflicts are kept, also the stored ones; null for the region's `items.conflict_retention_s`.
     #[schema(required = false, minimum = 1)]
     conflict_retention_s: Option<u64>,
+    /// True if a text table keeps deleted content from now on. Content that is gone does not return.
+    #[schema(required = false)]
+    keep_history: bool,
     /// The indexes to add or replace, by name; null drops one. The others stay.
     #[schema(required = false, value_type = Object)]
     indexes: Json,

@@ -83,6 +83,9 @@ pub fn write_definition(shape: &TableShape) -> serde_json::Result<String> {
     if let Some(seconds) = schema.conflict_retention_s {
         body["conflict_retention_s"] = seconds.into();
     }
+    if schema.keep_history {
+        body["keep_history"] = true.into();
+    }
     for (name, index) in &schema.indexes {
         body["indexes"][name]["fields"] = index.fields.iter().map(ToString::to_string).collect();
     }

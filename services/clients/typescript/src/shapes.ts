@@ -110,6 +110,8 @@ export interface Alteration {
     ttl_ms?: number | null;
     /** The time for which conflicts are kept. `null` is the region's setting. */
     conflict_retention_s?: number | null;
+    /** True if a text table keeps deleted content, so that Yjs snapshots open. */
+    keep_history?: boolean;
 }
 
 export interface Definition extends Alteration {

@@ -93,6 +93,10 @@ pub(crate) struct SchemaArgs {
     /// The time for which conflicts are kept, such as 60s, 2h or 7d. `default` is the region's setting.
     #[arg(long, value_name = "TIME|default")]
     pub(crate) conflict_retention: Option<ConflictRetention>,
+    /// Keep the deleted content of a text table, so that Yjs snapshots open. --keep-history=false ends that.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true")]
+    pub(crate) keep_history: Option<bool>,
     /// Add an index over these JSON pointers, separated by commas or as a JSON array. Repeat it for more.
     #[arg(long = "index", value_name = "NAME=/A,/B", value_parser = index)]
     pub(crate) indexes: Vec<(String, Vec<String>)>,

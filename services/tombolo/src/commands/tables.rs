@@ -106,7 +106,7 @@ fn alteration(alter: &Alter) -> Result<Value, CliError> {
     }
     if body.is_empty() {
         let detail = "nothing to alter; pass --consistency, --function, --ttl, --index, --drop-index, \
-            --conflict-retention, --strategy or a strategy option";
+            --conflict-retention, --keep-history, --strategy or a strategy option";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
     Ok(body.into())
@@ -144,10 +144,14 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
         "CONSISTENCY",
         "TTL",
         "CONFLICT RETENTION",
+        "HISTORY",
         "REGIONS",
     ];
-    let mut grid =
-        Grid::new(names).optional("FUNCTION").optional("TTL").optional("CONFLICT RETENTION");
+    let mut grid = Grid::new(names)
+        .optional("FUNCTION")
+        .optional("TTL")
+        .optional("CONFLICT RETENTION")
+        .optional("HISTORY");
     for table in tables {
         let TableBody { name, r#type, resolver, consistency, .. } = table;
         let function = table.function.clone().unwrap_or_default();
@@ -157,8 +161,19 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
         let retention_ms = table.conflict_retention_s.map(|seconds| seconds.saturating_mul(1_000));
         let retention =
             retention_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
-        let cells =
-            [name, r#type, resolver, &function, &strategy, consistency, &ttl, &retention, &regions];
+        let history = if table.keep_history { "kept" } else { "" }.to_owned();
+        let cells = [
+            name,
+            r#type,
+            resolver,
+            &function,
+            &strategy,
+            consistency,
+            &ttl,
+            &retention,
+            &history,
+            &regions,
+        ];
         grid.row(cells.map(|cell| plain(cell)));
     }
     Ok(cx.printer.grid(&mut grid)?)

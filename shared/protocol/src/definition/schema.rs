@@ -84,6 +84,6 @@ impl AlterableV4 {
         let function = self.function.as_deref().map(decode_function_name).transpose()?;
         let fields = fields.clone();
         let ttl_ms = self.ttl_ms;
-        Ok(Arc::new(Schema { fields, ttl_ms, indexes, function, conflict_retention_s: None }))
+        Ok(Arc::new(Schema { fields, ttl_ms, indexes, function, ..Schema::default() }))
     }
 }

@@ -1,4 +1,4 @@
-//! This module parses a table's `fields`, `ttl_ms`, `indexes`, `function` and `conflict_retention_s`.
+//! This module parses a table's `fields`, `ttl_ms`, `indexes`, `function`, `conflict_retention_s` and `keep_history`.
 
 use std::collections::BTreeMap;
 
@@ -23,6 +23,7 @@ pub(super) struct SchemaChange {
     indexes: Option<BTreeMap<String, Option<IndexDefinition>>>,
     function: Option<FunctionName>,
     conflict_retention: Option<ConflictRetention>,
+    keep_history: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -54,7 +55,12 @@ impl SchemaChange {
                 Some(ConflictRetention::Seconds(seconds))
             }
         };
-        Ok(Self { ttl, indexes: indexes.transpose()?, function, conflict_retention })
+        let keep_history = match members.get("keep_history") {
+            None => None,
+            Some(Value::Bool(keeps)) => Some(*keeps),
+            Some(_) => return Err(bad("`keep_history` must be true or false")),
+        };
+        Ok(Self { ttl, indexes: indexes.transpose()?, function, conflict_retention, keep_history })
     }
 
     /// Returns the schema of `shape` after this change.
@@ -72,6 +78,7 @@ impl SchemaChange {
             }
             Some(ConflictRetention::Default) => schema.conflict_retention_s = None,
         }
+        schema.keep_history = self.keep_history.unwrap_or(schema.keep_history);
         schema.function = self.function.clone().or(schema.function);
         for (name, index) in self.indexes.iter().flatten() {
             match index {
@@ -139,6 +146,7 @@ impl From<SchemaError> for Problem {
             SchemaError::TooManyIndexes
             | SchemaError::IndexedFunction
             | SchemaError::IndexedType(_)
+            | SchemaError::NoHistory(_)
             | SchemaError::IndexFields { .. }
             | SchemaError::TooLarge { .. } => Self::SchemaMismatch { detail },
         }

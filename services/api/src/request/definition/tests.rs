@@ -111,6 +111,8 @@ fn each_bad_schema_or_group_gets_its_code_and_names_the_place() {
         (member(r#""conflict_retention_s":0"#), "bad_definition", "`conflict_retention_s`"),
         (member(r#""conflict_retention_s":"1h""#), "bad_definition", "`conflict_retention_s`"),
         (member(r#""conflict_retention_s":316224001"#), "bad_definition", "316224000"),
+        (member(r#""keep_history":"yes""#), "bad_definition", "`keep_history`"),
+        (member(r#""keep_history":true"#), "schema_mismatch", "only a `text` table"),
         (member(r#""indexes":[]"#), "bad_definition", "`indexes`"),
         (member(r#""indexes":{"A":null}"#), "bad_definition", "\"A\""),
         (member(r#""indexes":{"a":{}}"#), "bad_definition", "`indexes.a`"),

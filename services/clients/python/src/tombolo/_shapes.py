@@ -105,6 +105,8 @@ class Definition(TypedDict, total=False):
     ttl_ms: int | None
     # The time for which conflicts are kept. None is the region's setting.
     conflict_retention_s: int | None
+    # True if a text table keeps deleted content, so that Yjs snapshots open.
+    keep_history: bool
 
 
 class Table(Definition):
