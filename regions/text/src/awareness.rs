@@ -2,11 +2,10 @@
 //!
 //! Editors parse each state as JSON, so an invalid one would throw in all of them. Decoding refuses it.
 
-use serde::de::IgnoredAny;
-
 use crate::InvalidUpdate;
 use crate::lib0::{Reader, write_bytes, write_integers};
-use crate::validate::YJS_NESTING_MAX;
+use crate::validate::ContentRules;
+use crate::validate::json::check_json;
 
 /// One client's entry in an awareness message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,9 +27,7 @@ impl<'a> AwarenessState<'a> {
             let client = reader.integer()?;
             let clock = reader.integer()?;
             let json = reader.string()?;
-            if !is_json(json) {
-                return Err(InvalidUpdate::Json);
-            }
+            check_json(json, ContentRules::Stored)?;
             let has_left = json.trim() == "null";
             let json = if has_left { None } else { Some(json) };
             states.push(Self { client, clock, json });
@@ -48,16 +45,5 @@ impl<'a> AwarenessState<'a> {
             write_bytes(&mut out, json.unwrap_or("null").as_bytes());
         }
         out
-    }
-}
-
-/// Returns true if `text` is JSON of a bounded depth.
-fn is_json(text: &str) -> bool {
-    // Skipping a value allocates nothing, but does not limit its depth. A text with few brackets needs no limit.
-    let brackets = text.matches('[').count() + text.matches('{').count();
-    if brackets <= YJS_NESTING_MAX.into() {
-        serde_json::from_str::<IgnoredAny>(text).is_ok()
-    } else {
-        yrs::Any::from_json(text).is_ok()
     }
 }

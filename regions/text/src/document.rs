@@ -9,14 +9,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use tombolo_datatypes::TextEdit;
 use tombolo_resolvers::{Edited, TextDocument, TextError};
 use yrs::updates::decoder::Decode;
-use yrs::updates::encoder::Encode;
 use yrs::{
-    ClientID, Doc, GetString, IdSet, OffsetKind, Options, ReadTxn, StateVector, TextRef, Transact,
-    TransactionMut, Update,
+    ClientID, Doc, GetString, OffsetKind, Options, TextRef, Transact, TransactionMut, Update,
 };
 
+use crate::Outline;
 use crate::editor::YrsEditor;
-use crate::{Outline, validate};
+use crate::placeholders::with_placeholders;
 
 /// The name of the `Y.Text` that is the item's value.
 const ROOT: &str = "text";
@@ -48,41 +47,6 @@ impl YrsDocument {
         let mut document = Self { doc, text, outline, pending: Vec::new(), editor: None };
         document.apply(updates)?;
         Ok(document)
-    }
-
-    /// Returns the whole document as one update, and checks that it loads again with nothing missing.
-    pub(crate) fn encode(&self) -> Result<Vec<u8>, TextError> {
-        catch_panic(|| {
-            let mut whole = self.doc.transact().encode_state_as_update_v1(&StateVector::default());
-            if !self.pending.is_empty() {
-                whole = self.with_pending(whole)?;
-            }
-            let copy = Self::load(&[&whole], 0)?;
-            let is_complete = validate(&whole).is_ok()
-                && copy.doc.transact().snapshot() == self.doc.transact().snapshot()
-                && copy.outline.state_vector() == self.outline.state_vector()
-                && copy.string()? == self.string()?;
-            if is_complete { Ok(whole) } else { Err(TextError::Incomplete) }
-        })
-    }
-
-    /// Adds the waiting insertions and deletions to the encoding of all others.
-    fn with_pending(&self, applied: Vec<u8>) -> Result<Vec<u8>, TextError> {
-        let known = self.outline.state_vector();
-        let mut parts = vec![applied];
-        let mut inserted = IdSet::new();
-        let mut deleted = IdSet::new();
-        for bytes in &self.pending {
-            let update = decode(bytes)?;
-            inserted.merge_with(update.insertions(true));
-            deleted.merge_with(update.delete_set().clone());
-            parts.push(yrs::diff_updates_v1(bytes, &known).map_err(invalid_update)?);
-        }
-        let whole = yrs::merge_updates_v1(parts).map_err(invalid_update)?;
-        let kept = decode(&whole)?;
-        let is_complete = inserted.diff(&kept.insertions(true)).is_empty()
-            && deleted.diff(kept.delete_set()).is_empty();
-        if is_complete { Ok(whole) } else { Err(TextError::Incomplete) }
     }
 }
 
@@ -125,24 +89,10 @@ impl TextDocument for YrsDocument {
             Ok(Edited { update: self.outline.apply(difference), results, is_shorter })
         })
     }
-
-    fn replace(&mut self, update: &[u8]) -> Result<Vec<u8>, TextError> {
-        let replaced = catch_panic(|| {
-            let clocks = self.doc.transact().state_vector();
-            let all = IdSet::from_iter(clocks.iter().map(|(client, end)| (*client, Some(0..*end))));
-            Ok(all.diff(&decode(update)?.insertions(true)))
-        })?;
-        // An update that only deletes has a count of 0 clients, and then its delete set.
-        let deletion = [vec![0], replaced.encode_v1()].concat();
-        self.pending.clear();
-        self.apply(&[&deletion, update])?;
-        self.encode()
-    }
 }
 
 fn decode(update: &[u8]) -> Result<Update, TextError> {
-    validate(update).map_err(invalid_update)?;
-    Update::decode_v1(update).map_err(invalid_update)
+    Update::decode_v1(&with_placeholders(update).map_err(invalid_update)?).map_err(invalid_update)
 }
 
 /// Logs `cause`. The error leaves it out, because it reaches clients.

@@ -2,18 +2,20 @@
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::TextState;
-use tombolo_resolvers::{TextDocument, TextEngine, TextError};
+use tombolo_resolvers::{DeletedContent, TextDocument, TextEngine, TextError};
 
+use crate::compaction::{compact, replace};
 use crate::document::{YrsDocument, invalid_update};
-use crate::validate::block::Block;
-use crate::validate::content::{BINARY, STRING};
-use crate::validate::{read_update, validate};
+use crate::update_reader::UpdateReader;
+use crate::validate::ContentRules;
+use crate::validate::content::{JSON_VALUES, VALUES};
+use crate::{InvalidUpdate, Outline};
 
 /// The memory of a block or a deleted range while it is loaded, beside its content.
 const BLOCK_BYTES: usize = 256;
-/// The memory of each byte of a string: in the checked update, the document and the answer.
-const STRING_COPIES: usize = 4;
-/// The memory of each byte of other content. One byte can be a whole value.
+/// The memory of each byte of content: in the checked update, the document and the answer.
+const CONTENT_COPIES: usize = 4;
+/// The memory of a value's placeholder.
 const VALUE_BYTES: usize = 24;
 
 /// The text engine on yrs.
@@ -26,30 +28,46 @@ impl TextEngine for Yrs {
     }
 
     fn memory_bytes(&self, text: &TextState) -> usize {
-        let mut inserted = 0;
-        let mut deleted = 0;
+        let mut bytes = 0;
         for update in updates(text) {
-            let on_block = |block: &Block<'_>| {
-                let content_bytes =
-                    block.bytes.len() - (block.onward.len() - block.content.0.len());
-                let factor =
-                    if matches!(block.kind, STRING | BINARY) { STRING_COPIES } else { VALUE_BYTES };
-                inserted += BLOCK_BYTES + factor * content_bytes;
-            };
             // Loading too uses an invalid update up to its error.
-            read_update(update, on_block, |_, _| deleted += BLOCK_BYTES).ok();
+            measure(update, &mut bytes).ok();
         }
-        inserted + deleted
+        bytes
     }
 
-    fn compact(&self, text: &TextState) -> Result<Vec<u8>, TextError> {
+    fn compact(&self, text: &TextState, deleted: DeletedContent) -> Result<Vec<u8>, TextError> {
         let updates = updates(text);
-        // Loading skips an invalid update, so a compaction would lose it.
-        for update in &updates {
-            validate(update).map_err(invalid_update)?;
-        }
-        YrsDocument::load(&updates, 0)?.encode()
+        let compacted = compact(&updates, deleted).map_err(invalid_update)?;
+        let mut outline = Outline::default();
+        let difference = outline.difference(&[&compacted]);
+        let is_valid = difference.invalid.is_empty();
+        outline.apply(difference);
+        let is_complete = is_valid && outline.difference(&updates).is_empty();
+        if is_complete { Ok(compacted) } else { Err(TextError::Incomplete) }
     }
+
+    fn replace(
+        &self,
+        text: &TextState,
+        update: &[u8],
+        deleted: DeletedContent,
+    ) -> Result<Vec<u8>, TextError> {
+        replace(&updates(text), update, deleted).map_err(invalid_update)
+    }
+}
+
+/// Adds the memory that loading `update` takes to `bytes`.
+fn measure(update: &[u8], bytes: &mut usize) -> Result<(), InvalidUpdate> {
+    let mut reader = UpdateReader::new(update, ContentRules::Extent)?;
+    while let Some(block) = reader.next_block()? {
+        *bytes += BLOCK_BYTES + CONTENT_COPIES * block.content.len();
+        if matches!(block.kind, VALUES | JSON_VALUES) {
+            let values = usize::try_from(block.count()).map_err(|_| InvalidUpdate::OutOfRange)?;
+            *bytes += VALUE_BYTES * values;
+        }
+    }
+    reader.finish(|_, _| *bytes += BLOCK_BYTES)
 }
 
 fn updates(text: &TextState) -> Vec<&[u8]> {

@@ -18,11 +18,17 @@ pub struct Reader<'a>(pub &'a [u8]);
 impl<'a> Reader<'a> {
     /// Reads an unsigned integer of up to 53 bits.
     pub fn integer(&mut self) -> Result<u64, InvalidUpdate> {
+        let value = self.wide_integer()?;
+        if value < INTEGER_END { Ok(value) } else { Err(InvalidUpdate::OutOfRange) }
+    }
+
+    /// Reads an integer of up to 56 bits. A signed one has its sign among them.
+    pub(crate) fn wide_integer(&mut self) -> Result<u64, InvalidUpdate> {
         let mut value = 0;
         for place in 0..INTEGER_BYTES {
             let byte = self.byte()?;
             value |= u64::from(byte & !CONTINUES) << (7 * place);
-            if byte & CONTINUES == 0 && value < INTEGER_END {
+            if byte & CONTINUES == 0 {
                 return Ok(value);
             }
         }
@@ -43,6 +49,10 @@ impl<'a> Reader<'a> {
     /// Checks that everything has been read.
     pub fn finish(self) -> Result<(), InvalidUpdate> {
         if self.0.is_empty() { Ok(()) } else { Err(InvalidUpdate::TrailingBytes) }
+    }
+
+    pub(crate) fn peek(self) -> Result<u8, InvalidUpdate> {
+        self.0.first().copied().ok_or(InvalidUpdate::Truncated)
     }
 
     pub(crate) fn byte(&mut self) -> Result<u8, InvalidUpdate> {

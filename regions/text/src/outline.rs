@@ -5,19 +5,19 @@
 //! yrs fails on a parent that is no type, recurses through nested types, and corrupts its lists if a block's
 //! neighbours have different parents.
 
-mod delete_set;
 mod difference;
+mod offers;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use self::delete_set::DeleteSet;
 pub use self::difference::Difference;
 use crate::InvalidUpdate;
+use crate::block::Id;
+use crate::delete_set::DeleteSet;
 use crate::lib0::{Reader, write_integers};
-use crate::validate::block::Id;
 
 /// The memory of one entry of a map, with the map's spare room.
 const ENTRY_BYTES: usize = 64;
@@ -49,7 +49,7 @@ struct BlockList {
     depth: u8,
 }
 
-/// Merges a document's updates, in any order, into one that is safe for yrs. See [`Outline::difference`].
+/// Merges a document's updates, in any order, into one. See [`Outline::difference`].
 pub fn merge(updates: &[&[u8]]) -> Vec<u8> {
     Outline::default().difference(updates).update
 }
@@ -110,6 +110,22 @@ impl Outline {
         (self.spans.len() + self.deleted.len()) * ENTRY_BYTES + self.list_bytes
     }
 
+    pub(crate) fn deleted(&self) -> &DeleteSet {
+        &self.deleted
+    }
+
+    /// Returns true if a shared type above this known insertion is deleted.
+    pub(crate) fn is_in_deleted_type(&self, mut id: Id) -> bool {
+        loop {
+            let Some(list) = self.span(id).and_then(|span| span.list.as_ref()) else { return true };
+            let Some(parent) = list.parent else { return false };
+            if self.deleted.contains(parent) {
+                return true;
+            }
+            id = parent;
+        }
+    }
+
     /// Returns the span that contains `id`.
     fn span(&self, id: Id) -> Option<&InsertionSpan> {
         let (last, span) = self.spans.range(id..).next()?;
@@ -123,7 +139,7 @@ impl Outline {
     }
 
     /// Returns the clock after the client's last insertion.
-    fn end(&self, client: u64) -> Option<u64> {
+    pub(crate) fn end(&self, client: u64) -> Option<u64> {
         self.last(client).map(|(last, _)| last.clock + 1)
     }
 

@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use tombolo_causality::{Dot, HybridTimestamp};
 use tombolo_datatypes::{CellEntry, TextEdit, TextState, TextUpdate, UpdateKind, WriteId};
 use tombolo_resolvers::{TextDocument, TextEngine, TextError};
+use tombolo_text::DeletedContent::{Discarded, Kept};
 use tombolo_text::Yrs;
 use yrs::updates::decoder::Decode;
 use yrs::{Doc, Map, Text, Transact, Update};
@@ -108,7 +109,7 @@ proptest! {
             if is_late {
                 late.push(update.clone());
             } else {
-                merged = Yrs.compact(&state(&[&merged, &update])).unwrap();
+                merged = Yrs.compact(&state(&[&merged, &update]), Discarded).unwrap();
             }
             all.push(update);
         }
@@ -125,7 +126,7 @@ proptest! {
 fn compaction_keeps_other_types_and_drops_deleted_content() {
     let long = put(&[&rich()], 1, &format!("abcd{}", "x".repeat(1_000)));
     let short = put(&[&rich(), &long], 2, "abd");
-    let merged = Yrs.compact(&state(&[&rich(), &long, &short])).unwrap();
+    let merged = Yrs.compact(&state(&[&rich(), &long, &short]), Discarded).unwrap();
     assert!(merged.len() < 100, "{}", merged.len());
     let doc = Doc::new();
     let text = doc.get_or_insert_text("text");
@@ -140,15 +141,16 @@ fn compaction_keeps_other_types_and_drops_deleted_content() {
 fn a_malformed_update_hides_no_other_and_is_not_compacted_away() {
     let updates: [&[u8]; 2] = [&[1, 0xff], &rich()];
     assert_eq!(string(&updates), "abcd");
-    assert_eq!(Yrs.compact(&state(&updates)), Err(TextError::InvalidUpdate));
+    assert_eq!(Yrs.compact(&state(&updates), Discarded), Err(TextError::InvalidUpdate));
 }
 
 #[test]
 fn a_replaced_document_shows_concurrent_insertions_and_no_old_content() {
     let old = put(&[], 1, "old");
     let concurrent = put(&[&old], 2, "ol!d");
-    let new = load(&[&old], 0).replace(&put(&[], 3, "new")).unwrap();
+    let new = Yrs.replace(&state(&[&old]), &put(&[], 3, "new"), Kept).unwrap();
+    assert!(!new.windows(3).any(|bytes| bytes == b"old"));
     assert_eq!(string(&[&old, &new]), "new");
     assert_eq!(string(&[&new, &concurrent]), "!new");
-    assert_eq!(string(&[&load(&[&old], 0).replace(&old).unwrap()]), "old");
+    assert_eq!(string(&[&Yrs.replace(&state(&[&old]), &old, Discarded).unwrap()]), "old");
 }

@@ -1,4 +1,4 @@
-//! These rules say when a region compacts a text.
+//! These rules say when a region compacts a text, and what it keeps.
 //!
 //! A compaction ships the whole document. So during edits it waits until they are as large as the rest, or many.
 //! The author of the largest update goes first. Other regions wait longer, and so act only if it is away. They
@@ -8,6 +8,9 @@ use core::time::Duration;
 
 use tombolo_causality::RegionId;
 use tombolo_datatypes::TextState;
+use tombolo_resolvers::DeletedContent;
+
+use crate::TableDefinition;
 
 /// The number of updates at which a text is compacted during edits.
 const BUSY_UPDATES: usize = 2_048;
@@ -22,6 +25,11 @@ const LONG_PAUSE: Duration = Duration::from_secs(30);
 
 /// The factor by which the other regions' sizes and times exceed those of the first.
 const STANDBY_FACTOR: u8 = 3;
+
+/// Returns the fate of deleted content in the texts of `table`.
+pub fn deleted_content(table: &TableDefinition) -> DeletedContent {
+    if table.shape.schema.keep_history { DeletedContent::Kept } else { DeletedContent::Discarded }
+}
 
 /// Returns the time without a change after which `own` compacts `text`, or `None` if it never does.
 pub fn delay(text: &TextState, own: RegionId, item_bytes_max: usize) -> Option<Duration> {

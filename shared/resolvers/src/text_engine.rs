@@ -11,11 +11,28 @@ pub trait TextEngine: Debug + Send + Sync {
     /// The document's own edits take their client id from `random`.
     fn load(&self, text: &TextState, random: u64) -> Result<Box<dyn TextDocument>, TextError>;
 
-    /// Estimates the memory that loading `text` takes, in one pass over its updates. Compacting it takes twice that.
+    /// Estimates the memory that loading or compacting `text` takes, in one pass over its updates.
     fn memory_bytes(&self, text: &TextState) -> usize;
 
-    /// Merges all updates of `text` into one, without deleted content. It fails rather than lose any part.
-    fn compact(&self, text: &TextState) -> Result<Vec<u8>, TextError>;
+    /// Merges all updates of `text` into one, and changes no value. It fails rather than lose any part.
+    fn compact(&self, text: &TextState, deleted: DeletedContent) -> Result<Vec<u8>, TextError>;
+
+    /// Returns the document of `update`, with all other insertions of `text` as deleted ones without content.
+    fn replace(
+        &self,
+        text: &TextState,
+        update: &[u8],
+        deleted: DeletedContent,
+    ) -> Result<Vec<u8>, TextError>;
+}
+
+/// The fate of the content that editors have deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeletedContent {
+    /// Only its place remains.
+    Discarded,
+    /// It remains, so that Yjs snapshots open.
+    Kept,
 }
 
 /// A Yjs document in memory. Drop it after an error, and if one of its own updates is not stored.
@@ -28,9 +45,6 @@ pub trait TextDocument: Debug + Send {
 
     /// Makes `edits` in order. One that does not fit has no effect.
     fn edit(&mut self, edits: &[&TextEdit]) -> Result<Edited, TextError>;
-
-    /// Deletes all content that `update` does not hold, applies `update`, and returns the whole document.
-    fn replace(&mut self, update: &[u8]) -> Result<Vec<u8>, TextError>;
 }
 
 /// The effect of several edits.

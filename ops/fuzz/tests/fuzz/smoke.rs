@@ -48,7 +48,7 @@ fn tokens_round_trip_or_are_refused() {
 }
 
 #[test]
-fn yrs_applies_and_encodes_what_editors_may_store() {
+fn all_that_editors_may_store_loads_and_compacts() {
     holds("editors");
 }
 

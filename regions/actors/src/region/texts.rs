@@ -8,6 +8,7 @@ use tombolo_datatypes::{ItemState, JsonText, Operation, TextOperation};
 use tombolo_memory::{Account, Purpose};
 use tombolo_replication::ItemKey;
 use tombolo_replication::leader::ItemCommand;
+use tombolo_replication::text_compaction::deleted_content;
 use tombolo_resolvers::TextEngine;
 
 use self::compactor::TextCompactor;
@@ -63,24 +64,27 @@ impl Region {
 
     /// Replaces a text's updates by their merger. Returns false if there is nothing to merge.
     ///
-    /// It loads them anew, so it delays no edit, and no fault of the cache can reach stored data.
+    /// It uses no cached document, so it delays no edit.
     pub async fn compact_text(
         &self,
         item: &ItemKey,
         account: &Account,
     ) -> Result<bool, RequestError> {
-        let Some(state) = read_item(&self.feed_view()?, item).await? else { return Ok(false) };
+        let view = self.feed_view()?;
+        let Some(table) = view.catalog().by_id(&item.table) else { return Ok(false) };
+        let deleted = deleted_content(table);
+        let Some(state) = read_item(&view, item).await? else { return Ok(false) };
+        drop(view);
         let text = state.text().filter(|text| text.exists() && text.updates.count() > 1);
         let Some(text) = text.cloned() else { return Ok(false) };
-        let bytes = 2 * self.0.texts.measure(&state).await?;
-        if self.settings().memory_bytes_max().is_some_and(|bound| bytes as u64 > bound) {
-            let detail =
-                format!("compacting the text takes {bytes} bytes; raise region.memory_bytes_max");
-            return Err(SubmitError::Unreadable { detail }.into());
-        }
+        let bytes = self.0.texts.measure(&state).await?;
         let _memory = account.reserve(Purpose::Work, bytes).await.map_err(SubmitError::from)?;
         let merged = Box::new(text.updates.vector());
-        let update = self.0.texts.run(text.updates.bytes(), move |it| it.compact(&text)).await?;
+        let update = self
+            .0
+            .texts
+            .run(text.updates.bytes(), move |engine| engine.compact(&text, deleted))
+            .await?;
         let operation = Operation::Text(TextOperation::Compact(update.into(), merged));
         self.submit(ItemCommand::new(item.clone(), operation).into()).await?;
         self.0.texts.metrics.compactions.inc();

@@ -2,19 +2,20 @@
 //!
 //! A difference is the part of some updates that is new to an outline and has all that it depends on: here "c".
 //! Each client's blocks are taken in the order of their clocks. A client whose next block names an unknown
-//! insertion waits until that has been taken. Blocks are copied as bytes, so their content never changes.
+//! insertion waits until that has been taken. Content is copied as bytes, so it never changes.
 
-use core::cmp::Reverse;
 use core::ops::Range;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::offers::{BlockRun, Offer, Offers};
 use super::{BlockList, ENTRY_BYTES, InsertionSpan, Outline};
 use crate::InvalidUpdate;
-use crate::lib0::{Reader, write_integers};
-use crate::validate::block::{Block, Id};
-use crate::validate::content::{COLLECTED, DELETED, TYPE};
-use crate::validate::{YJS_NESTING_MAX, read_update};
+use crate::block::{Block, Id};
+use crate::lib0::write_integers;
+use crate::update_reader::UpdateReader;
+use crate::validate::content::{DELETED, TYPE};
+use crate::validate::{ContentRules, YJS_NESTING_MAX};
 
 /// An update without insertions and deletions.
 const EMPTY_UPDATE: [u8; 2] = [0, 0];
@@ -36,22 +37,20 @@ pub struct Difference {
 /// One client's blocks.
 #[derive(Default)]
 struct ClientBlocks<'a> {
-    /// The blocks that are not yet taken, the next one on top.
-    offered: BinaryHeap<Reverse<OfferedBlocks<'a>>>,
+    offers: Offers<'a>,
     /// The encoding of the taken blocks.
     taken: Vec<u8>,
     taken_count: u64,
 }
 
-/// Consecutive blocks of one update. A million keystrokes thus take one entry.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct OfferedBlocks<'a> {
-    clock: u64,
-    update: usize,
-    /// The clock after the last block.
-    end: u64,
-    /// The update from the first block on.
-    bytes: &'a [u8],
+/// The parts of the updates that the outline lacks.
+#[derive(Default)]
+struct NewParts<'a> {
+    /// The runs of the update that was read last, each with its client.
+    runs: Vec<(u64, BlockRun<'a>)>,
+    deletions: Vec<DeletedRange>,
+    /// Each list ends at one more entry than this.
+    entries_max: usize,
 }
 
 /// A range that an update deletes.
@@ -59,14 +58,6 @@ struct DeletedRange {
     client: u64,
     range: Range<u64>,
     update: usize,
-}
-
-/// The outcome of an attempt to take a block.
-enum Progress<'a> {
-    /// The block's new part is taken, if it has one. These blocks follow it.
-    Done(OfferedBlocks<'a>),
-    /// The block depends on this unknown insertion.
-    WaitsFor(Id),
 }
 
 /// The spans of the insertions that a block names.
@@ -94,46 +85,22 @@ impl Difference {
 
     pub(super) fn new<'a>(known: &Outline, updates: &[&'a [u8]], bytes_max: usize) -> Self {
         let mut difference = Self::default();
-        let mut deletions = Vec::new();
         let mut clients = BTreeMap::<u64, ClientBlocks<'a>>::new();
-        let entries_max = bytes_max / ENTRY_BYTES;
-        let mut runs = Vec::<(u64, OfferedBlocks<'a>)>::new();
+        let mut new = NewParts { entries_max: bytes_max / ENTRY_BYTES, ..NewParts::default() };
         for (update, bytes) in updates.iter().enumerate() {
-            let on_block = |block: &Block<'a>| {
-                let Id { client, clock } = block.id;
-                if let Some((last_client, run)) = runs.last_mut()
-                    && *last_client == client
-                    && run.end == clock
-                {
-                    run.end = block.end;
-                } else if runs.len() <= entries_max && known.span(block.last()).is_none() {
-                    runs.push((
-                        client,
-                        OfferedBlocks { clock, update, end: block.end, bytes: block.onward },
-                    ));
-                }
-            };
-            let on_deleted = |client, range| {
-                if deletions.len() <= entries_max && !known.deleted.covers(client, &range) {
-                    deletions.push(DeletedRange { client, range, update });
-                }
-            };
-            if let Err(error) = read_update(bytes, on_block, on_deleted) {
+            if let Err(error) = new.read(known, update, bytes) {
                 difference.invalid.insert(update, error);
             }
-            if runs.len().max(clients.len()).max(deletions.len()) > entries_max {
+            if new.runs.len().max(clients.len()).max(new.deletions.len()) > new.entries_max {
                 return Self { is_cut_short: true, ..Self::default() };
             }
-            for (client, run) in runs.drain(..) {
-                let offered = &mut clients.entry(client).or_default().offered;
-                // Most clients have one run, and a heap would begin with room for four.
-                offered.reserve_exact(usize::from(offered.is_empty()));
-                offered.push(Reverse(run));
+            for (client, run) in new.runs.drain(..) {
+                clients.entry(client).or_default().offers.add(run);
             }
         }
-        drop(runs);
+        drop(new.runs);
         difference.take_blocks(known, &mut clients, bytes_max);
-        for deletion in deletions {
+        for deletion in new.deletions {
             difference.take_deletion(known, deletion);
         }
         difference.encode(known, clients);
@@ -149,7 +116,7 @@ impl Difference {
             write_integers(&mut self.update, &[blocks.taken_count, client, start]);
             self.update.extend(blocks.taken);
         }
-        self.added.deleted.write(&mut self.update);
+        self.update.extend(self.added.deleted.encode());
     }
 
     /// Takes the part of a deletion whose insertions are known, unless all of them are deleted already.
@@ -178,25 +145,23 @@ impl Difference {
         let mut waiting = BTreeMap::<Id, Vec<u64>>::new();
         while let Some(client) = ready.pop() {
             let blocks = clients.entry(client).or_default();
-            while let Some(Reverse(offered)) = blocks.offered.pop() {
+            loop {
+                let offer = match blocks.offers.take(self.next_id(known, client)) {
+                    Ok(Some(offer)) => offer,
+                    Ok(None) => break,
+                    Err((update, error)) => {
+                        self.invalid.insert(update, error);
+                        break;
+                    }
+                };
                 if self.added.bytes() > bytes_max {
                     self.is_cut_short = true;
                     return;
                 }
-                match self.take_block(known, client, offered, blocks) {
-                    Ok(Progress::Done(rest)) => {
-                        if rest.clock < rest.end {
-                            blocks.offered.push(Reverse(rest));
-                        }
-                    }
-                    Ok(Progress::WaitsFor(missing)) => {
-                        blocks.offered.push(Reverse(offered));
-                        waiting.entry(missing).or_default().push(client);
-                        break;
-                    }
-                    Err(error) => {
-                        self.invalid.insert(offered.update, error);
-                    }
+                if let Err(missing) = self.take_block(known, &offer, blocks) {
+                    blocks.offers.add(offer.source);
+                    waiting.entry(missing).or_default().push(client);
+                    break;
                 }
             }
             let taken = Id { client, clock: 0 }..self.next_id(known, client);
@@ -204,41 +169,17 @@ impl Difference {
                 ready.extend(unblocked);
             }
         }
-        let left_over = clients.values().flat_map(|blocks| &blocks.offered);
-        self.incomplete.extend(left_over.map(|Reverse(run)| run.update));
+        self.incomplete.extend(clients.values().flat_map(|blocks| blocks.offers.updates()));
     }
 
-    /// Takes the new part of the first block, or returns an insertion that it must wait for.
-    fn take_block<'a>(
+    /// Takes a block, or returns an unknown insertion that it must wait for.
+    fn take_block(
         &mut self,
         known: &Outline,
-        client: u64,
-        offered: OfferedBlocks<'a>,
+        Offer { block, source }: &Offer<'_>,
         blocks: &mut ClientBlocks<'_>,
-    ) -> Result<Progress<'a>, InvalidUpdate> {
-        let next = self.next_id(known, client);
-        if offered.clock > next.clock {
-            return Ok(Progress::WaitsFor(next));
-        }
-        let tail;
-        let mut block =
-            Block::read(&mut Reader(offered.bytes), Id { client, clock: offered.clock })?;
-        let rest = OfferedBlocks {
-            clock: block.end,
-            bytes: &offered.bytes[block.bytes.len()..],
-            ..offered
-        };
-        if block.end <= next.clock {
-            return Ok(Progress::Done(rest));
-        }
-        if offered.clock < next.clock {
-            tail = block.tail(next.clock)?;
-            block = Block::read(&mut Reader(&tail), next)?;
-        }
-        let list = match self.dependencies(known, &block) {
-            Ok(dependencies) => list_of(&block, &dependencies),
-            Err(missing) => return Ok(Progress::WaitsFor(missing)),
-        };
+    ) -> Result<(), Id> {
+        let list = list_of(block, &self.dependencies(known, block)?);
         if block.root.is_some() || block.parent.is_some() {
             let names = [block.root, block.key].into_iter().flatten();
             self.added.list_bytes += 2 * ENTRY_BYTES + names.map(str::len).sum::<usize>();
@@ -246,22 +187,22 @@ impl Difference {
         let span = match list {
             Ok(list) => {
                 // A key has one value. yrs would keep the others after it has freed their map.
-                let replaced = next.clock..block.end - 1;
+                let replaced = block.id.clock..block.end - 1;
                 if !replaced.is_empty() && list.as_ref().is_some_and(|list| list.key.is_some()) {
-                    self.added.deleted.insert(client, replaced);
+                    self.added.deleted.insert(block.id.client, replaced);
                 }
-                blocks.taken.extend_from_slice(block.bytes);
+                block.write(&mut blocks.taken);
                 InsertionSpan { list, kind: block.kind }
             }
             Err(error) => {
-                self.invalid.insert(offered.update, error);
-                write_integers(&mut blocks.taken, &[COLLECTED.into(), block.end - next.clock]);
+                self.invalid.insert(source.update, error);
+                block.collected().write(&mut blocks.taken);
                 InsertionSpan::default()
             }
         };
         blocks.taken_count += 1;
         self.added.push(block.last(), span);
-        Ok(Progress::Done(rest))
+        Ok(())
     }
 
     /// Finds the insertions that `block` names, or returns the first unknown one.
@@ -285,6 +226,38 @@ impl Difference {
     }
 }
 
+impl<'a> NewParts<'a> {
+    /// Validates one update, and adds its parts up to the first error.
+    fn read(
+        &mut self,
+        known: &Outline,
+        update: usize,
+        bytes: &'a [u8],
+    ) -> Result<(), InvalidUpdate> {
+        let mut reader = UpdateReader::new(bytes, ContentRules::Stored)?;
+        let mut bytes_after_run = None;
+        while let Some(block) = reader.next_block()? {
+            let Id { client, clock } = block.id;
+            if let Some((_, run)) = self.runs.last_mut()
+                && bytes_after_run == Some(reader.onward().len())
+            {
+                run.end = block.end;
+            } else if self.runs.len() <= self.entries_max && known.span(block.last()).is_none() {
+                let run = BlockRun { clock, update, end: block.end, bytes: reader.onward() };
+                self.runs.push((client, run));
+            } else {
+                continue;
+            }
+            bytes_after_run = Some(reader.rest().len());
+        }
+        reader.finish(|client, range| {
+            if self.deletions.len() <= self.entries_max && !known.deleted.covers(client, &range) {
+                self.deletions.push(DeletedRange { client, range, update });
+            }
+        })
+    }
+}
+
 /// Finds the list that `block` joins. Returns `None` if that has been collected.
 fn list_of(
     block: &Block<'_>,
@@ -300,7 +273,7 @@ fn list_of(
         Some(_) => return Err(InvalidUpdate::Parent),
     };
     if depth > YJS_NESTING_MAX {
-        return Err(InvalidUpdate::TooDeep);
+        return Err(InvalidUpdate::TooDeep(YJS_NESTING_MAX.into()));
     }
     let root = block.root.map(Box::from);
     let key = block.key.map(Box::from);

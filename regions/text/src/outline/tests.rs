@@ -79,7 +79,10 @@ fn shared_types_nest_a_hundred_levels_across_updates() {
     let mut outline = outline_of(&[&[1, 1, 1, 0, 7, 1, 1, b't', 0, 0]]);
     for clock in 1..=101 {
         let difference = outline.difference(&[&[1, 1, 1, clock, 7, 0, 1, clock - 1, 0, 0]]);
-        assert_eq!(difference.invalid.get(&0), (clock > 100).then_some(&InvalidUpdate::TooDeep));
+        assert_eq!(
+            difference.invalid.get(&0),
+            (clock > 100).then_some(&InvalidUpdate::TooDeep(100))
+        );
         outline.apply(difference);
     }
 }

@@ -4,6 +4,8 @@
 //! So the room keeps an *outline* of all that it has sent to its editors: the ids of the edits, without their content.
 //! It compares every update with the outline, and takes only the difference.
 
+mod limits;
+
 use core::mem::take;
 use core::slice::from_ref;
 use std::sync::Arc;
@@ -233,8 +235,30 @@ impl SharedText {
         self.reserve(&difference)?;
         let update: Arc<[u8]> = take(&mut difference.update).into();
         let sent = Bytes::from_owner(Arc::clone(&update));
-        let operation =
-            if self.exists { TextOperation::Append(update) } else { TextOperation::Create(update) };
+        self.source.check_readable(sent.clone()).await?;
+        let operation = if self.exists { TextOperation::Append } else { TextOperation::Create };
+        let mut written = self.submit(caller, operation(Arc::clone(&update))).await;
+        let account = self.memory.account();
+        // A burst can fill the item before the compactor comes.
+        if is_full(&written)
+            && Box::pin(self.source.rooms.region.compact_text(&self.item, account)).await?
+        {
+            written = self.submit(caller, operation(Arc::clone(&update))).await;
+        }
+        if is_full(&written)
+            && self.exists
+            && Box::pin(self.source.fits_when_compacted(sent.clone(), account)).await?
+        {
+            written = self.submit(caller, TextOperation::Shorten(update)).await;
+        }
+        written?;
+        self.source.rooms.metrics.writes.inc();
+        self.exists = true;
+        self.apply(difference).await?;
+        Ok(sent)
+    }
+
+    async fn submit(&self, caller: &mut Caller, operation: TextOperation) -> Result<(), Refusal> {
         let write = ItemWrite {
             table: self.source.granted.table().to_owned(),
             key: self.item.key.clone(),
@@ -242,23 +266,9 @@ impl SharedText {
             condition: None,
             ttl: Ttl::Unnamed,
         };
-        if let Err(refusal) = submit(caller, &write).await {
-            // A burst can fill the item before the compactor comes.
-            let is_full = refusal.status == StatusCode::PAYLOAD_TOO_LARGE;
-            if !is_full
-                || !Box::pin(
-                    self.source.rooms.region.compact_text(&self.item, self.memory.account()),
-                )
-                .await?
-            {
-                return Err(refusal.into());
-            }
-            submit(caller, &write).await?;
-        }
-        self.source.rooms.metrics.writes.inc();
-        self.exists = true;
-        self.apply(difference).await?;
-        Ok(sent)
+        let options = WriteOptions { returns: Returns::Version, ..WriteOptions::default() };
+        Box::pin(caller.client().write(from_ref(&write), &options)).await?;
+        Ok(())
     }
 
     /// Reserves the memory that the outline will have with `difference`.
@@ -287,10 +297,8 @@ impl SharedText {
     }
 }
 
-async fn submit(caller: &mut Caller, write: &ItemWrite) -> Result<(), Refusal> {
-    let options = WriteOptions { returns: Returns::Version, ..WriteOptions::default() };
-    Box::pin(caller.client().write(from_ref(write), &options)).await?;
-    Ok(())
+fn is_full(written: &Result<(), Refusal>) -> bool {
+    written.as_ref().is_err_and(|refusal| refusal.status == StatusCode::PAYLOAD_TOO_LARGE)
 }
 
 /// Returns the bytes of an update without copying them.

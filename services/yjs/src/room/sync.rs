@@ -3,6 +3,7 @@
 //! So a room stores only the updates that are new and have their dependencies, and asks such an editor for all that
 //! it has. It also sends the item's changes to its editors, and answers their state vectors.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -131,13 +132,15 @@ impl Room {
         self.rooms.metrics.updates.inc_by(edits.len() as u64);
         let mut refused = BTreeMap::new();
         let mut memory = StepMemory::new(&self.account);
+        let bytes_max = self.document.source.item_bytes_max();
         loop {
-            let bytes = edits.iter().map(|edit| edit.update.len()).sum();
+            let bytes = edits.iter().map(|edit| edit.update.len().min(bytes_max)).sum();
             if memory.cover(StepSize { read_bytes: bytes, sent_bytes: bytes }).await.is_ok() {
                 break;
             }
             refuse_long_updates(&mut edits, &mut refused);
         }
+        let mut edits = self.reduce(edits, &mut refused).await?;
         let difference = self.valid_difference(&mut edits, &mut refused).await?;
         let incomplete = difference.incomplete.iter().map(|&index| &edits[index]);
         let ahead: Vec<_> = incomplete.filter(|edit| !edit.is_answer).map(|edit| edit.id).collect();
@@ -156,6 +159,27 @@ impl Room {
             self.request_updates(id);
         }
         Ok(())
+    }
+
+    /// Returns `edits` as they are to be stored. An editor's updates end before its first refused one.
+    async fn reduce(
+        &self,
+        edits: Vec<EditorUpdate>,
+        refused: &mut BTreeMap<EditorId, CloseCause>,
+    ) -> Result<Vec<EditorUpdate>, CloseCause> {
+        let source = &self.document.source;
+        let deleted = source.deleted_content()?;
+        let mut reduced = Vec::with_capacity(edits.len());
+        for edit in edits {
+            let Entry::Vacant(refusal) = refused.entry(edit.id) else { continue };
+            match source.reduce(edit.update, deleted).await {
+                Ok(update) => reduced.push(EditorUpdate { update, ..edit }),
+                Err(close) => {
+                    refusal.insert(close);
+                }
+            }
+        }
+        Ok(reduced)
     }
 
     /// Returns what `edits` add to the document. It removes the invalid ones, and adds their editors to `refused`.

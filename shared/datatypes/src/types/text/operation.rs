@@ -21,7 +21,7 @@ pub enum TextOperation {
     Create(Arc<[u8]>),
     /// Add an update to an item that exists.
     Append(Arc<[u8]>),
-    /// Append an update that deletes more than it inserts. A full item takes it.
+    /// Append an update whose deletions make room for its insertions. A full item takes it.
     Shorten(Arc<[u8]>),
     /// Replace the updates within the vector by this merger of them. No client can ask for it.
     Compact(Arc<[u8]>, Box<VersionVector>),

@@ -9,7 +9,8 @@ use tombolo_datatypes::{EditError, ItemState, Operation, OperationError, TextEdi
 use tombolo_memory::Account;
 use tombolo_replication::ItemKey;
 use tombolo_replication::leader::{DecidedItem, Effect, WriteRefusal};
-use tombolo_resolvers::Edited;
+use tombolo_replication::text_compaction::deleted_content;
+use tombolo_resolvers::{DeletedContent, Edited};
 
 use super::TextValues;
 use crate::error::{RequestError, SubmitError};
@@ -27,6 +28,7 @@ pub(super) struct TextEditor<'a> {
     /// The document with the edits that are not stored yet, unless it is too large to keep.
     edited: Option<Loaded>,
     is_edited: bool,
+    deleted_content: DeletedContent,
     _memory: LoadMemory,
 }
 
@@ -55,6 +57,7 @@ impl<'a> TextEditor<'a> {
             let state = read_item(&view, item)
                 .await?
                 .unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
+            let deleted_content = deleted_content(table);
             drop(view);
             if turn.slot.is_some() || memory.try_cover(&region.0.texts, &state).await? {
                 return Ok(Self {
@@ -63,6 +66,7 @@ impl<'a> TextEditor<'a> {
                     state,
                     edited: None,
                     is_edited: false,
+                    deleted_content,
                     _memory: memory,
                 });
             }
@@ -114,7 +118,7 @@ impl<'a> TextEditor<'a> {
         self.is_edited = true;
         let operation = if !self.state.has_live_data() {
             self.creation(update.into()).await?
-        } else if is_shorter {
+        } else if is_shorter && self.deleted_content == DeletedContent::Discarded {
             Operation::Text(TextOperation::Shorten(update.into()))
         } else {
             Operation::Text(TextOperation::Append(update.into()))
@@ -132,10 +136,10 @@ impl<'a> TextEditor<'a> {
             // A turn that began with a cached document has not checked the bound.
             self.region.0.texts.measure(&self.state).await?;
             let bytes = deleted.updates.bytes() + update.len();
+            let deleted_content = self.deleted_content;
             let whole = self.region.0.texts.run(bytes, move |engine| {
                 // A text that cannot be read must still be replaceable.
-                let whole =
-                    engine.load(&deleted, 0).and_then(|mut document| document.replace(&update));
+                let whole = engine.replace(&deleted, &update, deleted_content);
                 Ok(whole.map_or(update, Arc::from))
             });
             update = in_time(whole).await?;

@@ -5,23 +5,36 @@
 use core::ops::Range;
 use std::collections::BTreeMap;
 
+use crate::block::Id;
 use crate::lib0::write_integers;
-use crate::validate::block::Id;
 
 /// The start of each range, by the id at which it ends. Ranges neither overlap nor touch.
-#[derive(Debug, Default)]
-pub(super) struct DeleteSet(BTreeMap<Id, u64>);
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DeleteSet(BTreeMap<Id, u64>);
 
 impl DeleteSet {
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
 
-    pub(super) fn covers(&self, client: u64, range: &Range<u64>) -> bool {
+    pub(crate) fn covers(&self, client: u64, range: &Range<u64>) -> bool {
         self.reaching(client, range.end).is_some_and(|found| found.start <= range.start)
     }
 
-    pub(super) fn insert(&mut self, client: u64, mut range: Range<u64>) {
+    pub(crate) fn contains(&self, id: Id) -> bool {
+        self.covers(id.client, &(id.clock..id.clock + 1))
+    }
+
+    /// Returns the first clock after `id` at which a range begins or ends, or else `u64::MAX`.
+    pub(crate) fn next_boundary(&self, id: Id) -> u64 {
+        match self.reaching(id.client, id.clock + 1) {
+            Some(range) if id.clock < range.start => range.start,
+            Some(range) => range.end,
+            None => u64::MAX,
+        }
+    }
+
+    pub(crate) fn insert(&mut self, client: u64, mut range: Range<u64>) {
         while let Some(found) = self.reaching(client, range.start)
             && found.start <= range.end
         {
@@ -31,22 +44,24 @@ impl DeleteSet {
         self.0.insert(Id { client, clock: range.end }, range.start);
     }
 
-    pub(super) fn extend(&mut self, other: &Self) {
+    pub(crate) fn extend(&mut self, other: &Self) {
         for (&Id { client, clock: end }, &start) in &other.0 {
             self.insert(client, start..end);
         }
     }
 
-    pub(super) fn write(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
         let mut clients = BTreeMap::<_, Vec<_>>::new();
         for (&Id { client, clock: end }, &start) in &self.0 {
             clients.entry(client).or_default().push([start, end - start]);
         }
-        write_integers(out, &[clients.len() as u64]);
+        write_integers(&mut out, &[clients.len() as u64]);
         for (client, ranges) in clients.into_iter().rev() {
-            write_integers(out, &[client, ranges.len() as u64]);
-            write_integers(out, ranges.as_flattened());
+            write_integers(&mut out, &[client, ranges.len() as u64]);
+            write_integers(&mut out, ranges.as_flattened());
         }
+        out
     }
 
     /// Returns the client's first range that ends at `clock` or later.
