@@ -61,7 +61,7 @@ impl ClientCall<'_> {
     }
 }
 
-fn estimate<'a>(
+pub(super) fn estimate<'a>(
     region: &Region,
     items: impl Iterator<Item = &'a ItemCommand>,
     building: Building,

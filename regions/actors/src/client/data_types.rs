@@ -45,6 +45,20 @@ impl<'a> TypeSteps<'a> {
         Ok(())
     }
 
+    /// Gives `command` the form in which the leader would get it, and has no other effect.
+    pub(super) async fn prepare_dry_run(
+        call: &mut ClientCall<'_>,
+        command: &mut WriteCommand,
+    ) -> Result<(), RequestError> {
+        Self::prepare(call, command).await?;
+        for entry in &mut command.items {
+            if text::needs_engine(call.region, entry) {
+                Box::pin(call.convert_text(entry)).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Works like [`ClientCall::submit`], and first converts the operations that the leader cannot take as they are.
     pub(super) fn submit(
         &mut self,

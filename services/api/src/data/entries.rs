@@ -7,6 +7,7 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::web::Bytes;
 use serde::Serialize;
+use serde_json::json;
 use tokio::task::yield_now;
 use tombolo_actors::{Client, Guarantees, RequestError};
 use tombolo_datatypes::Operation;
@@ -95,7 +96,9 @@ pub(crate) async fn batch(
     let mut versions = VersionTexts::default();
     let mut shortage = None;
     let body = list("results", zip(&entries, results), |out, (entry, result)| match result {
-        Ok(item) => add_result(out, &mut versions, entry, &item, Some(status(entry.action, &item))),
+        Ok(item) => {
+            add_result(out, &mut versions, entry, &item, Some(status(entry.action, item.existed)))
+        }
         Err(problem) => {
             shortage = shortage.or(Shortage::of_code(problem.entry().code));
             add_refusal(out, entry, &problem);
@@ -105,6 +108,36 @@ pub(crate) async fn batch(
     let mut reply = cx.responses.items(StatusCode::OK, body);
     Shortage::mark(&mut reply, shortage);
     Ok(reply)
+}
+
+/// Answers `POST /v1/batch/dry-run`.
+pub(crate) async fn dry_run(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+    access: &Access,
+) -> Result<HttpResponse, Problem> {
+    let body = read_body(cx, request).await?;
+    let (entries, options) = admit_writes(cx, request, access, &body)?;
+    let mut client = request.client(cx, &[]);
+    let prepared = prepare(cx, &mut client, &entries, options.guarantees).await?;
+    let writes: Vec<_> = prepared.iter().flatten().cloned().collect();
+    let mut tried = client.dry_run(&writes, options.guarantees).await?.into_iter();
+    let results = prepared.into_iter().map_while(|write| match write {
+        Ok(_) => Some(tried.next()?.map_err(Problem::from)),
+        Err(problem) => Some(Err(problem)),
+    });
+    let body = list("results", zip(&entries, results), |out, (entry, result)| {
+        match result {
+            Ok(accepted) => {
+                let status = status(entry.action, accepted.existed).as_u16();
+                let result = json!({"key": entry.key, "status": status});
+                out.extend_from_slice(result.to_string().as_bytes());
+            }
+            Err(problem) => add_refusal(out, entry, &problem),
+        }
+        Ok(())
+    })?;
+    Ok(cx.responses.items(StatusCode::OK, body))
 }
 
 /// Answers `POST /v1/reads`.
@@ -237,9 +270,9 @@ fn list<T>(
 }
 
 /// Returns the status that the entry would get as a call of its own.
-fn status(action: EntryAction<'_>, written: &WrittenItem) -> StatusCode {
+fn status(action: EntryAction<'_>, existed: bool) -> StatusCode {
     match action {
-        EntryAction::Put(_) if !written.existed => StatusCode::CREATED,
+        EntryAction::Put(_) if !existed => StatusCode::CREATED,
         EntryAction::Put(_) | EntryAction::Patch(_) | EntryAction::Check => StatusCode::OK,
         EntryAction::Delete => StatusCode::NO_CONTENT,
     }

@@ -40,6 +40,12 @@ pub(super) fn operations() -> Vec<OperationSpec> {
             .reply(json(200, "Each entry has its own `status`.", "BatchResults"))
             .problems(&[GUARANTEES, CONCERN, UNMET, CONDITIONS, JSON_BODY, ENTRIES, BEHIND])
             .problems(&[UNANSWERED, WRITE_ITEM]),
+        describe(Route::BatchDryRun, "try_batch", "items")
+            .summary("Find the writes that this region would refuse, and write nothing")
+            .parameters(&[&[&TTL], &WRITE, &ORDERED])
+            .body(json_body("The writes. Each meets the stored item, and none may be a `check`.", "Writes"))
+            .reply(json(200, "Each entry has its own `status`, and no `version`.", "BatchResults"))
+            .problems(&[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, ENTRIES, BEHIND, WRITE_ITEM]),
         describe(Route::Reads, "read_items", "items")
             .summary("Read several items from one view")
             .parameters(&[&READ])

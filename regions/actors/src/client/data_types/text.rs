@@ -59,6 +59,17 @@ impl ClientCall<'_> {
         }
     }
 
+    /// Converts the edit of `entry`, and discards the edited document.
+    pub(super) async fn convert_text(
+        &mut self,
+        entry: &mut ItemCommand,
+    ) -> Result<(), RequestError> {
+        let account = self.context.account(self.region.memory());
+        let mut editor = TextEditor::begin(self.region, &entry.item, &account).await?;
+        entry.operation = editor.convert(&entry.operation).await?;
+        Ok(())
+    }
+
     /// Converts the edits, and submits them. Other edits of these texts wait until the leader has answered.
     async fn edit_and_submit(
         &mut self,

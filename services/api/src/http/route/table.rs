@@ -58,6 +58,8 @@ routes! {
     Transactions = api("/v1/transactions").post(Scope(Write))
         .with(&[NeedsData, Unaudited, SinceProtocol4]);
     Batch = api("/v1/batch").post(Scope(Write)).with(&[NeedsData, Unaudited, SinceProtocol4]);
+    BatchDryRun = api("/v1/batch/dry-run").post(Scope(Write))
+        .with(&[NeedsData, Unaudited, SinceProtocol4]);
     Reads = api("/v1/reads").post(Scope(Read))
         .with(&[NeedsData, ChangesNothing, FollowersRead, SinceProtocol4]);
     // Each region serves its own feed, and a forwarded stream would never end.

@@ -40,6 +40,7 @@ impl Api {
             Route::Indexes => indexes::list(cx, request),
             Route::Transactions => Box::pin(entries::transact(cx, request, access)).await,
             Route::Batch => Box::pin(entries::batch(cx, request, access)).await,
+            Route::BatchDryRun => Box::pin(entries::dry_run(cx, request, access)).await,
             Route::Reads => Box::pin(entries::read(cx, request, access)).await,
             Route::Changes => Box::pin(changes::get(cx, request, &self.0.streams)).await,
             Route::History | Route::HistoryByQuery => Box::pin(history::get(cx, request)).await,

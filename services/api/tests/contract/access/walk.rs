@@ -38,6 +38,7 @@ const RULES: [(&str, &str, &str); 58] = [
     ("GET", "/v1/tables/{table}/indexes/{name}", "read"),
     ("POST", "/v1/transactions", "write"),
     ("POST", "/v1/batch", "write"),
+    ("POST", "/v1/batch/dry-run", "write"),
     ("POST", "/v1/reads", "read"),
     ("GET", "/v1/changes", "read"),
     ("GET", "/v1/conflicts", "read"),
