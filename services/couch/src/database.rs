@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use tombolo_actors::memory::{Account, Purpose};
-use tombolo_actors::{CheckedView, Guarantees};
+use tombolo_actors::{CheckedView, Guarantees, RequestError};
 use tombolo_api::mount::Caller;
 use tombolo_datatypes::{Checkpoint, Crdt, DataType, ItemState, Revise, RevisionsState};
 use tombolo_replication::access::Scope;
-use tombolo_replication::request::{ErrorCode, ItemWrite, Returns, Ttl, WriteOptions};
+use tombolo_replication::request::{ErrorCode, Failure, ItemWrite, Returns, Ttl, WriteOptions};
 use tombolo_replication::{Key, TableDefinition, TableId};
 
 use crate::error::CouchError;
@@ -28,6 +28,8 @@ pub(crate) struct CouchDatabase {
     pub(crate) caller: Caller,
     pub(crate) metrics: Arc<CouchMetrics>,
     pub(crate) table: Arc<TableDefinition>,
+    /// True if writes are only tried.
+    pub(crate) is_dry_run: bool,
     account: Account,
 }
 
@@ -39,11 +41,17 @@ impl CouchDatabase {
     ) -> Result<Self, CouchError> {
         let table = caller.client().table(name)?;
         match table.shape.data_type {
-            DataType::Revisions => Ok(Self { account: caller.account(), caller, metrics, table }),
+            DataType::Revisions => {
+                Ok(Self { account: caller.account(), caller, metrics, table, is_dry_run: false })
+            }
             other => Err(CouchError::bad_request(format!(
                 "Table {name:?} has the type {other}; a database needs the type revisions"
             ))),
         }
+    }
+
+    pub(crate) fn for_dry_run(self) -> Self {
+        Self { is_dry_run: true, ..self }
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -197,16 +205,26 @@ impl CouchDatabase {
             ttl: Ttl::Unnamed,
         });
         let writes: Vec<_> = writes.collect();
-        let options = WriteOptions { returns: Returns::Version, ..WriteOptions::default() };
-        let results = match self.caller.client().batch(&writes, &options).await {
+        let results = match self.submit(&writes).await {
             Ok(results) => results,
-            Err(error) => vec![Err(error.failure()); writes.len()],
+            Err(error) => vec![Some(error.failure()); writes.len()],
         };
         let results = results.into_iter().map(|result| match result {
-            Err(failure) if failure.code != ErrorCode::AlreadyWritten => Err(failure.into()),
+            Some(failure) if failure.code != ErrorCode::AlreadyWritten => Err(failure.into()),
             _ => Ok(()),
         });
         results.collect()
+    }
+
+    /// Returns the failure of each write, if it has one.
+    async fn submit(&mut self, writes: &[ItemWrite]) -> Result<Vec<Option<Failure>>, RequestError> {
+        let options = WriteOptions { returns: Returns::Version, ..WriteOptions::default() };
+        let mut client = self.caller.client();
+        if self.is_dry_run {
+            let tried = Box::pin(client.dry_run(writes, options.guarantees)).await?;
+            return Ok(tried.into_iter().map(|result| Some(result.err()?.failure())).collect());
+        }
+        Ok(client.batch(writes, &options).await?.into_iter().map(Result::err).collect())
     }
 
     fn unless_dropped(&self, view: CheckedView) -> Result<CheckedView, CouchError> {

@@ -143,6 +143,9 @@ impl Couch {
                 changes::answer(db, query, request, &self.feeds).await
             }
             (DatabaseResource::BulkDocs, _) => bulk_docs::answer(db, request).await,
+            (DatabaseResource::BulkDocsDryRun, _) => {
+                bulk_docs::answer(db.for_dry_run(), request).await
+            }
             (DatabaseResource::BulkGet, _) => bulk_get::answer(db, &query, request).await,
             (DatabaseResource::RevsDiff, _) => revs_diff::answer(db, request).await,
             (DatabaseResource::Compact, _) => {

@@ -182,7 +182,7 @@ impl WritePlan {
                     outcome.rev = None;
                 }
             }
-            if outcome.id.starts_with("_local/") {
+            if self.db.is_dry_run || outcome.id.starts_with("_local/") {
                 continue;
             }
             if outcome.error.is_some() {

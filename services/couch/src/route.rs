@@ -29,6 +29,7 @@ pub(crate) enum DatabaseResource {
     Root,
     AllDocs,
     BulkDocs,
+    BulkDocsDryRun,
     BulkGet,
     Changes,
     Compact,
@@ -77,6 +78,7 @@ impl DatabaseResource {
             Self::AllDocs | Self::Changes => "GET,HEAD,POST",
             Self::Document(_) | Self::Attachment { .. } => "DELETE,GET,HEAD,PUT",
             Self::BulkDocs
+            | Self::BulkDocsDryRun
             | Self::BulkGet
             | Self::Compact
             | Self::EnsureFullCommit
@@ -90,6 +92,7 @@ impl DatabaseResource {
             [] => Self::Root,
             ["_all_docs"] => Self::AllDocs,
             ["_bulk_docs"] => Self::BulkDocs,
+            ["_bulk_docs_dry_run"] => Self::BulkDocsDryRun,
             ["_bulk_get"] => Self::BulkGet,
             ["_changes"] => Self::Changes,
             ["_compact"] => Self::Compact,
