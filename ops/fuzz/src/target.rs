@@ -1,6 +1,6 @@
 //! Lists the fuzz targets with their seeds and memory limits.
 
-use crate::{bodies, couch, editors, frames, journal, resp, settings, tokens};
+use crate::{bodies, couch, editors, files, frames, journal, resp, settings, tokens};
 
 /// One family of decoders.
 #[derive(Debug, Clone, Copy)]
@@ -21,7 +21,7 @@ pub struct Target {
 
 impl Target {
     /// All targets.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self {
             name: "frames",
             run: frames,
@@ -94,6 +94,14 @@ impl Target {
             files: &[],
             // This covers a selector's compiled patterns.
             memory_base_bytes_max: 4 << 20,
+            memory_bytes_per_byte_max: 1 << 10,
+        },
+        Self {
+            name: "files",
+            run: files,
+            golden: &[],
+            files: &[],
+            memory_base_bytes_max: 64 << 10,
             memory_bytes_per_byte_max: 1 << 10,
         },
         Self {

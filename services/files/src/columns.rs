@@ -75,7 +75,7 @@ impl Columns {
                 self.has_siblings = true;
                 None
             }
-            ItemContent::Value(value) => {
+            ItemContent::Value(value) | ItemContent::Revision(value) => {
                 self.has_plain_values &= written(value).is_some();
                 members(value).filter(could_be_row)
             }
@@ -108,7 +108,7 @@ impl Columns {
             None => escaped(value),
         };
         match (&item.content, self.rows()) {
-            (ItemContent::Value(value), Some(named)) => {
+            (ItemContent::Value(value) | ItemContent::Revision(value), Some(named)) => {
                 row.resize(1 + named.columns.len(), String::new());
                 for (name, value) in members(value).unwrap_or_default() {
                     if let Some(index) = named.indexes.get(&name) {
@@ -117,7 +117,7 @@ impl Columns {
                     }
                 }
             }
-            (ItemContent::Value(value), None) => {
+            (ItemContent::Value(value) | ItemContent::Revision(value), None) => {
                 row.push(cell(value, self.has_plain_values && !self.has_siblings));
                 row.extend(self.has_siblings.then(String::new));
             }

@@ -2,8 +2,7 @@
 //! keys and values.
 //!
 //! An object with the member `key` is an item. If it has members that no item has, the file is
-//! refused, because the object may be a mistyped item. With `--key NAME` every object is a row: the
-//! member `NAME` is the key, and the other members are the value.
+//! refused, because the object may be a mistyped item.
 
 use std::collections::{HashSet, VecDeque};
 use std::io::{BufReader, Read};
@@ -11,7 +10,7 @@ use std::io::{BufReader, Read};
 use tombolo_datatypes::{JsonFault, JsonText};
 
 use crate::fault::{FileFault, LocatedFault};
-use crate::item::{FileItem, ItemContent, RowForm};
+use crate::item::{FileItem, ItemContent};
 use crate::json_reader::{JsonReader, LocatedJson, VALUE_BYTES_MAX};
 use crate::members::{JsonMembers, other_response};
 use crate::position::TextPosition;
@@ -23,14 +22,11 @@ const ITEM_MEMBERS_MAX: usize = 16;
 #[derive(Debug)]
 pub(crate) struct JsonItems<R> {
     reader: JsonReader<R>,
-    /// The member that holds each row's key.
-    key: Option<String>,
     /// The arrays and objects that are being read, the innermost last.
     containers: Vec<Container>,
     /// Items that are parsed but not yet returned.
     ready: VecDeque<FileItem>,
     keys: SeenKeys,
-    form: RowForm,
     /// The form of the top-level values so far.
     top_level_form: Option<JsonLayout>,
     /// True if the last page has a cursor to a next one.
@@ -42,7 +38,7 @@ pub(crate) struct JsonItems<R> {
 enum Container {
     Array(TextPosition, bool),
     Page(TextPosition, bool),
-    Object(TextPosition),
+    Object(TextPosition, bool),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,17 +48,27 @@ enum JsonLayout {
 }
 
 impl<R: Read> JsonItems<R> {
-    pub(crate) fn new(text: BufReader<R>, key: Option<String>) -> Self {
+    pub(crate) fn new(text: BufReader<R>) -> Self {
         Self {
             reader: JsonReader::new(text),
-            key,
             containers: Vec::new(),
             ready: VecDeque::new(),
             keys: SeenKeys::default(),
-            form: RowForm::default(),
             top_level_form: None,
             is_truncated: false,
         }
+    }
+
+    /// Reads one object of keys and values, whatever its members are named.
+    pub(crate) fn of_object(text: BufReader<R>) -> Result<Self, LocatedFault> {
+        let mut items = Self::new(text);
+        if items.reader.peek()? != Some(b'{') {
+            return Err(FileFault::NoRecord.at(items.reader.at()));
+        }
+        items.top_level_form = Some(JsonLayout::KeysAndValues);
+        items.containers.push(Container::Object(items.reader.at(), true));
+        items.reader.consume();
+        Ok(items)
     }
 
     /// Notes for the user about the items read so far.
@@ -77,7 +83,7 @@ impl<R: Read> JsonItems<R> {
                 return Ok(Some(item));
             }
             match self.containers.last_mut() {
-                None => match self.reader.peek()? {
+                None => match self.reader.peek_top_level()? {
                     None => return Ok(None),
                     Some(byte) => self.open(byte)?,
                 },
@@ -97,8 +103,8 @@ impl<R: Read> JsonItems<R> {
                         self.end_page(opened)?;
                     }
                 }
-                Some(Container::Object(opened)) => {
-                    if self.reader.has_next(*opened, b'}', false)? {
+                Some(Container::Object(opened, is_first)) => {
+                    if self.reader.has_next(*opened, b'}', core::mem::take(is_first))? {
                         let name = self.reader.name()?;
                         let located = self.reader.value()?;
                         self.entry(name, located)?;
@@ -115,7 +121,7 @@ impl<R: Read> JsonItems<R> {
         let at = self.reader.at();
         match byte {
             b',' => return Err(FileFault::LooseComma.at(at)),
-            b'{' if self.key.is_none() => return self.open_object(at),
+            b'{' => return self.open_object(at),
             _ => self.begin(JsonLayout::Items, at)?,
         }
         if byte == b'[' {
@@ -142,7 +148,7 @@ impl<R: Read> JsonItems<R> {
             return self.begin(JsonLayout::Items, opened);
         };
         if read.len() > ITEM_MEMBERS_MAX {
-            self.containers.push(Container::Object(opened));
+            self.containers.push(Container::Object(opened, false));
             return self.keys_and_values(read, opened);
         }
         // `{"Key":…,"Value":…}` is a mistyped item rather than two.
@@ -177,7 +183,7 @@ impl<R: Read> JsonItems<R> {
         Ok(())
     }
 
-    /// Reads an array entry or a row. An array may hold several pages, as `jq --slurp` produces.
+    /// Reads an array entry. An array may hold several pages, as `jq --slurp` produces.
     fn element(&mut self) -> Result<(), LocatedFault> {
         let next = self.reader.peek()?;
         let at = self.reader.at();
@@ -187,16 +193,7 @@ impl<R: Read> JsonItems<R> {
             return Err(FileFault::NoItem.at(at));
         }
         let Some(read) = self.members(usize::MAX)? else { return Ok(()) };
-        let item = match &self.key {
-            None => FileItem::from_members(at, without_positions(read))?,
-            Some(key) => {
-                let item = FileItem::from_row(at, without_positions(read), key, &mut self.form)?;
-                // As in a table, a duplicate shows that the member is not a key.
-                self.keys.insert(&item.key, at)?;
-                item
-            }
-        };
-        self.ready.push_back(item);
+        self.ready.push_back(FileItem::from_members(at, without_positions(read))?);
         Ok(())
     }
 
@@ -221,8 +218,7 @@ impl<R: Read> JsonItems<R> {
             if is_repeated {
                 return Err(FileFault::Json(JsonFault::DuplicateName { name }).at(name_at));
             }
-            let may_be_page =
-                self.key.is_none() && !matches!(self.containers[..], [.., Container::Page(..)]);
+            let may_be_page = !matches!(self.containers[..], [.., Container::Page(..)]);
             if name == "items" && may_be_page && self.reader.peek()? == Some(b'[') {
                 let next = match &read[..] {
                     [] => Some(false),

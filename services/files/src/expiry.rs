@@ -53,7 +53,7 @@ impl ItemExpiry {
 }
 
 /// Parses an RFC 3339 time from 1970 on. Digits below a millisecond are dropped.
-fn unix_ms(time: &str) -> Option<u64> {
+pub(crate) fn unix_ms(time: &str) -> Option<u64> {
     let (local, rest) = time.split_at_checked("0000-00-00T00:00:00".len())?;
     let field = |from, to| number(local.get(from..to)?);
     let days = days(field(0, 4)?, field(5, 7)?, field(8, 10)?)?;

@@ -2,10 +2,11 @@
 
 use std::io;
 
-use tombolo_datatypes::JsonFault;
+use tombolo_datatypes::{JsonFault, JsonText};
 use tombolo_replication::KeyError;
 
 use crate::TextPosition;
+use crate::members::excerpt;
 
 /// The failure of a file, with its name. The name may be "standard input".
 #[derive(Debug, thiserror::Error)]
@@ -33,6 +34,10 @@ pub struct LocatedFault {
 pub enum FileFault {
     #[error("read error: {0}")]
     Unreadable(io::Error),
+    #[error("the gzip data is cut off or damaged: {0}")]
+    Gzip(io::Error),
+    #[error("{fault}; {advice}")]
+    Advised { fault: Box<Self>, advice: &'static str },
 
     /// Bytes that are invalid in the file's encoding.
     #[error(
@@ -144,6 +149,38 @@ pub enum FileFault {
     )]
     UnknownPageMember { name: String },
 
+    #[error("expected an object")]
+    NoRecord,
+    #[error(
+        "the object seems to wrap records in {name:?}; {remedy}, or pass --format object to load each \
+         field as an item"
+    )]
+    Wrapper { name: String, remedy: &'static str },
+    #[error("the field {name:?} has a value that {store} does not write: {value}")]
+    TypedValue { name: String, value: String, store: &'static str },
+    #[error(
+        "DynamoDB's JSON does not name its keys; pass --key PARTITION, and --key SORT if the table \
+         has a sort key; the attributes are: {attributes}"
+    )]
+    NoKeyAttribute { attributes: String },
+    #[error("expected a GeoJSON feature: {{\"type\":\"Feature\",…}}")]
+    NoFeature,
+    #[error(
+        "the GeoJSON feature has no `id`; choose a key with --key /properties/NAME; the properties \
+         are: {properties}"
+    )]
+    NoFeatureId { properties: String },
+    #[error("expected a CouchDB document, with a string as its `_id`")]
+    NoDocumentId,
+    #[error("CouchDB's row has no document; fetch the rows with include_docs=true")]
+    RowWithoutDocument,
+    #[error("the attachment {name:?} has no data; make the dump with attachments=true")]
+    AttachmentStub { name: String },
+    #[error("a `revisions` table keeps a CouchDB document under its `_id`; leave --key out")]
+    RevisionKey,
+
+    #[error("CSV and TSV take only one --key")]
+    SeveralKeyColumns,
     #[error("the header has no column {name:?}; choose one with --key: {columns}")]
     NoKeyColumn { name: String, columns: String },
     /// A row with the key's column, below a row that has as many cells.
@@ -181,6 +218,10 @@ pub enum FileFault {
 }
 
 impl FileFault {
+    pub(crate) fn typed_value(name: &str, value: &JsonText, store: &'static str) -> Self {
+        Self::TypedValue { name: excerpt(name), value: excerpt(value.as_str()), store }
+    }
+
     /// Adds the place.
     pub fn at(self, at: TextPosition) -> LocatedFault {
         LocatedFault { at, fault: self }

@@ -5,6 +5,7 @@
 
 use crate::cell::JSON_SUFFIX;
 use crate::fault::{FileFault, LocatedFault};
+use crate::key_fields::segments;
 use crate::position::TextPosition;
 use crate::rows::{self, LeadingRow};
 
@@ -92,7 +93,7 @@ impl Split {
     }
 }
 
-/// The column named `key`, or else the only one of that name in another case.
+/// The column named `key`, or else the only one of that name in another case, or the one that it points to.
 pub(crate) fn key_index(names: &[String], key: &str) -> Option<usize> {
     let name = |nth: &usize| {
         let name = names[*nth].trim();
@@ -100,7 +101,8 @@ pub(crate) fn key_index(names: &[String], key: &str) -> Option<usize> {
     };
     let same = (0..names.len()).find(|nth| name(nth) == key);
     let mut like = (0..names.len()).filter(|nth| name(nth).eq_ignore_ascii_case(key));
-    same.or_else(|| like.next().filter(|_| like.next().is_none()))
+    let pointed = || (0..names.len()).find(|nth| segments(key) == [name(nth)]);
+    same.or_else(|| like.next().filter(|_| like.next().is_none())).or_else(pointed)
 }
 
 /// The number of cells that are not empty.

@@ -8,7 +8,7 @@ use tombolo_replication::Key;
 
 use crate::expiry::{EXPIRY_MEMBER, ItemExpiry};
 use crate::fault::{FileFault, LocatedFault};
-use crate::members::{JsonMembers, members, object, quoted};
+use crate::members::{JsonMembers, members, object, quoted, take};
 use crate::position::TextPosition;
 use crate::redis;
 
@@ -44,6 +44,8 @@ pub enum ItemContent {
     Value(JsonText),
     /// Siblings: values that regions wrote at the same time, in a table that keeps all of them.
     Siblings(Vec<JsonText>),
+    /// A revision that another server has made: a CouchDB document with its `_id` and `_rev`.
+    Revision(JsonText),
 }
 
 /// Checks that either all rows hold one value each, or all are objects. See [`ItemContent::from_members`].
@@ -127,23 +129,6 @@ impl FileItem {
         Ok(Self { expiry, floor, redis, ..item })
     }
 
-    /// An item from a row: the member `key` is its key, the others are its value.
-    pub(crate) fn from_row(
-        at: TextPosition,
-        mut row: JsonMembers,
-        key: &str,
-        form: &mut RowForm,
-    ) -> Result<Self, LocatedFault> {
-        let missing = || FileFault::NoKeyMember { name: key.to_owned() }.at(at);
-        let key = take(&mut row, key).ok_or_else(missing)?;
-        form.check(&row).map_err(|fault| fault.at(at))?;
-        Self::new(
-            at,
-            key_text(&key).map_err(|fault| fault.at(at))?,
-            ItemContent::from_members(row, at)?,
-        )
-    }
-
     /// The object that [`read`](Self::read) turns back into this item.
     pub fn to_json(&self) -> JsonText {
         let (name, value) = self.content.member();
@@ -160,7 +145,7 @@ impl ItemContent {
     /// The value, or all siblings.
     pub fn values(&self) -> &[JsonText] {
         match self {
-            Self::Value(value) => core::slice::from_ref(value),
+            Self::Value(value) | Self::Revision(value) => core::slice::from_ref(value),
             Self::Siblings(values) => values,
         }
     }
@@ -168,7 +153,7 @@ impl ItemContent {
     /// The member that holds it in [`FileItem::to_json`].
     pub fn member(&self) -> (&'static str, JsonText) {
         match self {
-            Self::Value(value) => ("value", value.clone()),
+            Self::Value(value) | Self::Revision(value) => ("value", value.clone()),
             Self::Siblings(values) => {
                 let each = values.iter().map(|value| format!("{{\"value\":{}}}", value.as_str()));
                 let all = each.collect::<Vec<_>>().join(",");
@@ -225,11 +210,6 @@ fn is_metadata(name: &str, value: &JsonText) -> bool {
 /// Returns true if this member is an item's content rather than a part of its value.
 fn is_content(name: &str) -> bool {
     matches!(name, "value" | "siblings")
-}
-
-fn take(members: &mut JsonMembers, name: &str) -> Option<JsonText> {
-    let at = members.iter().position(|member| member.0 == name)?;
-    Some(members.remove(at).1)
 }
 
 /// A key as text. A number becomes its digits.

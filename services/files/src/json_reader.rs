@@ -16,6 +16,9 @@ pub(crate) const VALUE_BYTES_MAX: usize = 64 << 20;
 /// The most characters of a word that an error shows.
 const WORD_CHARS: usize = 20;
 
+/// The byte before each text of a JSON sequence (RFC 7464).
+pub(crate) const RECORD_SEPARATOR: u8 = 0x1E;
+
 /// A streaming JSON reader that tracks its position.
 #[derive(Debug)]
 pub(crate) struct JsonReader<R> {
@@ -58,6 +61,14 @@ impl<R: Read> JsonReader<R> {
                 return Ok(next);
             }
         }
+    }
+
+    /// Works like [`peek`](Self::peek) between top-level values, where it skips record separators.
+    pub(crate) fn peek_top_level(&mut self) -> Result<Option<u8>, LocatedFault> {
+        while self.peek()? == Some(RECORD_SEPARATOR) {
+            self.consume();
+        }
+        self.peek()
     }
 
     /// Consumes the byte that [`peek`](Self::peek) returned.

@@ -6,7 +6,12 @@ use serde::de::{Deserializer as _, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use tombolo_datatypes::JsonText;
 
+use crate::table::COLUMNS_REPORTED_MAX;
+
 pub(crate) type JsonMembers = Vec<(String, JsonText)>;
+
+/// A message quotes this much of a name or a value.
+const EXCERPT_CHARS: usize = 60;
 
 /// Answers of this store that hold no items: a name, members that identify it, and how the value of
 /// the first one begins. An answer with one or two such members has no others.
@@ -28,8 +33,50 @@ const OTHER_RESPONSES: [(&str, &[&str], &str); 13] = [
 
 /// The members of `json`, if it is an object with any.
 pub(crate) fn members(json: &JsonText) -> Option<JsonMembers> {
+    if !json.as_str().starts_with('{') {
+        return None;
+    }
     let mut deserializer = serde_json::Deserializer::from_str(json.as_str());
     deserializer.deserialize_map(InOrder).ok()
+}
+
+pub(crate) fn find<'a>(members: &'a [(String, JsonText)], name: &str) -> Option<&'a JsonText> {
+    members.iter().find(|(other, _)| other == name).map(|(_, value)| value)
+}
+
+pub(crate) fn find_string(members: &[(String, JsonText)], name: &str) -> Option<String> {
+    find(members, name).and_then(string)
+}
+
+pub(crate) fn take(members: &mut JsonMembers, name: &str) -> Option<JsonText> {
+    let at = members.iter().position(|member| member.0 == name)?;
+    Some(members.remove(at).1)
+}
+
+/// The member `name` of `json`, if that is an object.
+pub(crate) fn member(json: &JsonText, name: &str) -> Option<JsonText> {
+    take(&mut members(json)?, name)
+}
+
+/// The characters of `json`, if it is a string.
+pub(crate) fn string(json: &JsonText) -> Option<String> {
+    serde_json::from_str(json.as_str()).ok()
+}
+
+/// The first names of `members`, for a message.
+pub(crate) fn listed_names(members: &[(String, JsonText)]) -> String {
+    let names = members.iter().take(COLUMNS_REPORTED_MAX).map(|(name, _)| excerpt(name));
+    if members.is_empty() { "none".to_owned() } else { names.collect::<Vec<_>>().join(", ") }
+}
+
+/// The beginning of `text` without control characters, for a message.
+pub(crate) fn excerpt(text: &str) -> String {
+    text.chars().filter(|letter| !letter.is_control()).take(EXCERPT_CHARS).collect()
+}
+
+pub(crate) fn array(elements: &[JsonText]) -> JsonText {
+    let elements: Vec<_> = elements.iter().map(JsonText::as_str).collect();
+    JsonText::from_checked(&format!("[{}]", elements.join(",")))
 }
 
 pub(crate) fn object(members: &[(String, JsonText)]) -> JsonText {
@@ -66,7 +113,7 @@ pub fn push_quoted(json: &mut String, text: &str) {
 
 /// Names the kind of response that has these members, if it is one without items.
 pub(crate) fn other_response(members: &[(String, JsonText)]) -> Option<&'static str> {
-    let value = |name: &str| members.iter().find(|member| member.0 == name).map(|member| &member.1);
+    let value = |name: &str| find(members, name);
     let is_one = |(_, names, begin): &&(&str, &[&str], &str)| {
         names.iter().all(|name| value(name).is_some())
             && (names.len() > 2 || names.len() == members.len())

@@ -2,7 +2,7 @@
 //!
 //! Standard input and pipes can be read only once, so they are copied to a temporary file first; see
 //! [`incoming`](crate::incoming) for input that does not end. A file is JSON if its name says so or
-//! its text begins like JSON; any other file is a table.
+//! its text begins like JSON; any other file is a table. Either may be compressed with gzip.
 
 use std::cell::OnceCell;
 use std::fs::File;
@@ -13,10 +13,14 @@ use std::time::Duration;
 use encoding_rs::Encoding;
 use indicatif::{ProgressBar, ProgressBarIter};
 
-use crate::document::JsonItems;
-use crate::fault::{LocatedFault, NamedFileError};
+use crate::fault::{FileFault, LocatedFault, NamedFileError};
+use crate::format::InputFormat;
+use crate::gzip::Decompressed;
 use crate::incoming::{Lines, PipedInput};
 use crate::item::FileItem;
+use crate::item_reader::ItemReader;
+use crate::json_reader::RECORD_SEPARATOR;
+use crate::layout::FileLayout;
 use crate::position::TextPosition;
 use crate::table::{Cells, CsvTable};
 use crate::text::{DecodingReader, Detection};
@@ -26,17 +30,21 @@ const BUFFER_BYTES: usize = 64 << 10;
 /// Input that pauses this long is treated as a stream.
 const PAUSE: Duration = Duration::from_secs(5);
 /// Files with these endings are JSON whatever they begin with, so that errors speak of JSON.
-const JSON_EXTENSIONS: [&str; 3] = ["json", "jsonl", "ndjson"];
+const JSON_EXTENSIONS: [&str; 4] = ["json", "geojson", "jsonl", "ndjson"];
 /// Files with these endings may begin with a title in brackets.
 const TABLE_EXTENSIONS: [&str; 2] = ["csv", "tsv"];
 /// The default name of the key column.
 const KEY: &str = "key";
 
 /// Options that cannot be detected from the file.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ReadOptions {
-    /// The column or member that holds the key.
-    pub key: Option<String>,
+    /// The column, or the names or pointers of the members, that hold the key.
+    pub key: Vec<String>,
+    /// The format, if the content must not decide.
+    pub format: Option<InputFormat>,
+    /// True if CouchDB's documents keep their revisions.
+    pub keeps_revisions: bool,
     /// The encoding, unless a byte order mark names another.
     pub encoding: Option<&'static Encoding>,
     /// The typing of the cells of a table.
@@ -54,23 +62,19 @@ pub struct ItemFile {
     extension: String,
     /// The typing of a table, once it has been searched for bare numbers.
     cells: OnceCell<Cells>,
+    /// The layout of JSON, once it is detected.
+    layout: OnceCell<FileLayout>,
     /// The lines that follow the file if the input is a stream.
     stream: Option<Lines<BufReader<PipedInput>>>,
 }
 
-type FileText<'a> = DecodingReader<ProgressBarIter<&'a File>>;
+type FileText<'a> = DecodingReader<Decompressed<ProgressBarIter<&'a File>>>;
 
 /// The items of a file, in memory one at a time.
 #[derive(Debug)]
 pub struct FileItems<'a> {
     name: &'a str,
-    form: ItemReader<'a>,
-}
-
-#[derive(Debug)]
-enum ItemReader<'a> {
-    Json(Box<JsonItems<FileText<'a>>>),
-    Table(Box<CsvTable<FileText<'a>>>),
+    form: ItemReader<FileText<'a>>,
 }
 
 impl ItemFile {
@@ -81,7 +85,9 @@ impl ItemFile {
         progress: fn(Option<u64>) -> ProgressBar,
     ) -> Result<Self, NamedFileError> {
         // Only lines of items in UTF-8 are taken for a stream.
-        let is_plain = options.key.is_none() && options.encoding.is_none();
+        let is_plain = options.key.is_empty()
+            && matches!(options.format, None | Some(InputFormat::Json))
+            && options.encoding.is_none();
         let pause = if is_plain { PAUSE } else { Duration::MAX };
         let (name, opened) = if path == Path::new("-") {
             ("standard input".to_owned(), spool(io::stdin(), pause))
@@ -94,10 +100,18 @@ impl ItemFile {
         let bytes = opened.and_then(|(file, stream)| Ok((file.metadata()?.len(), file, stream)));
         let (bytes, file, stream) =
             bytes.map_err(|source| NamedFileError::Unopened { name: name.clone(), source })?;
-        let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+        let lower_case = path.to_string_lossy().to_lowercase();
+        let extension =
+            Path::new(lower_case.trim_end_matches(".gz")).extension().unwrap_or_default();
+        let extension = extension.to_string_lossy().into_owned();
         let bar = progress(Some(bytes));
         let cells = OnceCell::new();
-        Ok(Self { name, file, options, bar, extension, cells, stream })
+        Ok(Self { name, file, options, bar, extension, cells, layout: OnceCell::new(), stream })
+    }
+
+    /// Lets CouchDB's documents keep their revisions.
+    pub fn keep_revisions(&mut self) {
+        self.options.keeps_revisions = true;
     }
 
     /// The bar that shows how much is read.
@@ -131,13 +145,22 @@ impl ItemFile {
         NamedFileError::Invalid { name: self.name.clone(), error }
     }
 
-    fn form(&self) -> Result<ItemReader<'_>, LocatedFault> {
+    fn form(&self) -> Result<ItemReader<FileText<'_>>, LocatedFault> {
         let ReadOptions { key, cells, .. } = &self.options;
         let text = self.text()?;
         if self.is_json(text.buffer()) {
-            return Ok(ItemReader::Json(Box::new(JsonItems::new(text, key.clone()))));
+            let layout = match self.layout.get() {
+                Some(layout) => layout.clone(),
+                None => FileLayout::detect(|| self.text(), &self.options)?,
+            };
+            self.layout.get_or_init(|| layout.clone());
+            return ItemReader::json(self.text()?, layout, &self.options);
         }
-        let key = key.as_deref().unwrap_or(KEY);
+        let key = match &key[..] {
+            [] => KEY,
+            [name] => name,
+            _ => return Err(FileFault::SeveralKeyColumns.at(TextPosition::line(1))),
+        };
         let table = CsvTable::new(text, key, *cells)?;
         let cells = *self.cells.get_or_init(|| table.typing());
         Ok(ItemReader::Table(Box::new(CsvTable::new(self.text()?, key, cells)?)))
@@ -148,7 +171,7 @@ impl ItemFile {
         let failed = |error| LocatedFault::from_io(error, TextPosition::START);
         self.bar.reset();
         (&self.file).rewind().map_err(failed)?;
-        let file = self.bar.wrap_read(&self.file);
+        let file = Decompressed::new(self.bar.wrap_read(&self.file)).map_err(failed)?;
         let text = DecodingReader::new(file, self.options.encoding, Detection::MarkOrContent);
         let mut text = BufReader::with_capacity(BUFFER_BYTES, text.map_err(failed)?);
         text.fill_buf().map_err(failed)?;
@@ -156,8 +179,11 @@ impl ItemFile {
     }
 
     fn is_json(&self, beginning: &[u8]) -> bool {
+        if let Some(format) = self.options.format {
+            return format != InputFormat::Table;
+        }
         match beginning.trim_ascii_start() {
-            [] | [b'{', ..] => true,
+            [] | [b'{' | RECORD_SEPARATOR, ..] => true,
             [b'[', rest @ ..] => {
                 !TABLE_EXTENSIONS.contains(&&*self.extension)
                     || matches!(rest.trim_ascii_start(), [] | [b'{' | b']', ..])
@@ -170,19 +196,13 @@ impl ItemFile {
 impl FileItems<'_> {
     /// Returns the next item, or `None` at the end.
     pub fn next_item(&mut self) -> Result<Option<FileItem>, NamedFileError> {
-        let item = match &mut self.form {
-            ItemReader::Json(document) => document.next_item(),
-            ItemReader::Table(table) => table.next_item(),
-        };
+        let item = self.form.next_item();
         item.map_err(|error| NamedFileError::Invalid { name: self.name.to_owned(), error })
     }
 
     /// Notes for the user about the items read so far.
     pub fn notes(&self) -> Vec<String> {
-        match &self.form {
-            ItemReader::Json(document) => document.notes(),
-            ItemReader::Table(table) => table.notes(),
-        }
+        self.form.notes()
     }
 }
 

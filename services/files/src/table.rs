@@ -19,7 +19,7 @@ use crate::rows::CsvRows;
 use crate::seen_keys::SeenKeys;
 
 /// The most columns that an error or a note names.
-const COLUMNS_REPORTED_MAX: usize = 20;
+pub(crate) const COLUMNS_REPORTED_MAX: usize = 20;
 
 #[derive(Debug)]
 pub(crate) struct CsvTable<R> {
@@ -32,9 +32,10 @@ pub(crate) struct CsvTable<R> {
 }
 
 /// The typing of plain cells.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Cells {
     /// Numbers and booleans as such, the rest as text.
+    #[default]
     Inferred,
     /// Quoted cells as text, the others inferred.
     QuotedTexts,

@@ -111,7 +111,7 @@ fn detect_encoding(beginning: &[u8], detection: Detection) -> io::Result<&'stati
         ([1..=u8::MAX, 0, ..], _) => return Ok(UTF_16LE),
         ([0, 1..=u8::MAX, ..], _) => return Ok(UTF_16BE),
         ([0x1F, 0x8B, ..], _) => {
-            FileFault::Packed { what: "compressed with gzip; decompress it first" }
+            FileFault::Packed { what: "compressed with gzip twice; decompress it first" }
         }
         ([0x28, 0xB5, 0x2F, 0xFD], _) => {
             FileFault::Packed { what: "compressed with zstd; decompress it first" }

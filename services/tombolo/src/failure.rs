@@ -85,6 +85,8 @@ pub(crate) enum CliError {
         /// The largest exit code of the failures.
         code: u8,
     },
+    #[error("{failed} of {seen} entries would not be written")]
+    PartialDryRun { failed: u64, seen: u64, code: u8 },
     /// A server of an import answered with an error.
     #[error("{url} refused {what}: {error}")]
     RedisRefused { url: String, what: String, error: String },
@@ -237,6 +239,7 @@ impl CliError {
                 _ => 4,
             },
             Self::PartialLoad { code, .. }
+            | Self::PartialDryRun { code, .. }
             | Self::Stopped { code, .. }
             | Self::Reported { code } => *code,
             _ => 1,

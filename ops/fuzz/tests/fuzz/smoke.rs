@@ -53,6 +53,11 @@ fn all_that_editors_may_store_loads_and_compacts() {
 }
 
 #[test]
+fn loaded_files_give_json_or_are_refused() {
+    holds("files");
+}
+
+#[test]
 fn settings_round_trip_or_are_refused() {
     holds("settings");
 }

@@ -1,18 +1,14 @@
 //! Tests handwritten and exported JSON files.
 
 use super::*;
+use crate::{ReadOptions, read_json};
 
 /// Parses `text` and returns each item as JSON.
 fn read(text: &str, key: Option<&str>) -> Result<Vec<String>, String> {
-    let mut document = JsonItems::new(BufReader::new(text.as_bytes()), key.map(str::to_owned));
-    let mut items = Vec::new();
-    loop {
-        match document.next_item() {
-            Ok(Some(item)) => items.push(item.to_json().as_str().to_owned()),
-            Ok(None) => return Ok(items),
-            Err(error) => return Err(error.to_string()),
-        }
-    }
+    let key = Vec::from_iter(key.map(str::to_owned));
+    let read = read_json(text.as_bytes(), &ReadOptions { key, ..ReadOptions::default() });
+    let (items, _) = read.map_err(|error| error.to_string())?;
+    Ok(items.iter().map(|item| item.to_json().as_str().to_owned()).collect())
 }
 
 fn items(text: &str) -> Vec<String> {
@@ -53,7 +49,7 @@ fn arrays_and_pages_hold_items() {
 #[test]
 fn a_page_may_begin_with_its_cursor_and_stand_in_an_array() {
     let is_truncated = |text: &str| {
-        let mut document = JsonItems::new(BufReader::new(text.as_bytes()), None);
+        let mut document = JsonItems::new(BufReader::new(text.as_bytes()));
         let mut keys = String::new();
         while let Some(item) = document.next_item().unwrap() {
             keys.push_str(&item.key);

@@ -4,7 +4,13 @@ use proptest::prelude::*;
 
 use super::*;
 
-const OPTIONS: ReadOptions = ReadOptions { key: None, encoding: None, cells: Cells::Inferred };
+const OPTIONS: ReadOptions = ReadOptions {
+    key: Vec::new(),
+    format: None,
+    keeps_revisions: false,
+    encoding: None,
+    cells: Cells::Inferred,
+};
 
 /// Loads a file with this name. Returns its items and any error.
 fn read(name: &str, bytes: &[u8], options: ReadOptions) -> (Vec<String>, Option<String>) {
@@ -65,13 +71,13 @@ fn a_bare_number_in_the_last_row_types_the_first() {
 fn a_named_code_page_is_decoded() {
     let bytes = b"id;name\n1;Andr\xe9\n";
     let options = ReadOptions {
-        key: Some("id".to_owned()),
+        key: vec!["id".to_owned()],
         encoding: Encoding::for_label(b"windows-1252"),
         ..OPTIONS
     };
     let andre = r#"{"key":"1","value":{"name":"André"}}"#;
     assert_eq!(read("names.csv", bytes, options), (vec![andre.to_owned()], None));
-    let refused = read("names.csv", bytes, ReadOptions { key: Some("id".to_owned()), ..OPTIONS }).1;
+    let refused = read("names.csv", bytes, ReadOptions { key: vec!["id".to_owned()], ..OPTIONS }).1;
     assert!(refused.unwrap().starts_with("line 2, column 7: the text is not valid UTF-8"));
 }
 
@@ -84,6 +90,32 @@ fn a_file_is_read_from_its_beginning_each_time() {
     for _ in 0..2 {
         let mut items = source.items().unwrap();
         assert_eq!(items.next_item().unwrap().unwrap().key, "a");
+    }
+}
+
+fn gzip(text: &str) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let mut encoder = flate2::read::GzEncoder::new(text.as_bytes(), flate2::Compression::fast());
+    encoder.read_to_end(&mut bytes).unwrap();
+    bytes
+}
+
+#[test]
+fn all_members_of_a_gzip_file_are_read() {
+    let bytes = [gzip("[Draft]\nid,value\na,"), gzip(""), gzip("1\n")].concat();
+    let options = ReadOptions { key: vec!["/id".to_owned()], ..OPTIONS };
+    let a = vec![r#"{"key":"a","value":1}"#.to_owned()];
+    assert_eq!(read("stock.csv.GZ", &bytes, options), (a, None));
+}
+
+#[test]
+fn gzip_that_is_cut_off_or_damaged_is_refused() {
+    let whole = gzip("{\"a\":1}");
+    let mut wrong_checksum = whole.clone();
+    wrong_checksum[whole.len() - 5] ^= 1;
+    for bytes in (2..whole.len()).map(|end| &whole[..end]).chain([&wrong_checksum[..]]) {
+        let refused = read("items", bytes, OPTIONS).1.unwrap();
+        assert!(refused.contains("the gzip data is cut off or damaged"), "{refused}");
     }
 }
 

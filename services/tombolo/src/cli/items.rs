@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
-use tombolo_files::{Cells, ReadOptions};
+use tombolo_files::{Cells, InputFormat, ReadOptions};
 
 use super::TimeToLive;
 use super::client_args::{ConcernArgs, ReadArgs, WriteArgs};
@@ -36,8 +37,8 @@ pub(crate) struct Put {
     /// Store VALUE as a string instead of parsing it as JSON.
     #[arg(long, requires = "value")]
     pub(crate) string: bool,
-    /// Load items from this file, or - for standard input: JSON, saved API responses, or CSV or TSV with a
-    /// header row.
+    /// Load items from this file, or - for standard input: JSON, saved API responses, CSV or TSV with a
+    /// header row, GeoJSON, or an export of MongoDB, DynamoDB or CouchDB. It may be compressed with gzip.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["idempotency_key", "if_match"])]
     pub(crate) from: Option<PathBuf>,
     /// The time until the item expires, such as 30s, 15m, 2h or 7d. Defaults to the table's. An expiry time
@@ -53,12 +54,15 @@ pub(crate) struct Put {
 /// The options for loading a file.
 #[derive(Debug, Default, Args)]
 pub(crate) struct LoadArgs {
-    /// Show what would be written, and write nothing.
+    /// Show what would be written and what the region would refuse, and write nothing.
     #[arg(long, requires = "from", help_heading = HEADING)]
     pub(crate) dry_run: bool,
-    /// The CSV column or JSON field that holds the key. The others form the value.
+    /// The CSV column, JSON field or JSON pointer that holds the key. Repeat it to join several JSON fields with /.
     #[arg(long = "key", value_name = "COLUMN", requires = "from", help_heading = HEADING)]
-    key_column: Option<String>,
+    key_column: Vec<String>,
+    /// The file's format, which is otherwise recognized. `json` unwraps nothing, and `object` makes an item of each field.
+    #[arg(long, value_name = "FORMAT", requires = "from", value_parser = input_format(), help_heading = HEADING)]
+    format: Option<InputFormat>,
     /// Read every CSV or TSV cell as a string, even numbers.
     #[arg(long, requires = "from", help_heading = HEADING)]
     all_strings: bool,
@@ -72,8 +76,21 @@ const HEADING: &str = "Loading a file";
 impl LoadArgs {
     pub(crate) fn options(&self) -> ReadOptions {
         let cells = if self.all_strings { Cells::Texts } else { Cells::Inferred };
-        ReadOptions { key: self.key_column.clone(), encoding: self.encoding, cells }
+        ReadOptions {
+            key: self.key_column.clone(),
+            encoding: self.encoding,
+            cells,
+            format: self.format,
+            keeps_revisions: false,
+        }
     }
+}
+
+fn input_format() -> impl TypedValueParser<Value = InputFormat> {
+    PossibleValuesParser::new(InputFormat::NAMED.map(|(name, _)| name)).try_map(|given| {
+        let named = InputFormat::NAMED.into_iter().find(|(name, _)| *name == given);
+        named.map(|(_, format)| format).ok_or("unknown format")
+    })
 }
 
 fn encoding(name: &str) -> Result<&'static Encoding, String> {

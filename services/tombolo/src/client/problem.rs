@@ -3,6 +3,7 @@
 use core::fmt;
 use std::time::Duration;
 
+use serde::Deserialize;
 use tombolo_bodies::problem::ProblemBody;
 
 use crate::output::plain;
@@ -17,11 +18,25 @@ pub(crate) struct ProblemReply {
     details: Option<Box<ProblemBody>>,
 }
 
+/// An error as `/couch` writes it.
+#[derive(Deserialize)]
+struct CouchProblem {
+    error: String,
+    reason: String,
+}
+
+fn parse(status: u16, text: &str) -> Option<ProblemBody> {
+    serde_json::from_str(text).ok().or_else(|| {
+        let CouchProblem { error, reason } = serde_json::from_str(text).ok()?;
+        Some(ProblemBody { status, code: error.into(), detail: reason, ..ProblemBody::default() })
+    })
+}
+
 impl ProblemReply {
     /// Parses a response body. Keeps only the status if the body is not a region's.
     pub(crate) fn read(status: u16, body: Vec<u8>) -> Self {
         let text = String::from_utf8(body).ok();
-        let details = text.as_deref().and_then(|text| serde_json::from_str(text).ok());
+        let details = text.as_deref().and_then(|text| parse(status, text)).map(Box::new);
         Self { status, text: text.filter(|_| details.is_some()), retry_after: None, details }
     }
 

@@ -7,17 +7,20 @@
 //! session needs each response's token for the next write, so it makes all batches sequential.
 
 mod batch;
+mod dry_run;
 mod lanes;
 mod parts;
 mod preview;
 mod progress;
 mod retry;
+mod revisions;
 mod writer;
 
 use std::path::Path;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
+use tombolo_bodies::tables::TableBody;
 use tombolo_files::{ItemFile, SeenKeys};
 
 use self::batch::BatchWriter;
@@ -40,19 +43,34 @@ pub(super) fn run(
 ) -> Result<(), CliError> {
     if arguments.loading.dry_run {
         let mut source = ItemFile::open(file, arguments.loading.options(), output::progress)?;
-        return preview::show(cx, &mut source);
+        return preview::show(cx, arguments, &mut source);
     }
     // Fetch the table first: it must exist, and its definition decides the write mode.
     let table = tables::fetch(cx, &arguments.table)?;
-    let mode = WriteMode::of(&table);
-    let has_default_ttl = table.ttl_ms.is_some();
     let mut source = ItemFile::open(file, arguments.loading.options(), output::progress)?;
-    check(&source, mode)?;
+    check(arguments, &table, &mut source)?;
     let progress = LoadProgress::new(source.bar());
+    let read = send(cx, arguments, &table, &mut source, &progress);
+    cx.printer.line(&progress.summary(cx.printer.format))?;
+    read?;
+    progress.outcome()
+}
+
+/// Sends all items to the region, which in a dry run only tries them. It fails if the file cannot be read.
+fn send(
+    cx: &CommandContext<'_>,
+    arguments: &Put,
+    table: &TableBody,
+    source: &mut ItemFile,
+    progress: &LoadProgress,
+) -> Result<(), CliError> {
+    let mode = WriteMode::of(table);
+    let has_default_ttl = table.ttl_ms.is_some();
+    source.bar().set_message(if arguments.loading.dry_run { "trying" } else { "writing" });
     let jobs = if cx.options.session.is_some() { 1 } else { JOBS };
     let single =
         ItemWriter { client: &cx.client, url: &cx.options.url, arguments, mode, has_default_ttl };
-    let writer = BatchWriter::new(single, &progress);
+    let writer = BatchWriter::new(single, progress);
     let read = thread::scope(|scope| {
         let mut lanes = Lanes::new((0..jobs).map(|_| {
             let (queue, batches) = sync_channel(1);
@@ -60,27 +78,32 @@ pub(super) fn run(
             scope.spawn(move || batches.into_iter().for_each(|items| writer.write(items)));
             queue
         }));
-        let read = distribute(&source, &mut lanes, &progress);
+        let read = distribute(source, &mut lanes, progress);
         lanes.flush();
         if read.is_ok() && !progress.is_stopped() {
-            follow(&mut source, mode, &mut lanes, &progress);
+            follow(source, mode, &mut lanes, progress);
         }
         read
     });
     source.bar().finish_and_clear();
-    cx.printer.line(&progress.summary(cx.printer.format))?;
-    read?;
-    progress.outcome()
+    read
 }
 
 /// The first pass: reads all items and refuses the file at the first fault.
-fn check(source: &ItemFile, mode: WriteMode) -> Result<(), CliError> {
+fn check(arguments: &Put, table: &TableBody, source: &mut ItemFile) -> Result<(), CliError> {
+    let mode = WriteMode::of(table);
+    if table.r#type == "revisions" {
+        source.keep_revisions();
+    }
     let mut items = source.items()?;
     source.bar().set_message("checking");
     // The last entry of a key wins, except in tables that keep the first write: there a second entry
     // would be lost.
     let mut keys = mode.keeps_the_first().then(SeenKeys::default);
     while let Some(item) = items.next_item()? {
+        if revisions::is_revision(&item) {
+            revisions::check_options(arguments)?;
+        }
         let checked = mode.check(&item).and_then(|()| match &mut keys {
             Some(keys) => keys.insert(&item.key, item.at),
             None => Ok(()),
@@ -91,7 +114,7 @@ fn check(source: &ItemFile, mode: WriteMode) -> Result<(), CliError> {
     notes.extend(keys.and_then(|keys| keys.note()));
     notes.dedup();
     for note in notes {
-        print_note(&note);
+        source.bar().suspend(|| print_note(&note));
     }
     Ok(())
 }
@@ -103,7 +126,6 @@ fn distribute(
     progress: &LoadProgress,
 ) -> Result<(), CliError> {
     let mut items = source.items()?;
-    source.bar().set_message("writing");
     while !progress.is_stopped() {
         let Some(item) = items.next_item()? else { break };
         progress.count_read();

@@ -3,6 +3,7 @@
 mod batches;
 mod floors;
 mod load;
+mod moving_in;
 mod resolvers;
 mod schemas;
 mod session;

@@ -9,8 +9,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tombolo_bodies::items::BatchResultBody;
 use tombolo_files::{FileItem, ItemContent, push_quoted};
 
+use super::dry_run;
 use super::progress::LoadProgress;
 use super::retry::with_retries;
+use super::revisions::{RevisionWriter, is_revision};
 use super::writer::{ItemOutcome, ItemWriter, WriteMode};
 use crate::cli::TimeToLive;
 use crate::client::{ProblemReply, RestCall, RestTarget};
@@ -37,6 +39,8 @@ impl<'a> BatchWriter<'a> {
 
     /// Writes `items`, whose keys differ.
     pub(super) fn write(&self, mut items: Vec<FileItem>) {
+        let revisions: Vec<_> = items.extract_if(.., |item| is_revision(item)).collect();
+        RevisionWriter { single: &self.single, progress: self.progress }.write(&revisions);
         let has_siblings = |item: &mut FileItem| matches!(item.content, ItemContent::Siblings(_));
         items.extract_if(.., has_siblings).for_each(|item| self.write_single(&item));
         if items.len() < 2
@@ -84,7 +88,8 @@ impl<'a> BatchWriter<'a> {
             return Ok(());
         }
         let ItemWriter { client, url, arguments, .. } = self.single;
-        let resource = RestTarget::at("/v1/batch").with_all(&arguments.writing.parameters());
+        let path = if arguments.loading.dry_run { dry_run::PATH } else { "/v1/batch" };
+        let resource = RestTarget::at(path).with_all(&arguments.writing.parameters());
         let reply = client.send(RestCall::new("POST", url, resource).json(body))?;
         let results = reply.items(items.len())?.into_iter().map(|result| {
             let BatchResultBody { status } = reply.parse(result.get())?;
@@ -130,12 +135,7 @@ impl<'a> BatchWriter<'a> {
     /// Builds the request from the items' own text. Removes and counts the items that have expired.
     fn body(&self, items: &mut Vec<FileItem>) -> String {
         let ItemWriter { arguments, mode, .. } = self.single;
-        let mut head = String::from("{\"table\":");
-        push_quoted(&mut head, &arguments.table);
-        if mode.keeps_the_first() || arguments.writing.if_absent {
-            head.push_str(",\"if_none_match\":\"*\"");
-        }
-        head.push_str(",\"key\":");
+        let head = self.single.entry_head();
         let (open, close) = match mode {
             WriteMode::CreateCounter => (",\"patch\":{\"increment\":", "}"),
             _ => (",\"put\":", ""),

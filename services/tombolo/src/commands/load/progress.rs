@@ -121,6 +121,15 @@ impl LoadProgress {
         }
     }
 
+    pub(super) fn written(&self) -> u64 {
+        self.created.load(Ordering::Relaxed) + self.replaced.load(Ordering::Relaxed)
+    }
+
+    /// Counts the items that were left out, because they exist or have expired.
+    pub(super) fn left_out(&self) -> u64 {
+        self.skipped.load(Ordering::Relaxed) + self.expired.load(Ordering::Relaxed)
+    }
+
     pub(super) fn summary(&self, format: OutputFormat) -> String {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let (created, replaced) = (count(&self.created), count(&self.replaced));

@@ -24,7 +24,7 @@ pub(super) fn with_retries<T>(
             return written;
         }
         let pause = problem.retry_after.unwrap_or(PAUSE).max(PAUSE);
-        if problem.code() != Some("rate_limited") {
+        if !matches!(problem.code(), Some("rate_limited" | "too_many_requests")) {
             waited = waited.saturating_add(pause);
         }
         if waited > WAIT_MAX || !wait(pause) {

@@ -11,9 +11,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use tombolo_bodies::items::WrittenBody;
 use tombolo_bodies::tables::TableBody;
 use tombolo_datatypes::JsonText;
-use tombolo_files::{FLOOR_MEMBER, FileFault, FileItem, ItemContent, ItemExpiry, LocatedFault};
+use tombolo_files::{
+    FLOOR_MEMBER, FileFault, FileItem, ItemContent, ItemExpiry, LocatedFault, push_quoted,
+};
 
-use super::parts;
+use super::{dry_run, parts, revisions};
 use crate::cli::{Put, TimeToLive};
 use crate::client::{Address, CliClient, ProblemReply, RestCall, RestTarget};
 use crate::commands::item_row::ListedItem;
@@ -23,7 +25,7 @@ use crate::failure::CliError;
 const VALUE_BYTES_MAX: usize = 16 << 20;
 
 /// The size of the parts of a longer set or document. A region with default settings takes no longer request.
-const PART_BYTES_MAX: usize = 1 << 20;
+pub(super) const PART_BYTES_MAX: usize = 1 << 20;
 
 /// The way to write items, given the table's type and resolver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,6 +113,20 @@ impl WriteMode {
         matches!(self, Self::CreateOnly | Self::CreateCounter | Self::CreateBounded)
     }
 
+    /// Returns the method and the body that create an item.
+    pub(super) fn creation(self, value: &JsonText, floor: Option<i64>) -> (&'static str, String) {
+        match self {
+            Self::CreateCounter => ("PATCH", format!("{{\"increment\":{}}}", value.as_str())),
+            // A row with the columns `value` and `floor` is a definition already.
+            Self::CreateBounded if floor.is_some() || !value.as_str().starts_with('{') => {
+                let floor = floor.unwrap_or_default();
+                let value = value.as_str();
+                ("PUT", format!(r#"{{"floor":{floor},"value":{value}}}"#))
+            }
+            _ => ("PUT", value.as_str().to_owned()),
+        }
+    }
+
     /// Refuses an item that this table cannot hold.
     pub(super) fn check(self, item: &FileItem) -> Result<(), LocatedFault> {
         if matches!(item.content, ItemContent::Siblings(_)) && self != Self::ReplaceSiblings {
@@ -127,6 +143,7 @@ impl WriteMode {
         }
         let mut lengths = item.content.values().iter().map(|value| value.as_str().len());
         if !matches!(self, Self::ReplaceSet | Self::ReplaceDocument)
+            && !revisions::is_revision(item)
             && lengths.any(|bytes| bytes > VALUE_BYTES_MAX)
         {
             return Err(FileFault::TooLong { bytes_max: VALUE_BYTES_MAX }.at(item.at));
@@ -151,6 +168,9 @@ impl<'a> ItemWriter<'a> {
 
     /// Writes or skips `item`, according to the mode.
     pub(super) fn write(&self, item: &FileItem) -> Result<ItemOutcome, CliError> {
+        if self.arguments.loading.dry_run {
+            return dry_run::try_item(self, item);
+        }
         let Ok(ttl) = self.ttl(item) else { return Ok(ItemOutcome::Expired) };
         let target = RestTarget::item(&self.arguments.table, &item.key)
             .with_all(&self.arguments.writing.parameters())
@@ -166,9 +186,21 @@ impl<'a> ItemWriter<'a> {
             ItemContent::Value(value) if self.mode == WriteMode::ReplaceDocument => {
                 self.replace_document(&target, value)
             }
-            ItemContent::Value(value) => Ok(self.replace(&target, value, None)?.0),
+            ItemContent::Value(value) | ItemContent::Revision(value) => {
+                Ok(self.replace(&target, value, None)?.0)
+            }
             ItemContent::Siblings(values) => self.replace_siblings(&target, values),
         }
+    }
+
+    /// Returns the text of a batch's entry up to its key.
+    pub(super) fn entry_head(&self) -> String {
+        let mut head = String::from("{\"table\":");
+        push_quoted(&mut head, &self.arguments.table);
+        if self.mode.keeps_the_first() || self.arguments.writing.if_absent {
+            head.push_str(",\"if_none_match\":\"*\"");
+        }
+        head + ",\"key\":"
     }
 
     fn call(&self, method: &'static str, target: &RestTarget) -> RestCall<'a> {
@@ -176,7 +208,7 @@ impl<'a> ItemWriter<'a> {
     }
 
     /// Returns true if the current value equals or beats that of `item`.
-    fn is_redundant(&self, item: &FileItem) -> Result<bool, CliError> {
+    pub(super) fn is_redundant(&self, item: &FileItem) -> Result<bool, CliError> {
         let WriteMode::Exceed(_) = self.mode else { return Ok(false) };
         match self
             .client
@@ -194,16 +226,7 @@ impl<'a> ItemWriter<'a> {
         value: &JsonText,
         floor: Option<i64>,
     ) -> Result<ItemOutcome, CliError> {
-        let (method, body) = match self.mode {
-            WriteMode::CreateCounter => ("PATCH", format!("{{\"increment\":{}}}", value.as_str())),
-            // A row with the columns `value` and `floor` is a definition already.
-            WriteMode::CreateBounded if floor.is_some() || !value.as_str().starts_with('{') => {
-                let floor = floor.unwrap_or_default();
-                let value = value.as_str();
-                ("PUT", format!(r#"{{"floor":{floor},"value":{value}}}"#))
-            }
-            _ => ("PUT", value.as_str().to_owned()),
-        };
+        let (method, body) = self.mode.creation(value, floor);
         let only_new = vec![("if-none-match", "*".to_owned())];
         match self.client.send(self.call(method, target).headers(only_new).json(body)) {
             Ok(_) => Ok(ItemOutcome::Created),

@@ -1,0 +1,85 @@
+//! Other stores wrap their values to keep their types: 41 is `{"N":"41"}` in one, and `{"$numberInt":"41"}` in another.
+//!
+//! Each module here recognizes and unwraps the records of one. Numbers stay text throughout, so none is rounded.
+
+pub(crate) mod couchdb;
+pub(crate) mod dynamodb;
+pub(crate) mod geojson;
+pub(crate) mod mongodb;
+mod number;
+mod remarks;
+#[cfg(test)]
+mod tests;
+
+use core::fmt;
+
+pub(crate) use self::remarks::{Remark, Remarks};
+use crate::fault::FileFault;
+use crate::members::{JsonMembers, find};
+
+/// The origin of a file's records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ForeignStore {
+    /// Extended JSON, as `mongoexport` writes it.
+    MongoDb,
+    /// Items with typed attributes.
+    DynamoDb,
+    /// Documents with revisions.
+    CouchDb,
+    /// The features of RFC 7946.
+    GeoJson,
+}
+
+impl ForeignStore {
+    /// Returns the store that writes such a record.
+    pub(crate) fn of(record: &JsonMembers) -> Option<Self> {
+        if couchdb::is_record(record) {
+            Some(Self::CouchDb)
+        } else if dynamodb::is_export_line(record) || dynamodb::is_item(record) {
+            Some(Self::DynamoDb)
+        } else if find(record, "_id").is_some() {
+            Some(Self::MongoDb)
+        } else {
+            geojson::is_feature(record).then_some(Self::GeoJson)
+        }
+    }
+
+    /// Returns the members in which its wrappers hold records.
+    pub(crate) fn list_names(self) -> &'static [&'static str] {
+        match self {
+            Self::MongoDb => &[],
+            Self::DynamoDb => &["Items"],
+            Self::CouchDb => &["docs", "rows", "results"],
+            Self::GeoJson => &["features"],
+        }
+    }
+
+    /// Returns true if unwrapping removes a member of this name.
+    pub(crate) fn is_type_name(self, name: &str) -> bool {
+        match self {
+            Self::MongoDb => name == "base64" || mongodb::TYPES.contains(&name),
+            Self::DynamoDb => dynamodb::TYPES.contains(&name),
+            Self::CouchDb | Self::GeoJson => false,
+        }
+    }
+
+    /// Returns the fields of the key, judging by the first unwrapped record.
+    pub(crate) fn default_key(self, record: &JsonMembers) -> Result<Vec<String>, FileFault> {
+        match self {
+            Self::MongoDb | Self::CouchDb => Ok(vec!["_id".to_owned()]),
+            Self::DynamoDb => dynamodb::default_key(record),
+            Self::GeoJson => geojson::default_key(record),
+        }
+    }
+}
+
+impl fmt::Display for ForeignStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::MongoDb => "MongoDB's extended JSON",
+            Self::DynamoDb => "DynamoDB's JSON",
+            Self::CouchDb => "CouchDB's documents",
+            Self::GeoJson => "GeoJSON",
+        })
+    }
+}
