@@ -141,6 +141,8 @@ pub(crate) enum CliError {
         "table {name:?} already exists; choose another --as, or pass --resume to finish an interrupted restore"
     )]
     TableExists { name: String },
+    #[error("table {name:?} was not dropped")]
+    NotDropped { name: String },
     /// The runtime for contacting peers cannot start.
     #[error("cannot start the async runtime: {0}")]
     Runtime(#[source] io::Error),

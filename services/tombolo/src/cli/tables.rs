@@ -30,10 +30,13 @@ pub(crate) enum TablesSubcommand {
     Define(Define),
     /// Change a table's strategy, function, indexes or defaults while it is in use.
     Alter(Alter),
-    /// Drop a table and all its items.
+    /// Drop a table and all its items. At a terminal it asks first.
     Drop {
         /// The table's name.
         name: String,
+        /// Do not ask.
+        #[arg(short, long)]
+        yes: bool,
     },
 }
 

@@ -13,7 +13,7 @@ use crate::failure::CliError;
 use crate::output::{Grid, progress};
 
 /// The number of items per request.
-const PAGE_ITEMS: u64 = 1_000;
+pub(super) const PAGE_ITEMS: u64 = 1_000;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ScanArgs) -> Result<(), CliError> {
     let mut grid = item_row::items();

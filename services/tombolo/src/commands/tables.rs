@@ -1,5 +1,6 @@
 //! `tombolo tables` lists, shows, defines, alters and drops tables.
 
+mod confirmation;
 mod schema;
 mod strategy;
 
@@ -54,7 +55,10 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result
             let reply = cx.client.send(call.json(alteration(alter)?.to_string()))?;
             show(cx, &reply, None)
         }
-        TablesSubcommand::Drop { name } => {
+        TablesSubcommand::Drop { name, yes } => {
+            if !yes {
+                confirmation::confirm_drop(cx, name)?;
+            }
             send(cx, "DELETE", RestTarget::table(name))?;
             let line = match cx.printer.format {
                 OutputFormat::Json => json!({"name": name, "dropped": true}).to_string(),

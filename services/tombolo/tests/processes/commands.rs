@@ -1,6 +1,7 @@
 //! Tests the output, streams and exit codes of the client commands.
 
 mod batches;
+mod confirmation;
 mod floors;
 mod load;
 mod moving_in;
