@@ -20,10 +20,11 @@ use crate::source::ReadOptions;
 use crate::stores::{ForeignStore, couchdb, dynamodb, geojson, mongodb};
 
 /// Wrappers that are known even without a record: their list, another member, and their store.
-const KNOWN_WRAPPERS: [(&str, &str, ForeignStore); 4] = [
+const KNOWN_WRAPPERS: [(&str, &str, ForeignStore); 5] = [
     ("rows", "total_rows", ForeignStore::CouchDb),
     ("results", "last_seq", ForeignStore::CouchDb),
     ("docs", "new_edits", ForeignStore::CouchDb),
+    ("docs", "bookmark", ForeignStore::CouchDb),
     ("Items", "ScannedCount", ForeignStore::DynamoDb),
 ];
 
@@ -66,7 +67,7 @@ impl FileLayout {
             layout.store = named;
         } else if layout.store == Some(ForeignStore::MongoDb)
             && !options.key.is_empty()
-            && !has_extended_json(RecordReader::new(open()?, layout.list_name.clone()))?
+            && are_plain_rows(RecordReader::new(open()?, layout.list_name.clone()))?
         {
             // Plain rows may have an `_id` too.
             layout.store = None;
@@ -85,6 +86,12 @@ impl RecordLayout {
     fn of(sample: &ObjectSample, options: &ReadOptions) -> Self {
         let first = &sample.members;
         let wants_records = !options.key.is_empty() || options.format.is_some();
+        let is_keyed = has_key(first, &options.key);
+        // The first of several objects may be a row that lacks its key.
+        let may_wrap = |layout: &Self| {
+            let is_customary = layout.list_name.as_deref().is_some_and(wrapper::is_content_name);
+            wants_records && (sample.is_alone || is_customary)
+        };
         let bare = |store| Self { store, list_name: None };
         match ForeignStore::of(first) {
             Some(store) if couchdb::is_pouchdb_header(first) => Self::listed(Some(store), "docs"),
@@ -95,12 +102,15 @@ impl RecordLayout {
                 bare(None)
             }
             Some(store) => bare(Some(store)),
-            None if geojson::is_collection(first) => {
+            // Several collections that each have the key are rows themselves.
+            None if geojson::is_collection(first) && (sample.is_alone || !is_keyed) => {
                 Self::listed(Some(ForeignStore::GeoJson), "features")
             }
-            None if has_key(first, &options.key) => bare(store_by_values(first)),
+            // A row that has a `value` is in this store's own form.
+            None if is_keyed && find(first, "value").is_some() => bare(None),
+            None if is_keyed => bare(store_by_values(first)),
             None => Self::of_known_wrapper(first)
-                .or_else(|| Self::of_any_wrapper(first).filter(|_| wants_records))
+                .or_else(|| Self::of_any_wrapper(first).filter(may_wrap))
                 .unwrap_or_default(),
         }
     }
@@ -153,13 +163,16 @@ fn store_by_values(record: &JsonMembers) -> Option<ForeignStore> {
     mongodb::has_types(record).then_some(ForeignStore::MongoDb)
 }
 
-fn has_extended_json(mut records: RecordReader<impl Read>) -> Result<bool, LocatedFault> {
+/// Returns true if no record names a type of extended JSON, or has only its key.
+fn are_plain_rows(mut records: RecordReader<impl Read>) -> Result<bool, LocatedFault> {
     while let Some(object) = records.next_object()? {
-        if matches!(object, FileObject::Record(_, record) if mongodb::has_types(&record)) {
-            return Ok(true);
+        if let FileObject::Record(_, record) = object
+            && (mongodb::has_types(&record) || record.len() == 1)
+        {
+            return Ok(false);
         }
     }
-    Ok(false)
+    Ok(true)
 }
 
 /// Refuses a first object whose members are probably no items.
@@ -179,6 +192,9 @@ fn check_items(first: &JsonMembers) -> Result<(), FileFault> {
         return Err(FileFault::OtherAnswer {
             what: "an incremental export of DynamoDB; make a full one",
         });
+    }
+    if names.contains(&"Count") && names.contains(&"ScannedCount") && !names.contains(&"Items") {
+        return Err(FileFault::OtherAnswer { what: "a count of DynamoDB, without its items" });
     }
     if names == ["error", "reason"] {
         return Err(FileFault::OtherAnswer { what: "an error of CouchDB" });

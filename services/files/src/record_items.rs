@@ -100,7 +100,12 @@ impl<R: Read> RecordItems<R> {
 
     fn add_record(&mut self, at: TextPosition, record: JsonMembers) -> Result<(), LocatedFault> {
         let unwrapped = match self.layout.store {
-            None => Ok(record),
+            None => {
+                if mongodb::has_types(&record) {
+                    self.remarks.count(Remark::UnreadTypes);
+                }
+                Ok(record)
+            }
             Some(ForeignStore::MongoDb) => mongodb::unwrap(record, &mut self.remarks),
             Some(ForeignStore::DynamoDb) => dynamodb::unwrap(record),
             Some(ForeignStore::GeoJson) => geojson::check(record),

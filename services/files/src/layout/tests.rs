@@ -29,7 +29,11 @@ fn a_wrapper_is_refused_unless_the_user_calls_it_an_object() {
         r#"{"users":[],"total":0}"#,
         r#"{"next":2,"items":[{"n":1}]}"#,
         r#"{"users":[{"id":1}]}"#,
-        r#"{"company":"Acme","staff":[{"n":1},{"n":2}]}"#,
+        r#"{"company":"Acme","staff":[{"id":1},{"id":2}]}"#,
+        r#"{"staff":[{"n":1},{"n":2}]}"#,
+        r#"{"object":"list","data":[],"has_more":false,"url":"/v1"}"#,
+        r#"{"T":[{"PutRequest":{"Item":{"id":{"S":"a"}}}}]}"#,
+        r#"{"users":[{"_id":{"$oid":"65"}}],"posts":[]}"#,
         r#"{"users":[{"n":1}],"tags":[],"nextPageToken":"x"}"#,
         r#"{"took":1,"timed_out":false,"hits":{"hits":[{"_id":"a"}]}}"#,
         r#"{"columns":["n"],"data":[[1]]}"#,
@@ -48,7 +52,9 @@ fn a_plain_object_holds_items() {
         r#"{"page:1":[{"n":1}],"page:2":[{"n":2}]}"#,
         r#"{"ann":{"orders":[{"id":1}]}}"#,
         r#"{"rows":3,"total_rows":3,"type":"Feature","features":["a"],"Item":{"n":1}}"#,
-        r#"{"a":1,"b":[{"n":1}]}"#,
+        r#"{"theme":"dark","menu":[{"t":"a"},{"t":"b"}]}"#,
+        r#"{"admins":[{"n":"a"}],"links":[{"u":"b"}]}"#,
+        r#"{"home":{"t":"x"},"content":{"blocks":[{"t":"p"}]}}"#,
         r#"{"a":{"S":"small"}}"#,
         r#"{"a":{"$oid":"65"}}"#,
     ] {
@@ -78,6 +84,26 @@ fn a_key_loads_the_records_of_any_wrapper() {
 }
 
 #[test]
+fn an_answer_without_records_loads_nothing() {
+    assert_eq!(shown(r#"{"docs":[],"bookmark":"nil","warning":"no index"}"#, &keyed(&[])), "");
+    assert!(shown(r#"{"Count":2,"ScannedCount":2}"#, &keyed(&[])).contains("a count of DynamoDB"));
+}
+
+#[test]
+fn rows_that_only_resemble_an_export_stay_rows() {
+    let plain = ReadOptions { format: Some(InputFormat::Json), ..keyed(&["id"]) };
+    for rows in [
+        r#"{"lines":[{"id":1,"q":1}]} {"id":"o2","lines":[{"id":2,"q":1}]}"#,
+        r#"{"id":"a","value":{"q":{"$regex":"^a"}}}"#,
+        r#"{"id":"a","type":"FeatureCollection","features":[]} {"id":"b","features":[]}"#,
+        r#"{"id":"a","type":"Feature","properties":{}} {"id":"b","type":"Bug"}"#,
+        r#"{"id":"a","changes":[{"rev":"1-draft"}]}"#,
+    ] {
+        assert_eq!(shown(rows, &keyed(&["id"])), shown(rows, &plain));
+    }
+}
+
+#[test]
 fn a_key_is_a_name_or_a_pointer() {
     let row = r#"{"a/b":{"~":[5,6]},"id":7}"#;
     assert_eq!(shown(row, &keyed(&["/id"])), r#"7={"a/b":{"~":[5,6]}}"#);
@@ -91,6 +117,7 @@ fn a_key_is_a_name_or_a_pointer() {
 fn rows_with_an_id_stay_rows_unless_some_value_names_a_type() {
     let row = r#"{"_id":1,"value":5}"#;
     assert_eq!(shown(row, &keyed(&["_id"])), "1=5");
+    assert_eq!(shown(r#"{"_id":1}"#, &keyed(&["_id"])), "1={}");
     let rows = format!(r#"{row}{{"_id":2,"value":{{"$numberInt":"6"}}}}"#);
     assert_eq!(shown(&rows, &keyed(&["_id"])), r#"1={"value":5} 2={"value":6}"#);
     let plain = ReadOptions { format: Some(InputFormat::Json), ..keyed(&["_id"]) };

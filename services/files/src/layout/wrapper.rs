@@ -6,6 +6,7 @@
 use tombolo_datatypes::JsonText;
 
 use crate::members::{JsonMembers, find, members};
+use crate::stores::mongodb;
 
 /// An object with more members holds keys and values.
 const WRAPPER_MEMBERS_MAX: usize = 32;
@@ -26,27 +27,33 @@ pub(super) fn content_name(object: &JsonMembers) -> Option<&str> {
     }
     let content = object.iter().find(|(name, value)| {
         let others: Vec<_> = object.iter().filter(|(other, _)| other != name).collect();
-        let metadata = others.iter().filter(|(name, _)| is_metadata_name(name)).count();
-        let has_only_metadata = metadata == others.len();
+        let has_metadata =
+            others.iter().any(|(name, value)| is_metadata_name(name) && !is_record_list(value));
+        let has_only_metadata = others.iter().all(|(name, _)| is_metadata_name(name));
+        let has_list = value.as_str() == "[]" || holds_records(value);
         if is_content_name(name) {
-            let is_wrapped = has_only_metadata && (metadata > 0 || value.as_str() == "[]");
-            return holds_records(value) || is_wrapped && !value.is_scalar();
+            return is_record_list(value)
+                || has_list && (has_metadata || has_only_metadata)
+                || has_metadata && has_only_metadata && !value.is_scalar();
         }
-        if metadata > 0 && has_only_metadata && (value.as_str() == "[]" || holds_records(value)) {
+        if has_metadata && has_only_metadata && has_list {
             return true;
         }
         let Some(records) = records(value) else { return false };
+        let first = &records[0];
+        let is_foreign = mongodb::has_types(first) || find(first, "PutRequest").is_some();
         // In an object of items, such as carts, the values are alike.
         let is_only_list = others.iter().all(|(_, other)| !other.as_str().starts_with('['));
-        let has_id = find(&records[0], "id").or(find(&records[0], "_id")).is_some();
-        metadata > 0 || is_only_list && (records.len() > 1 || has_id)
+        let has_id = find(first, "id").or(find(first, "_id")).is_some();
+        let is_all = others.is_empty() && records.len() > 1;
+        has_metadata || is_foreign || is_all || is_only_list && has_id
     });
     content.map(|(name, _)| name.as_str())
 }
 
 /// Returns the objects in `value`, if it is an array of nothing else, and has some.
 pub(super) fn records(value: &JsonText) -> Option<Vec<JsonMembers>> {
-    if !value.as_str().starts_with("[{") {
+    if !is_record_list(value) {
         return None;
     }
     value.elements()?.iter().map(members).collect()
@@ -54,11 +61,15 @@ pub(super) fn records(value: &JsonText) -> Option<Vec<JsonMembers>> {
 
 /// Returns true if `value` is a list of records, or its objects lead to one.
 fn holds_records(value: &JsonText) -> bool {
-    value.as_str().starts_with("[{")
+    is_record_list(value)
         || members(value).is_some_and(|inner| inner.iter().any(|(_, value)| holds_records(value)))
 }
 
-fn is_content_name(name: &str) -> bool {
+fn is_record_list(value: &JsonText) -> bool {
+    value.as_str().starts_with("[{")
+}
+
+pub(super) fn is_content_name(name: &str) -> bool {
     CONTENT_NAMES.split(' ').any(|known| known.eq_ignore_ascii_case(name))
 }
 

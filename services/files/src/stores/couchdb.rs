@@ -76,7 +76,7 @@ fn is_row(record: &JsonMembers) -> bool {
 
 fn listed_rev(row: &JsonMembers) -> Option<JsonText> {
     match find(row, "changes") {
-        Some(changes) => member(changes.elements()?.first()?, "rev"),
+        Some(changes) => find(row, "seq").and(member(changes.elements()?.first()?, "rev")),
         None => member(find(row, "key").and(find(row, "value"))?, "rev"),
     }
 }
@@ -90,7 +90,9 @@ pub(crate) fn is_id(key: &[String], record: &JsonMembers) -> bool {
     let [name] = key else { return key.is_empty() };
     let path = segments(name);
     let is_of_row = find(record, ID).is_none() && find(record, "id").is_some();
-    path == [ID] || path == ["doc", ID] || is_of_row && (path == ["id"] || path == ["key"])
+    // The row of a view has another key than its document.
+    let is_key = path == ["key"] && find(record, "key") == find(record, "id");
+    path == [ID] || path == ["doc", ID] || is_of_row && (path == ["id"] || is_key)
 }
 
 /// Returns the revisions in `record`. A header or a checkpoint has none.

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 pub(crate) enum Remark {
     NotFinite,
     StillWrapped,
+    UnreadTypes,
     Deleted,
     Design,
     Local,
@@ -36,6 +37,7 @@ impl Remark {
         match self {
             Self::NotFinite => "NaN and infinities, loaded as strings",
             Self::StillWrapped => "values that stay wrapped, because JSON has no such type",
+            Self::UnreadTypes => "rows with extended JSON, which --format mongodb would unwrap",
             Self::Deleted => "deleted documents, skipped",
             Self::Design => "design documents, skipped",
             Self::Local => "local documents, skipped",
