@@ -8,6 +8,7 @@
 //! the digests and a final comparison of all rows.
 
 mod bank;
+mod baskets;
 mod carts;
 mod consumer;
 mod deeds;
@@ -60,7 +61,7 @@ impl Application<'_> {
     pub(crate) async fn run_and_check(self) -> Result<(), Violation> {
         let plan = &self.0.plan;
         if plan.prunes_conflicts {
-            return self.leave_conflicts().await;
+            return try_join(self.leave_conflicts(), self.refill_baskets()).await.map(drop);
         }
         if plan.has_only_redis {
             return self.run_redis_clients().await;

@@ -169,6 +169,7 @@ counted! {
         PreparedBeside => "change prepared beside the leader",
         Transferred => "transfer committed at a home",
         IndexCompared => "index compared with a scan",
+        ExpiredMerged => "writes to an expired document merged",
         ChangeConsumed => "entry of the change feed consumed",
         PositionExpired => "consumer scanned again",
         VoidVersionRefused => "void version refused after a collection",

@@ -5,7 +5,7 @@
 //! states its protocol: no item of it exists before its table has passed the gate.
 
 use tombolo_causality::Epoch;
-use tombolo_datatypes::ItemLimits;
+use tombolo_datatypes::{Delta, ItemLimits};
 use tombolo_resolvers::ResolverKind;
 
 use crate::idempotency::{IdempotencyRecord, RecordedBody};
@@ -183,9 +183,10 @@ impl Body {
     pub fn protocol_min(&self) -> u8 {
         match self {
             Self::Items(items) => newest(items.iter().map(|ItemDelta { delta, .. }| {
-                let expiry = needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some());
+                let deadline = needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some());
+                let expiry = needs(Delta::EXPIRY_PROTOCOL_MIN, delta.is_expiry());
                 let clearing = needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves());
-                expiry.max(clearing).max(delta.body.data_type().protocol_min())
+                deadline.max(expiry).max(clearing).max(delta.body.data_type().protocol_min())
             }))
             .max(needs(Change::MANY_DELTAS_PROTOCOL_MIN, items.len() > Change::ITEMS_MAX)),
             Self::Define(table) => table.protocol_min(),

@@ -43,5 +43,7 @@ fn conflicts_of_idle_items_end_and_take_no_value_with_them() {
         assert_eq!(outcome.violation, None, "seed {seed}");
         coverage.add(&outcome.coverage);
     }
-    assert!(coverage.paths().any(|(path, count)| path == PathKind::ConflictsPruned && count > 0));
+    for goal in [PathKind::ConflictsPruned, PathKind::ExpiredMerged] {
+        assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
+    }
 }

@@ -11,6 +11,7 @@ mod cleanup;
 mod conflicts;
 mod delta_builder;
 mod edit;
+mod expiry;
 mod field;
 mod losses;
 mod operate;

@@ -37,6 +37,7 @@ enum KindV1<'a> {
     },
     /// The path holds the element.
     Element,
+    Expiry,
 }
 
 /// A kind, and the deletions that the write has seen.
@@ -140,7 +141,7 @@ fn encode_write<'a>(
     FieldWrite { kind, seen }: &'a FieldWrite,
     replicas: &mut ReplicaTable,
 ) -> Result<WriteV1<'a>, EncodeError> {
-    require(WRITE, kind.fits(path.last_step()))?;
+    require(WRITE, kind.fits(path))?;
     ascending(WRITE, seen.iter())?;
     let kind = match kind {
         FieldKind::Removal => KindV1::Removal,
@@ -152,6 +153,7 @@ fn encode_write<'a>(
         FieldKind::Set => KindV1::Set,
         FieldKind::Share { total, by } => KindV1::Share { total: *total, by: *by },
         FieldKind::Element(_) => KindV1::Element,
+        FieldKind::Expiry => KindV1::Expiry,
     };
     Ok((kind, seen.iter().map(|dot| replicas.dot(*dot)).collect::<Result<_, _>>()?))
 }
@@ -162,9 +164,9 @@ fn decode_write(
     replicas: ReplicaLookup<'_>,
     source: RowOrigin,
 ) -> Result<FieldWrite, DecodeError> {
-    let step = path.last_step();
     let kind = match *kind {
         KindV1::Removal => FieldKind::Removal,
+        KindV1::Expiry => FieldKind::Expiry,
         KindV1::Value(value) => FieldKind::Value(source.json(value)?),
         KindV1::Max(value) => FieldKind::Max(source.json(value)?),
         KindV1::Min(value) => FieldKind::Min(source.json(value)?),
@@ -172,12 +174,12 @@ fn decode_write(
         KindV1::Counter => FieldKind::Counter,
         KindV1::Set => FieldKind::Set,
         KindV1::Share { total, by } => FieldKind::Share { total, by },
-        KindV1::Element => match step {
+        KindV1::Element => match path.last_step() {
             Some(Step::Element(element)) => FieldKind::Element(JsonText::from_checked(element)),
             _ => return Err(DecodeError::Malformed { what: WRITE }),
         },
     };
-    require(WRITE, kind.fits(step))?;
+    require(WRITE, kind.fits(path))?;
     let seen = replicas.dots(seen)?;
     ascending(WRITE, &seen)?;
     let seen = if seen.is_empty() { std::sync::Arc::default() } else { seen.into() };

@@ -89,6 +89,9 @@ impl Leader {
         } else {
             Delta::empty(state.data_type()).ok_or(OperationError::NoSuchItem)?
         };
+        if self.catalog().gate().allows(Delta::EXPIRY_PROTOCOL_MIN) {
+            delta.mark_as_expiry();
+        }
         if has_wholly_expired(state, now_ms) {
             let lost = resolver.all_conflicts(state).into_iter();
             let lost = lost.map(|it| (it.element, it.lost.written.dot));

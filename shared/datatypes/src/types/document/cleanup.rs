@@ -9,7 +9,7 @@ use tombolo_causality::{Dot, VersionVector};
 
 use super::field::Field;
 use super::{FieldWrite, Tree};
-use crate::{CellMap, Crdt, Delta, DeltaBody, ItemState, Live, Outcome, Path, Portion};
+use crate::{CellEntry, CellMap, Crdt, Delta, DeltaBody, ItemState, Live, Outcome, Path, Portion};
 
 /// The size of the cells that one delta cleans besides those that it touches. The next delta continues.
 pub(super) const CLEANED_BYTES: usize = 16 << 10;
@@ -69,7 +69,7 @@ impl Field<'_> {
             matches!(entry.outcome(), Outcome::Open | Outcome::Covered) && self.is_needless(entry)
         });
         let is_open = self.kind().is_some_and(super::FieldKind::needs_deletion);
-        let deletions = self.tree.deletions(&self.path);
+        let deletions = self.tree.hiding_deletions(&self.path);
         let deletions = deletions.filter(|it| is_open && !self.within.contains(&it.dot));
         let writes = writes.map(|entry| (self.path.clone(), entry.dot));
         writes.chain(deletions.map(|it| (self.path.deletions(), it.dot))).collect()
@@ -127,22 +127,27 @@ impl Tree {
         field.entries().any(|entry| field.hides(entry))
     }
 
-    /// True if a hidden write at or beneath `path` has not seen all its `deletions`. A removed cell counts only if
-    /// it `stays`.
+    /// True if a hidden write at or beneath `path` has not seen its `deletions`. A removed cell counts only if it
+    /// `stays`.
     fn hides_any(
         &self,
         path: &Path,
         deletions: &Live<FieldWrite>,
         stays: &dyn Fn(&Path, &Live<FieldWrite>) -> bool,
     ) -> bool {
+        let expired = deletions.has_only_expiries().then(|| self.top());
         let deletions = deletions.dots(|_| true);
+        let has_missed = |entry: &CellEntry<FieldWrite>| match &expired {
+            Some(document) => document.is_expired(entry),
+            None => !entry.has_seen_all(&deletions),
+        };
         let hidden =
             self.hidden_within(path).filter_map(|other| Some((other, self.cells.get(other)?)));
         let removed = self.removed_within(path).filter(|(other, cell)| stays(other, cell));
         hidden.chain(removed).any(|(other, cell)| {
             let mut covered =
                 cell.all().filter(|entry| other != path || entry.value.kind.needs_deletion());
-            covered.any(|entry| !entry.has_seen_all(&deletions)) && self.hides_in(other)
+            covered.any(has_missed) && self.hides_in(other)
         })
     }
 }

@@ -55,7 +55,9 @@ impl<'a> Field<'a> {
     fn cause(&self, entry: &'a CellEntry<FieldWrite>) -> (CellWrite<'a>, LossReason) {
         let way: Vec<_> = [Path::document()].into_iter().chain(self.path.descent()).collect();
         let above = &way[..way.len() - usize::from(!entry.value.kind.needs_deletion())];
-        let deletions = above.iter().flat_map(|path| self.tree.deletions(path));
+        let deletions = above.iter().flat_map(|path| self.tree.hiding_deletions(path));
+        let expiries = self.expiries.filter(|_| self.is_expired(entry));
+        let deletions = deletions.chain(expiries.into_iter().flat_map(Live::all));
         let deletions = deletions.filter(|it| self.hides(entry) && !entry.has_seen(&it.dot));
         let deletion = deletions.max_by_key(|deletion| deletion.written());
         let reason = match &entry.value.kind {
@@ -63,6 +65,7 @@ impl<'a> Field<'a> {
             FieldKind::Max(_) if !self.hides(entry) => LossReason::LowerThanWinner,
             FieldKind::Min(_) if !self.hides(entry) => LossReason::HigherThanWinner,
             FieldKind::Removal
+            | FieldKind::Expiry
             | FieldKind::Value(_)
             | FieldKind::Max(_)
             | FieldKind::Min(_)

@@ -93,12 +93,14 @@ impl<'a> DeltaBuilder<'a> {
             return self.enter(target);
         }
         let field = &target.field;
-        let own = self.tree.deletions(&field.path).map(|deletion| deletion.dot);
+        let own = self.tree.hiding_deletions(&field.path).map(|deletion| deletion.dot);
         let deletions: Vec<_> = own.chain(field.above.iter().copied()).collect();
         let beneath = self.tree.subtree(&field.path).filter(|(path, _)| **path != field.path);
         let mut lost = beneath.flat_map(|(_, cell)| cell.all()).filter(|it| !it.value.is_removal());
         // An earlier container has lost to another value. Its content must not return.
-        if !target.is_new && lost.any(|entry| entry.has_seen_all(&deletions)) {
+        if !target.is_new
+            && lost.any(|entry| entry.has_seen_all(&deletions) && !field.is_expired(entry))
+        {
             self.leave_tombstone(&field.path);
         }
         self.write(target, kind);

@@ -4,7 +4,7 @@
 //! Among the other writes of a cell, the highest rank wins, and then the latest write.
 //!
 //! If each of several concurrent deletions was followed by a new container, they would hide one another and
-//! leave nothing. Only the latest deletion then counts.
+//! leave nothing. Only the latest deletion then counts. [Expiries](super::expiry) have a rule of their own.
 
 use std::sync::Arc;
 
@@ -28,13 +28,15 @@ pub(super) struct Field<'a> {
     pub(super) above: Arc<[Dot]>,
     /// The same, with the deletions of the field itself.
     pub(super) within: Arc<[Dot]>,
+    /// The document's expiries, of which a write must have seen one.
+    pub(super) expiries: Option<&'a Live<FieldWrite>>,
 }
 
 impl Tree {
     /// Returns the document itself.
     pub(super) fn top(&self) -> Field<'_> {
         let path = Path::document();
-        Field::new(self, (self.cells.get(&path), path), true, &Arc::default())
+        Field::new(self, (self.cells.get(&path), path), true, &Arc::default(), self.expiries())
     }
 
     /// Returns the cell at `path`.
@@ -73,8 +75,21 @@ impl Tree {
         &'a self,
         path: &Path,
     ) -> impl Iterator<Item = &'a CellEntry<FieldWrite>> + use<'a> {
-        let cell = self.cells.has_tombstones().then(|| self.cells.get(&path.deletions()));
-        cell.flatten().into_iter().flat_map(Live::all)
+        self.tombstones(path).into_iter().flat_map(Live::all)
+    }
+
+    /// Returns those of them that each hide the concurrent writes: all, unless they are only expiries.
+    pub(super) fn hiding_deletions<'a>(
+        &'a self,
+        path: &Path,
+    ) -> impl Iterator<Item = &'a CellEntry<FieldWrite>> + use<'a> {
+        let cell = self.tombstones(path).filter(|cell| !cell.has_only_expiries());
+        cell.into_iter().flat_map(Live::all)
+    }
+
+    /// Returns the cell with the tombstones of the field at `path`.
+    pub(super) fn tombstones(&self, path: &Path) -> Option<&Live<FieldWrite>> {
+        if self.cells.has_tombstones() { self.cells.get(&path.deletions()) } else { None }
     }
 
     /// Finds the hidden writes and the conflicts at and beneath `path` again.
@@ -104,9 +119,11 @@ impl<'a> Field<'a> {
         (cell, path): (Option<&'a Live<FieldWrite>>, Path),
         is_reachable: bool,
         above: &Arc<[Dot]>,
+        expiries: Option<&'a Live<FieldWrite>>,
     ) -> Self {
         let (above, within) = (Arc::clone(above), Arc::clone(above));
-        let mut field = Self { tree, path, cell, winner: None, is_reachable, above, within };
+        let mut field =
+            Self { tree, path, cell, winner: None, is_reachable, above, within, expiries };
         if field.entries().any(|entry| entry.value.kind.needs_deletion()) {
             let counted = field.counted_deletions();
             if !counted.is_empty() {
@@ -121,10 +138,12 @@ impl<'a> Field<'a> {
 
     /// Returns the deletions of this field that a write must have seen.
     fn counted_deletions(&self) -> Vec<Dot> {
-        let mut all: Vec<_> = self.tree.deletions(&self.path).map(|it| it.dot).collect();
+        let mut all: Vec<_> = self.tree.hiding_deletions(&self.path).map(|it| it.dot).collect();
         let starts = || {
             let starts = self.entries().filter(|it| it.value.kind.needs_deletion());
-            starts.filter(|it| it.is_in_effect() && it.has_seen_all(&self.above))
+            starts.filter(|it| {
+                it.is_in_effect() && it.has_seen_all(&self.above) && !self.is_expired(it)
+            })
         };
         if all.len() > 1
             && all.iter().all(|dot| starts().any(|start| start.has_seen(dot)))
@@ -144,7 +163,7 @@ impl<'a> Field<'a> {
     fn beneath(&self, path: Path, cell: Option<&'a Live<FieldWrite>>) -> Self {
         let container = self.path.step_to(&path).and_then(Step::container);
         let is_reachable = container.is_some_and(|container| self.is(&container));
-        Self::new(self.tree, (cell, path), is_reachable, &self.within)
+        Self::new(self.tree, (cell, path), is_reachable, &self.within, self.expiries)
     }
 
     /// Returns the members, shares or elements that have a value, in order.
@@ -187,7 +206,7 @@ impl<'a> Field<'a> {
 
     pub(super) fn hides(&self, entry: &CellEntry<FieldWrite>) -> bool {
         let deletions = if entry.value.kind.needs_deletion() { &self.within } else { &self.above };
-        !self.is_reachable || !entry.has_seen_all(deletions)
+        !self.is_reachable || !entry.has_seen_all(deletions) || self.is_expired(entry)
     }
 
     /// True if `entry` is visible, and is the winner or agrees with it.

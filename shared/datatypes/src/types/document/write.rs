@@ -44,6 +44,8 @@ pub enum FieldKind {
     },
     /// The set has this element, which is also the end of the cell's path.
     Element(JsonText),
+    /// The tombstone of a document that had expired.
+    Expiry,
 }
 
 static EMPTY_OBJECT: LazyLock<JsonText> = LazyLock::new(|| JsonText::from_checked("{}"));
@@ -53,9 +55,12 @@ static EMPTY_SET: LazyLock<JsonText> = LazyLock::new(|| JsonText::from_checked("
 const NUMBER_BYTES: usize = 20;
 
 impl FieldKind {
-    /// True if such a write may lie in a cell whose path ends with `step`. `None` is the document itself.
-    pub fn fits(&self, step: Option<Step<'_>>) -> bool {
-        match step {
+    /// True if such a write may lie in the cell at `path`.
+    pub fn fits(&self, path: &Path) -> bool {
+        if *self == Self::Expiry {
+            return *path == Path::document().deletions();
+        }
+        match path.last_step() {
             None => *self == Self::Object,
             Some(Step::Member(_)) => !matches!(self, Self::Share { .. } | Self::Element(_)),
             Some(Step::Shares) => matches!(self, Self::Share { .. }),
@@ -88,7 +93,8 @@ impl FieldKind {
             (Self::Max(one), Self::Max(other)) | (Self::Min(one), Self::Min(other)) => {
                 one.is_equivalent(other)
             }
-            (Self::Share { .. }, Self::Share { .. }) => true,
+            (Self::Share { .. }, Self::Share { .. })
+            | (Self::Removal | Self::Expiry, Self::Removal | Self::Expiry) => true,
             (one, other) => one == other,
         }
     }
@@ -99,7 +105,12 @@ impl FieldKind {
             Self::Value(text) | Self::Max(text) | Self::Min(text) | Self::Element(text) => {
                 Some(text)
             }
-            Self::Removal | Self::Object | Self::Counter | Self::Set | Self::Share { .. } => None,
+            Self::Removal
+            | Self::Expiry
+            | Self::Object
+            | Self::Counter
+            | Self::Set
+            | Self::Share { .. } => None,
         }
     }
 
@@ -110,9 +121,12 @@ impl FieldKind {
             Self::Set => Some(VisibleValue::Json(&EMPTY_SET)),
             Self::Counter => Some(VisibleValue::Integer(0)),
             Self::Share { total, .. } => Some(VisibleValue::of_sum(*total)),
-            Self::Removal | Self::Value(_) | Self::Max(_) | Self::Min(_) | Self::Element(_) => {
-                self.text().map(VisibleValue::Json)
-            }
+            Self::Removal
+            | Self::Expiry
+            | Self::Value(_)
+            | Self::Max(_)
+            | Self::Min(_)
+            | Self::Element(_) => self.text().map(VisibleValue::Json),
         }
     }
 
@@ -153,7 +167,11 @@ impl Content for FieldWrite {
     }
 
     fn side(&self) -> Presence {
-        if self.kind == FieldKind::Removal { Presence::Removed } else { Presence::Added }
+        if matches!(self.kind, FieldKind::Removal | FieldKind::Expiry) {
+            Presence::Removed
+        } else {
+            Presence::Added
+        }
     }
 
     /// A document restores a write by its dot, because the containers above it may be gone.

@@ -27,6 +27,7 @@ fn cell() -> impl Strategy<Value = (Path, BoxedStrategy<FieldWrite>)> {
         let write = write.prop_map(move |(value, (total, by, pick), seen)| {
             let mut kinds = vec![
                 FieldKind::Removal,
+                FieldKind::Expiry,
                 FieldKind::Value(value.clone()),
                 FieldKind::Max(value.clone()),
                 FieldKind::Min(value),
@@ -36,7 +37,7 @@ fn cell() -> impl Strategy<Value = (Path, BoxedStrategy<FieldWrite>)> {
                 FieldKind::Share { total, by },
                 FieldKind::Element(JsonText::from_checked("1.0")),
             ];
-            kinds.retain(|kind| kind.fits(at.last_step()));
+            kinds.retain(|kind| kind.fits(&at));
             FieldWrite { kind: kinds.swap_remove(pick % kinds.len()), seen: seen.into() }
         });
         (path, write.boxed())

@@ -42,6 +42,20 @@ pub(crate) fn written() -> Change {
     change(8, Body::Items(vec![ItemDelta { table, key, delta: delta() }]))
 }
 
+/// Deletes the expired document that `eu` 2 has created.
+pub(crate) fn expired() -> Change {
+    let created = Dot::new(eu(), 2);
+    let expiry = FieldWrite { kind: FieldKind::Expiry, seen: [].into() };
+    let touched = [
+        (path("[]"), CellDelta { replaced: vec![created], content: None }),
+        (path("[null]"), CellDelta { replaced: Vec::new(), content: Some(expiry) }),
+    ];
+    let body = DocumentDelta { touched: touched.into(), exists: false };
+    let delta = Delta::new(vec![created], body.into());
+    let table = TableId(Dot::new(eu(), 1));
+    change(9, Body::Items(vec![ItemDelta { table, key: Key::new("ann").unwrap(), delta }]))
+}
+
 pub(crate) fn row() -> ItemState {
     let write = FieldWrite { kind: FieldKind::Value(json("null")), seen: [].into() };
     let touched = [(path(r#"["v"]"#), CellDelta { replaced: Vec::new(), content: Some(write) })];

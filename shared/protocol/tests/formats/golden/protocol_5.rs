@@ -16,7 +16,11 @@ pub(crate) fn upgrade() -> Change {
 }
 
 pub(crate) fn changes() -> Vec<(&'static str, Change)> {
-    vec![("change-named-short-lived", short_lived()), ("change-redefine-retention", retention())]
+    vec![
+        ("change-named-short-lived", short_lived()),
+        ("change-redefine-retention", retention()),
+        ("change-document-expiry", super::documents::expired()),
+    ]
 }
 
 fn short_lived() -> Change {

@@ -1,5 +1,6 @@
 //! These tests check deadlines, writes to expired items, and their collection.
 
+mod documents;
 mod laws;
 mod moves;
 mod pruning;
