@@ -60,7 +60,7 @@ pub struct DeclaredFieldBody {
 #[derive(Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = IndexDefinition))]
 pub struct IndexBody {
-    /// JSON pointers, the most significant first.
+    /// JSON pointers, the most significant first. A segment `*` stands for each element or member: `/lines/*/sku`.
     pub fields: Vec<String>,
 }
 

@@ -59,6 +59,26 @@ impl Pointer {
         self.0.split('/').skip(1).map(Self::unescape)
     }
 
+    /// True if a segment is `*`.
+    pub fn has_wildcard(&self) -> bool {
+        self.segments().any(|segment| segment == "*")
+    }
+
+    /// Returns the pointers before, between and after the segments `*`: `/a/*/b/*` gives `/a`, `/b` and the empty one.
+    pub fn split_at_wildcards(&self) -> Vec<Self> {
+        let mut parts = Vec::new();
+        let mut part = String::new();
+        for segment in self.0.split('/').skip(1) {
+            if segment == "*" {
+                parts.push(Self(core::mem::take(&mut part).into()));
+            } else {
+                part.extend(["/", segment]);
+            }
+        }
+        parts.push(Self(part.into()));
+        parts
+    }
+
     /// Returns the name that one segment of a pointer's text stands for.
     pub(crate) fn unescape(segment: &str) -> Cow<'_, str> {
         if segment.contains('~') {

@@ -1,7 +1,9 @@
 //! A visible value borrows from an item's state, so that only a reader who needs its text pays for it.
 
+use core::ops::ControlFlow;
 use std::borrow::Cow;
 
+use crate::json::{members, parts};
 use crate::{CounterState, Element, JsonText, Pointer, VisibleField, VisibleSet};
 
 /// A value as a reader sees it.
@@ -24,6 +26,9 @@ pub enum VisibleValue<'a> {
     /// A text, which only an engine can read. Its JSON is `null` until a reader replaces it.
     Opaque,
 }
+
+/// The receiver of a value's children. It may end the visit early.
+pub(crate) type Visitor<'a> = &'a mut dyn FnMut(VisibleValue<'_>) -> ControlFlow<()>;
 
 impl VisibleValue<'_> {
     /// Returns a counter's `sum`, clamped to ± [`CounterState::VALUE_MAX`].
@@ -83,6 +88,15 @@ impl VisibleValue<'_> {
         }
     }
 
+    /// Visits the elements of the array at `pointer`, or the members of the object there. Other values have none.
+    pub fn visit_children(self, pointer: &Pointer, visit: Visitor<'_>) -> ControlFlow<()> {
+        if let Self::Field(field) = self {
+            field.visit_children(pointer, visit)
+        } else {
+            visit_json(self.at(pointer).as_ref(), visit)
+        }
+    }
+
     /// Converts the value to JSON text.
     pub fn to_json(self) -> JsonText {
         match self {
@@ -99,10 +113,19 @@ impl VisibleValue<'_> {
     }
 }
 
+/// Does [`VisibleValue::visit_children`] for a JSON value.
+pub(crate) fn visit_json(parent: Option<&JsonText>, visit: Visitor<'_>) -> ControlFlow<()> {
+    let text = parent.map_or("", JsonText::as_str);
+    let elements = text.strip_prefix('[').into_iter().flat_map(parts);
+    let members = members(text).into_iter().flatten().map(|(_, value)| value);
+    let mut children = elements.chain(members).map(JsonText::from_checked);
+    children.try_for_each(|child| visit(VisibleValue::Json(&child)))
+}
+
 /// Returns the element that the rest of a pointer names, or else the first `elements_max` ones. It reads no others.
-pub(crate) fn part_of_set<'a>(
+pub(crate) fn part_of_set<'a, 'n>(
     elements: impl Iterator<Item = &'a JsonText>,
-    names: impl Iterator<Item = Cow<'a, str>>,
+    names: impl Iterator<Item = Cow<'n, str>>,
     elements_max: usize,
 ) -> Option<JsonText> {
     let mut names = names.peekable();

@@ -5,7 +5,7 @@
 //! states its protocol: no item of it exists before its table has passed the gate.
 
 use tombolo_causality::Epoch;
-use tombolo_datatypes::{Delta, ItemLimits};
+use tombolo_datatypes::{Delta, ItemLimits, Pointer};
 use tombolo_resolvers::ResolverKind;
 
 use crate::idempotency::{IdempotencyRecord, RecordedBody};
@@ -104,9 +104,11 @@ impl Strategy {
 impl Schema {
     /// Returns the first protocol that reads this schema.
     fn protocol_min(&self) -> u8 {
+        let mut indexed = self.indexes.values().flat_map(|index| &index.fields);
         needs(4, *self != Self::default())
             .max(needs(5, self.conflict_retention_s.is_some()))
             .max(needs(5, self.keep_history))
+            .max(needs(5, indexed.any(Pointer::has_wildcard)))
     }
 }
 

@@ -9,13 +9,15 @@
 //!
 //! Both limits make an entry less precise, and neither removes it: an [`IndexSearch`] checks the item itself.
 
+mod combinations;
 mod search;
 
 use core::fmt;
 
-use tombolo_datatypes::{ItemState, JsonText, Pointer, VisibleValue};
+use tombolo_datatypes::{ItemState, Pointer, VisibleValue};
 use tombolo_resolvers::{ResolverKind, VisibleItem};
 
+use self::combinations::Combinations;
 pub use self::search::{Direction, IndexSearch};
 use crate::{IndexDefinition, Key, TableDefinition};
 
@@ -48,12 +50,10 @@ impl fmt::Display for IndexId {
 #[derive(Clone, Debug)]
 pub struct Index {
     id: IndexId,
-    fields: Vec<Pointer>,
+    /// The pointer of each field, split at each `*`.
+    fields: Vec<Vec<Pointer>>,
     resolver: ResolverKind,
 }
-
-/// For each field of one value, the sort keys of its elements: sorted, distinct and at least one.
-type FieldKeys = Vec<Vec<Vec<u8>>>;
 
 impl Index {
     /// The longest entry.
@@ -80,7 +80,8 @@ impl Index {
             hasher.update(&(part.len() as u64).to_be_bytes()).update(part.as_bytes());
         }
         hasher.finalize_xof().fill(&mut id);
-        Self { id: IndexId(id), fields: fields.clone(), resolver: table.shape.resolver }
+        let fields = fields.iter().map(Pointer::split_at_wildcards).collect();
+        Self { id: IndexId(id), fields, resolver: table.shape.resolver }
     }
 
     /// Returns the identity.
@@ -95,13 +96,13 @@ impl Index {
 
     /// Returns the entries of the item `key`, sorted and distinct. Expiry does not affect them.
     pub fn entries(&self, key: &[u8], state: &ItemState) -> Vec<Box<[u8]>> {
-        // A set with more elements gives the same entry.
+        // A container with more elements gives the same entry.
         let values = self.read(state, ITEM_ENTRIES_MAX + 1);
         if has_too_many(&values, key) {
             return vec![entry(&[], key)];
         }
         let mut entries: Vec<_> =
-            values.iter().flat_map(combinations).map(|values| entry(&values, key)).collect();
+            values.iter().flat_map(Combinations::list).map(|values| entry(&values, key)).collect();
         entries.sort_unstable();
         entries.dedup();
         entries
@@ -112,13 +113,10 @@ impl Index {
         entry.splitn(2, |byte| *byte == SEPARATOR).nth(1)
     }
 
-    /// Reads the fields of each visible value that has the first one. It may cut a set after `elements_max` elements.
-    fn read(&self, state: &ItemState, elements_max: usize) -> Vec<FieldKeys> {
-        let read = |value: VisibleValue<'_>| {
-            let fields = self.fields.iter().map(|field| value.at_most(field, elements_max));
-            let fields: FieldKeys = fields.map(sort_keys).collect();
-            (*fields.first()? != [[MISSING]]).then_some(fields)
-        };
+    /// Reads the fields of each visible value that has the first one. It may stop after `elements_max` elements.
+    fn read(&self, state: &ItemState, elements_max: usize) -> Vec<Combinations> {
+        let fields: Vec<_> = self.fields.iter().map(Vec::as_slice).enumerate().collect();
+        let read = |value: VisibleValue<'_>| Combinations::read(value, &fields, elements_max);
         match self.resolver.resolver().visible(state) {
             VisibleItem::Absent => Vec::new(),
             VisibleItem::Value(value, _) => read(value).into_iter().collect(),
@@ -129,40 +127,22 @@ impl Index {
     }
 }
 
-/// Returns the sort keys of a field. An empty array counts as missing.
-fn sort_keys(field: Option<JsonText>) -> Vec<Vec<u8>> {
-    let elements = field.map(|value| value.elements().unwrap_or_else(|| vec![value]));
-    let mut keys: Vec<_> = elements.iter().flatten().map(JsonText::sort_key).collect();
-    keys.sort_unstable();
-    keys.dedup();
-    if keys.is_empty() { vec![vec![MISSING]] } else { keys }
-}
-
-fn has_too_many(values: &[FieldKeys], key: &[u8]) -> bool {
-    let count = |fields: &FieldKeys| fields.iter().map(Vec::len).fold(1, usize::saturating_mul);
-    if values.iter().map(count).fold(0, usize::saturating_add) > ITEM_ENTRIES_MAX {
+fn has_too_many(values: &[Combinations], key: &[u8]) -> bool {
+    if values.iter().map(Combinations::count).fold(0, usize::saturating_add) > ITEM_ENTRIES_MAX {
         return true;
     }
-    let bytes = |keys: &Vec<Vec<u8>>| keys.iter().map(Vec::len).sum::<usize>();
-    let of_entries = values.iter().map(|fields| {
-        let mean: usize = fields.iter().map(|keys| bytes(keys) / keys.len()).sum();
-        count(fields) * (ENTRY_OVERHEAD_BYTES + mean.min(VALUES_BYTES_MAX) + key.len())
+    let of_entries = values.iter().map(|value| {
+        let mean_bytes = value.mean_bytes().min(VALUES_BYTES_MAX);
+        value.count() * (ENTRY_OVERHEAD_BYTES + mean_bytes + key.len())
     });
-    of_entries.sum::<usize>()
-        > FREE_BYTES + GROWTH_MAX * values.iter().flatten().map(bytes).sum::<usize>()
+    let value_bytes: usize = values.iter().map(Combinations::bytes).sum();
+    of_entries.sum::<usize>() > FREE_BYTES + GROWTH_MAX * value_bytes
 }
 
-fn combinations(fields: &FieldKeys) -> Vec<Vec<u8>> {
-    fields.iter().fold(vec![Vec::new()], |heads, keys| {
-        let extended = heads
-            .iter()
-            .flat_map(|head| keys.iter().map(move |key| [cut(head), cut(key)].concat()));
-        extended.collect()
-    })
-}
-
-fn entry(values: &[u8], key: &[u8]) -> Box<[u8]> {
-    [cut(values), &[SEPARATOR], key].concat().into()
+fn entry(sort_keys: &[&[u8]], key: &[u8]) -> Box<[u8]> {
+    let values: Vec<_> =
+        sort_keys.iter().copied().flatten().copied().take(VALUES_BYTES_MAX).collect();
+    [&values[..], &[SEPARATOR], key].concat().into()
 }
 
 fn cut(values: &[u8]) -> &[u8] {

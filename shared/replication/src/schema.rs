@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_datatypes::{DataType, Fields, Pointer, TableFeature};
+use tombolo_datatypes::{DataType, Fields, JsonText, Pointer, TableFeature};
 use tombolo_resolvers::ResolverKind;
 
 use crate::request::Ttl;
@@ -12,7 +12,7 @@ use crate::{FunctionName, TableName, TableShape};
 /// The most indexes of a table.
 pub const INDEXES_MAX: usize = 16;
 /// The most fields of an index.
-const INDEX_FIELDS_MAX: usize = 8;
+pub(crate) const INDEX_FIELDS_MAX: usize = 8;
 /// The largest schema, by [`Schema::bytes`]. Every step of a failover carries it in an agreed change.
 const SCHEMA_BYTES_MAX: usize = 16 << 10;
 
@@ -36,7 +36,7 @@ pub struct Schema {
 /// An index orders a table's items by some of their fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexDefinition {
-    /// The fields, the most significant first.
+    /// The fields, the most significant first. A segment `*` stands for each element or member.
     pub fields: Vec<Pointer>,
 }
 
@@ -87,9 +87,9 @@ pub enum SchemaError {
         /// The index.
         name: String,
     },
-    /// A field of an index has the segment `*`.
-    #[error("`indexes.{name}.fields[{at}]` has the segment `*`, which only `fields` supports")]
-    Wildcard {
+    /// A field of an index has the segment `*`, and could never match.
+    #[error("`indexes.{name}.fields[{at}]` is deeper than any value")]
+    TooDeep {
         /// The index.
         name: String,
         /// The field's place, from 0.
@@ -154,13 +154,16 @@ impl IndexDefinition {
     fn check(&self, name: String) -> Result<(), SchemaError> {
         let count = self.fields.len();
         let different = self.fields.iter().collect::<BTreeSet<_>>().len();
-        let is_wildcard = |field: &Pointer| field.segments().any(|segment| segment == "*");
+        // Stored definitions may have deeper pointers, but none with a wildcard.
+        let is_too_deep = |field: &Pointer| {
+            field.has_wildcard() && field.segments().count() > JsonText::DEPTH_MAX
+        };
         if TableName::new(&name).is_err() {
             Err(SchemaError::IndexName { name })
         } else if !(1..=INDEX_FIELDS_MAX).contains(&count) || different < count {
             Err(SchemaError::IndexFields { name })
-        } else if let Some(at) = self.fields.iter().position(is_wildcard) {
-            Err(SchemaError::Wildcard { name, at })
+        } else if let Some(at) = self.fields.iter().position(is_too_deep) {
+            Err(SchemaError::TooDeep { name, at })
         } else {
             Ok(())
         }

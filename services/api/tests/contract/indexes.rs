@@ -60,6 +60,23 @@ async fn parameters_select_and_order_the_items() {
 }
 
 #[actix_rt::test]
+async fn an_index_through_an_array_is_built_from_stored_items_and_follows_their_changes() {
+    let running = with_orders().await;
+    let a = format!("{SCAN}/a");
+    running.put(&a, r#"{"lines":[{"sku":"tea"},{"sku":"mug"},{"sku":"tea"}]}"#).await;
+    running.put(&format!("{SCAN}/b"), r#"{"lines":[{},{"sku":"tea"}]}"#).await;
+    let indexes = r#"{"indexes":{"by_sku":{"fields":["/lines/*/sku"]}}}"#;
+    running.patch("/v1/tables/orders", indexes).await;
+    until(&running, INDEXES, |body| body["indexes"][1]["state"] == "ready").await;
+    let by_sku = format!("{INDEXES}/by_sku");
+    assert_eq!(keys(&running, &by_sku, "equal=tea").await, "ab");
+    assert_eq!(keys(&running, &by_sku, "from=a").await, "ab");
+    running.put(&a, r#"{"lines":[{"sku":"mug"}]}"#).await;
+    assert_eq!(keys(&running, &by_sku, "equal=tea").await, "b");
+    running.stop().await;
+}
+
+#[actix_rt::test]
 async fn keys_only_leaves_the_values_out() {
     let running = with_orders().await;
     for path in [SCAN, INDEX] {

@@ -101,6 +101,7 @@ pub(crate) struct SchemaArgs {
     #[arg(default_missing_value = "true")]
     pub(crate) keep_history: Option<bool>,
     /// Add an index over these JSON pointers, separated by commas or as a JSON array. Repeat it for more.
+    /// `/lines/*/sku` leads through an array.
     #[arg(long = "index", value_name = "NAME=/A,/B", value_parser = index)]
     pub(crate) indexes: Vec<(String, Vec<String>)>,
 }

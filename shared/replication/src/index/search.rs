@@ -7,7 +7,7 @@ use core::ops::Range;
 
 use tombolo_datatypes::{ItemState, JsonText};
 
-use super::{FieldKeys, Index, MISSING, SEPARATOR, VALUES_BYTES_MAX, cut, entry, has_too_many};
+use super::{Index, MISSING, SEPARATOR, VALUES_BYTES_MAX, cut, entry, has_too_many};
 
 /// A byte that sorts after every byte of an entry.
 const LAST: u8 = u8::MAX;
@@ -88,20 +88,18 @@ impl IndexSearch {
     /// Returns the entry at which the item `key` is listed, or `None` if it does not match.
     pub fn position(&self, key: &[u8], state: &ItemState) -> Option<Box<[u8]>> {
         let values = self.index.read(state, usize::MAX);
-        let first = self.direction.first(values.iter().filter_map(|it| self.first_match(it)))?;
+        let matches = |place: usize, sort_key: &[u8]| self.matches(place, sort_key);
+        let firsts = values.iter().filter_map(|value| value.first(self.direction, &matches));
+        let first = self.direction.first(firsts)?;
         Some(entry(if has_too_many(&values, key) { &[] } else { &first }, key))
     }
 
-    /// Returns the first combination of `fields` that matches.
-    fn first_match(&self, fields: &FieldKeys) -> Option<Vec<u8>> {
-        let mut values = Vec::new();
-        for (nth, keys) in fields.iter().enumerate() {
-            let matches = |key: &&Vec<u8>| match self.equal.get(nth) {
-                Some(equal) => *key == equal,
-                None => nth > self.equal.len() || self.next.contains(*key),
-            };
-            values.extend(self.direction.first(keys.iter().filter(matches))?);
+    /// True if the field at `place` may have `sort_key`.
+    fn matches(&self, place: usize, sort_key: &[u8]) -> bool {
+        let next = self.next.start.as_slice()..self.next.end.as_slice();
+        match self.equal.get(place) {
+            Some(equal) => sort_key == equal,
+            None => place > self.equal.len() || next.contains(&sort_key),
         }
-        Some(values)
     }
 }

@@ -1,7 +1,7 @@
 //! These tests check an item's entries, and that a search finds it beyond both limits.
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
-use tombolo_datatypes::{DataType, Delta, RegisterDelta};
+use tombolo_datatypes::{DataType, Delta, ItemLimits, JsonText, Operation, RegisterDelta};
 
 use super::*;
 
@@ -12,7 +12,11 @@ fn json(text: &str) -> JsonText {
 }
 
 fn index() -> Index {
-    let fields = ["/a", "/b"].map(|field| Pointer::parse(field).unwrap()).into();
+    index_over(["/a", "/b"])
+}
+
+fn index_over(fields: [&str; 2]) -> Index {
+    let fields = fields.map(|field| Pointer::parse(field).unwrap().split_at_wildcards()).into();
     Index { id: IndexId([0; 16]), fields, resolver: ResolverKind::Siblings }
 }
 
@@ -28,10 +32,8 @@ fn siblings(values: &[&str]) -> ItemState {
 
 /// Returns the entry of the item `k`. An empty text stands for a missing field.
 fn entry_of(values: [&str; 2]) -> Box<[u8]> {
-    entry(
-        &values.map(|it| if it.is_empty() { vec![MISSING] } else { json(it).sort_key() }).concat(),
-        b"k",
-    )
+    let [a, b] = values.map(|it| if it.is_empty() { vec![MISSING] } else { json(it).sort_key() });
+    entry(&[&a, &b], b"k")
 }
 
 /// Returns the position of the item `k`, after checking that the search visits that entry.
@@ -64,7 +66,7 @@ fn each_sibling_has_an_entry_for_each_combination_of_its_elements() {
         [["null", ""], ["1", r#""x""#], ["1", r#"["y"]"#], ["2", r#""x""#], ["2", r#"["y"]"#]];
     assert_eq!(index().entries(b"k", &state), expected.map(entry_of));
     assert!(index().entries(b"k", &siblings(&[r#"{"a":[],"b":1}"#, "7"])).is_empty());
-    assert_eq!(Index::key_of(&entry(&[MISSING], b"k\0l")), Some(&b"k\0l"[..]));
+    assert_eq!(Index::key_of(&entry(&[&[MISSING]], b"k\0l")), Some(&b"k\0l"[..]));
 }
 
 #[test]
@@ -137,5 +139,67 @@ fn values_longer_than_an_entry_are_compared_in_full() {
             let found = DIRECTIONS.map(|it| position(&state, equal, bounds, it).is_some());
             assert_eq!(found, [expected; 2], "{length}");
         }
+    }
+}
+
+fn document(value: &str) -> ItemState {
+    let author = crate::fixtures::replica("a");
+    let mut state = ItemState::new(DataType::Document);
+    let put = Operation::Put(json(value));
+    let resolver = ResolverKind::Merge.resolver();
+    let delta = resolver.operate(&state, author, put, None, &ItemLimits::default()).unwrap();
+    state.apply(Dot::new(author, 1), HybridTimestamp::ZERO, &delta);
+    state
+}
+
+#[test]
+fn a_wildcard_visits_elements_and_members_and_keeps_the_fields_of_each_together() {
+    let lines = ["/l/*/a", "/l/*/b"];
+    for (fields, value, expected) in [
+        (lines, r#"{"l":[{"a":1,"b":4},{"a":2,"b":3}]}"#, &[["1", "4"], ["2", "3"]][..]),
+        (lines, r#"{"l":{"*":{"a":1,"b":4},"x":{"a":2}}}"#, &[["1", "4"], ["2", ""]]),
+        (lines, r#"{"l":[{"a":[1,2]},{"a":1.0},{"b":3},7,[]]}"#, &[["1", ""], ["2", ""]]),
+        (lines, r#"{"l":[]}"#, &[]),
+        (lines, r#"{"l":"[1]"}"#, &[]),
+        (["/c", "/l/*/a"], r#"{"c":1,"l":[{},{"a":null}]}"#, &[["1", "null"]]),
+        (["/c", "/l/*/a"], r#"{"c":1,"l":[{}]}"#, &[["1", ""]]),
+        (["/l/*", "/m/*"], r#"{"l":[1,2],"m":{"x":3}}"#, &[["1", "3"], ["2", "3"]]),
+        (
+            ["/*/p/*/a", "/*/b"],
+            r#"{"x":{"b":5,"p":[{"a":1},{"a":3}]},"y":{"b":6,"p":[{"a":2}]}}"#,
+            &[["1", "5"], ["2", "6"], ["3", "5"]],
+        ),
+    ] {
+        let expected: Vec<_> = expected.iter().copied().map(entry_of).collect();
+        for (resolver, state) in
+            [(ResolverKind::Siblings, siblings(&[value])), (ResolverKind::Merge, document(value))]
+        {
+            let index = Index { resolver, ..index_over(fields) };
+            assert_eq!(index.entries(b"k", &state), expected, "{value}");
+            for direction in DIRECTIONS {
+                let search = IndexSearch::new(index.clone(), &[], [None; 2], direction).unwrap();
+                let position = search.position(b"k", &state);
+                assert_eq!(position.as_ref(), direction.first(expected.iter()), "{value}");
+            }
+        }
+    }
+}
+
+#[test]
+fn only_different_elements_count_towards_the_limit_and_all_are_found_beyond_it() {
+    let index = index_over(["/*/a", "/*/b"]);
+    for (different, entries) in [(ITEM_ENTRIES_MAX, ITEM_ENTRIES_MAX), (ITEM_ENTRIES_MAX + 9, 1)] {
+        let numbers = (0..different).chain(0..different);
+        let lines: Vec<_> = numbers.map(|nth| format!(r#"{{"a":{nth},"b":{nth}}}"#)).collect();
+        let state = siblings(&[&format!("[{}]", lines.join(","))]);
+        let stored = index.entries(b"k", &state);
+        assert_eq!(stored.len(), entries);
+        let find = |values: [usize; 2]| {
+            let equal = values.map(|value| json(&value.to_string()));
+            let search = IndexSearch::new(index.clone(), &equal, [None; 2], Direction::Ascending);
+            search.unwrap().position(b"k", &state)
+        };
+        assert_eq!(find([different - 1; 2]).as_ref(), stored.last());
+        assert_eq!(find([0, 1]), None);
     }
 }

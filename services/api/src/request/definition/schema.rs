@@ -142,7 +142,7 @@ impl From<SchemaError> for Problem {
             | SchemaError::IndexName { .. }
             | SchemaError::Function => bad(detail),
             SchemaError::NoExpiry { .. } => Problem::coded(ErrorCode::ExpiryUnsupported, detail),
-            SchemaError::Wildcard { .. } => bad_pointer(detail),
+            SchemaError::TooDeep { .. } => bad_pointer(detail),
             SchemaError::TooManyIndexes
             | SchemaError::IndexedFunction
             | SchemaError::IndexedType(_)

@@ -121,7 +121,7 @@ fn each_bad_schema_or_group_gets_its_code_and_names_the_place() {
         (index(""), "schema_mismatch", "`indexes.a.fields`"),
         (index(r#""/x","/x""#), "schema_mismatch", "`indexes.a.fields`"),
         (index(r#""/x","y""#), "bad_pointer", "`indexes.a.fields[1]`"),
-        (index(r#""/x/*/y""#), "bad_pointer", "`indexes.a.fields[0]`"),
+        (index(&format!("{:?}", "/*".repeat(65))), "bad_pointer", "`indexes.a.fields[0]`"),
         (group, "bad_definition", "`strategy.group`"),
     ] {
         let problem = parsed(&format!(r#"{{"type":"register",{members}}}"#)).unwrap_err();

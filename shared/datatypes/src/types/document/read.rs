@@ -1,8 +1,11 @@
 //! A reader sees the winner of each cell. Reading a field visits only the cells above and beneath it.
 
+use core::ops::ControlFlow;
+use std::borrow::Cow;
+
 use super::field::Field;
 use super::{FieldKind, Step, Tree};
-use crate::value::part_of_set;
+use crate::value::{Visitor, part_of_set, visit_json};
 use crate::{JsonText, Path, Pointer, VisibleValue};
 
 /// An object or a set of a document, or the document itself.
@@ -29,21 +32,36 @@ impl VisibleField<'_> {
 
     /// Returns the value at `pointer`. A set there is cut after `elements_max` elements.
     pub(crate) fn at(self, pointer: &Pointer, elements_max: usize) -> Option<JsonText> {
-        let mut field = self.tree.field(self.path);
         let mut names = pointer.segments();
-        while field.is(&FieldKind::Object)
-            && let Some(name) = names.next()
-        {
-            field = field.child(field.path.member(&name));
-        }
+        let field = self.tree.field(self.path).descend(&mut names);
         if field.is(&FieldKind::Set) {
             return part_of_set(field.elements(), names, elements_max);
         }
         field.value()?.to_json().at(names)
     }
+
+    /// Does [`VisibleValue::visit_children`]. It reads no member of a container after the visit has ended.
+    pub(crate) fn visit_children(self, pointer: &Pointer, visit: Visitor<'_>) -> ControlFlow<()> {
+        let mut names = pointer.segments();
+        let field = self.tree.field(self.path).descend(&mut names);
+        if names.next().is_none() && (field.is(&FieldKind::Object) || field.is(&FieldKind::Set)) {
+            return field.children().filter_map(|child| child.value()).try_for_each(visit);
+        }
+        visit_json(self.at(pointer, usize::MAX).as_ref(), visit)
+    }
 }
 
 impl<'a> Field<'a> {
+    /// Follows `names` through objects, and leaves the rest of them.
+    fn descend<'n>(mut self, names: &mut impl Iterator<Item = Cow<'n, str>>) -> Self {
+        while self.is(&FieldKind::Object)
+            && let Some(name) = names.next()
+        {
+            self = self.child(self.path.member(&name));
+        }
+        self
+    }
+
     /// Returns the field's value, if it has one.
     pub(super) fn value(&self) -> Option<VisibleValue<'a>> {
         let kind = self.kind()?;

@@ -5,9 +5,10 @@ use core::num::NonZeroU32;
 use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
+use tombolo_datatypes::Pointer;
 use tombolo_protocol::{Frame, Hello, Purpose, Welcome};
 use tombolo_replication::idempotency::{RecordedBody, RecordedResponse};
-use tombolo_replication::{Body, Catalog, Change, RunningHash, StreamPosition};
+use tombolo_replication::{Body, Catalog, Change, IndexDefinition, RunningHash, StreamPosition};
 
 use super::changes::{ap, change, idempotent_put, us, vector};
 
@@ -20,6 +21,7 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
         ("change-named-short-lived", short_lived()),
         ("change-redefine-retention", retention()),
         ("change-document-expiry", super::documents::expired()),
+        ("change-redefine-wildcard", wildcard()),
     ]
 }
 
@@ -64,5 +66,13 @@ fn retention() -> Change {
     let mut table = super::protocol_4::with_schema();
     Arc::make_mut(&mut table.shape.schema).conflict_retention_s = Some(60);
     Arc::make_mut(table.created_schema.as_mut().unwrap()).conflict_retention_s = Some(86_400);
+    change(30, Body::Redefine(Box::new(table)))
+}
+
+/// A table that has gained an index through an array.
+fn wildcard() -> Change {
+    let mut table = super::protocol_4::with_schema();
+    let index = IndexDefinition { fields: vec![Pointer::parse("/lines/*/sku").unwrap()] };
+    Arc::make_mut(&mut table.shape.schema).indexes.insert("by_sku".to_owned(), index);
     change(30, Body::Redefine(Box::new(table)))
 }
