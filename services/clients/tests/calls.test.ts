@@ -139,6 +139,9 @@ void test("the feed continues a scan, and ends with its signal", async () => {
     const rest = take(feed);
     stop.abort();
     assert.deepEqual(await rest, []);
+    await db.put(table, "a", 2);
+    const { changes } = await db.changes(position, { table, latest: true });
+    assert.equal(changes.length, 2);
 });
 
 void test("Node trusts a private authority only if it is told to", async (context) => {

@@ -158,6 +158,9 @@ class Calls(unittest.TestCase):
         self.db.delete(table, "before")
         a, before = itertools.islice(self.db.follow(position, table=table), 2)
         self.assertEqual((a["key"], a["value"], before["key"], before["deleted"]), ("a", 1, "before", True))
+        self.db.put(table, "a", 2)
+        latest = self.db.changes(position, table=table, latest=True)["changes"]
+        self.assertCountEqual([entry["key"] for entry in latest], ["a", "before"])
 
     def test_a_token_confines_a_client(self):
         table = self.define(type="register")

@@ -64,6 +64,11 @@ impl DataType {
         self == Self::Text
     }
 
+    /// True if its items are large and change with every keystroke. A page of the feed lists each once.
+    pub fn changes_by_keystroke(self) -> bool {
+        self == Self::Text
+    }
+
     /// True if its items have a floor and shares.
     pub fn has_floor(self) -> bool {
         dispatch!(self, DataType::<T> => T::HAS_FLOOR)

@@ -3,6 +3,7 @@
 //! A position is the vector of the changes that a consumer has passed, so it holds in every region. A change
 //! only names its items. Their values come from a view that has the change, so they may be later ones.
 
+mod builder;
 mod cursor;
 
 use core::time::Duration;
@@ -10,6 +11,7 @@ use core::time::Duration;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::WriteId;
 
+pub use self::builder::BatchBuilder;
 pub use self::cursor::{FeedCursor, Gap};
 use crate::access::Grant;
 use crate::request::Item;
@@ -27,6 +29,18 @@ pub enum Since {
     After(VersionVector),
 }
 
+/// The things of which each gets one entry in a batch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OneEntry {
+    /// Each change of any item.
+    PerChange,
+    /// Each text, and each change of any other item.
+    #[default]
+    PerText,
+    /// Each item.
+    PerItem,
+}
+
 /// A request for one page of the feed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FeedQuery {
@@ -40,6 +54,8 @@ pub struct FeedQuery {
     pub limit: usize,
     /// The time to wait for a first entry.
     pub wait: Duration,
+    /// The items that get one entry for several changes.
+    pub one_entry: OneEntry,
 }
 
 /// One page of the feed.
@@ -49,7 +65,7 @@ pub struct FeedPage {
     pub entries: Vec<FeedEntry>,
     /// The position after them, and after the changes that the query leaves out.
     pub next: VersionVector,
-    /// True if the page ends before the changes that the region had when the call began.
+    /// False if the page covers all changes that the region had when the call began.
     pub has_more: bool,
 }
 
@@ -60,7 +76,7 @@ pub struct FeedEntry {
     pub position: VersionVector,
     /// The table's name.
     pub table: TableName,
-    /// The change.
+    /// The last change that the entry covers.
     pub written: WriteId,
     /// The item as of the change or later, or `None` if the change dropped the table.
     pub item: Option<Item>,
@@ -75,6 +91,8 @@ pub struct FeedFilter {
     pub prefix: String,
     /// The consumer's permissions.
     pub grant: Grant,
+    /// The items that get one entry for several changes.
+    pub one_entry: OneEntry,
 }
 
 /// The subject of an entry.
@@ -84,6 +102,10 @@ pub struct Changed {
     pub table: TableName,
     /// The item, or `None` if the table was dropped.
     pub item: Option<ItemKey>,
+    /// The last change that the entry covers.
+    pub written: WriteId,
+    /// True if the item is a text.
+    pub changes_by_keystroke: bool,
 }
 
 /// A change without its values.
@@ -95,6 +117,8 @@ pub struct FeedChange {
     pub before: VersionVector,
     /// The subjects of its entries. There is at least one.
     pub changed: Vec<Changed>,
+    /// The position after the following changes, if the entries up to here cover those too.
+    covered: Option<VersionVector>,
 }
 
 /// The changes between two positions that pass a filter.
@@ -108,12 +132,28 @@ pub struct FeedBatch {
     pub next: VersionVector,
 }
 
+impl OneEntry {
+    /// True if one entry covers all changes of this item.
+    pub fn applies_to(self, changed: &Changed) -> bool {
+        match self {
+            Self::PerChange => false,
+            Self::PerText => changed.changes_by_keystroke,
+            Self::PerItem => true,
+        }
+    }
+}
+
 impl FeedFilter {
     /// The filter that leaves nothing out.
-    pub const ALL: Self = Self { table: None, prefix: String::new(), grant: Grant::ALL };
+    pub const ALL: Self = Self {
+        table: None,
+        prefix: String::new(),
+        grant: Grant::ALL,
+        one_entry: OneEntry::PerChange,
+    };
 
     /// Returns true if the consumer gets an entry for `changed`. A drop concerns every key.
-    pub fn matches(&self, Changed { table, item }: &Changed) -> bool {
+    pub fn matches(&self, Changed { table, item, .. }: &Changed) -> bool {
         let key = item.as_ref().map(|item| item.key.as_str());
         self.table.as_ref().is_none_or(|wanted| wanted == table.as_str())
             && key.is_none_or(|key| key.starts_with(&self.prefix))
@@ -122,9 +162,9 @@ impl FeedFilter {
 }
 
 impl FeedChange {
-    /// Returns the position after the change.
+    /// Returns the position after the change, and after those that repeat earlier items.
     pub fn after(&self) -> VersionVector {
-        let mut after = self.before.clone();
+        let mut after = self.covered.as_ref().unwrap_or(&self.before).clone();
         after.learn(self.written.dot);
         after
     }

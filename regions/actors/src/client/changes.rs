@@ -49,9 +49,11 @@ impl Client<'_> {
         let known = Arc::clone(region.view().vector());
         let (filter, first) = self.begin_feed(query, guarantees).await?;
         let (batch, _permit) = await_entries(region, first, &filter, query.limit, deadline).await?;
-        let LoadedPage { entries, next } = self.load_page(batch).await?;
+        // A page that ends early may owe an entry which has moved beyond `known`.
+        let end = batch.next.clone();
+        let LoadedPage { entries, next, .. } = self.load_page(batch).await?;
         region.metrics().feed_entries.inc_by(entries.len() as u64);
-        Ok(FeedPage { entries, has_more: !next.descends(&known), next })
+        Ok(FeedPage { entries, has_more: next != end || !next.descends(&known), next })
     }
 
     /// Begins a stream of the feed. The guarantees hold for its start.
@@ -81,7 +83,12 @@ impl Client<'_> {
             self.region.reach_position(position, guarantees.wait).await?;
         }
         self.meet_guarantees(name, guarantees).await?;
-        let filter = FeedFilter { table: query.table.clone(), prefix: query.prefix.clone(), grant };
+        let filter = FeedFilter {
+            table: query.table.clone(),
+            prefix: query.prefix.clone(),
+            grant,
+            one_entry: query.one_entry,
+        };
         let filter = Arc::new(filter);
         let batch = read_batch(self.region, query.since.clone(), &filter, query.limit).await?;
         Ok((filter, batch))

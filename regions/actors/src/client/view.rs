@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_replication::access::{Denial, Grant, Principal, Scope, Scopes};
-use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap};
+use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, OneEntry};
 use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition, TableId};
 use tombolo_storage::{FeedRead, FeedReader, Fetch, Found, KeyRange, StorageError, View};
@@ -265,10 +265,12 @@ impl CheckedView {
             table: Some(table.name.as_str().to_owned()),
             prefix: range.prefix.to_owned(),
             grant: self.grant().clone(),
+            one_entry: OneEntry::PerChange,
         };
         Ok(reader.read(FeedRead {
             since: Some(range.since),
             until: range.until,
+            everywhere: &VersionVector::new(),
             catalog: self.catalog(),
             filter: &filter,
             limit: range.limit,

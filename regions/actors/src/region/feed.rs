@@ -115,12 +115,14 @@ impl Region {
             Since::Oldest => None,
         };
         let reader = Arc::clone(&self.0.feed.reader);
+        let everywhere = self.applied_everywhere();
         let read = host::blocking(move || {
             let since = since.as_ref();
             let _permit = permit;
             reader.read(FeedRead {
                 since,
                 until: &until,
+                everywhere: &everywhere,
                 catalog: &catalog,
                 filter: &filter,
                 limit,

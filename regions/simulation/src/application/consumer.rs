@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use tombolo_causality::VersionVector;
 use tombolo_protocol::ScanRange;
 use tombolo_replication::ItemKey;
-use tombolo_replication::feed::{FeedQuery, Since};
+use tombolo_replication::feed::{FeedQuery, OneEntry, Since};
 use tombolo_replication::request::{ErrorCode, Guarantees, Item};
 
 use super::bank::{ACCOUNTS, SAVINGS};
@@ -81,6 +81,7 @@ impl<'a> Consumer<'a> {
             since: Since::After(since.clone()),
             limit: self.random.pick([1, 4, 100]),
             wait: Duration::from_millis(self.random.pick([0, 100])),
+            one_entry: self.random.pick([OneEntry::PerText, OneEntry::PerItem]),
         };
         let read = self
             .application

@@ -113,5 +113,5 @@ async fn go_on(region: &Region, held: &StrandedPositions) -> Result<bool, Reques
 }
 
 fn query(since: Since) -> FeedQuery {
-    FeedQuery { table: None, prefix: String::new(), since, limit: 1, wait: Duration::ZERO }
+    FeedQuery { since, limit: 1, ..FeedQuery::default() }
 }

@@ -26,6 +26,8 @@ pub struct FeedRead<'a> {
     pub since: Option<&'a VersionVector>,
     /// The vector of a view. The read ends there at the latest.
     pub until: &'a VersionVector,
+    /// Changes that every region has. An entry that covers several changes may move to one of them.
+    pub everywhere: &'a VersionVector,
     /// The catalog of that view.
     pub catalog: &'a Catalog,
     /// The entries that the consumer gets.
@@ -78,7 +80,8 @@ impl FeedReader {
     fn try_read(&self, read: FeedRead<'_>) -> Result<Result<FeedBatch, Gap>, StorageError> {
         let Some(mut at) = self.seek(read.since)? else { return Ok(Err(Gap)) };
         let start = read.since.unwrap_or(&at.applied).clone();
-        let mut cursor = FeedCursor::new(start, read.filter, read.catalog, read.limit);
+        let mut cursor =
+            FeedCursor::new(start, read.filter, read.catalog, read.limit, read.everywhere.clone());
         let journal = self.journal.clone();
         let mut bytes = 0;
         let mut marked_bytes = 0;

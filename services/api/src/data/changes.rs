@@ -13,7 +13,7 @@ use actix_web::http::{Method, StatusCode};
 use tokio::sync::watch;
 use tombolo_actors::{Client, SubmitError};
 use tombolo_protocol::{DecodeError, decode_version, encode_version};
-use tombolo_replication::feed::{FeedPage, FeedQuery, Since};
+use tombolo_replication::feed::{FeedPage, FeedQuery, OneEntry, Since};
 
 use self::stream::EventStream;
 use self::tail::FeedTail;
@@ -44,7 +44,7 @@ impl FeedStreams {
     }
 }
 
-/// Answers `GET /v1/changes?table=&prefix=&since=&limit=&wait_ms=`.
+/// Answers `GET /v1/changes?table=&prefix=&since=&limit=&wait_ms=&latest=`.
 pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -95,6 +95,7 @@ fn query(request: &ApiRequest<'_>, is_stream: bool, wait: Duration) -> Result<Fe
         since: since.map_err(Problem::BadPosition)?,
         limit: scan::limit(query)?,
         wait: query.number("wait_ms")?.map_or(Duration::ZERO, |_| wait),
+        one_entry: if query.flag("latest")? { OneEntry::PerItem } else { OneEntry::PerText },
     })
 }
 

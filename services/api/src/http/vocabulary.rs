@@ -57,7 +57,7 @@ pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
 /// The query parameters of all calls.
-pub(crate) const PARAMETERS: [&str; 25] = [
+pub(crate) const PARAMETERS: [&str; 26] = [
     "session",
     "consistency",
     "wait_ms",
@@ -75,6 +75,7 @@ pub(crate) const PARAMETERS: [&str; 25] = [
     "after",
     "limit",
     "since",
+    "latest",
     "lost",
     "scope",
     "region",

@@ -8,7 +8,7 @@ use tombolo_replication::request::ErrorCode as Code;
 use utoipa::ToSchema;
 
 use super::operations::{OperationSpec, describe, json};
-use super::parameters::{LIMIT, Param, READ, TABLE_IN_QUERY, header, in_query, text};
+use super::parameters::{LIMIT, Param, READ, TABLE_IN_QUERY, boolean, header, in_query, text};
 use super::problems::{BEHIND, GUARANTEES, READ_ROWS, TABLE_QUERY};
 use super::schemas::items::{RedisEncoding, RedisType, Sibling, yes};
 use crate::http::route::Route;
@@ -16,7 +16,7 @@ use crate::http::route::Route;
 /// The schema of a page. The response that has it can also be a stream.
 pub(super) const PAGE: &str = "Changes";
 
-static SELECTION: [&Param; 5] = [
+static SELECTION: [&Param; 6] = [
     &TABLE_IN_QUERY,
     &in_query("prefix", "Selects keys with this prefix.", text),
     &in_query(
@@ -26,6 +26,11 @@ static SELECTION: [&Param; 5] = [
         text,
     ),
     &LIMIT,
+    &in_query(
+        "latest",
+        "Set `true` for one entry per item in a page, as texts always get.",
+        boolean,
+    ),
     &header("Last-Event-ID", "The position from which a stream resumes. It replaces `since`."),
 ];
 

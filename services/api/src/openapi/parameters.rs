@@ -322,7 +322,7 @@ pub(super) fn ttl() -> Schema {
     AnyOfBuilder::new().item(ms.maximum(Some(Ttl::MS_MAX))).item(words([ttl::NONE])).build().into()
 }
 
-fn boolean() -> Schema {
+pub(super) fn boolean() -> Schema {
     ObjectBuilder::new().schema_type(Type::Boolean).build().into()
 }
 

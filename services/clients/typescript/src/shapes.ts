@@ -216,6 +216,8 @@ interface FeedOptions {
     table?: string;
     prefix?: string;
     signal?: AbortSignal;
+    /** Asks for one entry for each item in a page, as a text always gets. */
+    latest?: boolean;
 }
 
 export interface ChangesOptions extends FeedOptions {

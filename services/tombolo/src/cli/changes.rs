@@ -17,6 +17,9 @@ pub(crate) struct Changes {
     /// Stop after this many entries. A transaction or a batch is printed whole.
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u64>,
+    /// Print an item once for each page of the feed, however often it has changed. Texts always are.
+    #[arg(long)]
+    pub(crate) latest: bool,
     /// Wait for further changes, and resume after a broken connection.
     #[arg(short, long)]
     pub(crate) follow: bool,

@@ -66,7 +66,7 @@ fn resource(arguments: &Changes, since: Option<&str>, remaining: u64) -> RestTar
     for (name, value) in [("table", table), ("prefix", prefix), ("since", since)] {
         page = value.iter().fold(page, |page, value| page.with(name, value));
     }
-    page
+    if arguments.latest { page.with("latest", "true") } else { page }
 }
 
 /// Repeats a request until it succeeds or is refused for good. Reports the first failure.

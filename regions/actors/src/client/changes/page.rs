@@ -1,7 +1,7 @@
 //! The journal gives the feed only keys, and their items may be far too large for one response.
 //!
-//! So a page takes items from a view until it is full. It ends between two changes, and never shows part of a
-//! transaction.
+//! So a page takes items from a view until it is full. It ends between two changes, and never within the entries
+//! of a transaction.
 
 use std::sync::Arc;
 
@@ -30,13 +30,15 @@ pub(super) struct LoadedPage {
     pub(super) entries: Vec<FeedEntry>,
     /// The position after them.
     pub(super) next: VersionVector,
+    /// The number of entries up to the end of each change.
+    ends: Vec<usize>,
 }
 
 impl Client<'_> {
     /// Returns the first changes of `batch` that fit a page, with their present items.
     pub(super) async fn load_page(&mut self, batch: FeedBatch) -> Result<LoadedPage, RequestError> {
         if batch.changes.is_empty() {
-            return Ok(LoadedPage { entries: Vec::new(), next: batch.next });
+            return Ok(LoadedPage { entries: Vec::new(), next: batch.next, ends: Vec::new() });
         }
         let batch = Arc::new(batch);
         self.metered(FEED_PAGE_BYTES_MAX, async |client| {
@@ -73,12 +75,13 @@ impl LoadedPage {
             fetch.run()?;
         }
         let mut entries = Vec::new();
+        let mut ends = Vec::new();
         let mut renderings = Renderings::default();
         let mut bytes = 0;
         for change in &batch.changes {
             let change_start = entries.len();
             let after = change.after();
-            for Changed { table, item: id } in change.changed.iter().cloned() {
+            for Changed { table, item: id, written, .. } in change.changed.iter().cloned() {
                 let bytes_before = bytes;
                 let mut item = None;
                 if let Some(id) = id {
@@ -99,20 +102,21 @@ impl LoadedPage {
                 bytes += ENTRY_BYTES;
                 if change_start > 0 && bytes > FEED_PAGE_BYTES_MAX {
                     entries.truncate(change_start);
-                    return Ok((Self { entries, next: change.before.clone() }, renderings));
+                    return Ok((Self { entries, next: change.before.clone(), ends }, renderings));
                 }
                 if bytes > FEED_CHANGE_BYTES_MAX {
                     return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
                 }
                 meter.add(bytes - bytes_before)?;
                 let position = change.before.clone();
-                entries.push(FeedEntry { position, table, written: change.written, item });
+                entries.push(FeedEntry { position, table, written, item });
             }
             if let Some(last) = entries[change_start..].last_mut() {
                 last.position = after;
+                ends.push(entries.len());
             }
         }
-        Ok((Self { entries, next: batch.next.clone() }, renderings))
+        Ok((Self { entries, next: batch.next.clone(), ends }, renderings))
     }
 
     /// Gives the items their values, and leaves out the changes that then no longer fit.
@@ -121,21 +125,19 @@ impl LoadedPage {
         client: &mut Client<'_>,
         renderings: Renderings,
     ) -> Result<Self, RequestError> {
-        let Self { mut entries, next } = self;
-        let in_first_change =
-            entries.iter().take_while(|entry| entry.written == entries[0].written).count();
+        let Self { mut entries, next, mut ends } = self;
+        let in_first_change = ends.first().copied().unwrap_or(0);
         let items = entries
             .iter_mut()
             .enumerate()
             .filter_map(|(index, entry)| Some((index, entry.item.as_mut()?)));
         let resolved = renderings.resolve(client, items, in_first_change, FEED_CHANGE_BYTES_MAX);
-        let Some(end) = resolved.await? else { return Ok(Self { entries, next }) };
-        let cut_change = entries[end].written;
-        let Some(last) = entries[..end].iter().rposition(|entry| entry.written != cut_change)
-        else {
+        let Some(fitting) = resolved.await? else { return Ok(Self { entries, next, ends }) };
+        ends.retain(|end| *end <= fitting);
+        let Some(&end) = ends.last() else {
             return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
         };
-        entries.truncate(last + 1);
-        Ok(Self { next: entries[last].position.clone(), entries })
+        entries.truncate(end);
+        Ok(Self { next: entries[end - 1].position.clone(), entries, ends })
     }
 }

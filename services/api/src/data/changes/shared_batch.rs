@@ -13,7 +13,7 @@ use tombolo_actors::{Region, render};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::WriteId;
 use tombolo_protocol::encode_version;
-use tombolo_replication::feed::{Changed, FeedBatch, FeedChange};
+use tombolo_replication::feed::{BatchBuilder, Changed, FeedBatch, FeedChange, FeedFilter};
 
 use super::entry_json;
 use crate::http::long_body::JsonBody;
@@ -29,6 +29,8 @@ pub(super) struct SharedBatch {
 #[derive(Debug)]
 pub(super) struct SharedChange {
     pub(super) written: WriteId,
+    /// The position before the change.
+    pub(super) position: VersionVector,
     /// The positions before and after the change, as text.
     pub(super) before: String,
     pub(super) after: String,
@@ -55,6 +57,30 @@ impl SharedBatch {
         Ok(Arc::new(Self { start, changes, next }))
     }
 
+    /// True if it has an entry for `filter` that would cover later changes of its item too.
+    pub(super) fn may_repeat(&self, filter: &FeedFilter) -> bool {
+        let entries = self.changes.iter().flat_map(|change| &change.entries);
+        let mut all = entries.map(|entry| &entry.changed);
+        all.any(|changed| filter.one_entry.applies_to(changed) && filter.matches(changed))
+    }
+
+    /// Gives `builder` the changes that it has not passed. Returns false if not all fit.
+    pub(super) fn add_to(&self, builder: &mut BatchBuilder, filter: &FeedFilter) -> bool {
+        for change in &self.changes {
+            let all = change.entries.iter().map(|entry| &entry.changed);
+            let wanted: Vec<_> = all.filter(|changed| filter.matches(changed)).cloned().collect();
+            if wanted.is_empty() || builder.position().contains(&change.written.dot) {
+                continue;
+            }
+            builder.skip_to(&change.position);
+            if !builder.push(change.written, wanted) {
+                return false;
+            }
+        }
+        builder.skip_to(&self.next);
+        true
+    }
+
     /// Returns the number of entries, plus one for the batch itself.
     pub(super) fn weight(&self) -> usize {
         1 + self.changes.iter().map(|change| change.entries.len()).sum::<usize>()
@@ -69,7 +95,13 @@ impl SharedChange {
             .changed
             .into_iter()
             .map(|changed| SharedEntry { changed, cached: OnceLock::new() });
-        Ok(Self { written: change.written, before, after, entries: entries.collect() })
+        Ok(Self {
+            written: change.written,
+            position: change.before,
+            before,
+            after,
+            entries: entries.collect(),
+        })
     }
 }
 
@@ -78,7 +110,6 @@ impl SharedEntry {
     pub(super) async fn render(
         &self,
         region: &Region,
-        written: WriteId,
         cache: Option<&Arc<Semaphore>>,
     ) -> Result<Option<RenderedEntry>, Problem> {
         let meter = OnceLock::new();
@@ -87,7 +118,7 @@ impl SharedEntry {
             if let Some((json, _)) = self.cached.get() {
                 return Ok(Some(RenderedEntry { json: json.clone(), _reservation: None }));
             }
-            match self.json(region, written, &shared_meter).await {
+            match self.json(region, &shared_meter).await {
                 Ok(Some(json)) => break json,
                 Ok(None) => return Ok(None),
                 Err(_) if shared_meter().make_room(0).await? => {}
@@ -116,10 +147,9 @@ impl SharedEntry {
     async fn json(
         &self,
         region: &Region,
-        written: WriteId,
         meter: &impl Fn() -> Meter,
     ) -> Result<Option<Bytes>, Problem> {
-        let Changed { table, item: id } = self.changed.clone();
+        let Changed { table, item: id, written, .. } = self.changed.clone();
         let mut item = None;
         if let Some(id) = id {
             let view = region.feed_view()?;

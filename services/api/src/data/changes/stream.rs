@@ -21,7 +21,7 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tombolo_actors::{ConsumerPermit, Region, SubmitError, Subscription, find_table};
 use tombolo_causality::VersionVector;
 use tombolo_protocol::encode_version;
-use tombolo_replication::feed::{FeedFilter, Since};
+use tombolo_replication::feed::{BatchBuilder, FeedFilter, Since};
 
 use super::shared_batch::{RenderedEntry, SharedBatch};
 use super::tail::{BATCH_ENTRIES, NextChanges, TailReader};
@@ -42,6 +42,8 @@ pub(super) struct EventStream {
     tail: TailReader,
     /// The position before `sending`.
     position: VersionVector,
+    /// The shared batches up to here repeat no item that gets only one entry.
+    distinct_until: VersionVector,
     sending: Option<Sending>,
     /// The rest of a large entry, which precedes `chunk`.
     large: Option<RenderedEntry>,
@@ -73,6 +75,7 @@ impl EventStream {
             region,
             filter,
             position: first.start.clone(),
+            distinct_until: VersionVector::new(),
             sending: Some(Sending::new(SharedBatch::new(first)?, false)),
             large: None,
             chunk: Vec::new(),
@@ -120,7 +123,7 @@ impl EventStream {
             }
             let next = self.tail.recent.borrow_and_update().after(&self.position);
             match next {
-                NextChanges::Shared(batch) => self.sending = Some(Sending::new(batch, true)),
+                NextChanges::Shared(batch) => self.sending = Some(self.without_repeats(batch)?),
                 _ if !self.chunk.is_empty() => break,
                 _ if self.sent_at.elapsed() >= KEEP_ALIVE_INTERVAL => self.add_keep_alive()?,
                 NextChanges::Nothing => self.wait().await?,
@@ -135,6 +138,31 @@ impl EventStream {
         self.check()?;
         self.sent_at = Instant::now();
         Ok(core::mem::take(&mut self.chunk).into())
+    }
+
+    /// Begins the shared `batch`. If the waiting batches repeat an item, begins one of its own that covers them.
+    fn without_repeats(&mut self, batch: Arc<SharedBatch>) -> Result<Sending, Problem> {
+        if batch.may_repeat(&self.filter) && !self.distinct_until.descends(&batch.next) {
+            let start = self.position.clone();
+            // A stream sends its whole batch, so no entry needs to move.
+            let mut builder = BatchBuilder::new(
+                start,
+                BATCH_ENTRIES,
+                self.filter.one_entry,
+                VersionVector::new(),
+            );
+            let waiting = self.tail.recent.borrow().all_after(&self.position);
+            for batch in waiting {
+                if !batch.add_to(&mut builder, &self.filter) {
+                    break;
+                }
+            }
+            if builder.has_repeats() {
+                return Ok(Sending::new(SharedBatch::new(builder.finish())?, false));
+            }
+            self.distinct_until.clone_from(builder.position());
+        }
+        Ok(Sending::new(batch, true))
     }
 
     /// Fails once the server stops.
@@ -177,7 +205,7 @@ impl EventStream {
             };
             let position = if wanted.next().is_some() { &change.before } else { &change.after };
             let cache = Some(&self.tail.cache).filter(|_| sending.is_shared);
-            if let Some(rendered) = entry.render(&self.region, change.written, cache).await? {
+            if let Some(rendered) = entry.render(&self.region, cache).await? {
                 self.add_event(position, rendered);
             }
             sending.entry = nth + 1;

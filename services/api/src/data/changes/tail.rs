@@ -93,6 +93,15 @@ impl Recent {
         }
     }
 
+    /// Returns the batches that directly follow `position`. There are none if it is behind the tail.
+    pub(super) fn all_after(&self, position: &VersionVector) -> Vec<Arc<SharedBatch>> {
+        if !matches!(self.after(position), NextChanges::Shared(_)) {
+            return Vec::new();
+        }
+        let unseen = self.batches.partition_point(|batch| position.descends(&batch.next));
+        self.batches.range(unseen..).cloned().collect()
+    }
+
     fn push(&mut self, batch: Arc<SharedBatch>) {
         while (self.weight + batch.weight() > TAIL_ENTRIES_MAX
             || self.cache.available_permits() < self.cache_bytes / 2)

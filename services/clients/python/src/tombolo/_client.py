@@ -195,12 +195,18 @@ class Client:
         prefix: str | None = None,
         limit: int | None = None,
         wait_ms: int | None = None,
+        latest: bool | None = None,
     ) -> Changes:
-        """Returns one page of the feed after a position. `changes("now")["next"]` is the present position."""
-        query = {"since": since, "table": table, "prefix": prefix, "limit": limit, "wait_ms": wait_ms}
+        """Returns one page of the feed after a position. `changes("now")["next"]` is the present position.
+
+        With `latest`, the page has one entry for each item, as it always has for a text.
+        """
+        query = {"since": since, "table": table, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "latest": latest}
         return cast("Changes", self._read("/v1/changes", query))
 
-    def follow(self, since: str, *, table: str | None = None, prefix: str | None = None) -> Iterator[Change]:
+    def follow(
+        self, since: str, *, table: str | None = None, prefix: str | None = None, latest: bool | None = None
+    ) -> Iterator[Change]:
         """Yields the changes after a position for ever, through outages and from any region.
 
         An entry may repeat, and none is missed. "now" means the time of the first iteration.
@@ -208,7 +214,7 @@ class Client:
         while True:
             # "now" must become a position before any wait, or a repetition would skip changes.
             wait_ms = None if since == "now" else FOLLOW_WAIT_MS
-            query = {"since": since, "table": table, "prefix": prefix, "wait_ms": wait_ms}
+            query = {"since": since, "table": table, "prefix": prefix, "wait_ms": wait_ms, "latest": latest}
             try:
                 # The feed does not end for a lost session, so it leaves the report to another call.
                 page = self._cluster.call(Call("GET", _target("/v1/changes", query), waits_s=_waits_s(query)))

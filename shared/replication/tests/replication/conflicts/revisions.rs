@@ -288,7 +288,7 @@ fn a_checkpoint_has_no_conflict_no_value_and_no_entry_in_the_feed() {
     let filter = FeedFilter::ALL;
     let deletion = pair.a.write(&pair.item, write(1, None));
     assert_eq!(pair.collected_bytes(), None);
-    let mut cursor = FeedCursor::new(before, &filter, pair.a.leader.catalog(), 1);
+    let mut cursor = FeedCursor::new(before.clone(), &filter, pair.a.leader.catalog(), 1, before);
     assert_eq!(cursor.pass(&deletion, None), Ok(true));
     assert_eq!(cursor.finish().changes, []);
 }
