@@ -178,3 +178,19 @@ async fn a_change_of_strategy_obeys_its_condition_and_is_done_once() {
     }
     running.stop().await;
 }
+
+#[actix_rt::test]
+async fn only_a_patch_changes_whether_a_text_table_keeps_history() {
+    let running = Running::start().await;
+    let table = "/v1/tables/pages";
+    let with_history = r#"{"type":"text","keep_history":true}"#;
+    running.define("pages", r#"{"type":"text"}"#).await;
+    assert_eq!(running.put(table, with_history).await.refusal(), refused(409, "table_exists"));
+    assert_eq!(running.patch(table, r#"{"keep_history":true}"#).await.json()["keep_history"], true);
+    for repeated in [with_history, r#"{"type":"text"}"#] {
+        assert_eq!(running.put(table, repeated).await.json()["keep_history"], true);
+    }
+    let ended = running.patch(table, r#"{"keep_history":false}"#).await;
+    assert_eq!((ended.status, ended.json().get("keep_history")), (200, None));
+    running.stop().await;
+}

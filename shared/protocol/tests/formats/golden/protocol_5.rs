@@ -5,10 +5,13 @@ use core::num::NonZeroU32;
 use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
-use tombolo_datatypes::Pointer;
+use tombolo_datatypes::{DataType, Pointer};
 use tombolo_protocol::{Frame, Hello, Purpose, Welcome};
 use tombolo_replication::idempotency::{RecordedBody, RecordedResponse};
-use tombolo_replication::{Body, Catalog, Change, IndexDefinition, RunningHash, StreamPosition};
+use tombolo_replication::{
+    Body, Catalog, Change, IndexDefinition, RunningHash, Schema, Strategy, StreamPosition,
+};
+use tombolo_resolvers::ResolverKind;
 
 use super::changes::{ap, change, idempotent_put, us, vector};
 
@@ -22,6 +25,7 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
         ("change-redefine-retention", retention()),
         ("change-document-expiry", super::documents::expired()),
         ("change-redefine-wildcard", wildcard()),
+        ("change-redefine-history", history()),
     ]
 }
 
@@ -74,5 +78,17 @@ fn wildcard() -> Change {
     let mut table = super::protocol_4::with_schema();
     let index = IndexDefinition { fields: vec![Pointer::parse("/lines/*/sku").unwrap()] };
     Arc::make_mut(&mut table.shape.schema).indexes.insert("by_sku".to_owned(), index);
+    change(30, Body::Redefine(Box::new(table)))
+}
+
+/// A text table that has begun to keep its history.
+fn history() -> Change {
+    let mut table = super::protocol_4::with_schema();
+    table.shape.data_type = DataType::Text;
+    table.shape.resolver = ResolverKind::Merge;
+    table.shape.strategy = Strategy::MultiLeader;
+    table.shape.schema = Arc::new(Schema { keep_history: true, ..Schema::default() });
+    table.created_schema = Some(Arc::default());
+    table.created_with = None;
     change(30, Body::Redefine(Box::new(table)))
 }
