@@ -80,6 +80,7 @@ pub(super) fn encode_writes<'a>(
             Ttl::Unnamed => None,
             Ttl::Never => Some(None),
             Ttl::After(ms) => Some(Some(ms)),
+            Ttl::At(_) => return Err(EncodeError::Malformed { what: "lifetime" }),
         };
         let condition = encode_condition(condition.as_ref())?;
         Ok::<_, EncodeError>((

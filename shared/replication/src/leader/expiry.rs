@@ -120,13 +120,14 @@ impl Leader {
                 _,
             ) => return Ok(state.collectable_at()),
             (Operation::Settle(_), _) => return Ok(resolver.deadline(state)),
-            (_, Ttl::After(_)) if !shape.allows_expiry() => {
+            (_, Ttl::After(_) | Ttl::At(_)) if !shape.allows_expiry() => {
                 return Err(WriteRefusal::ExpiryUnsupported { kind: shape.kind() });
             }
-            (_, Ttl::After(_)) if !self.catalog().gate().allows(Ttl::PROTOCOL_MIN) => {
+            (_, Ttl::After(_) | Ttl::At(_)) if !self.catalog().gate().allows(Ttl::PROTOCOL_MIN) => {
                 return Err(WriteRefusal::UpgradeNeeded { protocol_min: Ttl::PROTOCOL_MIN });
             }
             (_, Ttl::After(ttl_ms)) => Some(ttl_ms),
+            (_, Ttl::At(at_ms)) => Some(at_ms.saturating_sub(now_ms)),
             (Operation::Put(_), Ttl::Unnamed) => shape.schema.ttl_ms,
             (_, Ttl::Unnamed) if resolver.visible(state).exists() => {
                 return Ok(resolver.deadline(state));

@@ -67,7 +67,7 @@ impl SchemaChange {
     pub(super) fn applied_to(&self, shape: &TableShape) -> Result<Schema, Problem> {
         let mut schema = Schema::clone(&shape.schema);
         match self.ttl {
-            Ttl::Unnamed => {}
+            Ttl::Unnamed | Ttl::At(_) => {}
             Ttl::After(ms) => schema.ttl_ms = Some(ms),
             Ttl::Never => schema.ttl_ms = None,
         }
