@@ -29,6 +29,7 @@ mod shrink;
 mod smoke;
 mod target;
 mod tokens;
+mod whole;
 
 pub use bodies::bodies;
 pub use corpus::{CorpusError, Seed, from_hex, seeds, to_hex};
@@ -43,3 +44,4 @@ pub use settings::settings;
 pub use smoke::{FailingInput, Smoke, SmokeTotals};
 pub use target::{Target, target};
 pub use tokens::tokens;
+pub use whole::whole;

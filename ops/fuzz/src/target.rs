@@ -1,6 +1,6 @@
 //! Lists the fuzz targets with their seeds and memory limits.
 
-use crate::{bodies, couch, editors, files, frames, journal, resp, settings, tokens};
+use crate::{bodies, couch, editors, files, frames, journal, resp, settings, tokens, whole};
 
 /// One family of decoders.
 #[derive(Debug, Clone, Copy)]
@@ -21,7 +21,7 @@ pub struct Target {
 
 impl Target {
     /// All targets.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self {
             name: "frames",
             run: frames,
@@ -85,6 +85,20 @@ impl Target {
             files: &["regions/settings/tombolo.example.toml"],
             // Layers are merged at each level of a dotted key, which has at most 80 levels.
             memory_base_bytes_max: 4 << 20,
+            memory_bytes_per_byte_max: 1 << 10,
+        },
+        Self {
+            name: "whole",
+            run: whole,
+            golden: &[],
+            files: &[
+                "services/whole/golden/bounded_counter.ndjson",
+                "services/whole/golden/redis.ndjson",
+                "services/whole/golden/register.ndjson",
+                "services/whole/golden/revisions.ndjson",
+                "services/whole/golden/text.ndjson",
+            ],
+            memory_base_bytes_max: 1 << 20,
             memory_bytes_per_byte_max: 1 << 10,
         },
         Self {

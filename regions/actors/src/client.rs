@@ -33,6 +33,7 @@ mod scan;
 mod session;
 mod transaction;
 mod view;
+mod whole;
 mod write;
 
 use core::fmt::Debug;

@@ -11,3 +11,4 @@ pub(crate) mod items;
 mod metered;
 pub(crate) mod scan;
 pub(crate) mod tables;
+pub(crate) mod whole;

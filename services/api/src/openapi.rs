@@ -45,3 +45,5 @@ pub(crate) use self::documents::{get, parameters_read};
 mod manual_tests;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod whole;

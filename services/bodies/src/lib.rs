@@ -34,6 +34,7 @@ pub mod series;
 pub mod settings;
 pub mod tables;
 pub mod tokens;
+pub mod whole;
 
 use serde::{Deserialize, Deserializer};
 

@@ -63,6 +63,11 @@ fn settings_round_trip_or_are_refused() {
 }
 
 #[test]
+fn whole_exports_are_valid_or_refused() {
+    holds("whole");
+}
+
+#[test]
 fn couchdb_requests_are_valid_or_refused() {
     holds("couch");
 }

@@ -77,6 +77,8 @@ fn body_of(schema: &str) -> &'static str {
         "Value" => r#"{"name":"Alice"}"#,
         "Text" => "function resolve(writes) { return writes.find(w => !w.deleted).value; }",
         "Operations" => r#"{"increment":1}"#,
+        "ExportRequest" => r#"{"cursor":null}"#,
+        "ImportRequest" => r#"{"lines":[{"key":"alice","value":{"name":"Alice"}}]}"#,
         "Writes" => {
             r#"{"writes":[{"table":"users","key":"bob","put":{"name":"Bob"}},{"table":"users","key":"eve","put":{"name":"Eve"}}]}"#
         }

@@ -6,7 +6,9 @@
 use tombolo_replication::request::ErrorCode as Code;
 
 use super::parameters::{self, ON_EVERY_CALL, Param, ParamLocation};
-use super::{access, changes, conflicts, console, entries, items, operators, resolvers, tables};
+use super::{
+    access, changes, conflicts, console, entries, items, operators, resolvers, tables, whole,
+};
 use crate::http::route::{Property, Route, Variable, Verb};
 
 #[derive(Debug)]
@@ -142,6 +144,7 @@ pub(super) fn all() -> impl Iterator<Item = OperationSpec> {
         tables::operations(),
         items::operations(),
         entries::operations(),
+        whole::operations(),
         changes::operations(),
         conflicts::operations(),
         operators::operations(),

@@ -23,13 +23,14 @@ use tombolo_bodies::series::SeriesBody;
 use tombolo_bodies::settings::SettingsBody;
 use tombolo_bodies::tables::{CountsBody, IndexBody, IndexesBody, TablesBody};
 use tombolo_bodies::tokens::{NewTokenBody, TokensBody};
+use tombolo_bodies::whole::{ExportPageBody, ImportBody};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::Schema;
 use utoipa::{PartialSchema, ToSchema};
 
-use super::parameters;
+use super::{parameters, whole};
 use crate::admin::backups;
 use crate::admin::cluster;
 use crate::admin::homes;
@@ -189,6 +190,10 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<entries::Writes>(&mut all);
     add::<entries::TransactionResults>(&mut all);
     add::<entries::BatchResults>(&mut all);
+    add::<whole::ExportRequest>(&mut all);
+    add::<whole::ImportRequest>(&mut all);
+    add::<ExportPageBody>(&mut all);
+    add::<ImportBody>(&mut all);
     add::<entries::Reads>(&mut all);
     add::<entries::ReadResults>(&mut all);
     add::<IndexesBody>(&mut all);

@@ -348,6 +348,8 @@ fn misplaced_parameter(query: Query<'_>, route: Route, verb: Verb) -> Option<&'s
     let refused: &[&str] = match route {
         Route::Table if changes_table => &["ttl_ms", "after", "kind"],
         Route::Items => &["equal", "after", "kind"],
+        Route::Export => &["cursor", "limit", "reverse", "keys_only", "equal", "after", "kind"],
+        Route::Import => &["ttl_ms", "after", "kind"],
         Route::Rehearsal => &["kind"],
         Route::Events => &["after"],
         _ => &["after", "kind"],

@@ -62,6 +62,8 @@ routes! {
         .with(&[NeedsData, Unaudited, SinceProtocol4]);
     Reads = api("/v1/reads").post(Scope(Read))
         .with(&[NeedsData, ChangesNothing, FollowersRead, SinceProtocol4]);
+    Export = api("/v1/tables/{table}/export").post(Scope(Read)).with(&[NeedsData, ChangesNothing]);
+    Import = api("/v1/tables/{table}/import").post(Scope(Write)).with(&[NeedsData, Unaudited]);
     // Each region serves its own feed, and a forwarded stream would never end.
     Changes = api("/v1/changes").get(Scope(Read)).with(&[NeedsData, FollowersRead, NotForwarded]);
     Conflicts = api("/v1/conflicts").get(Scope(Read)).with(&[NeedsData]);

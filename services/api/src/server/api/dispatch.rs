@@ -13,7 +13,7 @@ use crate::admin::{
     agreement, audit, backups, cluster, digests, events, homes, members, region, rehearsal,
     resolvers, settings, tokens, verify,
 };
-use crate::data::{changes, conflicts, entries, history, indexes, items, scan, tables};
+use crate::data::{changes, conflicts, entries, history, indexes, items, scan, tables, whole};
 use crate::http::route::{Route, Variable, Verb};
 use crate::openapi::{self, pages};
 use crate::problem::Problem;
@@ -42,6 +42,8 @@ impl Api {
             Route::Batch => Box::pin(entries::batch(cx, request, access)).await,
             Route::BatchDryRun => Box::pin(entries::dry_run(cx, request, access)).await,
             Route::Reads => Box::pin(entries::read(cx, request, access)).await,
+            Route::Export => Box::pin(whole::export::answer(cx, request)).await,
+            Route::Import => Box::pin(whole::import::answer(cx, request, access)).await,
             Route::Changes => Box::pin(changes::get(cx, request, &self.0.streams)).await,
             Route::History | Route::HistoryByQuery => Box::pin(history::get(cx, request)).await,
             Route::Tables => Box::pin(tables::list(cx, request)).await,

@@ -90,7 +90,10 @@ impl Relay {
         };
         let is_read = || {
             head.method.is_safe()
-                || matches!(Route::parse(head.uri.path(), client.listener), Some(Route::Reads))
+                || matches!(
+                    Route::parse(head.uri.path(), client.listener),
+                    Some(Route::Reads | Route::Export)
+                )
         };
         match exchange {
             Ok(exchange) => Ok(exchange.into_response(payload, idle, cancelled)),

@@ -14,7 +14,7 @@ const STATE: &str = "monitor operate";
 const OPEN: &str = "nobody read write monitor operate";
 
 /// Methods, a path, and the callers beside `administer` who may make the call.
-const RULES: [(&str, &str, &str); 58] = [
+const RULES: [(&str, &str, &str); 61] = [
     ("GET", "/livez", OPEN),
     ("GET", "/readyz", OPEN),
     ("GET", "/", ANY),
@@ -40,6 +40,8 @@ const RULES: [(&str, &str, &str); 58] = [
     ("POST", "/v1/batch", "write"),
     ("POST", "/v1/batch/dry-run", "write"),
     ("POST", "/v1/reads", "read"),
+    ("POST", "/v1/tables/{table}/export", "read"),
+    ("POST", "/v1/tables/{table}/import", "write"),
     ("GET", "/v1/changes", "read"),
     ("GET", "/v1/conflicts", "read"),
     // These need `read` and `write` together.

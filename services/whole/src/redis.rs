@@ -1,0 +1,204 @@
+//! A Redis collection may exceed one write, so it has a line for each *part*.
+//!
+//! The first part replaces the key. Each later one names its offset, and is added only to a key with exactly that many
+//! elements. So a repeated part adds nothing to a list, and a missing part is noticed.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tombolo_datatypes::ItemState;
+use tombolo_datatypes::redis::{Draft, Kind, position_between, score_bytes, score_of};
+use tombolo_replication::Key;
+use tombolo_replication::leader::Condition;
+
+use crate::bytes::{Base64Bytes, TextOrBytes};
+use crate::line::{LineError, LineJson, LineWrite};
+use crate::page::{EXPORT_ITEM_BYTES_MAX, ExportCursor, ExportError, ExportPage};
+
+/// A part ends at this size.
+const PART_BYTES: usize = 256 << 10;
+/// The size that an element adds to a part beside its name and its value.
+const ELEMENT_BYTES: usize = 64;
+/// All loads give a list the same positions, so two regions that load one file do not double it.
+const POSITION_TAG: u64 = 1;
+
+type Bytes = Arc<[u8]>;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RedisJson {
+    r#type: String,
+    offset: usize,
+    /// A hash has each field before its value, and a sorted set each member before its score.
+    elements: Vec<TextOrBytes>,
+}
+
+#[derive(Debug)]
+pub(crate) struct RedisPart {
+    kind: Kind,
+    offset: usize,
+    /// Names and values. The elements of a list get their names when they are written.
+    elements: Vec<(Bytes, Bytes)>,
+}
+
+/// The first element of the next page. A rank would shift with each concurrent write.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct NextElement {
+    r#type: String,
+    offset: usize,
+    name: Base64Bytes,
+}
+
+impl ExportPage {
+    pub(crate) fn add_redis_key(
+        &mut self,
+        key: &Key,
+        state: &Arc<ItemState>,
+        first: Option<&NextElement>,
+        now_ms: u64,
+    ) -> Result<Option<ExportCursor>, ExportError> {
+        let mut draft = Draft::new(Some(Arc::clone(state)), now_ms);
+        let Some(kind) = draft.kind() else {
+            if first.is_some() {
+                self.omit("the rest of collections that were deleted during the export", key);
+            }
+            return Ok(None);
+        };
+        // A key that has changed its type begins again.
+        let first = first.filter(|first| first.r#type == kind.name());
+        let expires_at_ms = draft.deadline();
+        let mut offset = first.map_or(0, |first| first.offset);
+        let mut rest = elements(&mut draft, kind, first.map(|first| &*first.name.0)).peekable();
+        let end_bytes = self.bytes + EXPORT_ITEM_BYTES_MAX;
+        while let Some((name, _)) = rest.peek() {
+            let r#type = kind.name().to_owned();
+            if self.bytes >= end_bytes {
+                let element = NextElement { r#type, offset, name: Base64Bytes(Arc::clone(name)) };
+                let next = ExportCursor { element: Some(element), ..ExportCursor::before(key) };
+                return Ok(Some(next));
+            }
+            let mut part = RedisJson { r#type, offset, elements: Vec::new() };
+            let mut bytes = 0;
+            while let Some((name, value)) = rest.next_if(|_| bytes < PART_BYTES) {
+                bytes += ELEMENT_BYTES + name.len() + value.len();
+                offset = offset.saturating_add(1);
+                part.add(kind, name, value);
+            }
+            let line = LineJson { redis: Some(part), expires_at_ms, ..LineJson::default() };
+            self.push(key, line, bytes)?;
+        }
+        Ok(None)
+    }
+}
+
+/// Returns the names and values from the name `first` on, in an order that no write changes.
+fn elements<'a>(
+    draft: &'a mut Draft,
+    kind: Kind,
+    first: Option<&[u8]>,
+) -> Box<dyn Iterator<Item = (Bytes, Bytes)> + 'a> {
+    match kind {
+        Kind::String => Box::new(draft.get(b"").map(|value| (Bytes::default(), value)).into_iter()),
+        // Its ranks follow the scores.
+        Kind::SortedSet => {
+            let draft = &*draft;
+            let names = draft.stored_names(first).into_iter().flatten();
+            Box::new(names.filter_map(|name| draft.get(&name).map(|score| (name, score))))
+        }
+        Kind::Hash | Kind::Set | Kind::List => {
+            let start = draft.rank(&|element| *element.name < *first.unwrap_or_default());
+            let rest = draft.range(start..usize::MAX);
+            Box::new(rest.map(|element| (Arc::clone(&element.name), Arc::clone(&element.value))))
+        }
+    }
+}
+
+impl RedisJson {
+    fn add(&mut self, kind: Kind, name: Bytes, value: Bytes) {
+        match kind {
+            Kind::String | Kind::List => self.elements.push(TextOrBytes(value)),
+            Kind::Set => self.elements.push(TextOrBytes(name)),
+            Kind::Hash => self.elements.extend([name, value].map(TextOrBytes)),
+            Kind::SortedSet => {
+                let score = format!("{:?}", score_of(&value));
+                self.elements.extend([name, score.as_bytes().into()].map(TextOrBytes));
+            }
+        }
+    }
+
+    pub(crate) fn parse(self) -> Result<RedisPart, LineError> {
+        let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == self.r#type) else {
+            return Err(LineError::Malformed("`type` must be string, hash, set, zset or list"));
+        };
+        if self.elements.is_empty() {
+            return Err(LineError::Malformed("`elements` is empty"));
+        }
+        if kind == Kind::String && (self.offset > 0 || self.elements.len() > 1) {
+            return Err(LineError::Malformed("a string has only one element"));
+        }
+        let mut elements = Vec::new();
+        let mut rest = self.elements.into_iter().map(|element| element.0);
+        while let Some(first) = rest.next() {
+            let mut second = || rest.next().ok_or(LineError::Malformed("`elements` needs pairs"));
+            elements.push(match kind {
+                Kind::String | Kind::List => (Bytes::default(), first),
+                Kind::Set => (first, Bytes::default()),
+                Kind::Hash => (first, second()?),
+                Kind::SortedSet => (first, parse_score(&second()?)?),
+            });
+        }
+        Ok(RedisPart { kind, offset: self.offset, elements })
+    }
+}
+
+fn parse_score(text: &[u8]) -> Result<Bytes, LineError> {
+    match String::from_utf8_lossy(text).parse::<f64>() {
+        Ok(score) if !score.is_nan() => Ok(score_bytes(score)),
+        _ => Err(LineError::Malformed("a score is no number")),
+    }
+}
+
+impl RedisPart {
+    pub(crate) fn is_continuation(&self) -> bool {
+        self.offset > 0
+    }
+
+    pub(crate) fn longest_bytes(&self) -> usize {
+        self.elements.iter().map(|(name, value)| name.len().max(value.len())).max().unwrap_or(0)
+    }
+
+    pub(crate) fn into_write(
+        self,
+        stored: Option<Arc<ItemState>>,
+        deadline: Option<u64>,
+        now_ms: u64,
+    ) -> Result<LineWrite, LineError> {
+        let Self { kind, offset, elements } = self;
+        let stored = stored.filter(|_| offset > 0);
+        // An edit is valid only on the state of its draft.
+        let version = stored.as_ref().map(|state| state.context().clone());
+        let mut draft = Draft::new(stored, now_ms);
+        let held = if draft.kind() == Some(kind) { draft.len() } else { 0 };
+        if offset == 0 {
+            draft.clear();
+        } else if held >= offset.saturating_add(elements.len()) {
+            return Ok(LineWrite::Needless);
+        } else if held != offset {
+            return Err(LineError::MissingPart { offset });
+        }
+        let mut last = draft.range(0..held).next_back().map(|element| Arc::clone(&element.name));
+        for (mut name, value) in elements {
+            if kind == Kind::List {
+                name = position_between(last.as_deref(), None, POSITION_TAG);
+                last = Some(Arc::clone(&name));
+            }
+            draft.insert(kind, name, value);
+        }
+        if draft.deadline() != deadline {
+            draft.set_deadline(deadline);
+        }
+        let condition = version.map(|version| Condition::Versions(vec![version]));
+        let operation = draft.into_operation();
+        Ok(operation.map_or(LineWrite::Needless, |edit| LineWrite::One(edit, condition)))
+    }
+}

@@ -1,0 +1,65 @@
+//! A text has one line: the Yjs update that a new editor would get.
+//!
+//! A load stores the part that the item lacks, as a room does. Both copy blocks as bytes, and neither runs yrs.
+
+use std::sync::Arc;
+
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::{ItemState, Operation, TextOperation, TextState};
+use tombolo_replication::Key;
+use tombolo_text::{Outline, merge, validate};
+
+use crate::bytes::Base64Bytes;
+use crate::line::{LineError, LineJson, LineWrite};
+use crate::page::{ExportError, ExportPage};
+
+/// The memory of each byte of updates that are compared with an outline.
+const WORK_PER_BYTE: usize = 12;
+
+impl ExportPage {
+    pub(crate) fn add_text(&mut self, key: &Key, state: &ItemState) -> Result<(), ExportError> {
+        let Some(text) = existing(Some(state)) else { return Ok(()) };
+        self.reserve(work_bytes(Some(state), 0))?;
+        let yjs = Some(Base64Bytes(merge(&updates(text)).into()));
+        self.push(key, LineJson { yjs, ..LineJson::default() }, text.updates.bytes())
+    }
+}
+
+pub(crate) fn parse(Base64Bytes(update): Base64Bytes) -> Result<Arc<[u8]>, LineError> {
+    validate(&update)?;
+    Ok(update)
+}
+
+pub(crate) fn work_bytes(stored: Option<&ItemState>, update_bytes: usize) -> usize {
+    WORK_PER_BYTE * (update_bytes + existing(stored).map_or(0, |text| text.updates.bytes()))
+}
+
+pub(crate) fn write(update: &[u8], stored: Option<&ItemState>) -> Result<LineWrite, LineError> {
+    let text = existing(stored);
+    let mut outline = Outline::default();
+    if let Some(text) = text {
+        outline.apply(outline.difference(&updates(text)));
+    }
+    let difference = outline.difference(&[update]);
+    if let Some(error) = difference.invalid.get(&0) {
+        return Err((*error).into());
+    }
+    if !difference.incomplete.is_empty() {
+        return Err(LineError::Malformed("the Yjs update builds on edits that it lacks"));
+    }
+    let operation = match text {
+        Some(_) if difference.is_empty() => return Ok(LineWrite::Needless),
+        Some(_) => TextOperation::Append(difference.update.into()),
+        None => TextOperation::Create(difference.update.into()),
+    };
+    Ok(LineWrite::One(Operation::Text(operation), None))
+}
+
+fn existing(state: Option<&ItemState>) -> Option<&TextState> {
+    state?.text().filter(|text| text.exists())
+}
+
+fn updates(text: &TextState) -> Vec<&[u8]> {
+    let all = text.updates_after(&VersionVector::new());
+    all.into_iter().map(|update| &*update.bytes).collect()
+}
