@@ -107,7 +107,9 @@ pub enum FileFault {
     NoKey,
     #[error("the item has no `value` field")]
     NoValue,
-    #[error("a redis table loads only strings of UTF-8 text; `tombolo import` copies other keys")]
+    #[error(
+        "a redis table loads only strings of UTF-8 text; `tombolo export --whole` keeps other keys"
+    )]
     NoRedisText,
     /// An item with an unknown member.
     #[error("unknown field {name:?}; pass `--key key` to store all other fields as the value")]
@@ -215,6 +217,8 @@ pub enum FileFault {
     /// A table that a command has printed for people.
     #[error("cannot load the table output of a command; create the file with `tombolo export`")]
     DisplayTable,
+    #[error("{cause}")]
+    WholeExport { cause: String },
 }
 
 impl FileFault {
@@ -230,7 +234,7 @@ impl FileFault {
 
 impl LocatedFault {
     /// Unpacks the fault inside a read error; any other error gets the place `at`.
-    pub(crate) fn from_io(error: io::Error, at: TextPosition) -> Self {
+    pub fn from_io(error: io::Error, at: TextPosition) -> Self {
         let error = match error.downcast::<Self>() {
             Ok(error) => return error,
             Err(error) => error,

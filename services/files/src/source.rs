@@ -125,6 +125,11 @@ impl ItemFile {
         Ok(FileItems { name: &self.name, form })
     }
 
+    /// Reads the text from the start, for a format that has a reader of its own.
+    pub fn raw_text(&self) -> Result<impl io::BufRead, NamedFileError> {
+        self.text().map_err(|error| self.error(error))
+    }
+
     /// Returns true if more lines may follow the file.
     pub fn is_stream(&self) -> bool {
         self.stream.is_some()
