@@ -56,6 +56,7 @@ pub(crate) struct RestCall<'a> {
     headers: Vec<(&'static str, String)>,
     body: Option<Vec<u8>>,
     timeout: Option<Duration>,
+    answer_bytes_max: u64,
     /// True if the request changes nothing.
     is_read: bool,
 }
@@ -64,7 +65,16 @@ impl<'a> RestCall<'a> {
     pub(crate) fn new(method: &'static str, address: &'a Address, resource: RestTarget) -> Self {
         let timeout = Some(ANSWER_TIMEOUT);
         let is_read = method == "GET";
-        Self { method, address, resource, headers: Vec::new(), body: None, timeout, is_read }
+        Self {
+            method,
+            address,
+            resource,
+            headers: Vec::new(),
+            body: None,
+            timeout,
+            answer_bytes_max: ANSWER_BYTES_MAX,
+            is_read,
+        }
     }
 
     /// Reads several items of `table` from one view. [`RestReply::items`] parses the response.
@@ -100,6 +110,12 @@ impl<'a> RestCall<'a> {
     #[must_use]
     pub(crate) fn read_only(self) -> Self {
         Self { is_read: true, ..self }
+    }
+
+    /// Accepts a response of up to `answer_bytes_max`.
+    #[must_use]
+    pub(crate) fn answered_within(self, answer_bytes_max: u64) -> Self {
+        Self { answer_bytes_max, ..self }
     }
 
     /// Removes the timeout, for requests that walk all of a region's data.
@@ -203,7 +219,7 @@ impl CliClient {
             None => Self::run(agent, request.body(()).map_err(malformed)?, call.timeout),
         };
         let response = result.map_err(|error| CliError::from_transport(&url, is_read, error))?;
-        self.receive((url, is_read), response)
+        self.receive((url, is_read), response, call.answer_bytes_max)
     }
 
     fn run<B: ureq::AsSendBody>(
@@ -219,6 +235,7 @@ impl CliClient {
         &self,
         (url, is_read): (String, bool),
         mut response: Response<ureq::Body>,
+        bytes_max: u64,
     ) -> Result<RestReply, CliError> {
         let token = response.headers().get(SESSION).and_then(|token| token.to_str().ok());
         if let Some(token) = token {
@@ -228,7 +245,7 @@ impl CliClient {
         let retry_after = retry_after.and_then(|seconds| seconds.to_str().ok()?.parse().ok());
         let retry_after = retry_after.map(Duration::from_secs);
         let status = response.status().as_u16();
-        let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec();
+        let body = response.body_mut().with_config().limit(bytes_max).read_to_vec();
         let body = body.map_err(|error| CliError::from_transport(&url, is_read, error))?;
         if !(200..300).contains(&status) {
             return Err(CliError::Refused(

@@ -124,7 +124,9 @@ pub(crate) enum CliError {
     Settings(#[source] SettingsError),
     #[error("cannot restore {} to {}: {source}", from.display(), to.display())]
     Restore { from: PathBuf, to: PathBuf, source: Box<RegionRestoreError> },
-    #[error("the text {key:?} exceeds the region's memory bound; raise region.memory_bytes_max")]
+    #[error(
+        "the text {key:?} exceeds the region's memory bound; export with --whole, or raise region.memory_bytes_max"
+    )]
     TextExceedsMemory { key: String },
     /// Backups cannot be listed or read.
     #[error(transparent)]

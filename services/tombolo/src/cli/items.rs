@@ -193,6 +193,10 @@ pub(crate) struct Export {
     /// Begin CSV or TSV with a byte order mark, so that Excel reads it as UTF-8.
     #[arg(long)]
     pub(crate) bom: bool,
+    /// Also keep the table's definition, all Redis keys, revision trees with their attachments, and whole Yjs
+    /// documents. `put --from` recognizes such a file.
+    #[arg(long, conflicts_with = "bom")]
+    pub(crate) whole: bool,
 }
 
 /// Formats that `put --from` loads.

@@ -1,7 +1,10 @@
 //! `tombolo export`: writes the items of a table as a file that `put --from` loads.
 //!
 //! JSON lines are written as the pages arrive. The columns of CSV depend on all values, so there the
-//! items are kept in a temporary file first. Each page shows one moment; the whole export does not.
+//! items are kept in a temporary file first. Each page shows one moment; the export in all does not.
+
+mod omissions;
+mod whole;
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
@@ -12,6 +15,8 @@ use tombolo_datatypes::DataType;
 use tombolo_datatypes::JsonText;
 use tombolo_files::{Columns, FileItem, ItemContent, ItemExpiry, TextPosition};
 
+pub(super) use self::omissions::Omissions;
+pub(super) use self::whole::advise_upgrade;
 use super::tables;
 use super::{CommandContext, scan};
 use crate::cli::{Export, FileFormat};
@@ -21,6 +26,10 @@ use crate::output::{print_note, progress};
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(), CliError> {
     let separator = match arguments.format {
+        FileFormat::Json if arguments.whole => return whole::run(cx, &arguments.items),
+        _ if arguments.whole => {
+            return Err(CliError::Usage { detail: "--whole needs --format json".to_owned() });
+        }
         FileFormat::Json if arguments.bom => {
             let detail = "--bom needs --format csv or --format tsv".to_owned();
             return Err(CliError::Usage { detail });
@@ -60,7 +69,7 @@ fn for_each_item(
     let has_default_ttl = definition.ttl_ms.is_some();
     let is_text = definition.r#type.parse().is_ok_and(DataType::is_text);
     if let Ok(data_type) = definition.r#type.parse() {
-        note_omissions(data_type);
+        note_omissions(data_type, "export with --whole to keep those");
         if data_type.is_redis() && arguments.format != FileFormat::Json {
             let detail = "a redis table needs --format json, which keeps types and encodings";
             return Err(CliError::Usage { detail: detail.to_owned() });
@@ -87,7 +96,7 @@ fn for_each_item(
     bar.finish_and_clear();
     if unloadable > 0 {
         print_note(&format!(
-            "`put --from` cannot load {unloadable} of these keys, which are no strings of UTF-8 text"
+            "`put --from` cannot load {unloadable} of these keys, which are no strings of UTF-8 text; export with --whole to keep them"
         ));
     }
     Ok(())
@@ -102,16 +111,14 @@ fn check_text(item: &FileItem) -> Result<(), CliError> {
 }
 
 /// Warns if items of this type hold more than their values.
-pub(super) fn note_omissions(data_type: DataType) {
+pub(super) fn note_omissions(data_type: DataType, remedy: &str) {
     if data_type.is_synced() {
         let omitted = if data_type.is_text() {
             "formatting, maps, XML and the ids of edits"
         } else {
             "attachments, deletions and revision ids"
         };
-        print_note(&format!(
-            "only values are copied, without {omitted}; a whole backup keeps those"
-        ));
+        print_note(&format!("only values are copied, without {omitted}; {remedy}"));
     }
 }
 

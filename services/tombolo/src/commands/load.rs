@@ -14,6 +14,7 @@ mod preview;
 mod progress;
 mod retry;
 mod revisions;
+pub(super) mod whole;
 mod writer;
 
 use std::path::Path;
@@ -41,13 +42,20 @@ pub(super) fn run(
     arguments: &Put,
     file: &Path,
 ) -> Result<(), CliError> {
+    // A wrong address or token fails before a pipe is read. Only the file tells whether the table must exist.
+    let found =
+        if arguments.loading.dry_run { None } else { whole::target::find(cx, &arguments.table)? };
+    let mut source = ItemFile::open(file, arguments.loading.options(), output::progress)?;
+    if whole::recognizes(arguments, &source) {
+        return whole::run(cx, arguments, &source);
+    }
     if arguments.loading.dry_run {
-        let mut source = ItemFile::open(file, arguments.loading.options(), output::progress)?;
         return preview::show(cx, arguments, &mut source);
     }
-    // Fetch the table first: it must exist, and its definition decides the write mode.
-    let table = tables::fetch(cx, &arguments.table)?;
-    let mut source = ItemFile::open(file, arguments.loading.options(), output::progress)?;
+    let table = match found {
+        Some(table) => table,
+        None => tables::fetch(cx, &arguments.table)?,
+    };
     check(arguments, &table, &mut source)?;
     let progress = LoadProgress::new(source.bar());
     let read = send(cx, arguments, &table, &mut source, &progress);

@@ -67,13 +67,17 @@ fn listing(arguments: &ScanArgs) -> RestTarget {
 }
 
 /// Returns the pages of the items of `resource` that `arguments` select.
-pub(super) fn pages(arguments: &RangeArgs, mut resource: RestTarget) -> Paginator {
+pub(super) fn pages(arguments: &RangeArgs, resource: RestTarget) -> Paginator {
+    Paginator::new(within(arguments, resource), PAGE_ITEMS, arguments.limit)
+}
+
+/// Adds the range of keys and the read level to `resource`.
+pub(super) fn within(arguments: &RangeArgs, mut resource: RestTarget) -> RestTarget {
     let bounds = [("prefix", &arguments.prefix), ("from", &arguments.from), ("to", &arguments.to)];
     for (name, bound) in bounds {
         resource = bound.iter().fold(resource, |resource, bound| resource.with(name, bound));
     }
-    let resource = resource.with_all(&arguments.reading.parameters());
-    Paginator::new(resource, PAGE_ITEMS, arguments.limit)
+    resource.with_all(&arguments.reading.parameters())
 }
 
 fn row(item: &RawValue) -> Result<[String; 8], CliError> {

@@ -67,5 +67,8 @@ fn a_text_beyond_the_memory_bound_is_refused_openly_and_kept() {
     let from = backup.to_str().unwrap();
     let restore = CliRun::at(a, &["restore", "--from", from, "--table", "docs", "--as", "copy"]);
     assert_eq!(restore.code, 0, "{restore:?}");
-    assert_eq!(a.value("copy", "huge"), "kept");
+    let whole = CliRun::at(a, &["export", "copy", "--whole"]).expect(0).out;
+    let load = CliRun::with_input(a, &["put", "loaded", "--from", "-"], &whole);
+    assert_eq!(load.code, 0, "{load:?}");
+    assert!(RawEditor::join(a, "loaded/huge").document() == huge_document());
 }

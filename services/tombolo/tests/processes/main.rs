@@ -69,3 +69,4 @@ mod tokens;
 mod traces;
 mod values;
 mod verify;
+mod whole;

@@ -17,6 +17,7 @@ mod recovery;
 mod redis;
 mod revocation;
 mod rooms;
+mod whole;
 
 use std::net::SocketAddr;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! `tombolo restore --table` copies one table of a backup into a running cluster.
 //!
 //! ```text
-//!  backup ─▶ verified copy ─▶ export ─▶ define the new table ─▶ load, as `put --from` does
+//!  backup ─▶ verified copy ─▶ whole export ─▶ define the new table ─▶ load, as `put --from` does
 //! ```
 //!
 //! The cluster changes only after the whole table has been read. A load can be repeated, which is all that
@@ -9,17 +9,15 @@
 
 use std::path::Path;
 
-use tombolo_bodies::resolvers::ResolverBody;
 use tombolo_bodies::tables::TableBody;
-use tombolo_replication::{Function, TableName, TableShape};
+use tombolo_replication::TableName;
 
-use super::{source, table_export};
+use super::source;
+use super::table_export::{self, ItemForm};
 use crate::cli::{Put, Restore};
-use crate::client::{ProblemReply, RestCall, RestTarget};
-use crate::commands::tables;
-use crate::commands::{CommandContext, export, load, resolvers};
+use crate::commands::load::whole::target;
+use crate::commands::{CommandContext, load};
 use crate::failure::CliError;
-use crate::output::print_note;
 
 /// The table that receives the items.
 pub(super) struct TargetTable<'a> {
@@ -35,14 +33,11 @@ impl<'a> TargetTable<'a> {
         arguments: &Restore,
     ) -> Result<Self, CliError> {
         TableName::new(name).map_err(|error| CliError::Usage { detail: error.to_string() })?;
-        match tables::fetch(cx, name) {
-            Ok(table) if arguments.resume => Ok(Self { name, existing: Some(table) }),
-            Ok(_) => Err(CliError::TableExists { name: name.to_owned() }),
-            Err(CliError::Refused(ProblemReply { status: 404, .. })) => {
-                Ok(Self { name, existing: None })
-            }
-            Err(failure) => Err(failure),
+        let existing = target::find(cx, name)?;
+        if existing.is_some() && !arguments.resume {
+            return Err(CliError::TableExists { name: name.to_owned() });
         }
+        Ok(Self { name, existing })
     }
 
     /// Fills this table from `table` of the local `backup`.
@@ -54,19 +49,12 @@ impl<'a> TargetTable<'a> {
     ) -> Result<(), CliError> {
         let scratch = source::scratch()?;
         let file = scratch.path().join("items.ndjson");
-        let (shape, function) = table_export::write(backup, table, &file)?;
-        export::note_omissions(shape.data_type);
-        if let Some(existing) = &self.existing {
-            let (data_type, resolver) = (shape.data_type.name(), shape.resolver.name());
-            if existing.r#type != data_type || existing.resolver != resolver {
-                let detail = format!(
-                    "--resume needs a table of type {data_type} with the resolver {resolver}"
-                );
-                return Err(CliError::Usage { detail });
-            }
-        } else {
-            function.map_or(Ok(()), |function| install(cx, &function))?;
-            self.define(cx, &shape)?;
+        let form =
+            if target::takes_imports(cx, self.name)? { ItemForm::Whole } else { ItemForm::Values };
+        let header = table_export::write(backup, table, &file, form)?;
+        match &self.existing {
+            Some(existing) => target::check(existing, &header)?,
+            None => target::define(cx, self.name, &header)?,
         }
         let put = Put { table: self.name.to_owned(), ..Put::default() };
         load::run(cx, &put, &file).map_err(|failure| {
@@ -79,49 +67,4 @@ impl<'a> TargetTable<'a> {
             CliError::Advised { failure: Box::new(failure), advice }
         })
     }
-
-    fn define(&self, cx: &CommandContext<'_>, shape: &TableShape) -> Result<(), CliError> {
-        let body = tombolo_api::bodies::write_definition(shape)
-            .map_err(|error| CliError::Repository(error.into()))?;
-        let call = RestCall::new("PUT", &cx.options.url, RestTarget::table(self.name));
-        match cx
-            .client
-            .send(call.headers(vec![("if-none-match", "*".to_owned())]).json(body.clone()))
-        {
-            Ok(_) => Ok(()),
-            // A region that is away learns of the table when it returns.
-            Err(CliError::Refused(problem)) if problem.is_applied_locally() => {
-                print_note(&problem.to_string());
-                Ok(())
-            }
-            Err(CliError::Refused(ProblemReply { status: 412, .. })) => {
-                Err(CliError::TableExists { name: self.name.to_owned() })
-            }
-            Err(failure) => Err(CliError::Advised {
-                failure: Box::new(failure),
-                advice: format!(
-                    "No item was written. If the definition no longer fits the cluster, define the table yourself and pass --resume. It was: {body}"
-                ),
-            }),
-        }
-    }
-}
-
-/// Installs the function of a custom resolver, unless the cluster has one of that name.
-fn install(cx: &CommandContext<'_>, function: &Function) -> Result<(), CliError> {
-    let name = function.name.as_str();
-    match resolvers::send(cx, "GET", name) {
-        Err(CliError::Refused(problem)) if problem.code() == Some("no_such_resolver") => {
-            resolvers::put(cx, name, function.source.as_bytes())?;
-            print_note(&format!("installed the function {name} from the backup"));
-        }
-        reply => {
-            if reply?.read::<ResolverBody>()?.source.as_deref() != Some(&function.source) {
-                print_note(&format!(
-                    "the function {name} has changed since the backup; the table uses the cluster's"
-                ));
-            }
-        }
-    }
-    Ok(())
 }

@@ -1,48 +1,36 @@
-//! Writes one table of a backup as `tombolo export` would, and reports what such a file cannot hold.
+//! Writes one table of a backup as `tombolo export --whole` would, and reports what such a file cannot hold.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
 use std::path::Path;
-use std::sync::Arc;
 
 use anyhow::Context as _;
 use tombolo_datatypes::{ItemState, JsonText};
 use tombolo_files::{FileItem, ItemContent, ItemExpiry, TextPosition};
 use tombolo_functions::QuickJs;
 use tombolo_replication::request::{Item, ItemValue};
-use tombolo_replication::{Function, ItemKey, TableDefinition, TableShape};
+use tombolo_replication::{Function, ItemKey, TableDefinition};
 use tombolo_resolvers::{Engine as _, Input, TextEngine as _};
 use tombolo_storage::backup::BackupManifest;
 use tombolo_storage::{KeyRange, View};
 use tombolo_text::Yrs;
+use tombolo_whole::{ExportCursor, ExportHeader, ExportPage, ExportWriter, is_more_than_value};
 
 use super::source;
+use crate::commands::export::{self, Omissions};
 use crate::failure::CliError;
-use crate::output::{plain, print_note, with_spinner};
+use crate::output::{print_note, with_spinner};
 
-/// The number of keys that a note names.
-const EXAMPLES: usize = 10;
 /// The room for a function's result. A region with default settings takes no longer value.
 const RESULT_BYTES: usize = 1 << 20;
+const RESOLVED_INPUTS: &str = "the inputs of items that the function has resolved";
 
-/// The number and the first keys of the items that lose something, by what they lose.
-#[derive(Default)]
-struct Omissions(BTreeMap<&'static str, (usize, Vec<String>)>);
-
-impl Omissions {
-    fn add(&mut self, what: &'static str, key: &str) {
-        let (count, keys) = self.0.entry(what).or_default();
-        *count += 1;
-        keys.extend((*count <= EXAMPLES).then(|| plain(key)));
-    }
-
-    fn print(&self) {
-        for (what, (count, keys)) in &self.0 {
-            let more = if *count > EXAMPLES { ", …" } else { "" };
-            print_note(&format!("not restored: {what} ({count}): {}{more}", keys.join(", ")));
-        }
-    }
+/// What the file holds of each item.
+#[derive(Clone, Copy)]
+pub(super) enum ItemForm {
+    Whole,
+    /// Only its value, for a cluster with members of an earlier release.
+    Values,
 }
 
 /// Writes the items of the table `name` to `file`. Returns the table's definition and function.
@@ -50,7 +38,8 @@ pub(super) fn write(
     backup: &Path,
     name: &str,
     file: &Path,
-) -> Result<(TableShape, Option<Arc<Function>>), CliError> {
+    form: ItemForm,
+) -> Result<ExportHeader, CliError> {
     let copy = source::scratch()?;
     let failed = |error| CliError::Restore {
         from: backup.to_owned(),
@@ -69,21 +58,75 @@ pub(super) fn write(
         return Err(CliError::TableNotInBackup { name: name.to_owned(), taken_at, tables });
     };
     print_note(&format!("restoring {name} as of {taken_at}"));
-    let written =
-        with_spinner("reading the table", || write_items(&view, table, taken_at_ms, file));
+    let written = with_spinner("reading the table", || {
+        let definition = tombolo_api::bodies::write_definition(&table.shape)?.parse()?;
+        let source = view.catalog().function_of(table).map(|function| function.source.to_string());
+        let header = ExportHeader::new(name, definition, source);
+        let out = BufWriter::new(File::create(file)?);
+        let mut omissions = match form {
+            ItemForm::Whole => write_whole(&view, table, taken_at_ms, &header, out)?,
+            ItemForm::Values => write_values(&view, table, taken_at_ms, out)?,
+        };
+        for void in view.void_writes(&table.id)? {
+            omissions.add("writes that a failover has voided", void?.item.key.as_str());
+        }
+        anyhow::Ok((header, omissions))
+    });
     let failed = format!("cannot copy the table to {}", file.display());
-    written.map_err(|error| CliError::Repository(error.context(failed)))?.print();
-    Ok((table.shape.clone(), view.catalog().function_of(table).cloned()))
+    let (header, omissions) = written.context(failed).map_err(CliError::Repository)?;
+    omissions.print("not restored");
+    if let ItemForm::Values = form {
+        export::note_omissions(table.shape.data_type, "upgrade all regions to keep those");
+    }
+    Ok(header)
 }
 
 /// Writes the items that were visible at `taken_at_ms`. The load counts those that have expired since.
-fn write_items(
+fn write_whole(
     view: &View,
     table: &TableDefinition,
     taken_at_ms: u64,
-    file: &Path,
+    header: &ExportHeader,
+    mut out: BufWriter<File>,
 ) -> anyhow::Result<Omissions> {
-    let mut out = BufWriter::new(File::create(file)?);
+    let mut writer = ExportWriter::begin(&mut out, header)?;
+    let mut omissions = Omissions::default();
+    let function = view.catalog().function_of(table);
+    let resolver = table.shape.resolver;
+    for entry in view.scan(&table.id, &KeyRange::all())? {
+        let (key, state) = entry?;
+        let mut next = Some(ExportCursor::before(&key));
+        while let Some(start) = next.take() {
+            let mut page = ExportPage::default();
+            if is_more_than_value(table.shape.data_type) {
+                next = page.add_state(&key, &state, resolver, &start, taken_at_ms)?;
+            } else {
+                let id = ItemKey { table: table.id, key: key.clone() };
+                let mut item = Item::at(id, &state, resolver, taken_at_ms);
+                if item.value.is_some()
+                    && let Some(result) = function.and_then(|function| fold(function, &state))
+                    && let Some(input) = state.writes(1).first()
+                {
+                    page.omit(RESOLVED_INPUTS, &key);
+                    item.value = Some(ItemValue::Json(result, input.written));
+                }
+                page.add_item(&item)?;
+            }
+            omissions.add_all(&page.omitted);
+            page.lines.iter().try_for_each(|line| writer.add(&mut out, line))?;
+        }
+    }
+    writer.end(&mut out)?;
+    Ok(omissions)
+}
+
+/// Works like [`write_whole`], but writes a plain export.
+fn write_values(
+    view: &View,
+    table: &TableDefinition,
+    taken_at_ms: u64,
+    mut out: BufWriter<File>,
+) -> anyhow::Result<Omissions> {
     let mut omissions = Omissions::default();
     let function = view.catalog().function_of(table);
     for entry in view.scan(&table.id, &KeyRange::all())? {
@@ -97,7 +140,7 @@ fn write_items(
         let Some(value) = item.value else { continue };
         let content = match (function.and_then(|function| fold(function, &state)), value) {
             (Some(result), _) => {
-                omissions.add("the inputs of items that the function has resolved", key);
+                omissions.add(RESOLVED_INPUTS, key);
                 ItemContent::Value(result)
             }
             (None, _) if let Some(text) = state.text() => {
@@ -125,9 +168,6 @@ fn write_items(
         };
         writeln!(out, "{}", item.to_json().as_str())?;
     }
-    for void in view.void_writes(&table.id)? {
-        omissions.add("writes that a failover has voided", void?.item.key.as_str());
-    }
     out.flush()?;
     Ok(omissions)
 }
@@ -137,8 +177,7 @@ fn redis_text(key: &str, value: &JsonText) -> anyhow::Result<JsonText> {
     let text = value.as_str().strip_prefix(r#"{"type":"string","value":"#);
     text.and_then(|rest| rest.strip_suffix('}')).map(JsonText::from_checked).with_context(|| {
         format!(
-            "key {key:?} is no string of UTF-8 text, so nothing was restored; restore the whole \
-             backup into another cluster, and copy its keys with `tombolo import`"
+            "key {key:?} is no string of UTF-8 text, so nothing was restored; upgrade all regions first"
         )
     })
 }

@@ -86,6 +86,10 @@ impl LoadProgress {
     }
 
     pub(super) fn wrote(&self, item: &FileItem, outcome: ItemOutcome) {
+        self.wrote_key(&item.key, outcome);
+    }
+
+    pub(super) fn wrote_key(&self, key: &str, outcome: ItemOutcome) {
         let counter = match outcome {
             ItemOutcome::Created => &self.created,
             ItemOutcome::Replaced => &self.replaced,
@@ -95,7 +99,7 @@ impl LoadProgress {
         let before = counter.fetch_add(1, Ordering::Relaxed);
         if outcome == ItemOutcome::Skipped && before < REPORTED_MAX {
             let mut keys = self.skipped_keys.lock().unwrap_or_else(PoisonError::into_inner);
-            keys.push(plain(&item.key));
+            keys.push(plain(key));
         }
     }
 

@@ -67,9 +67,9 @@ fn dropped_tables_of_every_type_return_with_their_definitions() {
         let restored = restore(a, &backup, &format!("--table {name} --as {name}"), 0);
         assert_eq!(content(a, &name), before);
         let is_synced = matches!(before.0["type"].as_str(), Some("revisions" | "text"));
-        for notes in [restored.errors, run(a, &format!("export {name}"), 0).errors] {
-            assert_eq!(notes.contains("only values are copied"), is_synced, "{notes}");
-        }
+        let notes = run(a, &format!("export {name}"), 0).errors;
+        assert_eq!(notes.contains("export with --whole"), is_synced, "{notes}");
+        assert_eq!(restored.errors.lines().count(), 1, "{restored:?}");
     }
     assert!(fs::read(backup.join("state.redb")).unwrap() == state, "the backup has changed");
     cluster.converge();
@@ -141,11 +141,10 @@ fn a_table_restore_keeps_deadlines_and_resumes_only_on_request() {
     restore(a, &backup, "--table hits --as half --resume", 0);
     assert_eq!(content(a, "half"), content(a, "hits"));
 
-    let began = std::time::Instant::now();
     restore(a, root.path(), "--latest --table notes --as new", 0);
     let [old, new] = ["notes", "new"].map(|table| {
         let shown = a.get(&item(table, "brief"));
         humantime::parse_rfc3339(shown["expires_at"].as_str().unwrap()).unwrap()
     });
-    assert!(new.duration_since(old).unwrap() <= began.elapsed());
+    assert_eq!(new, old);
 }

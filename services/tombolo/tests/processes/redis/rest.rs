@@ -153,7 +153,7 @@ fn a_lost_string_field_or_type_is_listed_restored_and_undone() {
 }
 
 #[test]
-fn a_file_or_a_table_restores_only_text_and_a_region_restores_all() {
+fn a_plain_file_loads_only_text_and_a_backup_restores_all() {
     let root = tempfile::tempdir().unwrap();
     let backups = root.path().to_str().unwrap();
     let mut cluster = start_alone(&|it| it.backup.directory = backups.parse().unwrap());
@@ -178,10 +178,9 @@ fn a_file_or_a_table_restores_only_text_and_a_region_restores_all() {
 
     back_up(a, &backup);
     let from = backup.to_str().unwrap();
-    let copy =
-        |table| CliRun::at(a, &["restore", "--from", from, "--table", table, "--as", "copy"]);
-    assert!(copy(TABLE).expect(1).errors.contains("key \"h\" is no string"));
-    assert_eq!((copy("texts").code, export(a, "copy")), (0, texts));
+    let copy = CliRun::at(a, &["restore", "--from", from, "--table", TABLE, "--as", "copy"]);
+    assert_eq!(copy.code, 0, "{copy:?}");
+    assert_eq!(export(a, "copy"), items);
 
     cluster.at_mut("a").kill_and_wipe();
     restore(cluster.at("a"), &backup).expect(0);
