@@ -142,6 +142,8 @@ pub struct Overlay {
     tentative: TentativeItems,
     /// The memory of the largest state that was staged under `catalog`.
     largest_item_bytes: usize,
+    /// True if such a state has asked for an early collection.
+    needs_collection: bool,
     /// The number of writes that the open group voids.
     staged_void: u64,
     /// The watched items that the open group changes.
@@ -185,6 +187,7 @@ impl Overlay {
                 || snapshot.has_garbage(),
             tentative: TentativeItems::default(),
             largest_item_bytes: 0,
+            needs_collection: false,
             staged_void: 0,
             changed: ChangedItems::default(),
             unannounced: BTreeSet::new(),

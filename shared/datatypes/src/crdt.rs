@@ -144,8 +144,13 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     const IS_WATCHED: bool = false;
     /// False if the item exists only while it has leaves, whatever its root cell holds.
     const ROOT_KEEPS_ALIVE: bool = true;
-    /// True if its own size limit counts the tombstones of its leaves.
+    /// True if it has its own limit on the tombstones of its leaves.
     const LIMITS_TOMBSTONES: bool = false;
+
+    /// Returns true if its tombstones are too large to wait for the regular collection.
+    fn needs_collection(&self) -> bool {
+        false
+    }
 
     /// Returns the root cell and the leaves.
     fn cells(&self) -> (&Live<Self::Root>, Option<&CellMap<Self::Leaf>>);

@@ -75,6 +75,11 @@ impl ItemState {
         self.size(horizon).map_or_else(|| self.footprint().bytes, |size| size.memory_bytes)
     }
 
+    /// Returns true if its tombstones are too large to wait for the regular collection.
+    pub fn needs_collection(&self) -> bool {
+        dispatch!(&self.value, TypeState(state) => state.needs_collection())
+    }
+
     /// Returns `None` if the data type's own limit bounds all its memory.
     fn size(&self, horizon: &VersionVector) -> Option<Size> {
         dispatch!(&self.value, TypeState(state) => Size::of(state, horizon))

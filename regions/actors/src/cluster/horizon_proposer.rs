@@ -2,7 +2,8 @@
 //!
 //! [`collection::horizon`] computes the horizon, the leader decides on it, and the log carries it to all regions.
 //!
-//! An item refuses to grow once its tombstones fill its memory. So proposals come sooner while an item is large.
+//! An item refuses to grow once its tombstones fill its memory. So proposals come sooner while an item is large,
+//! or its data type asks for that.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -38,7 +39,9 @@ impl HorizonProposer {
         let mut short_until = Instant::now();
         loop {
             let is_due = timeout(SHORT_INTERVAL, due.tick()).await.is_ok();
-            if self.metrics.largest_item_bytes.get() >= self.large_item_bytes {
+            if self.metrics.largest_item_bytes.get() >= self.large_item_bytes
+                || self.metrics.needs_collection.get() > 0
+            {
                 // A collection resets the gauge, even if a member that still catches up keeps the item full.
                 short_until = Instant::now() + self.interval;
             }

@@ -153,6 +153,7 @@ impl LeaderActor {
     /// Publishes the sizes that only the leader knows.
     pub(super) fn record_sizes(&self) {
         self.metrics.largest_item_bytes.set(self.overlay.largest_item_bytes() as u64);
+        self.metrics.needs_collection.set(self.overlay.needs_collection().into());
         self.metrics.tentative_bytes.set(self.overlay.tentative_bytes() as u64);
     }
 

@@ -20,6 +20,8 @@ metrics! {
         repeated_from_state: IntCounter,
         /// Memory of the largest item that was written since the last collection.
         largest_item_bytes: UintGauge,
+        /// 1 if such an item has tombstones that are too large to wait for the regular collection.
+        needs_collection: UintGauge,
         /// Size of the items with tentative writes, in the table that has the most.
         tentative_bytes: UintGauge,
     }

@@ -18,6 +18,11 @@ use crate::overlay::write_cache::CachedItem;
 use crate::view::LISTED_ITEM_BYTES;
 
 impl Overlay {
+    /// Returns true if an item that was written since the catalog last changed needs an early collection.
+    pub fn needs_collection(&self) -> bool {
+        self.needs_collection
+    }
+
     /// Stages a change with the result of applying it: new item states, void writes or a quarantine reason.
     /// `catalog` is the catalog after it.
     pub fn stage_applied(
@@ -114,6 +119,7 @@ impl Overlay {
             self.largest_item_bytes =
                 self.largest_item_bytes.max(state.limited_bytes(self.catalog.horizon()));
         }
+        self.needs_collection |= state.needs_collection();
         self.changed.note(state.data_type(), item);
         let key = item_bytes(item);
         self.stage_hints(&key, &state);

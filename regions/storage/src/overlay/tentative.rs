@@ -156,6 +156,7 @@ impl Overlay {
         self.follow_functions(catalog)?;
         self.catalog = Arc::clone(catalog);
         self.largest_item_bytes = 0;
+        self.needs_collection = false;
         self.tentative.0.retain(|id, index| index.bytes > 0 && catalog.by_id(id).is_some());
         let tables: Vec<_> = self.tentative.0.keys().filter_map(|id| catalog.by_id(id)).collect();
         tables.into_iter().try_for_each(|table| self.resolve_table(table, catalog.fates(table)))

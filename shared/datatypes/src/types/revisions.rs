@@ -237,6 +237,10 @@ impl Crdt for RevisionsState {
         self.conflict_count()
     }
 
+    fn needs_collection(&self) -> bool {
+        self.released_bytes() >= writer::EARLY_COLLECTION_BYTES
+    }
+
     fn hides_writes(&self) -> bool {
         self.conflict_count() > 0
     }

@@ -141,6 +141,7 @@ impl From<&OperationError> for ErrorCode {
             }
             E::Patch(tombolo_datatypes::PatchError::BadPointer(_)) => Self::BadPointer,
             E::Revision(RevisionError::Conflict) => Self::VersionMismatch,
+            E::Revision(RevisionError::AwaitsCollection { .. }) => Self::Overloaded,
             E::AlreadyWritten | E::Revision(RevisionError::Unchanged) => Self::AlreadyWritten,
             E::WrongValue { .. }
             | E::CreatedBelowFloor { .. }

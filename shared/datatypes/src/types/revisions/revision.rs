@@ -79,6 +79,15 @@ pub enum RevisionError {
         "the key is reserved: it cannot start with `_`, except for `_design/`, or name a checkpoint"
     )]
     ReservedKey,
+    /// The document takes new attachments again after the next collection of tombstones.
+    #[error(
+        "the document's replaced attachments would exceed {bytes_max} bytes; they stay until every member has seen \
+         them replaced, so retry, and bring back or remove any absent member"
+    )]
+    AwaitsCollection {
+        /// The limit.
+        bytes_max: usize,
+    },
     /// The item already is as the operation would leave it.
     #[error("the document already has these revisions")]
     Unchanged,

@@ -11,7 +11,7 @@ use tombolo_causality::ReplicaId;
 use super::operate::check_json_size;
 use super::revision::ATTACHMENT_BYTES;
 use super::{Blob, Revision, RevisionError, RevisionWrite, RevisionsDelta, RevisionsState};
-use crate::{CellDelta, DeltaHeader, ItemLimits, Live, OperationError, Path};
+use crate::{CellDelta, Content, DeltaHeader, ItemLimits, Live, OperationError, Path};
 
 /// The most bodies of replaced revisions that a write keeps.
 const REPLACED_BODIES_MAX: usize = 5;
@@ -23,7 +23,11 @@ const ATTACHMENT_ITEMS_MAX: usize = 2;
 const TREE_ITEMS_MAX: usize = 16;
 /// The size of a whole tree under any settings: half of the largest item that regions transfer.
 const TREE_BYTES_MAX: usize = 256 << 20;
-/// The size that a body, a link or a tombstone adds to a tree beside its content.
+/// The size of a tree's released blobs. Regions can transfer that beside the largest tree.
+const RELEASED_BYTES_MAX: usize = 192 << 20;
+/// Released blobs of this size do not wait for the regular collection.
+pub(super) const EARLY_COLLECTION_BYTES: usize = 32 << 20;
+/// The size that a body, a link or a tombstone counts beside its content.
 const CELL_BYTES: usize = 360;
 /// A cut walks the tree, so a deep branch is cut only once in this many generations.
 const CUT_INTERVAL: u64 = 50;
@@ -43,10 +47,28 @@ impl RevisionsState {
 
     /// Returns the size that the limit of a tree counts.
     fn counted_bytes(&self) -> usize {
-        let content =
-            self.index.text_bytes() + self.index.blob_bytes() + self.cells.removed_bytes();
-        CELL_BYTES * self.cells.len() + content
+        CELL_BYTES * self.cells.present_len() + self.index.text_bytes() + self.index.blob_bytes()
     }
+
+    /// Returns the size of the released blobs, which wait for the collection horizon.
+    pub(super) fn released_bytes(&self) -> usize {
+        CELL_BYTES * (self.cells.len() - self.cells.present_len()) + self.cells.removed_bytes()
+    }
+}
+
+impl Revision {
+    /// Returns true if a document without other revisions has room for it. Any other may never be written.
+    pub fn fits_alone(&self, limits: &ItemLimits) -> bool {
+        let attached_bytes: usize = self.body.blobs().map(Blob::held_bytes).sum();
+        let cells = 1 + self.ancestors.len().min(RevisionsState::DEPTH_MAX);
+        attached_bytes <= RevisionsState::attachment_bytes_max(limits)
+            && self.bytes() <= limits.change_bytes_max
+            && CELL_BYTES * cells + self.body.bytes() <= tree_bytes_max(limits)
+    }
+}
+
+fn tree_bytes_max(limits: &ItemLimits) -> usize {
+    TREE_BYTES_MAX.min(TREE_ITEMS_MAX * limits.item_bytes_max)
 }
 
 pub(super) struct Writer<'a> {
@@ -130,6 +152,7 @@ impl<'a> Writer<'a> {
         }
         self.release_blobs();
         self.check_size()?;
+        self.check_released()?;
         let before = self.before;
         let mut sent = BTreeSet::new();
         let mut stub_if_known = |blob: &Blob| {
@@ -178,7 +201,7 @@ impl<'a> Writer<'a> {
 
     /// Refuses growth beyond the limit, unless the write ends a branch. So an oversized tree can be made smaller.
     fn check_size(&self) -> Result<(), OperationError> {
-        let bytes_max = TREE_BYTES_MAX.min(TREE_ITEMS_MAX * self.limits.item_bytes_max);
+        let bytes_max = tree_bytes_max(self.limits);
         let before = &self.before.index;
         let after = &self.after.index;
         let ends_branch =
@@ -188,6 +211,26 @@ impl<'a> Writer<'a> {
         }
         let part = "the document's revisions and attachments";
         Err(OperationError::PartTooLarge { part, bytes_max, setting: SIZE_SETTING })
+    }
+
+    /// Refuses new blobs while too many released ones wait. A removal only moves bytes, so it may pass the limit.
+    fn check_released(&self) -> Result<(), RevisionError> {
+        let tree_bytes_max = tree_bytes_max(self.limits);
+        let bytes_max = RELEASED_BYTES_MAX.min(self.limits.memory_bytes_max.max(tree_bytes_max));
+        let released_bytes = self.after.released_bytes();
+        // If none waits, a later attempt would find no more room.
+        if released_bytes <= bytes_max || self.before.released_bytes() == 0 {
+            return Ok(());
+        }
+        let bodies = self.writes.values().flatten().filter(|write| !write.is_removal());
+        let mut blobs = bodies.flat_map(RevisionWrite::blobs);
+        let adds_blob = blobs.any(|blob| self.before.index.blob(blob).is_none());
+        let room = (tree_bytes_max + bytes_max).saturating_sub(released_bytes);
+        let exceeds_both = self.after.counted_bytes() > room.max(self.before.counted_bytes());
+        if adds_blob || exceeds_both {
+            return Err(RevisionError::AwaitsCollection { bytes_max });
+        }
+        Ok(())
     }
 
     fn put(&mut self, write: RevisionWrite) {

@@ -363,7 +363,7 @@ error_codes! {
         meaning: "The region takes no writes, so `/readyz` fails."
         remedy: "See [a region that is not ready](../alerts/region-not-ready.md)."
     Overloaded("overloaded", 503, NotApplied, Transient, "The region is overloaded")
-        meaning: "A queue is full, or the region has no free file descriptor."
+        meaning: "A queue is full, the region has no free file descriptor, or a document has too many [replaced attachments](revisions.md#replaced-attachments)."
         remedy: "Wait for `Retry-After`. If it lasts, see [overload](../alerts/overloaded.md)."
     NotAMember("not_a_member", 409, NotApplied, Final, "The region was removed from its cluster")
         meaning: "The region was removed from its cluster."

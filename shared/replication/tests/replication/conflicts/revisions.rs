@@ -237,6 +237,24 @@ fn a_tree_is_limited_in_size_and_stays_deletable() {
 }
 
 #[test]
+fn replaced_attachments_have_a_limit_of_their_own_that_stops_only_new_ones() {
+    let defaults = ItemLimits::default();
+    let mut pair =
+        new(ItemLimits { item_bytes_max: 50_000, memory_bytes_max: 2_050_000, ..defaults });
+    let save = |nth: u8| merge(&format!("{}-a {nth}-a", nth + 1), with_file(&vec![nth; 100_000]));
+    // The tree's own limit is eight drawings.
+    (1..=21).for_each(|nth| pair.at_a(save(nth)));
+    assert_eq!(pair.refusal(save(22)), ErrorCode::Overloaded);
+    pair.at_a(put(r#"{"title":"plan"}"#));
+    pair.at_a(Operation::Delete);
+
+    let state = Arc::clone(&pair.a.states[&pair.item]);
+    let collected = state.without_tombstones(pair.a.leader.applied().into());
+    let command = ItemCommand::new(pair.item.clone(), save(22));
+    assert!(pair.a.leader.decide(1, command, &[collected.as_deref()]).is_ok());
+}
+
+#[test]
 fn a_few_small_replaced_bodies_stay_until_a_compaction() {
     let mut pair = new(ItemLimits::default());
     let available = |tree: &RevisionsState| -> Vec<_> {
