@@ -9,6 +9,7 @@
 mod admission;
 mod caller;
 mod request;
+mod socket_logins;
 mod tables;
 mod upgrade;
 
@@ -29,6 +30,7 @@ use tombolo_tls::TlsStream;
 pub use self::admission::Admission;
 pub use self::caller::Caller;
 pub use self::request::MountRequest;
+pub use self::socket_logins::{SocketLogin, SocketLogins};
 pub use self::upgrade::ClientBytes;
 pub use crate::problem::Shortage;
 use crate::problem::{Problem, Subject};

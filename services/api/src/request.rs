@@ -195,7 +195,17 @@ impl<'a> ApiRequest<'a> {
     ) -> Result<Bytes, Problem> {
         let account = || self.context.account(cx.region.memory());
         let read = body::read_reserved(self.headers, &mut self.payload, limits, account);
-        let (body, reservation) = self.guard.during(pin!(read)).await?.inspect_err(|problem| {
+        let read = self.guard.during(pin!(read)).await?;
+        self.hold_body(cx, read)
+    }
+
+    /// Keeps the memory of a body that was read, or counts its refusal.
+    pub(crate) fn hold_body(
+        &mut self,
+        cx: &ApiContext,
+        read: Result<(Bytes, Option<Reservation>), Problem>,
+    ) -> Result<Bytes, Problem> {
+        let (body, reservation) = read.inspect_err(|problem| {
             if Shortage::of_code(problem.entry().code).is_some() {
                 cx.region.metrics().refused_bodies.inc();
             }

@@ -4,6 +4,7 @@
 
 use core::sync::atomic::Ordering;
 use std::borrow::Cow;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use actix_web::http::header::{self, HeaderMap};
@@ -20,16 +21,18 @@ use crate::request::ApiRequest;
 pub(crate) const BEARER_PROTOCOL: &str = "bearer";
 
 /// The credential that has admitted a request.
-pub(super) enum Credential {
+pub(crate) enum Credential {
     /// A token or a JWT.
     Sent(Box<str>),
     /// The id of a console's session, which holds one.
     Login(blake3::Hash),
+    /// A function that lists those with which the client is logged in on its WebSocket.
+    Socket(Box<dyn Fn() -> Vec<Rc<str>>>),
 }
 
 impl Access {
     /// Lets the guard of a client's request check `credential` from now on.
-    pub(super) fn watch(
+    pub(crate) fn watch(
         self: &Arc<Self>,
         region: &Region,
         request: &ApiRequest<'_>,
@@ -45,6 +48,9 @@ impl Access {
         request.guard.watch(move || match &credential {
             _ if access.roles.load(Ordering::Relaxed) != role => Err(SubmitError::Stopping.into()),
             Credential::Sent(text) => access.verify_again(&region, text),
+            Credential::Socket(held) => {
+                held().iter().try_for_each(|text| access.verify_again(&region, text))
+            }
             Credential::Login(id) => {
                 let text = access.logins.credential_of(id).ok_or(BadCredential::Missing)?;
                 access.verify_again(&region, &text)

@@ -1,6 +1,7 @@
 //! A mount's request gives its head, admits its client and reads its body, by the rules of REST.
 
 use core::fmt;
+use core::pin::pin;
 use std::sync::Arc;
 
 use actix_web::http::Method;
@@ -15,14 +16,16 @@ use crate::data::changes::FeedStreams;
 use crate::http::route::{PATH_BYTES_MAX, Rule};
 use crate::problem::{AccessRefusal, Problem};
 use crate::request::ApiRequest;
-use crate::request::body::BodyLimits;
+use crate::request::body::{BodyLimits, read_filtered};
 use crate::request::context::ApiContext;
+use crate::telemetry::metrics::RequestMetrics;
 
 /// A request whose path begins with a mount's prefix.
 pub struct MountRequest<'a> {
     pub(crate) cx: &'a ApiContext,
     pub(crate) access: &'a Arc<Access>,
     pub(crate) streams: &'a FeedStreams,
+    pub(crate) requests: &'a Arc<RequestMetrics>,
     pub(crate) inner: ApiRequest<'a>,
     pub(crate) prefix: &'static str,
     /// The refusal of access and its cause, for the metrics and the log.
@@ -87,6 +90,23 @@ impl<'a> MountRequest<'a> {
     pub async fn body(&mut self, bytes_max: usize) -> Result<Bytes, Refusal> {
         let limits = BodyLimits { bytes_max, is_upload: true, ..self.cx.body_limits };
         self.inner.body(self.cx, limits).await.map_err(|problem| self.refuse(problem))
+    }
+
+    /// Works like [`Self::body`], but `filter` adds each chunk to the bytes that are kept, or leaves parts out.
+    ///
+    /// It must keep at most `kept_bytes_max`, because no more memory is reserved.
+    pub async fn filtered_body(
+        &mut self,
+        bytes_max: usize,
+        kept_bytes_max: usize,
+        filter: impl FnMut(&mut Vec<u8>, &[u8]),
+    ) -> Result<Bytes, Refusal> {
+        let limits = BodyLimits { bytes_max, is_upload: true, ..self.cx.body_limits };
+        let ApiRequest { headers, payload, context, guard, .. } = &mut self.inner;
+        let account = context.account(self.cx.region.memory());
+        let read = read_filtered(headers, payload, limits, account, kept_bytes_max, filter);
+        let read = guard.during(pin!(read)).await.flatten();
+        self.inner.hold_body(self.cx, read).map_err(|problem| self.refuse(problem))
     }
 
     /// Releases all but `bytes` of the body's memory, for a request that never parses all of it at once.

@@ -2,6 +2,7 @@
 
 mod budget;
 mod encoding;
+mod filtered;
 pub(crate) mod slices;
 
 use core::future::poll_fn;
@@ -17,6 +18,7 @@ use tokio::time::{Instant, sleep_until};
 
 pub(crate) use self::budget::{TURN_BYTES, parse_aside, read_reserved};
 pub(crate) use self::encoding::parse_json;
+pub(crate) use self::filtered::read_filtered;
 use crate::problem::Problem;
 
 /// An upload gets another second for this many bytes. A phone needs minutes for a large attachment.
@@ -78,6 +80,21 @@ fn declared_length(headers: &HeaderMap, limits: BodyLimits) -> Result<Option<usi
     Ok(length)
 }
 
+/// Refuses a body that is compressed, or declares too many bytes.
+fn check_head(headers: &HeaderMap, limits: BodyLimits) -> Result<(), Problem> {
+    let encoding = headers.get(header::CONTENT_ENCODING);
+    if encoding.is_some_and(|encoding| !encoding.as_bytes().eq_ignore_ascii_case(b"identity")) {
+        return Err(Problem::ContentEncoding);
+    }
+    declared_length(headers, limits).map(drop)
+}
+
+/// Returns the time at which an upload fails that has brought `length` bytes so far.
+fn upload_deadline(began: Instant, length: usize, timeout: Duration) -> Instant {
+    let earned = Duration::from_secs((length / UPLOAD_BYTES_PER_S_MIN) as u64);
+    Instant::now().min(began + earned) + timeout
+}
+
 /// Reads the whole body. On success it leaves `payload` empty.
 pub(crate) async fn read(
     headers: &HeaderMap,
@@ -94,11 +111,7 @@ async fn read_with(
     limits: BodyLimits,
     reserve: impl AsyncFnMut(usize) -> Result<usize, Problem>,
 ) -> Result<Bytes, Problem> {
-    let encoding = headers.get(header::CONTENT_ENCODING);
-    if encoding.is_some_and(|encoding| !encoding.as_bytes().eq_ignore_ascii_case(b"identity")) {
-        return Err(Problem::ContentEncoding);
-    }
-    declared_length(headers, limits)?;
+    check_head(headers, limits)?;
     let body = collect_chunks(payload, limits, reserve).await?;
     *payload = Payload::None;
     Ok(body)
@@ -138,8 +151,7 @@ async fn collect_chunks(
         }
         let capacity = reserve(length).await?;
         if is_upload {
-            let earned = Duration::from_secs((length / UPLOAD_BYTES_PER_S_MIN) as u64);
-            deadline.as_mut().reset(Instant::now().min(began + earned) + timeout);
+            deadline.as_mut().reset(upload_deadline(began, length, timeout));
         }
         if first.is_empty() && rest.is_empty() {
             // Nearly every body arrives at once and is then not copied.

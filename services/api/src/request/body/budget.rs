@@ -13,7 +13,7 @@ use super::{BodyLimits, declared_length};
 use crate::problem::Problem;
 
 /// A body up to this size counts as part of its connection.
-const SMALL_BODY_BYTES: usize = 2 << 10;
+pub(super) const SMALL_BODY_BYTES: usize = 2 << 10;
 /// An upload up to this size arrives in about the time of any other body.
 const SHORT_UPLOAD_BYTES: usize = 256 << 10;
 /// actix-http reads this much of a body that nobody has asked for yet.
@@ -68,7 +68,7 @@ pub(crate) async fn parse_aside<T: Send + 'static>(
     if length <= TURN_BYTES { parse() } else { Box::pin(run_blocking(memory, parse)).await? }
 }
 
-async fn reserve_arriving(
+pub(super) async fn reserve_arriving(
     mut held: Reservation,
     may_wait: bool,
     length: usize,
@@ -89,7 +89,10 @@ async fn reserve_arriving(
     Ok(held)
 }
 
-async fn reserve_decoded(mut arriving: Reservation, body: Bytes) -> Result<Reservation, Problem> {
+pub(super) async fn reserve_decoded(
+    mut arriving: Reservation,
+    body: Bytes,
+) -> Result<Reservation, Problem> {
     arriving.set(body.len());
     let bytes = parse_aside(body.len(), None, move || Ok(decoded_bytes(&body))).await?;
     Ok(arriving.account().reserve(Purpose::Work, bytes).await?)

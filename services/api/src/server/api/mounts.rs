@@ -60,7 +60,8 @@ impl Api {
         let prefix = mount.prefix();
         let guard = Guard::default();
         let inner = head.request(None, payload, &guard, None);
-        let mut request = MountRequest { cx, access, streams, inner, prefix, refused: None };
+        let mut request =
+            MountRequest { cx, access, streams, requests, inner, prefix, refused: None };
         let preflight = cors.preflight(Some(METHODS), head.method, head.headers, &cx.responses);
         let answered = if let Some(preflight) = preflight {
             Ok(preflight)
