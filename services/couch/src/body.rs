@@ -3,7 +3,7 @@
 //! So a request's body is bounded, and a long one is parsed on another thread.
 
 use actix_web::http::StatusCode;
-use actix_web::http::header::CONTENT_TYPE;
+use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use actix_web::web::Bytes;
 use tombolo_actors::host::blocking;
 use tombolo_actors::memory::Purpose;
@@ -16,6 +16,9 @@ use crate::reply::JSON;
 
 /// The longest body with documents. Base64 makes their attachments a third longer.
 pub(crate) const DOCUMENTS_BYTES_MAX: usize = 64 << 20;
+
+/// The longest such body with its oversized documents, which are dropped as they arrive.
+pub(crate) const PUSH_BYTES_MAX: usize = 1 << 30;
 
 /// The longest body with ids, revisions or a selector.
 const LIST_BYTES_MAX: usize = 4 << 20;
@@ -55,6 +58,10 @@ pub(crate) async fn compute<T: Send + 'static>(
         return work();
     }
     blocking(work).await.map_err(CouchError::internal)?
+}
+
+pub(crate) fn declared_length(request: &MountRequest<'_>) -> Option<usize> {
+    request.headers().get(CONTENT_LENGTH)?.to_str().ok()?.trim().parse().ok()
 }
 
 pub(crate) fn content_type<'a>(request: &MountRequest<'a>) -> Option<&'a str> {

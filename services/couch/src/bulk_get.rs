@@ -8,7 +8,6 @@ use std::vec::IntoIter;
 use actix_web::HttpResponse;
 use actix_web::web::Bytes;
 use serde::Deserialize;
-use serde_json::json;
 use serde_json::value::RawValue;
 use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
@@ -35,9 +34,22 @@ struct BulkGetBody<'a> {
 #[derive(Deserialize)]
 #[serde(expecting = "an object with `id`")]
 struct WantedDocument {
-    id: String,
-    rev: Option<String>,
+    /// The id and the revision keep their text, so that a row can repeat invalid ones.
+    id: Box<RawValue>,
+    rev: Option<Box<RawValue>>,
     atts_since: Option<Box<RawValue>>,
+}
+
+impl WantedDocument {
+    /// Returns the empty id, which is invalid too, for one that is no Unicode text.
+    fn id(&self) -> Result<String, CouchError> {
+        Ok(raw::string(&self.id, "`id`")?.unwrap_or_default())
+    }
+
+    fn rev(&self) -> Result<Option<String>, CouchError> {
+        let Some(rev) = &self.rev else { return Ok(None) };
+        Ok(Some(raw::string(rev, "`rev`")?.unwrap_or_default()))
+    }
 }
 
 struct BulkGetAnswer {
@@ -91,8 +103,11 @@ fn parse(body: &Bytes) -> Result<(JsonValues, usize), CouchError> {
     let mut count = 0;
     raw::elements(docs, "`docs`", |entry| {
         count += 1;
-        let Some(known) = WantedDocument::deserialize(entry)?.atts_since else { return Ok(()) };
-        raw::elements(&known, "`atts_since`", |rev| Ok(String::deserialize(rev).map(drop)?))
+        let wanted = WantedDocument::deserialize(entry)?;
+        wanted.id()?;
+        wanted.rev()?;
+        let Some(known) = wanted.atts_since else { return Ok(()) };
+        raw::elements(&known, "`atts_since`", |rev| raw::string(rev, "A revision").map(drop))
     })?;
     Ok((JsonValues::of(body, docs), count))
 }
@@ -115,7 +130,7 @@ impl BulkGetAnswer {
                 .clone()
                 .take(FETCHED_DOCUMENTS)
                 .flat_map(|text| serde_json::from_slice(&text));
-            self.db.fetch(next.map(|wanted: WantedDocument| wanted.id)).await?;
+            self.db.fetch(next.flat_map(|wanted: WantedDocument| wanted.id())).await?;
         }
         self.answered += 1;
         let Some(wanted) = self.wanted.next() else {
@@ -132,26 +147,28 @@ impl BulkGetAnswer {
             // After an error in a row, a replicator would skip the document for good.
             Err(error) if error.status.is_server_error() => return Err(error),
             Err(CouchError { error, reason, .. }) => {
-                let rev = wanted.rev.as_deref().unwrap_or("undefined");
-                let failure =
-                    json!({"id": wanted.id, "rev": rev, "error": error, "reason": reason});
-                reply::push(out, &json!({"error": failure}));
-                out.extend_from_slice(b"]}");
+                out.extend_from_slice(br#"{"error":{"#);
+                reply::member(out, "id", &wanted.id);
+                match &wanted.rev {
+                    Some(rev) => reply::member(out, "rev", rev),
+                    None => reply::member(out, "rev", "undefined"),
+                }
+                reply::member(out, "error", error);
+                reply::member(out, "reason", &reason);
+                out.extend_from_slice(b"}}]}");
             }
         }
         Ok(Remaining::More)
     }
 
     /// Returns an entry with at least one revision.
-    async fn find(
-        &mut self,
-        WantedDocument { id, rev, atts_since }: &WantedDocument,
-    ) -> Result<FoundRevisions, CouchError> {
-        let tree = match self.entry.take().filter(|last| last.id == *id) {
+    async fn find(&mut self, wanted: &WantedDocument) -> Result<FoundRevisions, CouchError> {
+        let id = wanted.id()?;
+        let tree = match self.entry.take().filter(|last| last.id == id) {
             Some(last) => last.tree,
-            None => self.db.load_into(&mut self.entry_memory, Scope::Read, id).await?,
+            None => self.db.load_into(&mut self.entry_memory, Scope::Read, &id).await?,
         };
-        let revs = match rev {
+        let revs = match wanted.rev()? {
             Some(rev) if self.is_latest => render::latest(&tree, rev.parse()?),
             Some(rev) => vec![rev.parse()?],
             None => tree.winner().iter().map(|leaf| leaf.id.clone()).collect(),
@@ -161,13 +178,13 @@ impl BulkGetAnswer {
         }
         let mut options = self.options.clone();
         if let Some(known) = &mut options.attachments_since
-            && let Some(sent) = atts_since
+            && let Some(sent) = &wanted.atts_since
         {
             let sent = sent.clone();
             let tree = tree.clone();
             *known = body::compute(sent.get().len(), move || known_revisions(&tree, &sent)).await?;
         }
-        Ok(FoundRevisions { id: id.clone(), tree, options, revs: revs.into_iter() })
+        Ok(FoundRevisions { id, tree, options, revs: revs.into_iter() })
     }
 }
 

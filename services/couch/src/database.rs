@@ -8,7 +8,9 @@ use std::sync::Arc;
 use tombolo_actors::memory::{Account, Purpose};
 use tombolo_actors::{CheckedView, Guarantees, RequestError};
 use tombolo_api::mount::Caller;
-use tombolo_datatypes::{Checkpoint, Crdt, DataType, ItemState, Revise, RevisionsState};
+use tombolo_datatypes::{
+    Checkpoint, Crdt, DataType, ItemLimits, ItemState, Revise, RevisionsState,
+};
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::{ErrorCode, Failure, ItemWrite, Returns, Ttl, WriteOptions};
 use tombolo_replication::{Key, TableDefinition, TableId};
@@ -130,8 +132,12 @@ impl CouchDatabase {
         }
     }
 
+    pub(crate) fn item_limits(&self) -> ItemLimits {
+        self.caller.region().settings().item_limits()
+    }
+
     pub(crate) fn limits(&self) -> RevisionLimits {
-        let limits = self.caller.region().settings().item_limits();
+        let limits = self.item_limits();
         RevisionLimits {
             json_bytes_max: limits.value_bytes_max,
             attachments_bytes_max: RevisionsState::attachment_bytes_max(&limits),

@@ -13,7 +13,7 @@ use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{RevisionDraft, RevisionId, RevisionsState};
 use tombolo_replication::access::Scope;
 
-use crate::body::{self, DOCUMENTS_BYTES_MAX};
+use crate::body::{self, DOCUMENTS_BYTES_MAX, PUSH_BYTES_MAX};
 use crate::checkpoints;
 use crate::chunk::AnswerChunk;
 use crate::database::CouchDatabase;
@@ -25,6 +25,7 @@ use crate::query::CouchQuery;
 use crate::render::{self, RenderOptions, StoredRevision, TypedBody};
 use crate::reply::{self, JSON, JsonList, Remaining};
 use crate::submission::{self, RevisionMode, Submission, SubmissionParser};
+use crate::unstorable::UnstorableLog;
 
 pub(crate) async fn get(
     db: CouchDatabase,
@@ -169,6 +170,35 @@ pub(crate) async fn put(
     }
     let mode = RevisionMode::from_new_edits(query.flag_or("new_edits", true)?);
     let rev = named_revision(query, request)?;
+    let mut log = UnstorableLog::new(db.clone());
+    let (sent, _memory) = receive(&db, mode, request).await.inspect_err(|error| {
+        if error.is_unstorable {
+            db.metrics.refused.inc();
+            log.record(id.as_deref().unwrap_or_default(), error);
+        }
+    })?;
+    let id = id.or(sent.id);
+    let submission = Submission { id: id.clone(), rev: agreed(rev, sent.rev)?, ..sent };
+    write(db, submission, mode, StatusCode::CREATED).await.inspect_err(|error| {
+        if error.is_unstorable {
+            log.record(id.as_deref().unwrap_or_default(), error);
+        }
+    })
+}
+
+/// Reads the one document of a request. Also returns the memory of its inflated attachments.
+async fn receive(
+    db: &CouchDatabase,
+    mode: RevisionMode,
+    request: &mut MountRequest<'_>,
+) -> Result<(Submission, RequestMemory), CouchError> {
+    let refusal = move |error| mode.document_error(error);
+    if mode == RevisionMode::Replicate && body::declared_length(request) > Some(DOCUMENTS_BYTES_MAX)
+    {
+        // A client that is still sending would see a broken connection instead of the answer.
+        request.filtered_body(PUSH_BYTES_MAX, 0, |_, _| {}).await?;
+        return Err(refusal(CouchError::document_too_large(DOCUMENTS_BYTES_MAX)));
+    }
     let boundary = match body::content_type(request) {
         Some(header) if body::has_type(request, "multipart/related") => {
             Some(multipart::boundary(header)?.to_owned())
@@ -184,15 +214,12 @@ pub(crate) async fn put(
         let parts = body::compute(length, move || multipart::parse(&bytes, &boundary)).await?;
         let inflated = submission::inflated_bytes(&parts).min(limits.attachments_bytes_max);
         memory = memory.holding(WRITTEN_COPIES * inflated).await?;
-        body::compute(length + inflated, move || parser.related(parts)).await?
+        body::compute(length + inflated, move || parser.related(parts).map_err(refusal)).await?
     } else {
-        body::compute(length, move || parser.single(&bytes)).await?
+        let parse = move || parser.document(serde_json::from_slice(&bytes)?).map_err(refusal);
+        body::compute(length, parse).await?
     };
-    let id = id.or(sent.id);
-    let rev = agreed(rev, sent.rev)?;
-    let written = write(db, Submission { id, rev, ..sent }, mode, StatusCode::CREATED).await;
-    drop(memory);
-    written
+    Ok((sent, memory))
 }
 
 pub(crate) async fn delete(

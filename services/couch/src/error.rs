@@ -28,12 +28,16 @@ pub(crate) struct CouchError {
     pub(crate) reason: String,
     #[serde(skip)]
     pub(crate) shortage: Option<Shortage>,
+    /// True if it tells a replicator to skip a document that no later attempt could store.
+    #[serde(skip)]
+    pub(crate) is_unstorable: bool,
 }
 
 impl CouchError {
     pub(crate) fn new(status: StatusCode, error: &'static str, reason: impl AsRef<str>) -> Self {
         let printable = reason.as_ref().chars().filter(|letter| !letter.is_control());
-        Self { status, error, reason: printable.take(REASON_CHARS_MAX).collect(), shortage: None }
+        let reason = printable.take(REASON_CHARS_MAX).collect();
+        Self { status, error, reason, shortage: None, is_unstorable: false }
     }
 
     /// Creates an error with the status 400.
@@ -63,6 +67,10 @@ impl CouchError {
 
     pub(crate) fn too_large(error: &'static str, reason: impl AsRef<str>) -> Self {
         Self::new(StatusCode::PAYLOAD_TOO_LARGE, error, reason)
+    }
+
+    pub(crate) fn document_too_large(bytes_max: usize) -> Self {
+        Self::too_large("document_too_large", format!("The body is longer than {bytes_max} bytes"))
     }
 
     pub(crate) fn attachments_too_large(bytes_max: usize) -> Self {

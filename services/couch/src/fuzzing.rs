@@ -7,7 +7,7 @@ use crate::query::CouchQuery;
 use crate::render::RenderOptions;
 use crate::route::CouchRoute;
 use crate::submission::{RevisionLimits, Submission, SubmissionParser};
-use crate::{multipart, selector, sequence};
+use crate::{bulk_docs, multipart, selector, sequence};
 
 /// Gives `bytes` to every parser, and returns the reasons of the refusals.
 ///
@@ -15,6 +15,7 @@ use crate::{multipart, selector, sequence};
 ///
 /// If a refusal blames the server, or if an accepted body is one that a revision cannot have.
 pub fn parse_all(bytes: &[u8]) -> Vec<String> {
+    bulk_docs::oversized::fuzz(bytes);
     multipart::fuzz(bytes);
     selector::fuzz(bytes);
     sequence::fuzz(bytes);

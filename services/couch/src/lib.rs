@@ -37,6 +37,7 @@ mod selector;
 mod sequence;
 mod server;
 mod submission;
+mod unstorable;
 
 use std::sync::Arc;
 

@@ -7,12 +7,15 @@ metrics! {
     pub struct CouchMetrics {}
 
     section "Requests and traces" {
-        /// Revisions below /couch, by action: read (fetched by id), written, or refused (well-formed, but in conflict,
-        /// forbidden or not stored).
+        /// Revisions below /couch, by action: read (fetched by id), written, or refused (in conflict, forbidden or
+        /// not stored).
         IntCounter "tombolo_couch_revisions_total" =>
             read { action = "read" },
             written { action = "written" },
             refused { action = "refused" };
+        /// Replicated revisions that were refused because they can never be stored. Their devices do not send them
+        /// again. The log has their ids.
+        IntCounter "tombolo_couch_unstorable_total" => unstorable;
     }
 
     section "The change feed" {

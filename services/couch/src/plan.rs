@@ -1,9 +1,10 @@
-//! In one `_bulk_docs`, a malformed document must keep all others out, but a conflict must fail only its own.
+//! In one `_bulk_docs`, a malformed edit must keep all others out, but a conflict must fail only its own.
 //!
 //! So a plan first checks its submissions against a view and turns them into writes. It then makes them in one batch.
-//! A foreign id fails alone too. The leader checks each parent again, so a stale view loses no update.
+//! A foreign id fails alone too, and so does an [unstorable](crate::unstorable) document of a replicator.
+//! The leader checks each parent again, so a stale view loses no update.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use actix_web::http::StatusCode;
 use tombolo_actors::CheckedView;
@@ -60,6 +61,8 @@ pub(crate) struct WritePlan {
     bytes: usize,
     /// Each document's last merge, which its next replicated revision may join.
     merges: BTreeMap<Key, OpenMerge>,
+    /// The places of the writes whose revision may be too large for any document. Each has only that one.
+    oversized: BTreeSet<usize>,
 }
 
 #[derive(Debug)]
@@ -111,7 +114,8 @@ impl WritePlanner {
             match loaded {
                 Ok(tree) => self.last = Some(LastRead { key: self.db.key(id)?, tree }),
                 // The plan meets this refusal too, and counts it.
-                Err(error) if error.status == StatusCode::FORBIDDEN => {}
+                Err(error)
+                    if matches!(error.status, StatusCode::FORBIDDEN | StatusCode::BAD_REQUEST) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -134,9 +138,17 @@ impl WritePlanner {
             writes: Vec::new(),
             bytes: 0,
             merges: BTreeMap::new(),
+            oversized: BTreeSet::new(),
         };
         for submission in submissions {
-            let outcome = plan.take(&view, &mut self.last, submission?)?;
+            let taken = submission.and_then(|sent| plan.take(&view, &mut self.last, sent));
+            let outcome = match taken.map_err(|error| self.mode.document_error(error)) {
+                // Its id may be no text, so the caller names it.
+                Err(error) if error.is_unstorable => {
+                    SubmissionResult::skipped(String::new(), error)
+                }
+                taken => taken?,
+            };
             plan.outcomes.push(outcome);
             if plan.bytes >= PLAN_BYTES {
                 break;
@@ -177,7 +189,11 @@ impl WritePlan {
             if let Some(write) = outcome.write
                 && let Err(error) = &results[write]
             {
-                outcome.error = Some(error.clone());
+                outcome.error = Some(if self.oversized.contains(&write) {
+                    self.mode.document_error(error.clone())
+                } else {
+                    self.mode.room_error(error.clone(), &outcome.id)
+                });
                 if self.mode == RevisionMode::Edit {
                     outcome.rev = None;
                 }
@@ -283,6 +299,11 @@ impl WritePlan {
     fn merge(&mut self, key: Key, revision: Revision, path_ids: usize) -> usize {
         let bytes = revision.bytes() + REVISION_BYTES * path_ids;
         self.bytes += bytes;
+        if !revision.fits_alone(&self.db.item_limits()) {
+            self.merges.remove(&key);
+            self.oversized.insert(self.writes.len());
+            return self.push(key, Revise::Merge(vec![revision]));
+        }
         if let Some(open) = self.merges.get_mut(&key)
             && open.bytes + bytes <= MERGE_BYTES
             && let (_, Revise::Merge(revisions)) = &mut self.writes[open.write]

@@ -5,8 +5,8 @@
 use core::fmt;
 
 use actix_web::web::Bytes;
-use serde::Deserializer;
 use serde::de::{Error, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 use crate::error::CouchError;
@@ -35,11 +35,33 @@ impl Iterator for JsonValues {
     }
 }
 
+/// Decodes a string. Returns `None` if it has half of a surrogate pair, which JavaScript allows and UTF-8 cannot hold.
+pub(crate) fn string(value: &RawValue, what: &str) -> Result<Option<String>, CouchError> {
+    if !value.get().starts_with('"') {
+        return Err(CouchError::bad_request(format!("{what} must be a string")));
+    }
+    Ok(String::deserialize(value).ok())
+}
+
 /// Calls `visit` with the name and the value of each member. `what` names the object in an error.
 pub(crate) fn members<'a>(
     object: &'a RawValue,
     what: &str,
     mut visit: impl FnMut(String, &'a RawValue) -> Result<(), CouchError>,
+) -> Result<(), CouchError> {
+    undecoded_members(object, what, |name, value| match string(name, "A name")? {
+        Some(name) => visit(name, value),
+        None => {
+            Err(CouchError::bad_request(format!("{what} has a name with half of a surrogate pair")))
+        }
+    })
+}
+
+/// Works like [`members`], but each name keeps its text too.
+pub(crate) fn undecoded_members<'a>(
+    object: &'a RawValue,
+    what: &str,
+    mut visit: impl FnMut(&'a RawValue, &'a RawValue) -> Result<(), CouchError>,
 ) -> Result<(), CouchError> {
     if !object.get().starts_with('{') {
         return Err(CouchError::bad_request(format!("{what} must be a JSON object")));
@@ -59,7 +81,7 @@ pub(crate) fn elements<'a>(
     walk(array, &mut |_, element| visit(element))
 }
 
-type VisitMember<'a, 'v> = &'v mut dyn FnMut(String, &'a RawValue) -> Result<(), CouchError>;
+type VisitMember<'a, 'v> = &'v mut dyn FnMut(&'a RawValue, &'a RawValue) -> Result<(), CouchError>;
 
 fn walk<'a>(value: &'a RawValue, visit: VisitMember<'a, '_>) -> Result<(), CouchError> {
     let mut walk = JsonWalk { visit, refusal: None };
@@ -74,7 +96,7 @@ struct JsonWalk<'a, 'v> {
 }
 
 impl<'a> JsonWalk<'a, '_> {
-    fn step<E: Error>(&mut self, name: String, value: &'a RawValue) -> Result<(), E> {
+    fn step<E: Error>(&mut self, name: &'a RawValue, value: &'a RawValue) -> Result<(), E> {
         let Err(refusal) = (self.visit)(name, value) else { return Ok(()) };
         let error = E::custom(&refusal);
         self.refusal = Some(refusal);
@@ -98,7 +120,7 @@ impl<'a> Visitor<'a> for &mut JsonWalk<'a, '_> {
 
     fn visit_seq<A: SeqAccess<'a>>(self, mut seq: A) -> Result<(), A::Error> {
         while let Some(value) = seq.next_element()? {
-            self.step(String::new(), value)?;
+            self.step(RawValue::NULL, value)?;
         }
         Ok(())
     }

@@ -4,7 +4,6 @@
 
 use actix_web::HttpResponse;
 use actix_web::web::Bytes;
-use serde::Deserialize;
 use serde_json::value::RawValue;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{RevisionId, RevisionsState};
@@ -44,16 +43,20 @@ pub(crate) async fn answer(
 fn parse(body: &Bytes) -> Result<(JsonValues, usize), CouchError> {
     let offered = serde_json::from_slice(body)?;
     let mut count = 0;
-    raw::members(offered, "The body", |_, revs| {
+    raw::undecoded_members(offered, "The body", |_, revs| {
         count += 1;
-        visit_revisions(revs, drop)
+        visit_revisions(revs, |_, _| {})
     })?;
     Ok((JsonValues::of(body, offered), count))
 }
 
-fn visit_revisions(revs: &RawValue, mut visit: impl FnMut(RevisionId)) -> Result<(), CouchError> {
+/// Calls `visit` with the text of each revision, and its id if that is valid.
+fn visit_revisions(
+    revs: &RawValue,
+    mut visit: impl FnMut(&RawValue, Option<RevisionId>),
+) -> Result<(), CouchError> {
     raw::elements(revs, "A document's list of revisions", |rev| {
-        visit(String::deserialize(rev)?.parse()?);
+        visit(rev, raw::string(rev, "A revision")?.and_then(|text| text.parse().ok()));
         Ok(())
     })
 }
@@ -69,8 +72,8 @@ impl RevsDiffAnswer {
             self.list.close(out);
             return Ok(Remaining::Nothing);
         };
-        let id: String = serde_json::from_slice(&id)?;
-        let tree = match self.db.load(Scope::Read, &id).await {
+        let decoded = raw::string(serde_json::from_slice(&id)?, "An id")?.unwrap_or_default();
+        let tree = match self.db.load(Scope::Read, &decoded).await {
             Err(error) if error == CouchError::no_database() => return Err(error),
             // A foreign or invalid id counts as missing, which reveals nothing.
             // The client learns the cause when it writes.
@@ -81,7 +84,7 @@ impl RevsDiffAnswer {
             body::compute(revs.len(), move || difference(&tree, &revs)).await?
         {
             self.list.separate(out);
-            reply::push(out, &id);
+            out.extend_from_slice(&id);
             out.push(b':');
             out.extend(difference);
         }
@@ -94,11 +97,12 @@ fn difference(tree: &RevisionsState, revs: &[u8]) -> Result<Option<Vec<u8>>, Cou
     let mut out = Vec::new();
     let mut missing = JsonList::new(r#"{"missing":["#, "]");
     let mut newest = None;
-    visit_revisions(serde_json::from_slice(revs)?, |rev| {
-        if !tree.contains(&rev) {
-            newest = newest.max(Some(rev.generation()));
+    visit_revisions(serde_json::from_slice(revs)?, |text, rev| {
+        // An invalid revision is missing too, so that the push refuses its document alone.
+        if !rev.as_ref().is_some_and(|rev| tree.contains(rev)) {
+            newest = newest.max(Some(rev.map_or(0, |rev| rev.generation())));
             missing.separate(&mut out);
-            reply::push(&mut out, &rev.to_string());
+            reply::push(&mut out, text);
         }
     })?;
     let Some(newest) = newest else { return Ok(None) };

@@ -97,7 +97,13 @@ struct SpecialMembers<'a> {
 impl<'a> SpecialMembers<'a> {
     fn set(&mut self, name: &str, value: &'a RawValue) -> Result<(), CouchError> {
         match name {
-            "_id" => self.id = typed(value, "illegal_docid", "Document id must be a string")?,
+            "_id" => {
+                self.id = typed(
+                    value,
+                    "illegal_docid",
+                    "Document id must be a string of whole Unicode characters",
+                )?
+            }
             "_rev" => self.rev = typed(value, "bad_request", "Invalid rev format")?,
             "_deleted" => {
                 self.is_deleted = typed(value, "doc_validation", "_deleted must be true or false")?;
@@ -122,7 +128,9 @@ impl SubmissionParser {
     }
 
     pub(crate) fn single(&mut self, body: &[u8]) -> Result<Submission, CouchError> {
-        self.document(serde_json::from_slice(body)?)
+        let references = self.references;
+        // A refused document takes no memory, so it leaves its share to the others.
+        self.document(serde_json::from_slice(body)?).inspect_err(|_| self.references = references)
     }
 
     /// Parses `multipart/related`: a document, and then its attachments.
@@ -163,7 +171,7 @@ impl SubmissionParser {
         Ok((documents, RevisionMode::from_new_edits(bulk.new_edits.unwrap_or(true))))
     }
 
-    fn document(&mut self, document: &RawValue) -> Result<Submission, CouchError> {
+    pub(crate) fn document(&mut self, document: &RawValue) -> Result<Submission, CouchError> {
         let mut special = SpecialMembers::default();
         let mut body = vec![b'{'];
         let mut is_too_long = false;
@@ -184,8 +192,7 @@ impl SubmissionParser {
         let named = |error: CouchError| error.in_document(id.as_deref());
         let max = self.limits.json_bytes_max;
         if is_too_long || body.len() > max {
-            let reason = format!("The body is longer than {max} bytes");
-            return Err(named(CouchError::too_large("document_too_large", reason)));
+            return Err(named(CouchError::document_too_large(max)));
         }
         let json = JsonText::parse(&body).map_err(|error| {
             named(CouchError::bad_request(format!("Invalid JSON: {}", error.fault)))

@@ -1,6 +1,9 @@
 //! These tests call one region over HTTP. Those with PouchDB are in `services/clients`.
 #![expect(clippy::unwrap_used, reason = "what fails fails the test, and says where")]
 
+#[path = "calls/pushes.rs"]
+mod pushes;
+
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
@@ -41,12 +44,17 @@ struct ReadCost {
 
 /// Runs `test` on an empty database.
 async fn with_database(test: impl AsyncFnOnce(&Db)) {
+    with_settings(|_| {}, test).await;
+}
+
+async fn with_settings(change: fn(&mut Settings), test: impl AsyncFnOnce(&Db)) {
     let directory = tempfile::tempdir().unwrap();
     let mut settings = Settings::for_region(RegionId::new("a").unwrap(), directory.path());
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
     let secret = Secret::new(TokenId(1), [2; 32]);
     settings.security.tokens = true;
     settings.security.first_token_hash = Some(FirstToken::new(&secret, 1, settings.region.name));
+    change(&mut settings);
     let tls = Tls::load(&settings).unwrap();
     let api = TcpListener::bind("127.0.0.1:0").unwrap();
     let admin = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -164,15 +172,15 @@ async fn a_bulk_beyond_one_batch_keeps_its_order_and_is_counted() {
 }
 
 #[actix_rt::test]
-async fn a_malformed_document_keeps_its_whole_bulk_out() {
+async fn a_malformed_edit_keeps_its_whole_bulk_out() {
     with_database(async |db| {
         for (bad, status) in [
             (json!({"_id": "b", "_rev": "x"}), 400),
             (json!({"_id": "b".repeat(513), "_rev": "1-a"}), 400),
             (json!({"_id": "b", "_rev": "1-a", "_revisions": {"start": 1, "ids": ["b"]}}), 400),
-            (json!({"_id": "b", "_rev": "1-a", "_attachments": {"f": {"stub": true}}}), 412),
+            (json!({"_id": "b", "_attachments": {"f": {"stub": true}}}), 412),
         ] {
-            let bulk = json!({"new_edits": false, "docs": [{"_id": "a", "_rev": "1-a"}, bad]});
+            let bulk = json!({"docs": [{"_id": "a"}, bad]});
             let refusal = db.call("POST /_bulk_docs", bulk).await;
             assert_eq!(refusal.status, status, "{bad}");
             assert!(refusal.body["reason"].as_str().unwrap().len() <= 300);
@@ -201,7 +209,8 @@ async fn a_bulk_whose_stubs_fill_a_plan_continues_in_the_next() {
 async fn a_long_body_is_refused_before_it_is_sent() {
     with_database(async |db| {
         for (line, mebibytes, error) in [
-            ("POST /_bulk_docs", 64, "too_large"),
+            ("PUT /a", 64, "too_large"),
+            ("POST /_bulk_docs", 1_024, "too_large"),
             ("POST /_revs_diff", 4, "too_large"),
             ("PUT /a/f", 16, "attachment_too_large"),
         ] {
@@ -303,9 +312,9 @@ async fn a_push_in_slices_is_checked_whole_and_sees_each_document_as_it_was() {
         docs.extend(vec![json!({"_id": "b", "_rev": "1-b"}); 1_000]);
         docs.push(child("with"));
         docs[1_001]["_attachments"] = json!({"f": {"stub": true}});
-        docs.push(json!({"_id": "_malformed", "_rev": "1-c"}));
+        docs.push(json!({"_id": "c", "_rev": "1-c", "_attachments": {"f": {"stub": true}}}));
         let refusal = db.call("POST /_bulk_docs", json!({"new_edits": false, "docs": docs})).await;
-        assert_eq!(refusal.status, 400);
+        assert_eq!(refusal.status, 412);
         assert_eq!(db.get("/a").await["_rev"], first["rev"]);
 
         docs.pop();

@@ -8,13 +8,16 @@ use std::sync::Arc;
 
 use actix_web::web::Bytes;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 use tombolo_actors::host::blocking;
 use tombolo_replication::request::ENTRIES_MAX;
 
+use super::oversized::PushBody;
 use crate::database::{CouchDatabase, FETCHED_DOCUMENTS};
 use crate::error::CouchError;
 use crate::memory::RequestMemory;
 use crate::plan::{PLAN_BYTES, WRITTEN_COPIES, WritePlan, WritePlanner};
+use crate::raw;
 use crate::submission::{RevisionMode, SubmissionParser};
 
 /// The memory of a document and its row in the answer, beside its text.
@@ -23,6 +26,8 @@ const DOCUMENT_BYTES: usize = 256;
 /// One document of the body.
 pub(super) struct SentDocument {
     text: Bytes,
+    /// The error of an oversized document. Its text has only the id and the revision.
+    refusal: Option<Box<CouchError>>,
     /// Its place in the body.
     pub(super) place: usize,
     /// The place of the first document with its id.
@@ -36,7 +41,7 @@ pub(super) struct PushSlices {
     pub(super) mode: RevisionMode,
     /// The memory of the body, the answer and the writing of one slice.
     pub(super) memory_bytes: usize,
-    documents: Arc<Vec<SentDocument>>,
+    pub(super) documents: Arc<Vec<SentDocument>>,
     /// The number of documents in earlier slices.
     planned: usize,
     parser: SubmissionParser,
@@ -53,11 +58,25 @@ impl SentDocument {
         }
         serde_json::from_slice::<Named>(&self.text).ok()?.id
     }
+
+    /// Returns the text of a member, whatever else is wrong with the document.
+    pub(super) fn member(&self, wanted: &str) -> Option<&RawValue> {
+        let mut found = None;
+        let document = serde_json::from_slice(&self.text).ok()?;
+        let walked = raw::undecoded_members(document, "Document", |name, value| {
+            if raw::string(name, "A name")?.as_deref() == Some(wanted) {
+                found = Some(value);
+            }
+            Ok(())
+        });
+        walked.ok().and(found)
+    }
 }
 
 impl PushSlices {
     /// Splits a body. The revisions of one document come together, so that it is read once, before any is written.
-    pub(super) fn new(db: CouchDatabase, body: &Bytes) -> Result<Self, CouchError> {
+    pub(super) fn new(db: CouchDatabase, push: &PushBody) -> Result<Self, CouchError> {
+        let body = &push.text;
         let (texts, mode) = SubmissionParser::split(body)?;
         let longest = texts.iter().map(Bytes::len).max().unwrap_or(0);
         let slice_bytes = WRITTEN_COPIES * body.len().min(PLAN_BYTES + longest);
@@ -66,7 +85,8 @@ impl PushSlices {
         let mut first_places = HashMap::new();
         let mut documents = Vec::with_capacity(texts.len());
         for (place, text) in texts.into_iter().enumerate() {
-            let mut document = SentDocument { text, place, first_place: place };
+            let refusal = push.refusal(&text).cloned().map(Box::new);
+            let mut document = SentDocument { text, refusal, place, first_place: place };
             if let Some(id) = document.id() {
                 memory_bytes += id.len();
                 document.first_place = *first_places.entry(hasher.hash_one(id)).or_insert(place);
@@ -124,7 +144,10 @@ impl PushSlices {
                     rest[nth..].iter().take(FETCHED_DOCUMENTS).filter_map(SentDocument::id),
                 )?;
             }
-            self.parser.single(&document.text)
+            match &document.refusal {
+                Some(refusal) => Err(refusal.clone().in_document(document.id().as_deref())),
+                None => self.parser.single(&document.text),
+            }
         });
         let plan = self.planner.plan(submissions)?;
         self.planned += plan.submissions();

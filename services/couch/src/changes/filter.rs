@@ -10,12 +10,12 @@ use serde_json::value::RawValue;
 use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 
-use crate::body;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::query::CouchQuery;
 use crate::selection::DocumentSelection;
 use crate::selector::Selector;
+use crate::{body, raw};
 
 /// The longest body. A feed holds its filter for as long as it waits.
 const FILTER_BYTES_MAX: usize = 1 << 20;
@@ -26,7 +26,7 @@ const ID_BYTES: usize = 48;
 
 #[derive(Default, Deserialize)]
 struct Posted {
-    doc_ids: Option<Vec<String>>,
+    doc_ids: Option<Vec<Box<RawValue>>>,
     selector: Option<Box<RawValue>>,
 }
 
@@ -43,6 +43,9 @@ pub(super) async fn apply(
         "_design" => Ok((all.with_prefix("_design/"), None)),
         "_doc_ids" => match posted.doc_ids.or(query.json("doc_ids")?) {
             Some(ids) => {
+                // No stored document has an id that is no Unicode text.
+                let ids = ids.into_iter().filter_map(|id| raw::string(&id, "An id").transpose());
+                let ids: Vec<_> = ids.collect::<Result<_, _>>()?;
                 let bytes = ids.iter().map(|id| ID_BYTES + id.len()).sum();
                 let all = all.with_memory(db.memory(Purpose::Unsent).holding(bytes).await?);
                 body::compute(bytes, move || Ok((all.with_ids(&ids), None))).await
