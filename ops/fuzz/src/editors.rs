@@ -16,6 +16,7 @@ use crate::property::check_error;
 ///
 /// Panics if a property is violated.
 pub fn editors(bytes: &[u8]) {
+    tombolo_yjs::fuzz_provider_message(bytes);
     let mut reader = Reader(bytes);
     let mut outline = Outline::default();
     let mut stored = Vec::new();

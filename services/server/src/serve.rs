@@ -26,7 +26,7 @@ use tombolo_settings::Settings;
 use tombolo_settings::TlsMode;
 use tombolo_storage::{StorageError, start_freeing_thread, with_causes};
 use tombolo_tls::Tls;
-use tombolo_yjs::Yjs;
+use tombolo_yjs::{Hocuspocus, Yjs};
 
 use crate::backups::Schedule;
 use crate::disk;
@@ -196,8 +196,10 @@ type ProtocolServers = (Vec<Box<dyn Mount>>, Option<Arc<dyn SocketService>>);
 
 fn mounts(region: &Region, pages: Option<DemoPages>) -> ProtocolServers {
     let restricted = region.restricted();
+    let yjs = Yjs::new(&restricted);
+    let hocuspocus = Hocuspocus::beside(&yjs);
     let mut mounts: Vec<Box<dyn Mount>> =
-        vec![Box::new(Couch::new(&restricted)), Box::new(Yjs::new(&restricted))];
+        vec![Box::new(Couch::new(&restricted)), Box::new(yjs), Box::new(hocuspocus)];
     if let Some(pages) = pages {
         mounts.push(Box::new(pages));
     }

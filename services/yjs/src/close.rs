@@ -43,6 +43,11 @@ pub(crate) enum CloseCause {
     Full(&'static str),
     #[error("The room has closed")]
     RoomEnded,
+    #[error("No document was opened with a valid token in time")]
+    NoLogin,
+    /// Hocuspocus's provider fetches a new token when it reconnects, and its version 2 would stop at 4401.
+    #[error(transparent)]
+    LoginEnded(Refusal),
     #[error(transparent)]
     Refused(#[from] Refusal),
 }
@@ -59,7 +64,9 @@ impl CloseCause {
         let counter = match self {
             Self::Left => return,
             Self::Slow | Self::Silent => &metrics.closed_slow,
-            Self::Deleted | Self::Dropped => &metrics.closed_denied,
+            Self::Deleted | Self::Dropped | Self::NoLogin | Self::LoginEnded(_) => {
+                &metrics.closed_denied
+            }
             Self::Refused(refusal) if is_final(refusal) => &metrics.closed_denied,
             Self::Full(_) | Self::RoomEnded | Self::Refused(_) => &metrics.closed_unavailable,
             Self::Frame(_) | Self::Text | Self::Invalid(_) | Self::TooLarge { .. } => {
@@ -70,12 +77,17 @@ impl CloseCause {
         tracing::debug!(code = u16::from(self.code()), reason = %self, "closed an editor's socket");
     }
 
+    /// Returns true if a new connection would only end in the same way.
+    pub(crate) fn is_final(&self) -> bool {
+        u16::from(self.code()) >= FINAL_CODE_BASE
+    }
+
     fn code(&self) -> CloseCode {
         match self {
             Self::Left => CloseCode::Normal,
             Self::Frame(_) => CloseCode::Protocol,
             Self::Text => CloseCode::Unsupported,
-            Self::Slow | Self::Silent => CloseCode::Policy,
+            Self::Slow | Self::Silent | Self::NoLogin | Self::LoginEnded(_) => CloseCode::Policy,
             Self::Invalid(_) => final_code(StatusCode::BAD_REQUEST),
             Self::Deleted | Self::Dropped => final_code(StatusCode::NOT_FOUND),
             Self::TooLarge { .. } => final_code(StatusCode::PAYLOAD_TOO_LARGE),

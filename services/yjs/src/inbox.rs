@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinHandle;
+use tombolo_actors::GrantedKey;
 use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_api::mount::Caller;
 
 use crate::close::CloseCause;
+use crate::link::EditorLink;
 use crate::memory::EDITOR_MEMORY_WAIT_MAX;
 use crate::message::YjsMessage;
-use crate::outbox::EditorOutbox;
 
 /// The most events that wait for one room. It also bounds the updates that share a write.
 pub(crate) const ROOM_EVENTS_MAX: usize = 4_096;
@@ -33,22 +34,48 @@ pub(crate) enum EditorRole {
     Writer,
 }
 
-/// A room's end of a socket. Dropping it closes the socket, so none outlives its room.
+impl EditorRole {
+    pub(crate) fn of(caller: &mut Caller, key: &GrantedKey) -> Self {
+        if caller.client().may_write(key) { Self::Writer } else { Self::Reader }
+    }
+}
+
+/// An editor as its room knows it. Dropping it closes its link, so none outlives its room.
 #[derive(Debug)]
 pub(crate) struct Editor {
     pub(crate) caller: Caller,
-    pub(crate) outbox: Arc<EditorOutbox>,
+    pub(crate) link: Arc<EditorLink>,
     pub(crate) role: EditorRole,
     /// True while the editor has not yet answered the room's state vector.
     pub(crate) is_asked: bool,
     /// The task that answers its last state vector, if the document is long.
     pub(crate) answer: Option<JoinHandle<()>>,
+    /// The acknowledgements that Hocuspocus's provider waits for.
+    pub(crate) unacknowledged: usize,
+    /// True if it may only read, and has edits that the room lacks.
+    pub(crate) has_refused_edits: bool,
+}
+
+impl Editor {
+    pub(crate) fn new(caller: Caller, link: Arc<EditorLink>, role: EditorRole) -> Box<Self> {
+        Box::new(Self {
+            caller,
+            link,
+            role,
+            is_asked: false,
+            answer: None,
+            unacknowledged: 0,
+            has_refused_edits: false,
+        })
+    }
 }
 
 #[derive(Debug)]
 pub(crate) enum RoomEvent {
     Joined(EditorId, Box<Editor>),
     Received(EditorId, YjsMessage, InboxPermit),
+    /// The editor has sent another token.
+    Renewed(EditorId, Box<Caller>, EditorRole),
     Left(EditorId),
     /// The room of the same item in another region has published this.
     Published(YjsMessage, InboxPermit),
@@ -119,7 +146,7 @@ impl RoomInbox {
 
 impl Drop for Editor {
     fn drop(&mut self) {
-        self.outbox.close(CloseCause::RoomEnded);
+        self.link.close(CloseCause::RoomEnded);
         self.answer.iter().for_each(JoinHandle::abort);
     }
 }

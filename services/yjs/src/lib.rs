@@ -1,4 +1,4 @@
-//! This crate serves y-websocket at `/yjs/{table}/{key}`.
+//! This crate serves y-websocket at `/yjs/{table}/{key}`, and Hocuspocus's protocol at `/hocuspocus/{table}`.
 //!
 //! ```text
 //! editor ─▶ socket ─▶ inbox ─▶ room ─▶ outbox ─▶ every editor
@@ -6,12 +6,14 @@
 //!                              └─ document ◀─▶ the item
 //! ```
 //!
-//! Each socket and each room is a task on an HTTP worker. A room sends only what is durable. The protocol has no
-//! acknowledgement, so a failure closes the socket: the client then reconnects and sends what the region lacks.
+//! Each socket and each room is a task on an HTTP worker. A room sends only what is durable. Neither protocol
+//! repeats a message, so a failure closes the socket: the client then reconnects and sends what the region lacks.
 
 mod close;
 mod count;
+mod hocuspocus;
 mod inbox;
+mod link;
 mod memory;
 mod message;
 mod message_bytes;
@@ -20,6 +22,7 @@ mod outbox;
 mod room;
 mod rooms;
 mod socket;
+mod y_websocket;
 
 use std::sync::Arc;
 
@@ -33,8 +36,10 @@ use tombolo_actors::metrics::Page;
 use tombolo_api::mount::{Mount, MountRequest, Refusal, Resource};
 use tombolo_replication::Key;
 
+pub use self::hocuspocus::{Hocuspocus, fuzz_provider_message};
 use self::inbox::EditorRole;
-use self::rooms::Rooms;
+use self::rooms::{Rooms, text_table};
+use self::socket::EditorSocket;
 
 /// The y-websocket server of one region.
 #[derive(Debug)]
@@ -52,17 +57,12 @@ impl Yjs {
         let mut caller = request.admit().await?;
         let (name, key) = parse_path(request.path())?;
         let key = caller.client().grant_key(name, key)?;
-        let role =
-            if caller.client().may_write(&key) { EditorRole::Writer } else { EditorRole::Reader };
-        let table = caller.client().table(name)?;
-        if !table.shape.data_type.is_text() {
-            let detail = format!("Table {name:?} has the type {}, not text", table.shape.data_type);
-            return Err(Refusal { status: StatusCode::CONFLICT, code: "wrong_type", detail });
-        }
-        let (response, incoming) = request.upgrade()?;
+        let role = EditorRole::of(&mut caller, &key);
+        let table = text_table(&mut caller, name)?;
+        let socket = EditorSocket::accept(&self.rooms, request)?;
         let room = self.rooms.enter(&table, key)?;
         caller.set_account(room.inbox.account.clone());
-        Ok(socket::open(room, caller, role, response, incoming))
+        Ok(y_websocket::serve(socket, room, caller, role))
     }
 }
 

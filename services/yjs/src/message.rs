@@ -9,8 +9,10 @@ use tombolo_text::lib0::{Reader, write_bytes};
 // The types of messages. Each takes one byte as a variable-length integer.
 const SYNC: u8 = 0;
 const AWARENESS: u8 = 1;
-const AUTH: u8 = 2;
+pub(crate) const AUTH: u8 = 2;
 const AWARENESS_QUERY: u8 = 3;
+/// Only Hocuspocus has this type.
+const SYNC_STATUS: u8 = 8;
 
 // The subtypes of `SYNC`.
 const STEP_1: u8 = 0;
@@ -31,6 +33,10 @@ pub(crate) enum YjsMessage {
     /// A refusal of an update. Only a server sends it.
     Denial(&'static str),
     AwarenessQuery,
+    /// The answer to one update of Hocuspocus's provider.
+    SyncStatus {
+        is_stored: bool,
+    },
 }
 
 impl YjsMessage {
@@ -68,11 +74,12 @@ impl YjsMessage {
             Self::Awareness(states) => with_payload(&[AWARENESS], states),
             Self::Denial(reason) => with_payload(&[AUTH, PERMISSION_DENIED], reason.as_bytes()),
             Self::AwarenessQuery => vec![AWARENESS_QUERY],
+            Self::SyncStatus { is_stored } => vec![SYNC_STATUS, u8::from(*is_stored)],
         }
     }
 }
 
-fn with_payload(tags: &[u8], payload: &[u8]) -> Vec<u8> {
+pub(crate) fn with_payload(tags: &[u8], payload: &[u8]) -> Vec<u8> {
     let mut out = tags.to_vec();
     write_bytes(&mut out, payload);
     out

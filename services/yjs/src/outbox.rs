@@ -1,6 +1,6 @@
 //! One editor on a slow link must not hold up its room. So an outbox holds the frames that it has not read yet.
 //!
-//! An editor that falls too far behind is cut off, and catches up when it reconnects. Editors share a frame's memory.
+//! An editor that falls too far behind is cut off, and catches up when it reconnects. Editors share a payload's memory.
 
 use core::cell::Cell;
 use std::collections::VecDeque;
@@ -15,7 +15,6 @@ use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_
 
 use crate::close::CloseCause;
 use crate::memory::counted;
-use crate::message::YjsMessage;
 use crate::message_bytes::MessageBytes;
 
 /// The most bytes that wait for an editor. The frame being sent and the largest frame do not count.
@@ -24,6 +23,12 @@ const EDITOR_BACKLOG_BYTES_MAX: usize = 8 << 20;
 const EDITOR_SCARCE_BACKLOG_BYTES_MAX: usize = 256 << 10;
 /// A server masks no frame (RFC 6455, 5.1).
 const IS_MASKED: bool = false;
+/// The bit of a frame's first byte that ends its message.
+const LAST_FRAGMENT: u8 = 0x80;
+/// The second byte of a frame whose length follows in 16 or in 64 bits (RFC 6455, 5.2).
+const LENGTH_IN_16_BITS: u8 = 126;
+const LENGTH_IN_64_BITS: u8 = 127;
+const LONGEST_HEADER_BYTES: usize = 10;
 /// The memory of a frame beside its bytes.
 const FRAME_BYTES: usize = 128;
 /// A frame is sent in chunks, so that the connection holds no second copy.
@@ -40,7 +45,7 @@ pub(crate) struct EditorOutbox {
 
 #[derive(Debug, Default)]
 struct Backlog {
-    frames: VecDeque<Bytes>,
+    frames: VecDeque<OutgoingFrame>,
     bytes: usize,
     /// The largest frame since the backlog was last empty.
     largest_bytes: usize,
@@ -58,18 +63,54 @@ struct ChunkReader {
     has_ended: bool,
 }
 
-/// Encodes a frame. A long one counts on `account` until every editor has read it.
-pub(crate) fn frame(account: &Account, code: OpCode, payload: &[u8]) -> Bytes {
-    let mut bytes = BytesMut::new();
-    let is_last_fragment = true;
-    Parser::write_message(&mut bytes, payload, code, is_last_fragment, IS_MASKED);
-    let bytes = bytes.freeze();
+/// One message. It gets a frame of its own, because clients read only the first message of a frame.
+#[derive(Debug)]
+pub(crate) struct OutgoingFrame {
+    pub(crate) code: OpCode,
+    /// The bytes before the payload, with which Hocuspocus names the document.
+    pub(crate) address: Bytes,
+    pub(crate) payload: Bytes,
+}
+
+/// Makes the payload of frames. A long one counts on `account` until every editor has read it.
+pub(crate) fn payload(account: &Account, message: Vec<u8>) -> Bytes {
+    let bytes = Bytes::from(message);
     if bytes.len() > SMALL_BYTES { counted(bytes, account, Purpose::Unsent) } else { bytes }
 }
 
-/// Returns the memory of a queued frame that has no reservation of its own.
-fn short_bytes(frame: &Bytes) -> usize {
-    if frame.len() > SMALL_BYTES { 0 } else { frame.len() + FRAME_BYTES }
+impl OutgoingFrame {
+    /// Makes a ping or a pong.
+    pub(crate) fn control(code: OpCode, payload: &[u8]) -> Self {
+        Self { code, address: Bytes::new(), payload: Bytes::copy_from_slice(payload) }
+    }
+
+    fn len(&self) -> usize {
+        self.address.len() + self.payload.len()
+    }
+
+    /// Returns its memory, unless its payload has a reservation.
+    fn short_bytes(&self) -> usize {
+        if self.payload.len() > SMALL_BYTES { 0 } else { self.len() + FRAME_BYTES }
+    }
+
+    /// Encodes its start, and leaves the rest in the payload. The library's encoder would copy all of that.
+    fn take_first_chunk(&mut self) -> Bytes {
+        let length = self.len();
+        let start = self.payload.split_to(self.payload.len().min(CHUNK_BYTES));
+        let mut chunk = Vec::with_capacity(LONGEST_HEADER_BYTES + self.address.len() + start.len());
+        chunk.push(LAST_FRAGMENT | u8::from(self.code));
+        match u16::try_from(length).map(u16::to_be_bytes) {
+            Ok([0, low]) if low < LENGTH_IN_16_BITS => chunk.push(low),
+            Ok([high, low]) => chunk.extend([LENGTH_IN_16_BITS, high, low]),
+            Err(_) => {
+                chunk.push(LENGTH_IN_64_BITS);
+                chunk.extend((length as u64).to_be_bytes());
+            }
+        }
+        chunk.extend_from_slice(&self.address);
+        chunk.extend_from_slice(&start);
+        chunk.into()
+    }
 }
 
 impl EditorOutbox {
@@ -83,33 +124,32 @@ impl EditorOutbox {
         })
     }
 
-    /// Sends a message in a frame of its own: y-websocket reads only the first message of a frame.
-    pub(crate) fn send(&self, message: &YjsMessage) {
-        let payload = message.encode();
+    /// Sends a message that no other socket gets.
+    pub(crate) fn send(&self, address: Bytes, message: Vec<u8>) {
         let account = self.budget.account();
         let reserved =
-            account.try_reserve(Purpose::Unsent, payload.len().saturating_sub(SMALL_BYTES));
-        match reserved.map(|_covered| frame(&account, OpCode::Binary, &payload)) {
-            Ok(frame) => self.push(self.message_bytes.track(frame)),
+            account.try_reserve(Purpose::Unsent, message.len().saturating_sub(SMALL_BYTES));
+        match reserved.map(|_covered| self.message_bytes.track(payload(&account, message))) {
+            Ok(payload) => self.push(OutgoingFrame { code: OpCode::Binary, address, payload }),
             Err(cause) => self.close(cause.into()),
         }
     }
 
     /// Queues a frame. An editor must miss none, so any failure closes its socket.
-    pub(crate) fn push(&self, frame: Bytes) {
+    pub(crate) fn push(&self, frame: OutgoingFrame) {
         if let Err(close) = self.try_push(frame) {
             self.close(close);
         }
     }
 
-    fn try_push(&self, frame: Bytes) -> Result<(), CloseCause> {
+    fn try_push(&self, frame: OutgoingFrame) -> Result<(), CloseCause> {
         let mut backlog = self.backlog();
         if self.closed.initialized() {
             return Ok(());
         }
         backlog.bytes += frame.len() + FRAME_BYTES;
         backlog.largest_bytes = backlog.largest_bytes.max(frame.len());
-        backlog.short_bytes += short_bytes(&frame);
+        backlog.short_bytes += frame.short_bytes();
         self.count(&mut backlog);
         backlog.frames.push_back(frame);
         self.changed.notify_one();
@@ -145,6 +185,10 @@ impl EditorOutbox {
         }
     }
 
+    pub(crate) fn is_closed(&self) -> bool {
+        self.closed.initialized()
+    }
+
     pub(crate) async fn closed(&self) -> &CloseCause {
         self.closed.wait().await
     }
@@ -168,11 +212,11 @@ impl EditorOutbox {
         })
     }
 
-    fn pop(&self) -> Option<Bytes> {
+    fn pop(&self) -> Option<OutgoingFrame> {
         let mut backlog = self.backlog();
         let frame = backlog.frames.pop_front()?;
         backlog.bytes -= frame.len() + FRAME_BYTES;
-        backlog.short_bytes -= short_bytes(&frame);
+        backlog.short_bytes -= frame.short_bytes();
         self.count(&mut backlog);
         if backlog.frames.is_empty() {
             *backlog = Backlog::default();
@@ -198,7 +242,11 @@ impl ChunkReader {
                 return Some(frame);
             }
             match self.outbox.pop() {
-                Some(frame) => self.rest = frame,
+                Some(mut frame) => {
+                    let chunk = frame.take_first_chunk();
+                    self.rest = frame.payload;
+                    return Some(chunk);
+                }
                 None => self.outbox.changed.notified().await,
             }
         }
@@ -213,6 +261,21 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn a_frame_is_encoded_as_the_library_does_it() {
+        for length in [2, 125, 126, 256, 65_535, 65_536] {
+            let whole = Bytes::from(vec![7; length]);
+            let mut expected = BytesMut::new();
+            Parser::write_message(&mut expected, &whole, OpCode::Binary, true, IS_MASKED);
+            let mut frame = OutgoingFrame {
+                code: OpCode::Binary,
+                address: whole.slice(..2),
+                payload: whole.slice(2..),
+            };
+            assert!([frame.take_first_chunk(), frame.payload].concat() == expected, "{length}");
+        }
+    }
+
     #[tokio::test]
     async fn a_backlog_ends_in_a_close_frame_and_sooner_if_memory_is_scarce() {
         for (memory_mib, frames) in [(64, 9), (5, 3)] {
@@ -220,7 +283,7 @@ mod tests {
             let outbox = EditorOutbox::new(memory.clone(), MessageBytes::default());
             for _ in 0..frames {
                 assert_eq!(outbox.closed.get(), None);
-                outbox.send(&YjsMessage::Update(vec![0; 1 << 20].into()));
+                outbox.send(Bytes::new(), vec![0; 1 << 20]);
             }
             assert_eq!(memory.total().bytes, 0);
             let sent: Vec<_> = outbox.chunks(Rc::default()).collect().await;
@@ -232,7 +295,7 @@ mod tests {
     async fn a_close_frame_may_replace_only_the_first_chunk_of_another_frame() {
         let outbox = EditorOutbox::new(MemoryBudget::new(1 << 20), MessageBytes::default());
         let may_close = Rc::new(Cell::new(false));
-        outbox.send(&YjsMessage::Update(vec![0; CHUNK_BYTES].into()));
+        outbox.send(Bytes::new(), vec![0; CHUNK_BYTES + 1]);
         let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));
         let flags = chunks.map(|_| {
             outbox.close(CloseCause::Left);

@@ -3,6 +3,7 @@
 //! A round takes all events that wait, stores their updates in one write, and then sends that to everybody. No
 //! timer delays it: a lone keystroke is written at once, and rounds grow only as writes take time.
 
+mod acknowledgements;
 mod awareness;
 mod document;
 mod sync;
@@ -12,21 +13,22 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actix_http::ws::OpCode;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tombolo_actors::GrantedKey;
 use tombolo_actors::memory::{Account, Purpose};
+use tombolo_api::mount::Caller;
 use tombolo_protocol::Publication;
 use tombolo_replication::TableDefinition;
 
+use self::acknowledgements::RoundReceipts;
 use self::awareness::Awareness;
 use self::document::SharedText;
 use self::sync::{EditorUpdate, RoundRequests};
 use crate::close::CloseCause;
 use crate::inbox::{Editor, EditorId, EditorRole, ROOM_EVENTS_MAX, RoomEvent};
 use crate::message::YjsMessage;
-use crate::outbox::frame;
+use crate::outbox::payload;
 use crate::rooms::{CHANNEL_PREFIX, Rooms};
 
 /// The time that a room stays open without editors. y-websocket reconnects sooner.
@@ -75,11 +77,11 @@ impl Room {
             && let Ok(event) = events.try_recv()
         {
             if let RoomEvent::Joined(_, editor) = event {
-                editor.outbox.close(close.clone());
+                editor.link.close(close.clone());
             }
         }
         for (id, editor) in core::mem::take(&mut self.editors) {
-            editor.outbox.close(close.clone());
+            editor.link.close(close.clone());
             self.remove(id, CloseCause::RoomEnded);
         }
     }
@@ -121,31 +123,53 @@ impl Room {
 
     async fn handle_round(&mut self, events: Vec<RoomEvent>) -> Result<(), CloseCause> {
         let mut round = RoundRequests::default();
+        let mut receipts = RoundReceipts::default();
         let mut left = Vec::new();
         // The messages leave the inbox now, but keep their memory until the round ends.
         let mut memory = Vec::new();
         for event in events {
             match event {
                 RoomEvent::Joined(id, editor) => {
+                    // A provider is asked when it asks.
+                    let is_asked_first = !editor.link.is_hocuspocus();
                     self.editors.insert(id, editor);
-                    self.request_updates(id);
+                    if is_asked_first {
+                        self.request_updates(id);
+                    }
                     self.send_present(id);
                 }
                 RoomEvent::Received(id, message, space) => {
                     memory.push(space.memory);
+                    self.note_receipt(id, &message, &mut receipts);
                     if let Err(close) = self.handle_message(id, message, &mut round) {
                         left.push((id, close));
                     }
+                }
+                RoomEvent::Renewed(id, caller, role) => {
+                    // Its earlier updates are written with the earlier token.
+                    Box::pin(self.sync(core::mem::take(&mut round))).await?;
+                    self.renew(id, *caller, role);
                 }
                 RoomEvent::Left(id) => left.push((id, CloseCause::Left)),
                 RoomEvent::Published(message, _space) => self.handle_published(message),
             }
         }
         self.sync(round).await?;
+        self.acknowledge(receipts).await?;
         for (id, close) in left {
             self.remove(id, close);
         }
         Ok(())
+    }
+
+    /// Gives an editor the rights of its new token. A former reader is asked for the edits that were refused.
+    fn renew(&mut self, id: EditorId, caller: Caller, role: EditorRole) {
+        let Some(editor) = self.editors.get_mut(&id) else { return };
+        editor.caller = caller;
+        editor.role = role;
+        if editor.has_refused_edits {
+            self.request_updates(id);
+        }
     }
 
     fn handle_message(
@@ -163,8 +187,11 @@ impl Room {
             YjsMessage::AwarenessQuery => {
                 round.queries.insert(id);
             }
+            YjsMessage::Update(_) if !may_write && editor.link.is_hocuspocus() => {
+                editor.link.send(&YjsMessage::SyncStatus { is_stored: false });
+            }
             YjsMessage::Update(_) if !may_write => {
-                editor.outbox.send(&YjsMessage::Denial("The token may only read this document"));
+                editor.link.send(&YjsMessage::Denial("The token may only read this document"));
             }
             YjsMessage::Update(update) => {
                 round.edits.push(EditorUpdate { id, update, is_answer: false });
@@ -176,12 +203,19 @@ impl Room {
             YjsMessage::Awareness(states) if may_write => {
                 let merged = self.awareness.merge(&states, Some(id), Instant::now())?;
                 if !merged.removed.is_empty() {
-                    editor.outbox.send(&self.awareness.message(&merged.removed));
+                    editor.link.send(&self.awareness.message(&merged.removed));
+                    if editor.link.is_hocuspocus() {
+                        // Version 4 raises its clock too, but sends its state only when it is asked.
+                        editor.link.send(&YjsMessage::AwarenessQuery);
+                    }
                 }
                 self.broadcast_states(&merged.changed);
                 self.publish_states(&merged.changed);
             }
-            YjsMessage::Difference(_) | YjsMessage::Awareness(_) | YjsMessage::Denial(_) => {}
+            YjsMessage::Difference(_)
+            | YjsMessage::Awareness(_)
+            | YjsMessage::Denial(_)
+            | YjsMessage::SyncStatus { .. } => {}
         }
         Ok(())
     }
@@ -204,10 +238,10 @@ impl Room {
         }
     }
 
-    /// Closes an editor's socket, and removes its awareness everywhere.
+    /// Closes an editor's link, and removes its awareness everywhere.
     fn remove(&mut self, id: EditorId, close: CloseCause) {
         if let Some(editor) = self.editors.remove(&id) {
-            editor.outbox.close(close);
+            editor.link.close(close);
         }
         self.last_left = Instant::now();
         let removed = self.awareness.remove_editor(id, self.last_left);
@@ -221,7 +255,7 @@ impl Room {
         if !present.is_empty()
             && let Some(editor) = self.editors.get(&id)
         {
-            editor.outbox.send(&self.awareness.message(&present));
+            editor.link.send(&self.awareness.message(&present));
         }
     }
 
@@ -233,10 +267,9 @@ impl Room {
     }
 
     fn broadcast(&self, message: &YjsMessage) {
-        let frame = frame(&self.account, OpCode::Binary, &message.encode());
-        let frame = self.rooms.message_bytes.track(frame);
+        let payload = self.rooms.message_bytes.track(payload(&self.account, message.encode()));
         for editor in self.editors.values() {
-            editor.outbox.push(frame.clone());
+            editor.link.push(payload.clone());
         }
     }
 

@@ -6,17 +6,18 @@ use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use actix_web::http::StatusCode;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::spawn_local;
 use tombolo_actors::host::blocking;
 use tombolo_actors::memory::Purpose;
 use tombolo_actors::{GrantedKey, RestrictedRegion};
-use tombolo_api::mount::{Refusal, Resource};
+use tombolo_api::mount::{Caller, Refusal, Resource};
 use tombolo_protocol::Publication;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 
 use crate::close::CloseCause;
-use crate::count::{CountedPlace, LimitedCount};
+use crate::count::LimitedCount;
 use crate::inbox::{EditorId, RoomEvent, RoomInbox};
 use crate::message::YjsMessage;
 use crate::message_bytes::MessageBytes;
@@ -38,7 +39,7 @@ pub(crate) struct Rooms {
     pub(crate) metrics: Arc<YjsMetrics>,
     pub(crate) message_bytes: MessageBytes,
     count: LimitedCount,
-    sockets: LimitedCount,
+    pub(crate) sockets: LimitedCount,
     threads: Semaphore,
     inboxes: Mutex<BTreeMap<ItemKey, RoomInbox>>,
     next_editor: AtomicU64,
@@ -48,9 +49,34 @@ pub(crate) struct Rooms {
 pub(crate) struct RoomHandle {
     pub(crate) editor: EditorId,
     pub(crate) inbox: RoomInbox,
-    pub(crate) metrics: Arc<YjsMetrics>,
-    pub(crate) message_bytes: MessageBytes,
-    _socket: CountedPlace,
+}
+
+impl RoomHandle {
+    /// Passes on a message of `bytes`, once the inbox has space.
+    pub(crate) async fn pass_on(
+        &self,
+        message: YjsMessage,
+        bytes: usize,
+    ) -> Result<(), CloseCause> {
+        let space = self.inbox.reserve(bytes).await?;
+        self.notify(RoomEvent::Received(self.editor, message, space)).await;
+        Ok(())
+    }
+
+    /// Sends an event. That fails only if the room has ended, which then gives its editors the reason itself.
+    pub(crate) async fn notify(&self, event: RoomEvent) {
+        self.inbox.send(event).await.ok();
+    }
+}
+
+/// Returns the table `name`, if its items can be rooms.
+pub(crate) fn text_table(caller: &mut Caller, name: &str) -> Result<Arc<TableDefinition>, Refusal> {
+    let table = caller.client().table(name)?;
+    if !table.shape.data_type.is_text() {
+        let detail = format!("Table {name:?} has the type {}, not text", table.shape.data_type);
+        return Err(Refusal { status: StatusCode::CONFLICT, code: "wrong_type", detail });
+    }
+    Ok(table)
 }
 
 impl Rooms {
@@ -111,7 +137,6 @@ impl Rooms {
         table: &Arc<TableDefinition>,
         granted: GrantedKey,
     ) -> Result<RoomHandle, Refusal> {
-        let socket = self.sockets.take().map_err(CloseCause::overloaded)?;
         let editor = EditorId(self.next_editor.fetch_add(1, Ordering::Relaxed));
         let item = ItemKey { table: table.id, key: granted.key().clone() };
         let mut inboxes = self.inboxes();
@@ -119,10 +144,7 @@ impl Rooms {
             let inbox = self.open(table, granted).map_err(CloseCause::overloaded)?;
             inboxes.insert(item.clone(), inbox);
         }
-        let metrics = Arc::clone(&self.metrics);
-        let message_bytes = self.message_bytes.clone();
-        let inbox = inboxes[&item].clone();
-        Ok(RoomHandle { editor, inbox, metrics, message_bytes, _socket: socket })
+        Ok(RoomHandle { editor, inbox: inboxes[&item].clone() })
     }
 
     fn open(

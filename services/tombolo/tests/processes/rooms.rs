@@ -125,6 +125,35 @@ fn sockets_leave_a_quarter_of_the_connections() {
 }
 
 #[test]
+fn providers_without_a_document_get_a_quarter_of_the_connections() {
+    let cluster = start_alone(&|settings| settings.http.connections_max = 64);
+    let a = cluster.at("a");
+    let mut providers: Vec<_> = (0..16).map(|_| RawEditor::provider(a).unwrap()).collect();
+    assert_eq!(RawEditor::provider(a).err(), Some(503));
+    providers[0].open_document();
+    assert!(RawEditor::provider(a).is_ok());
+}
+
+#[test]
+fn a_provider_s_update_is_acknowledged_only_once_it_is_stored() {
+    const STORED: &[u8] = b"\x01k\x08\x01";
+    let named = |kind: &[u8]| [b"\x01k", kind].concat();
+    let cluster = start_alone(&|_| {});
+    let mut provider = RawEditor::provider(cluster.at("a")).unwrap();
+    provider.open_document();
+    provider.send(&named(RawEditor::DIFFERENCE), &[0, 0]);
+    assert_eq!(provider.frame().unwrap(), STORED);
+
+    let second = b"\x01\x01\x01\x01\x84\x01\x00\x01b\x00";
+    provider.send(&named(RawEditor::UPDATE), second);
+    assert!(provider.frame().unwrap().starts_with(&named(RawEditor::VECTOR)));
+    provider.send(&named(RawEditor::DIFFERENCE), &RawEditor::insertion(1, "ab"));
+    assert!(provider.frame().unwrap().starts_with(&named(RawEditor::UPDATE)));
+    assert_eq!(provider.frame().unwrap(), STORED);
+    assert_eq!(cluster.at("a").value("docs", "k"), "ab");
+}
+
+#[test]
 fn a_newcomer_in_another_region_sees_who_is_present_and_who_leaves() {
     let cluster = LocalCluster::start();
     cluster.at("a").define("docs", "text");

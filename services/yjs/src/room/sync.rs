@@ -7,7 +7,6 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use actix_http::ws::OpCode;
 use actix_web::web::Bytes;
 use futures_util::FutureExt;
 use tokio::task::spawn_local;
@@ -20,7 +19,7 @@ use crate::close::CloseCause;
 use crate::inbox::{EditorId, EditorRole};
 use crate::memory::{StepMemory, StepSize};
 use crate::message::YjsMessage;
-use crate::outbox::frame;
+use crate::outbox::payload;
 
 /// The requests of one round. An editor that repeats a question gets one answer.
 #[derive(Default)]
@@ -67,18 +66,29 @@ impl Room {
         let stored = self.broadcast_changes(self.document.source.load().await?).await?;
         for (id, vector) in vectors {
             let Some(editor) = self.editors.get_mut(&id) else { continue };
+            // A provider's acknowledgements wait for its reply. They must not overtake the answer, so both leave together.
+            let question = editor
+                .link
+                .is_hocuspocus()
+                .then(|| YjsMessage::StateVector(self.document.state_vector()));
+            editor.is_asked |= question.is_some();
             let size =
                 StepSize { read_bytes: stored.bytes() + vector.len(), sent_bytes: stored.bytes() };
             if size.read_bytes > SMALL_BYTES {
                 // A long answer may have to wait for memory, and the other editors go on meanwhile.
                 let account = self.rooms.region.memory().account();
                 let answer = long_answer(self.document.source.clone(), account, size, vector);
-                let outbox = Arc::clone(&editor.outbox);
+                let link = Arc::clone(&editor.link);
                 let message_bytes = self.rooms.message_bytes.clone();
                 let task = spawn_local(async move {
                     match answer.await {
-                        Ok(frame) => outbox.push(message_bytes.track(frame)),
-                        Err(close) => outbox.close(close),
+                        Ok(payload) => {
+                            if let Some(question) = &question {
+                                link.send(question);
+                            }
+                            link.push(message_bytes.track(payload));
+                        }
+                        Err(close) => link.close(close),
                     }
                 });
                 if let Some(earlier) = editor.answer.replace(task) {
@@ -86,8 +96,11 @@ impl Room {
                 }
                 continue;
             }
+            if let Some(question) = &question {
+                editor.link.send(question);
+            }
             match self.document.source.missing(&stored, vector).await {
-                Ok(update) => editor.outbox.send(&YjsMessage::Difference(update)),
+                Ok(update) => editor.link.send(&YjsMessage::Difference(update)),
                 Err(close) => self.remove(id, close),
             }
         }
@@ -123,7 +136,7 @@ impl Room {
         let Some(editor) = self.editors.get_mut(&id) else { return };
         if editor.role == EditorRole::Writer && !editor.is_asked {
             editor.is_asked = true;
-            editor.outbox.send(&YjsMessage::StateVector(self.document.state_vector()));
+            editor.link.send(&YjsMessage::StateVector(self.document.state_vector()));
         }
     }
 
@@ -218,7 +231,7 @@ fn refuse_long_updates(
     edits.retain(|edit| !refused.contains_key(&edit.id));
 }
 
-/// Returns the frame with all that an editor lacks. It reads the item only once it has the memory.
+/// Returns the message with all that an editor lacks. It reads the item only once it has the memory.
 async fn long_answer(
     source: TextSource,
     account: Account,
@@ -228,5 +241,5 @@ async fn long_answer(
     let mut memory = StepMemory::new(&account);
     memory.cover(size).await?;
     let update = source.missing(&source.load().await?, vector).await?;
-    Ok(frame(&account, OpCode::Binary, &YjsMessage::Difference(update).encode()))
+    Ok(payload(&account, YjsMessage::Difference(update).encode()))
 }

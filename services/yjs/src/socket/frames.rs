@@ -34,6 +34,11 @@ impl FrameDecoder {
         Self { codec, bytes_max, unread: BytesMut::new(), fragments: BytesMut::new() }
     }
 
+    /// Changes the limit between two messages. It cannot rise above the first one.
+    pub(super) fn set_limit(&mut self, bytes_max: usize) {
+        self.bytes_max = bytes_max;
+    }
+
     pub(super) fn extend(&mut self, chunk: &[u8]) {
         self.unread.extend_from_slice(chunk);
     }

@@ -39,6 +39,7 @@ fn bodies_streams_and_sockets_pass_through_a_node() {
     far.send(RawEditor::UPDATE, &RawEditor::insertion(1, "a"));
     assert_eq!(near.receive(RawEditor::UPDATE), RawEditor::insertion(1, "a"));
     assert_eq!(far.document(), near.document());
+    assert_eq!(RawEditor::provider(node).unwrap().open_document(), near.document());
     assert_eq!(
         RawEditor::connect(node, "missing/k", None).err(),
         RawEditor::connect(holder, "missing/k", None).err()

@@ -25,10 +25,27 @@ impl RawEditor {
         room: &str,
         token: Option<&str>,
     ) -> Result<Self, u16> {
+        Self::upgrade(region, &format!("/yjs/{room}"), token)
+    }
+
+    /// Opens the socket of a Hocuspocus provider for the table `docs`. Each kind of message follows a name there.
+    pub(crate) fn provider(region: &LocalRegion) -> Result<Self, u16> {
+        Self::upgrade(region, "/hocuspocus/docs", None)
+    }
+
+    /// Opens the document `k` as a provider, and returns its content. It leaves the room's state vector unanswered.
+    pub(crate) fn open_document(&mut self) -> Vec<u8> {
+        self.send(b"\x01k\x02\x00", b"");
+        assert_eq!(self.receive(b"\x01k\x02\x02"), b"read-write");
+        self.send(b"\x01k\x00\x00", &[0]);
+        self.receive(b"\x01k\x00\x01")
+    }
+
+    fn upgrade(region: &LocalRegion, path: &str, token: Option<&str>) -> Result<Self, u16> {
         let mut stream = connect(region.api);
         let token = token.map(|token| format!("Sec-WebSocket-Protocol: bearer, {token}\r\n"));
         let head = format!(
-            "GET /yjs/{room} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+            "GET {path} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
              Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n{}\r\n",
             region.api,
             token.unwrap_or_default()
@@ -110,7 +127,7 @@ impl RawEditor {
         std::iter::repeat_with(|| self.frame()).find_map(Result::err).unwrap()
     }
 
-    fn frame(&mut self) -> Result<Vec<u8>, String> {
+    pub(crate) fn frame(&mut self) -> Result<Vec<u8>, String> {
         self.any_frame().map(|(_, message)| message)
     }
 
