@@ -54,7 +54,9 @@ impl SocketProtocol for YWebsocket {
             loop {
                 let before = bytes.len();
                 let message = YjsMessage::take(&mut bytes)?;
-                self.room.pass_on(message, before - bytes.len()).await?;
+                let length = before - bytes.len();
+                reader.check_size(length, Some(&message))?;
+                self.room.pass_on(message, length).await?;
                 if bytes.is_empty() {
                     break;
                 }

@@ -10,12 +10,12 @@ use crate::support::{CliRun, FeedConsumer, FeedEvents, LocalCluster, RawEditor, 
 /// Returns a document with the text "kept", and an array whose estimate is just above 192 MiB.
 fn huge_document() -> Vec<u8> {
     const ANY_CONTENT: u64 = 8;
-    const STRING_TAG: u64 = 119;
+    const NULL_TAG: u8 = 126;
     let mut array = Vec::new();
     write_integers(&mut array, &[1, 1, 2, 0, ANY_CONTENT, 1]);
     write_bytes(&mut array, b"array");
-    write_integers(&mut array, &[1, STRING_TAG]);
-    write_bytes(&mut array, &vec![b'v'; 8 << 20]);
+    // Each value takes one byte, so their length is also their count.
+    write_bytes(&mut array, &vec![NULL_TAG; 7 << 20]);
     array.push(0);
     merge(&[&RawEditor::insertion(1, "kept"), &array])
 }

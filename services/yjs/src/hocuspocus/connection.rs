@@ -109,7 +109,11 @@ impl ProviderConnection {
         if let Some(document) = &document {
             bytes = reader.hand_over(bytes, &document.room);
         }
-        match (ProviderMessage::parse(bytes)?, document) {
+        let message = ProviderMessage::parse(bytes)?;
+        let of_yjs =
+            if let ProviderMessage::Yjs(message) = &message { Some(message) } else { None };
+        reader.check_size(length, of_yjs)?;
+        match (message, document) {
             (ProviderMessage::Token(token, version), _) => {
                 self.may_omit_token &= version == ProviderVersion::Unstated && !token.is_empty();
                 self.handle_token(&name, &token, version).await?;

@@ -15,12 +15,15 @@ use super::frames::{FrameDecoder, SocketMessage};
 use crate::close::CloseCause;
 use crate::inbox::SHORT_MESSAGE_BYTES;
 use crate::memory::{EDITOR_MEMORY_WAIT_MAX, counted};
+use crate::message::YjsMessage;
 use crate::message_bytes::MessageBytes;
 use crate::outbox::{EditorOutbox, OutgoingFrame};
 use crate::rooms::{RoomHandle, Rooms};
 
 /// The time that an editor may send nothing, not even a pong.
 pub(crate) const EDITOR_SILENCE_MAX: Duration = Duration::from_mins(1);
+/// The longest message with an update, before its room takes out the deleted content.
+const UNREDUCED_UPDATE_BYTES_MAX: usize = 128 << 20;
 /// A long message gets another millisecond for this many bytes.
 const UPLOAD_BYTES_PER_MS: usize = 8;
 /// A closed socket is read for this long, or until a pause. Unread bytes would reset it and lose the reason.
@@ -31,6 +34,7 @@ pub(crate) struct MessageReader {
     incoming: ClientBytes,
     frames: FrameDecoder,
     bytes_max: usize,
+    item_bytes_max: usize,
     arriving: Reservation,
     message_bytes: MessageBytes,
     outbox: Arc<EditorOutbox>,
@@ -38,11 +42,15 @@ pub(crate) struct MessageReader {
 
 impl MessageReader {
     pub(super) fn new(rooms: &Rooms, incoming: ClientBytes, outbox: Arc<EditorOutbox>) -> Self {
-        let bytes_max = rooms.region.settings().items.item_bytes_max;
+        let settings = rooms.region.settings();
+        let item_bytes_max = settings.items.item_bytes_max;
+        let share_bytes = settings.memory_shares().budget_bytes / 4;
+        let bytes_max = share_bytes.min(UNREDUCED_UPDATE_BYTES_MAX).max(item_bytes_max);
         Self {
             incoming,
             frames: FrameDecoder::new(bytes_max),
             bytes_max,
+            item_bytes_max,
             arriving: rooms.region.memory().account().empty(Purpose::Uploading),
             message_bytes: rooms.message_bytes.clone(),
             outbox,
@@ -86,6 +94,19 @@ impl MessageReader {
             self.frames.extend(&chunk);
             deadline += Duration::from_millis((chunk.len() / UPLOAD_BYTES_PER_MS) as u64);
         }
+    }
+
+    /// Refuses a message of `bytes` that is larger than an item. An update is exempt, because its room may reduce it.
+    pub(crate) fn check_size(
+        &self,
+        bytes: usize,
+        message: Option<&YjsMessage>,
+    ) -> Result<(), CloseCause> {
+        let is_update = matches!(message, Some(YjsMessage::Update(_) | YjsMessage::Difference(_)));
+        if bytes > self.item_bytes_max && !is_update {
+            return Err(CloseCause::TooLarge { what: "message", bytes_max: self.item_bytes_max });
+        }
+        Ok(())
     }
 
     /// Moves the memory of the last message to the account of its room.
