@@ -45,9 +45,14 @@ impl DeleteSet {
     }
 
     pub(crate) fn extend(&mut self, other: &Self) {
-        for (&Id { client, clock: end }, &start) in &other.0 {
-            self.insert(client, start..end);
+        for (client, range) in other.ranges() {
+            self.insert(client, range);
         }
+    }
+
+    /// Returns each range with its client.
+    pub(crate) fn ranges(&self) -> impl Iterator<Item = (u64, Range<u64>)> {
+        self.0.iter().map(|(end, &start)| (end.client, start..end.clock))
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {

@@ -106,6 +106,12 @@ pub enum LineError {
     TooLong { bytes_max: usize },
     #[error("the key lacks the elements before {offset}, or another client has written it")]
     MissingPart { offset: usize },
+    #[error("the item has more than {max} siblings; raise items.siblings_max")]
+    TooManySiblings { max: usize },
+    #[error(
+        "the key held a later version, whose deletions would apply; load into a new table, or after garbage collection"
+    )]
+    DeletedLater,
 }
 
 impl From<serde_json::Error> for LineError {

@@ -11,8 +11,9 @@ use serde_json::value::{RawValue, to_raw_value};
 use tombolo_bodies::whole::OmissionBody;
 use tombolo_datatypes::{DataType, ItemState};
 use tombolo_memory::{Meter, NoMemory};
-use tombolo_replication::Key;
-use tombolo_resolvers::ResolverKind;
+use tombolo_replication::text_compaction::deleted_content;
+use tombolo_replication::{Key, TableShape};
+use tombolo_text::InvalidUpdate;
 
 use crate::line::LineJson;
 use crate::redis::NextElement;
@@ -54,6 +55,8 @@ pub enum ExportError {
     DamagedAttachment { key: String },
     #[error("a stored value is no JSON: {0}")]
     Json(#[from] serde_json::Error),
+    #[error("a stored Yjs update is invalid: {0}")]
+    Update(#[from] InvalidUpdate),
 }
 
 /// Returns true if a put of the value that REST shows cannot make an item of this type again.
@@ -97,7 +100,7 @@ impl ExportPage {
         &mut self,
         key: &Key,
         state: &Arc<ItemState>,
-        resolver: ResolverKind,
+        shape: &TableShape,
         start: &ExportCursor,
         now_ms: u64,
     ) -> Result<Option<ExportCursor>, ExportError> {
@@ -107,10 +110,10 @@ impl ExportPage {
             return self.add_revisions(key, tree, first);
         }
         if state.text().is_some() {
-            return self.add_text(key, state).map(|()| None);
+            return self.add_text(key, state, deleted_content(shape)).map(|()| None);
         }
         let first = start.and_then(|start| start.element.as_ref());
-        if first.is_none() && resolver.resolver().conflict_count(state) > 0 {
+        if first.is_none() && shape.resolver.resolver().conflict_count(state) > 0 {
             self.omit(Self::LOSING_VALUES, key);
         }
         self.add_redis_key(key, state, first, now_ms)

@@ -47,6 +47,8 @@ pub(crate) struct NextElement {
     r#type: String,
     offset: usize,
     name: Base64Bytes,
+    /// The sum of the key's version, which grows with each write.
+    version_sum: u64,
 }
 
 impl ExportPage {
@@ -64,6 +66,10 @@ impl ExportPage {
             }
             return Ok(None);
         };
+        let version_sum = state.context().iter().map(|(_, seq)| seq).sum();
+        if first.is_some_and(|first| first.version_sum != version_sum) {
+            self.omit("some elements of large collections that changed during the export", key);
+        }
         // A key that has changed its type begins again.
         let first = first.filter(|first| first.r#type == kind.name());
         let expires_at_ms = draft.deadline();
@@ -73,7 +79,12 @@ impl ExportPage {
         while let Some((name, _)) = rest.peek() {
             let r#type = kind.name().to_owned();
             if self.bytes >= end_bytes {
-                let element = NextElement { r#type, offset, name: Base64Bytes(Arc::clone(name)) };
+                let element = NextElement {
+                    r#type,
+                    offset,
+                    name: Base64Bytes(Arc::clone(name)),
+                    version_sum,
+                };
                 let next = ExportCursor { element: Some(element), ..ExportCursor::before(key) };
                 return Ok(Some(next));
             }

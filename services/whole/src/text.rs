@@ -1,4 +1,4 @@
-//! A text has one line: the Yjs update that a new editor would get.
+//! A text has one line: its compacted Yjs update.
 //!
 //! A load stores the part that the item lacks, as a room does. Both copy blocks as bytes, and neither runs yrs.
 
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemState, Operation, TextOperation, TextState};
 use tombolo_replication::Key;
-use tombolo_text::{Outline, merge, validate};
+use tombolo_text::{DeletedContent, Outline, compact, merge, validate};
 
 use crate::bytes::Base64Bytes;
 use crate::line::{LineError, LineJson, LineWrite};
@@ -17,10 +17,17 @@ use crate::page::{ExportError, ExportPage};
 const WORK_PER_BYTE: usize = 12;
 
 impl ExportPage {
-    pub(crate) fn add_text(&mut self, key: &Key, state: &ItemState) -> Result<(), ExportError> {
+    pub(crate) fn add_text(
+        &mut self,
+        key: &Key,
+        state: &ItemState,
+        deleted: DeletedContent,
+    ) -> Result<(), ExportError> {
         let Some(text) = existing(Some(state)) else { return Ok(()) };
         self.reserve(work_bytes(Some(state), 0))?;
-        let yjs = Some(Base64Bytes(merge(&updates(text)).into()));
+        // No editor gets the parts that wait for lost updates, and no load would take them.
+        let readable = merge(&updates(text));
+        let yjs = Some(Base64Bytes(compact(&[&readable], deleted)?.into()));
         self.push(key, LineJson { yjs, ..LineJson::default() }, text.updates.bytes())
     }
 }
@@ -31,7 +38,8 @@ pub(crate) fn parse(Base64Bytes(update): Base64Bytes) -> Result<Arc<[u8]>, LineE
 }
 
 pub(crate) fn work_bytes(stored: Option<&ItemState>, update_bytes: usize) -> usize {
-    WORK_PER_BYTE * (update_bytes + existing(stored).map_or(0, |text| text.updates.bytes()))
+    WORK_PER_BYTE
+        * (update_bytes + stored.and_then(ItemState::text).map_or(0, |text| text.updates.bytes()))
 }
 
 pub(crate) fn write(update: &[u8], stored: Option<&ItemState>) -> Result<LineWrite, LineError> {
@@ -50,7 +58,15 @@ pub(crate) fn write(update: &[u8], stored: Option<&ItemState>) -> Result<LineWri
     let operation = match text {
         Some(_) if difference.is_empty() => return Ok(LineWrite::Needless),
         Some(_) => TextOperation::Append(difference.update.into()),
-        None => TextOperation::Create(difference.update.into()),
+        None => {
+            let update = outline.apply(difference);
+            // A text that is created again inherits the deletions of the one before it.
+            let earlier = stored.and_then(ItemState::text).map(updates).unwrap_or_default();
+            if outline.difference(&earlier).deletes_from(&outline) {
+                return Err(LineError::DeletedLater);
+            }
+            TextOperation::Create(update.into())
+        }
     };
     Ok(LineWrite::One(Operation::Text(operation), None))
 }

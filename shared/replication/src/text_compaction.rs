@@ -10,7 +10,7 @@ use tombolo_causality::RegionId;
 use tombolo_datatypes::TextState;
 use tombolo_resolvers::DeletedContent;
 
-use crate::TableDefinition;
+use crate::TableShape;
 
 /// The number of updates at which a text is compacted during edits.
 const BUSY_UPDATES: usize = 2_048;
@@ -26,9 +26,9 @@ const LONG_PAUSE: Duration = Duration::from_secs(30);
 /// The factor by which the other regions' sizes and times exceed those of the first.
 const STANDBY_FACTOR: u8 = 3;
 
-/// Returns the fate of deleted content in the texts of `table`.
-pub fn deleted_content(table: &TableDefinition) -> DeletedContent {
-    if table.shape.schema.keep_history { DeletedContent::Kept } else { DeletedContent::Discarded }
+/// Returns the fate of deleted content in the texts of a table.
+pub fn deleted_content(shape: &TableShape) -> DeletedContent {
+    if shape.schema.keep_history { DeletedContent::Kept } else { DeletedContent::Discarded }
 }
 
 /// Returns the time without a change after which `own` compacts `text`, or `None` if it never does.

@@ -72,7 +72,7 @@ impl Region {
     ) -> Result<bool, RequestError> {
         let view = self.feed_view()?;
         let Some(table) = view.catalog().by_id(&item.table) else { return Ok(false) };
-        let deleted = deleted_content(table);
+        let deleted = deleted_content(&table.shape);
         let Some(state) = read_item(&view, item).await? else { return Ok(false) };
         drop(view);
         let text = state.text().filter(|text| text.exists() && text.updates.count() > 1);

@@ -78,6 +78,14 @@ impl Difference {
         outline.spans.keys().all(|last| self.added.span(*last).is_some())
     }
 
+    /// Returns true if it deletes an insertion that `outline` has, and has not deleted.
+    pub fn deletes_from(&self, outline: &Outline) -> bool {
+        self.added.deleted.ranges().any(|(client, range)| {
+            let known = range.start..range.end.min(outline.end(client).unwrap_or(0));
+            !known.is_empty() && !outline.deleted.covers(client, &known)
+        })
+    }
+
     /// Estimates the memory that it adds to the outline.
     pub fn outline_bytes(&self) -> usize {
         self.added.bytes()

@@ -99,6 +99,7 @@ fn a_write_between_the_pages_of_a_collection_hides_no_other_element() {
         assert_eq!((first["lines"].as_array().unwrap().len(), &second["next"]), (5, &Value::Null));
         let last = &second["lines"][0]["redis"];
         assert!(last["offset"] == 5 && last["elements"][0] == members[5], "{add}");
+        assert_eq!(second["omitted"][0]["key"], "k");
         client.call("DEL k");
         assert_eq!(page(a, "redis-0", &first["next"])["omitted"][0]["key"], "k");
     }
@@ -126,4 +127,24 @@ fn a_whole_export_follows_its_pages_up_to_its_limit() {
         assert!(last.starts_with(r#"{"key":"2004""#), "{last}");
         assert_eq!(end, r#"{"tombolo_end":{"lines":1003}}"#);
     }
+}
+
+#[test]
+fn a_load_that_would_damage_an_item_is_refused_before_it_writes() {
+    let cluster = LocalCluster::start_alone(&|settings| settings.items.siblings_max = 2);
+    let a = cluster.at("a");
+    CliRun::at(a, &["tables", "define", "carts", "--type", "register", "--resolver", "siblings"])
+        .expect(0);
+    a.put("carts", "k", "kept");
+    assert_eq!(import(a, "carts", &json!([{"key": "k", "siblings": [1, 2, 3]}]))[0], 400);
+    assert_eq!(page(a, "carts", &Value::Null)["lines"][0]["value"], "kept");
+
+    a.define("pads", "text");
+    a.put("pads", "k", "first");
+    let lines = page(a, "pads", &Value::Null)["lines"].clone();
+    a.put("pads", "k", "SECOND");
+    a.call("DELETE", "/v1/tables/pads/items/k", None).expect(204);
+    // The tombstone may have been collected already.
+    let result = import(a, "pads", &lines);
+    assert!(result[0] == 400 || a.value("pads", "k") == "first", "{result}");
 }

@@ -118,7 +118,7 @@ fn read_states(
         next = if nth == range.limit || page.is_full() {
             Some(ExportCursor::before(&key))
         } else {
-            page.add_state(&key, &state, table.shape.resolver, start, now_ms)?
+            page.add_state(&key, &state, &table.shape, start, now_ms)?
         };
         if next.is_some() {
             break;

@@ -150,6 +150,7 @@ impl Importer<'_, '_> {
         let stored = self.stored(&line).await?;
         let key = line.key.clone();
         let ttl = line.ttl();
+        let siblings_max = self.cx.region.settings().item_limits().siblings_max;
         let shape = Arc::clone(&self.shape);
         let plan = move || {
             let _memory = memory;
@@ -159,6 +160,9 @@ impl Importer<'_, '_> {
             LineWrite::Needless => Ok(Some(StatusCode::NOT_MODIFIED)),
             LineWrite::One(operation, _) if self.table.is_none() => {
                 self.rehearse(key, operation, bytes).await.map(Some)
+            }
+            LineWrite::Siblings(values) if values.len() > siblings_max => {
+                Err(LineError::TooManySiblings { max: siblings_max }.into())
             }
             LineWrite::Siblings(_) if self.table.is_none() => Ok(Some(StatusCode::CREATED)),
             LineWrite::One(operation, condition) => {

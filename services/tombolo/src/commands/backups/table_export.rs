@@ -99,7 +99,7 @@ fn write_whole(
         while let Some(start) = next.take() {
             let mut page = ExportPage::default();
             if is_more_than_value(table.shape.data_type) {
-                next = page.add_state(&key, &state, resolver, &start, taken_at_ms)?;
+                next = page.add_state(&key, &state, &table.shape, &start, taken_at_ms)?;
             } else {
                 let id = ItemKey { table: table.id, key: key.clone() };
                 let mut item = Item::at(id, &state, resolver, taken_at_ms);

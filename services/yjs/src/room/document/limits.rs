@@ -23,7 +23,7 @@ impl TextSource {
     pub(in crate::room) fn deleted_content(&self) -> Result<DeletedContent, CloseCause> {
         let view = self.rooms.region.view();
         let table = view.catalog().by_id(&self.table.id).ok_or(CloseCause::Dropped)?;
-        Ok(deleted_content(table))
+        Ok(deleted_content(&table.shape))
     }
 
     /// Returns an editor's update as it is to be stored. Fails if that is larger than an item.

@@ -57,7 +57,7 @@ impl<'a> TextEditor<'a> {
             let state = read_item(&view, item)
                 .await?
                 .unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
-            let deleted_content = deleted_content(table);
+            let deleted_content = deleted_content(&table.shape);
             drop(view);
             if turn.slot.is_some() || memory.try_cover(&region.0.texts, &state).await? {
                 return Ok(Self {
