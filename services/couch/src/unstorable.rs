@@ -55,6 +55,9 @@ impl UnstorableLog {
 
     /// Counts and logs a document. Only the device has it, so an operator must be able to find out which it is.
     pub(crate) fn record(&mut self, id: &str, error: &CouchError) {
+        if self.db.is_dry_run {
+            return;
+        }
         self.db.metrics.unstorable.inc();
         self.count += 1;
         if self.count <= LOGGED_DOCUMENTS_MAX {

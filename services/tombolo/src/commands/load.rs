@@ -86,7 +86,7 @@ fn send(
             scope.spawn(move || batches.into_iter().for_each(|items| writer.write(items)));
             queue
         }));
-        let read = distribute(source, &mut lanes, progress);
+        let read = distribute(arguments, source, &mut lanes, progress);
         lanes.flush();
         if read.is_ok() && !progress.is_stopped() {
             follow(source, mode, &mut lanes, progress);
@@ -129,15 +129,22 @@ fn check(arguments: &Put, table: &TableBody, source: &mut ItemFile) -> Result<()
 
 /// The second pass: hands each item to the thread that writes its key, until the load is over.
 fn distribute(
+    arguments: &Put,
     source: &ItemFile,
     lanes: &mut Lanes,
     progress: &LoadProgress,
 ) -> Result<(), CliError> {
     let mut items = source.items()?;
+    let refuses_repeats = arguments.loading.dry_run && arguments.writing.if_absent;
+    let mut keys = SeenKeys::default();
     while !progress.is_stopped() {
         let Some(item) = items.next_item()? else { break };
         progress.count_read();
-        lanes.push(item);
+        if refuses_repeats && keys.insert(&item.key, item.at).is_err() {
+            progress.failed(item.at, &dry_run::repeated_key());
+        } else {
+            lanes.push(item);
+        }
     }
     Ok(())
 }

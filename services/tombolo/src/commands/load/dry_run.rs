@@ -2,11 +2,14 @@
 //!
 //! It sends each as the only entry of a batch's dry run instead.
 
+use serde_json::json;
 use tombolo_bodies::items::BatchResultBody;
+use tombolo_bodies::whole::ImportBody;
 use tombolo_datatypes::JsonText;
 use tombolo_files::FileItem;
 
 use super::parts;
+use super::whole::outcome_of;
 use super::writer::{ItemOutcome, ItemWriter, PART_BYTES_MAX, WriteMode};
 use crate::cli::TimeToLive;
 use crate::client::{ProblemReply, RestCall, RestTarget};
@@ -38,6 +41,13 @@ pub(super) fn try_item(writer: &ItemWriter<'_>, item: &FileItem) -> Result<ItemO
     Ok(outcome)
 }
 
+/// Returns the refusal that a key's second item gets under `--if-absent`. A dry run has not stored the first.
+pub(super) fn repeated_key() -> CliError {
+    let detail = "An earlier item of the file has this key";
+    let problem = json!({"status": 412, "code": "version_mismatch", "detail": detail});
+    CliError::Refused(ProblemReply::read(412, problem.to_string().into()))
+}
+
 impl ItemTrial<'_> {
     fn try_value(&self, value: &JsonText, floor: Option<i64>) -> Result<ItemOutcome, CliError> {
         let mode = self.writer.mode;
@@ -48,6 +58,7 @@ impl ItemTrial<'_> {
         if mode == WriteMode::ReplaceSet
             && let [first, rest @ ..] = &parts::of_set(value, PART_BYTES_MAX)[..]
         {
+            self.try_whole(value)?;
             rest.iter().try_for_each(|part| self.send("put", part.as_str()).map(drop))?;
             return self.send("put", first.as_str());
         }
@@ -56,11 +67,27 @@ impl ItemTrial<'_> {
                 if mode == WriteMode::ReplaceDocument && value.as_str().len() > PART_BYTES_MAX =>
             {
                 let patches = parts::of_document(value, PART_BYTES_MAX).ok_or(refusal)?;
+                self.try_whole(value)?;
                 patches.iter().try_for_each(|patch| self.send("patch", patch).map(drop))?;
                 self.send("put", "{}")
             }
             tried => tried,
         }
+    }
+
+    /// Parts that each fit may exceed an item together. The dry run of an import takes them as one value.
+    fn try_whole(&self, value: &JsonText) -> Result<(), CliError> {
+        let ItemWriter { client, url, arguments, .. } = *self.writer;
+        let key = JsonText::string(self.key);
+        let line = format!(r#"{{"key":{},"value":{}}}"#, key.as_str(), value.as_str());
+        let call =
+            RestCall::new("POST", url, RestTarget::table(&arguments.table).segment("import"));
+        let body = format!(r#"{{"dry_run":{{}},"lines":[{line}]}}"#);
+        let ImportBody { results } = match client.send(call.read_only().json(body)) {
+            Err(CliError::Refused(problem)) if problem.is_of_older_release() => return Ok(()),
+            reply => reply?.read()?,
+        };
+        results.iter().try_for_each(|result| outcome_of(result).map(drop))
     }
 
     fn send(&self, action: &str, json: &str) -> Result<ItemOutcome, CliError> {

@@ -14,6 +14,7 @@ use tombolo_files::{FileFault, InputFormat, ItemFile, LocatedFault, TextPosition
 use tombolo_replication::request::ENTRIES_MAX;
 use tombolo_whole::{ExportFileError, ExportHeader, ExportReader, LineError, LineHead, WholeLine};
 
+pub(super) use self::sender::outcome_of;
 use self::sender::{LineBatch, LineSender};
 use super::JOBS;
 use super::progress::LoadProgress;

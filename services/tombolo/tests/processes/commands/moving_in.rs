@@ -96,3 +96,19 @@ fn a_dry_run_refuses_what_the_load_refuses_and_writes_nothing() {
     assert_eq!(dry.json()["would_write"], 40);
     assert_eq!(run(a, "export flag").expect(0).lines().len(), 1);
 }
+
+#[test]
+fn a_dry_run_adds_up_the_writes_of_one_key() {
+    let cluster = LocalCluster::start_alone(&|settings| settings.items.item_bytes_max = 2 << 20);
+    let a = cluster.at("a");
+    a.define("sets", "set");
+    let set = |count: usize| {
+        let elements: Vec<_> = (0..count).map(|nth| format!("{nth:0500}")).collect();
+        json!({"k": elements}).to_string()
+    };
+    load(a, "sets", &["--dry-run"], &set(2_500)).expect(0);
+    load(a, "sets", &["--dry-run"], &set(5_000)).expect(4);
+    let twice = r#"{"key":"k","value":[1]}"#.repeat(2);
+    load(a, "sets", &["--dry-run", "--if-absent"], &twice).expect(4);
+    load(a, "sets", &["--if-absent"], &twice).expect(4);
+}

@@ -104,7 +104,9 @@ impl LineSender<'_> {
     }
 }
 
-fn outcome_of(result: &ImportResultBody) -> Result<ItemOutcome, CliError> {
+pub(in crate::commands::load) fn outcome_of(
+    result: &ImportResultBody,
+) -> Result<ItemOutcome, CliError> {
     match (result.status, &result.code) {
         (200, None) => Ok(ItemOutcome::Replaced),
         (201, None) => Ok(ItemOutcome::Created),
