@@ -128,7 +128,10 @@ impl ResultRows {
             if self.fault.is_none() {
                 self.fault = error.filter(|error| match self.mode {
                     RevisionMode::Edit => error.status.is_server_error(),
-                    RevisionMode::Replicate => !matches!(error.error, "forbidden" | "conflict"),
+                    RevisionMode::Replicate => {
+                        !matches!(error.error, "forbidden" | "conflict")
+                            && *error != CouchError::missing()
+                    }
                 });
             }
         }

@@ -24,7 +24,7 @@ const TREE_ITEMS_MAX: usize = 16;
 /// The size of a whole tree under any settings: half of the largest item that regions transfer.
 const TREE_BYTES_MAX: usize = 256 << 20;
 /// The size of a tree's released blobs. Regions can transfer that beside the largest tree.
-const RELEASED_BYTES_MAX: usize = 192 << 20;
+const RELEASED_BYTES_MAX: usize = 128 << 20;
 /// Released blobs of this size do not wait for the regular collection.
 pub(super) const EARLY_COLLECTION_BYTES: usize = 32 << 20;
 /// The size that a body, a link or a tombstone counts beside its content.
