@@ -1,5 +1,10 @@
+import { existsSync } from "node:fs";
 import js from "@eslint/js";
 import typescript from "typescript-eslint";
+
+// These tests have large libraries of their own. The rules that need types apply once those are installed.
+const packages = ["tests/pouchdb/libraries", "tests/yjs/tiptap"];
+const uninstalled = packages.filter((folder) => !existsSync(`${folder}/node_modules`));
 
 export default [
     js.configs.recommended,
@@ -13,4 +18,5 @@ export default [
             "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
         },
     },
+    ...uninstalled.map((folder) => ({ files: [`${folder}/*.ts`], ...typescript.configs.disableTypeChecked })),
 ];

@@ -97,6 +97,7 @@ impl CommitGroup {
 
 /// The single writer of the in-memory layers above the state database.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub struct Overlay {
     options: OverlayOptions,
     view: Arc<ArcSwap<View>>,

@@ -102,7 +102,7 @@ impl<'a> SpecialMembers<'a> {
                     value,
                     "illegal_docid",
                     "Document id must be a string of whole Unicode characters",
-                )?
+                )?;
             }
             "_rev" => self.rev = typed(value, "bad_request", "Invalid rev format")?,
             "_deleted" => {

@@ -87,7 +87,7 @@ pub(crate) enum CliCommand {
     /// Read an item, or several from one view.
     Get(Get),
     /// Write an item, or load items from a file.
-    Put(Put),
+    Put(Box<Put>),
     /// Apply operations to an item, such as incrementing a counter or changing a document's fields.
     Patch(PatchArgs),
     /// Delete an item.

@@ -87,8 +87,8 @@ impl Client<'_> {
 
 fn throwaway_leader(region: &Region) -> Leader {
     let view = region.view();
-    let applied = view.vector().as_ref().clone();
-    let applier = Applier::resume(applied, view.stamp_floor(), view.catalog().as_ref().clone());
+    let vector = view.vector().as_ref().clone();
+    let applier = Applier::resume(vector, view.stamp_floor(), view.catalog().as_ref().clone());
     Leader::resume(region.replica(), applier).with_limits(region.settings().item_limits())
 }
 

@@ -145,7 +145,7 @@ impl OversizedFilter {
         }
         match (self.position, piece) {
             (Position::Outside, b"\"") | (Position::AfterBackslash, _) => {
-                self.position = Position::InString
+                self.position = Position::InString;
             }
             (Position::InString, b"\"") => self.position = Position::Outside,
             (Position::InString, b"\\") => self.position = Position::AfterBackslash,

@@ -119,7 +119,7 @@ impl ProviderConnection {
                 self.handle_token(&name, &token, version).await?;
             }
             (ProviderMessage::Yjs(message), Some(document)) => {
-                document.pass_on(message, length).await?
+                document.pass_on(message, length).await?;
             }
             (ProviderMessage::Yjs(YjsMessage::StateVector(vector)), None)
                 if self.may_omit_token =>

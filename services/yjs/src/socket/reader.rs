@@ -74,7 +74,7 @@ impl MessageReader {
             while let Some(message) = self.frames.next()? {
                 match message {
                     SocketMessage::Ping(bytes) => {
-                        self.outbox.push(OutgoingFrame::control(OpCode::Pong, &bytes))
+                        self.outbox.push(OutgoingFrame::control(OpCode::Pong, &bytes));
                     }
                     SocketMessage::Binary(bytes) => return Ok(bytes),
                 }

@@ -166,13 +166,13 @@ mod tests {
         let mut builder = BatchBuilder::new(VersionVector::new(), limit, one_entry, everywhere);
         for (seq, keys) in (1..).zip(changes.split(' ')) {
             let written = WriteId { dot: Dot::new(author, seq), stamp: HybridTimestamp::ZERO };
-            let changed = keys.chars().map(|letter| {
+            let items = keys.chars().map(|letter| {
                 let key = Key::new(&letter.to_string()).unwrap();
                 let item = Some(ItemKey { table: TableId(Dot::new(author, 1)), key });
                 let table = TableName::new("t").unwrap();
                 Changed { table, item, written, changes_by_keystroke: letter.is_uppercase() }
             });
-            if !builder.push(written, changed.collect()) {
+            if !builder.push(written, items.collect()) {
                 break;
             }
         }

@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use tombolo_files::{FileItem, ItemContent};
@@ -97,7 +96,7 @@ impl RevisionWriter<'_> {
     }
 
     /// Returns the keys of the items whose revisions the table may lack.
-    fn missing(&self, items: &[FileItem]) -> Result<BTreeMap<String, IgnoredAny>, CliError> {
+    fn missing(&self, items: &[FileItem]) -> Result<Map<String, Value>, CliError> {
         let mut offered = Map::new();
         for item in items {
             let NamedRevision { rev } = serde_json::from_str(document(item)).map_err(|error| {
@@ -109,7 +108,7 @@ impl RevisionWriter<'_> {
         match self.single.client.send(call) {
             // A token may write without reading. Any other cause refuses the push too.
             Err(CliError::Refused(problem)) if problem.is_final() => {
-                Ok(items.iter().map(|item| (item.key.clone(), IgnoredAny)).collect())
+                Ok(items.iter().map(|item| (item.key.clone(), Value::Null)).collect())
             }
             reply => reply?.read(),
         }
