@@ -101,6 +101,10 @@ impl RecordLayout {
             {
                 bare(None)
             }
+            // A row of a bug tracker may have the type "Feature" too.
+            Some(ForeignStore::GeoJson) if is_keyed && find(first, "geometry").is_none() => {
+                bare(None)
+            }
             Some(store) => bare(Some(store)),
             // Several collections that each have the key are rows themselves.
             None if geojson::is_collection(first) && (sample.is_alone || !is_keyed) => {

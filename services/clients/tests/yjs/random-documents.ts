@@ -52,7 +52,8 @@ function contents(value: unknown): unknown {
     const byKey = (entries: [string, unknown][]) =>
         entries.sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, member]) => [key, contents(member)]);
     if (value instanceof Y.Doc) return ["doc", value.guid, contents(value.meta), value.gc, value.autoLoad];
-    if (value instanceof Y.Map) return ["map", (value as Y.XmlHook).hookName, byKey([...value.entries()])];
+    const hookName = value instanceof Y.XmlHook && value.hookName;
+    if (value instanceof Y.Map) return ["map", hookName, byKey([...value.entries()])];
     if (value instanceof Y.Text) {
         return [value.constructor.name, deltaOf(value).map((part) => [contents(part.insert), part.attributes])];
     }
@@ -111,7 +112,7 @@ class Author {
         const format = { [this.#pick(["bold", "link"])]: this.#json(2) };
         this.#pick([
             () => text.insert(at, this.#some(() => this.#pick(STRINGS)).join("")),
-            () => [..."word"].forEach((letter, n) => text.insert(at + n, letter)),
+            () => ["w", "o", "r", "d"].forEach((letter, n) => text.insert(at + n, letter)),
             () => text.insert(at, this.#pick(STRINGS), format),
             () => text.format(at, count, format),
             () => text.insertEmbed(at, this.#pick([{ image: this.#json(2) }, new Y.Map()])),

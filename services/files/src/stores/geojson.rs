@@ -8,7 +8,7 @@ pub(crate) fn is_collection(object: &JsonMembers) -> bool {
 }
 
 pub(super) fn is_feature(object: &JsonMembers) -> bool {
-    has_type(object, "Feature") && find(object, "geometry").is_some()
+    has_type(object, "Feature") && find(object, "geometry").or(find(object, "properties")).is_some()
 }
 
 /// Returns true for a geometry or a topology, which has no features.

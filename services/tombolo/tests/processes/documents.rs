@@ -107,8 +107,12 @@ fn a_deletion_hides_concurrent_edits_and_each_is_restored_alone() {
 }
 
 #[test]
-fn two_writes_to_an_expired_document_leave_one_of_them_whole() {
+fn two_writes_to_an_expired_document_merge() {
     let cluster = LocalCluster::start();
+    eventually("the protocol is recorded", || {
+        let members = cluster.at("a").call_admin("GET", "/v1/members").expect(200);
+        members["protocol"].as_u64() >= Some(5)
+    });
     define(&cluster, &json!({"mode": "multi_leader"}));
     let [a, _, c] = cluster.all();
     let target = item("docs", "k");
@@ -121,9 +125,7 @@ fn two_writes_to_an_expired_document_leave_one_of_them_whole() {
     patch(a, &json!({"merge": {"a": 1}}));
     patch(c, &json!({"merge": {"c": 1}}));
     cluster.control_links_of("c", "resume");
-    cluster.converge();
-    let (won, lost) = if a.value("docs", "k")["a"] == 1 { ("a", "/c") } else { ("c", "/a") };
-    assert_shown(&cluster, &json!({won: 1}), &json!({lost: 1}));
+    assert_shown(&cluster, &json!({"a": 1, "c": 1}), &json!({}));
 }
 
 #[test]

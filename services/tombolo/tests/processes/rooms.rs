@@ -1,7 +1,7 @@
 //! Tests what real editors cannot bring about at will: the limits of y-websocket's rooms, and exact orders.
 
 use tombolo_settings::Settings;
-use tombolo_text::{AwarenessState, merge};
+use tombolo_text::{AwarenessState, DeletedContent, compact, merge};
 
 use crate::support::{LocalCluster, LocalRegion, RawEditor, eventually, item};
 
@@ -48,7 +48,8 @@ fn an_idle_room_is_evicted_and_a_returning_editor_writes_nothing() {
     let update = merge(&[&RawEditor::insertion(1, "ab"), &[0, 1, 1, 1, 0, 1]]);
     let mut editor = RawEditor::join(a, "docs/k");
     editor.send(RawEditor::UPDATE, &update);
-    assert_eq!(editor.receive(RawEditor::UPDATE), update);
+    let without_deleted = compact(&[&update], DeletedContent::Discarded).unwrap();
+    assert_eq!(editor.receive(RawEditor::UPDATE), without_deleted);
     assert!(shows(a, "tombolo_yjs_rooms", 1.0));
     drop(editor);
     eventually("the room is evicted", || {
