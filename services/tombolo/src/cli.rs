@@ -87,7 +87,7 @@ pub(crate) enum CliCommand {
     /// Read an item, or several from one view.
     Get(Get),
     /// Write an item, or load items from a file.
-    Put(Box<Put>),
+    Put(Put),
     /// Apply operations to an item, such as incrementing a counter or changing a document's fields.
     Patch(PatchArgs),
     /// Delete an item.
@@ -102,7 +102,7 @@ pub(crate) enum CliCommand {
     Export(Export),
     Import(Import),
     /// List, create, alter and drop tables.
-    Tables(TablesArgs),
+    Tables(Box<TablesArgs>),
     /// Show or move the home of a leader-follower table: the region that accepts its writes.
     ///
     /// Without --to, show the home and any stranded writes, which a former home did not replicate in time.

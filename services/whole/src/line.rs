@@ -46,7 +46,7 @@ pub(crate) struct LineJson<'a> {
     pub(crate) expires_at_ms: Option<u64>,
 }
 
-/// What a command must know of a line to pass it on.
+/// The members of a line that a command needs to pass it on.
 #[derive(Debug, Deserialize)]
 pub struct LineHead {
     /// The item's key.

@@ -25,7 +25,7 @@ use crate::output::{print_note, with_spinner};
 const RESULT_BYTES: usize = 1 << 20;
 const RESOLVED_INPUTS: &str = "the inputs of items that the function has resolved";
 
-/// What the file holds of each item.
+/// The part of each item that the file holds.
 #[derive(Clone, Copy)]
 pub(super) enum ItemForm {
     Whole,
