@@ -48,13 +48,18 @@ function load(updates: Uint8Array[]): Y.Doc {
     return doc;
 }
 
+/** Yjs spoils a surrogate pair whose halves are deleted by two updates, unless those are merged. So all count as spoiled. */
+function describeVersion(doc: Y.Doc, snapshot: Y.Snapshot): string {
+    return describe(Y.createDocFromSnapshot(doc, snapshot)).replace(/[\ud800-\udfff]/g, "\ufffd");
+}
+
 async function assertExact(region: number, table: string, hasHistory: boolean): Promise<void> {
     for (const { seed, updates, snapshots } of documents) {
         const read = (doc: Y.Doc) => ({
             seed,
             vector: Y.encodeStateVector(doc),
             now: describe(doc),
-            earlier: hasHistory && snapshots.map((snapshot) => describe(Y.createDocFromSnapshot(doc, snapshot))),
+            earlier: hasHistory && snapshots.map((snapshot) => describeVersion(doc, snapshot)),
         });
         const expected = load(updates);
         const { value } = await cluster.api<{ value: string }>(region, "GET", `/v1/tables/${table}/items/${seed}`);
