@@ -114,6 +114,17 @@ impl Field for Option<SocketAddr> {
     }
 }
 
+/// A region that may be left out as an empty string.
+impl Field for Option<RegionId> {
+    fn parse(raw: &RawSetting<'_>, unit: Unit) -> Option<Self> {
+        if raw.text()?.is_empty() { Some(None) } else { RegionId::parse(raw, unit).map(Some) }
+    }
+
+    fn value(&self, _: Unit) -> toml::Value {
+        self.map(|region| region.to_string()).unwrap_or_default().into()
+    }
+}
+
 pub(super) const ELEMENTS_MAX: usize = 64;
 
 /// A list: an array of texts, or one text with commas between them.

@@ -36,6 +36,7 @@ mod nearest;
 mod page_tests;
 pub mod places;
 mod raw;
+mod redis;
 mod reference;
 mod region;
 mod render;
@@ -74,6 +75,7 @@ pub use listeners::{Http, Listen};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
 pub use memory::{MEMORY_BYTES_MIN, MemoryShares};
 pub use places::Place;
+pub use redis::RedisSettings;
 pub use reference::{Allowed, SettingDoc, Unit, reference};
 pub use region::RegionSettings;
 pub use replication::Replication;
@@ -104,6 +106,8 @@ pub struct Settings {
     pub jwt: Jwt,
     /// The limits of the application API.
     pub http: Http,
+    /// The behaviour of the Redis listener.
+    pub redis: RedisSettings,
     /// The admin listener and the console.
     pub admin: Admin,
     /// The clock offset, for tests.
@@ -189,6 +193,7 @@ impl Settings {
             tls: TlsSettings::default(),
             jwt: Jwt::default(),
             http: Http::default(),
+            redis: RedisSettings::default(),
             admin: Admin::default(),
             clock: Clock::default(),
             leader: Leader::default(),
@@ -243,6 +248,7 @@ impl Settings {
         self.tls.overlay(layers)?;
         self.jwt.overlay(layers)?;
         self.http.overlay(layers)?;
+        self.redis.overlay(layers)?;
         self.admin.overlay(layers)?;
         self.clock.overlay(layers)?;
         self.leader.overlay(layers)?;
@@ -259,7 +265,7 @@ impl Settings {
         self.telemetry.overlay(layers)
     }
 
-    fn sections(&self) -> [SectionValues; 21] {
+    fn sections(&self) -> [SectionValues; 22] {
         [
             self.region.values(),
             self.cluster.values(),
@@ -268,6 +274,7 @@ impl Settings {
             self.tls.values(),
             self.jwt.values(),
             self.http.values(),
+            self.redis.values(),
             self.admin.values(),
             self.clock.values(),
             self.leader.values(),
@@ -286,7 +293,7 @@ impl Settings {
     }
 }
 
-fn default_sections() -> [SectionValues; 21] {
+fn default_sections() -> [SectionValues; 22] {
     [
         RegionSettings::default_values(),
         ClusterSettings::default_values(),
@@ -295,6 +302,7 @@ fn default_sections() -> [SectionValues; 21] {
         TlsSettings::default().values(),
         Jwt::default().values(),
         Http::default().values(),
+        RedisSettings::default().values(),
         Admin::default().values(),
         Clock::default().values(),
         Leader::default().values(),
@@ -312,7 +320,7 @@ fn default_sections() -> [SectionValues; 21] {
     ]
 }
 
-const SECTIONS: [(&str, &[Fact]); 21] = [
+const SECTIONS: [(&str, &[Fact]); 22] = [
     (RegionSettings::NAME, RegionSettings::FACTS),
     (ClusterSettings::NAME, ClusterSettings::FACTS),
     (Listen::NAME, Listen::FACTS),
@@ -320,6 +328,7 @@ const SECTIONS: [(&str, &[Fact]); 21] = [
     (TlsSettings::NAME, TlsSettings::FACTS),
     (Jwt::NAME, Jwt::FACTS),
     (Http::NAME, Http::FACTS),
+    (RedisSettings::NAME, RedisSettings::FACTS),
     (Admin::NAME, Admin::FACTS),
     (Clock::NAME, Clock::FACTS),
     (Leader::NAME, Leader::FACTS),
