@@ -7,6 +7,7 @@ mod arguments;
 mod budget;
 mod command;
 mod commands;
+mod events;
 mod existing_key;
 mod fault;
 mod glob;
@@ -20,6 +21,7 @@ mod transaction;
 
 pub use budget::{BudgetLimits, MemoryMeter};
 pub use command::{Blocking, Command, KeyAccess, check_arity};
+pub use events::{EventClass, KeyEvent};
 pub use fault::Abort;
 pub use glob::matches;
 pub use script::{Eval, Script};

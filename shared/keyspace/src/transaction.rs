@@ -16,6 +16,7 @@ use tombolo_resp::{Bytes, Reply};
 
 use crate::arguments::Request;
 use crate::budget::{MemoryMeter, TransactionBudget};
+use crate::events::KeyEvent;
 use crate::existing_key::ExistingKey;
 use crate::fault::{CommandFault, Outcome, ensure};
 use crate::open_key::OpenKey;
@@ -43,6 +44,8 @@ pub struct Transaction<'a> {
     pub(crate) now_ms: u64,
     pub(crate) random: Random,
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
+    /// The events of the commands, while somebody listens.
+    pub(crate) events: Option<Vec<KeyEvent>>,
     /// The keys that were closed. One that is opened again stays open.
     closed: BTreeSet<Key>,
     /// The memory of the states that were first opened since the last closing.
@@ -85,6 +88,7 @@ impl<'a> Transaction<'a> {
             now_ms,
             random: Random(seed),
             drafts: BTreeMap::new(),
+            events: None,
             heads: BTreeMap::new(),
             savepoint: None,
         }
