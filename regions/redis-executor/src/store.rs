@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tombolo_actors::{CheckedView, Found, KeyRange, LeaderTable, RequestError};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemHead, ItemState};
-use tombolo_keyspace::{Abort, KeyStore};
+use tombolo_keyspace::{Abort, KeyStore, Rivals};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
@@ -238,6 +238,18 @@ impl KeyStore for AttemptStore<'_, '_> {
 
     fn keep_published(&mut self, count: usize) {
         self.messages.truncate(count);
+    }
+
+    fn rivals(&self) -> Option<Rivals> {
+        let table = self.job.pipeline.table;
+        let region = &self.job.executor.region;
+        let members = region.members();
+        let regions = members.listed().len();
+        if regions <= 1 || region.view().catalog().by_name(table)?.shape.strategy.home().is_some() {
+            return None;
+        }
+        let place = members.listed().iter().position(|member| member.region == region.name());
+        Some(Rivals { table, region: region.name(), place: place.unwrap_or(regions), regions })
     }
 }
 

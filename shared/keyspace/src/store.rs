@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tombolo_causality::RegionId;
 use tombolo_datatypes::redis::key_text;
 use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_replication::Key;
@@ -43,6 +44,34 @@ pub trait KeyStore {
 
     /// Drops all but the first `count` of those messages.
     fn keep_published(&mut self, count: usize);
+
+    /// Returns `None` if one region decides all commands: the database has a home, or the cluster no second region.
+    fn rivals(&self) -> Option<Rivals> {
+        None
+    }
+}
+
+/// The regions that each decide the commands of a database without a home.
+#[derive(Clone, Copy, Debug)]
+pub struct Rivals {
+    /// The database's table.
+    pub table: &'static str,
+    /// This region.
+    pub region: RegionId,
+    /// Its place in the list of members.
+    pub place: usize,
+    /// The length of that list.
+    pub regions: usize,
+}
+
+impl Rivals {
+    /// Returns the command that makes this region the home.
+    pub fn home_command(&self) -> String {
+        let Self { table, region, .. } = self;
+        format!(
+            "tombolo tables alter {table} --home {region} --acks semi_sync --consistency strong"
+        )
+    }
 }
 
 /// The names at which scans of large collections go on. It may forget any.
