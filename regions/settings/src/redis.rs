@@ -2,7 +2,10 @@
 
 use tombolo_causality::RegionId;
 
-use super::reference::Allowed;
+use super::PeerAddress;
+use super::field::Field;
+use super::raw::RawSetting;
+use super::reference::{Allowed, Unit};
 use super::section::section;
 
 section! {
@@ -16,5 +19,29 @@ section! {
         /// `notify-keyspace-events`.
         "notify_keyspace_events" notify_keyspace_events: String [None] = String::new(),
             Allowed::Form("Redis's letters, such as Ex, or an empty string for none");
+        /// The address that this region names to Sentinel clients. The default is the one that the client has
+        /// reached. Set it behind NAT, a load balancer or a mapped port.
+        "advertise" advertise: Option<PeerAddress> [None] = None,
+            Allowed::Form("host:port, or an empty string for the default");
+        /// Further names that `SENTINEL MASTERS` lists, beside `mymaster` and other usual ones. redis-py looks
+        /// for its service's name there.
+        "master_names" master_names: Vec<String> [None] = Vec::new(),
+            Allowed::Form("up to 64 names");
+    }
+}
+
+/// An address with a known port, which may be left out as an empty string.
+impl Field for Option<PeerAddress> {
+    fn parse(raw: &RawSetting<'_>, _: Unit) -> Option<Self> {
+        let text = raw.text()?;
+        if text.is_empty() {
+            return Some(None);
+        }
+        let address: PeerAddress = text.parse().ok()?;
+        (address.port() != 0).then_some(Some(address))
+    }
+
+    fn value(&self, _: Unit) -> toml::Value {
+        self.as_ref().map(ToString::to_string).unwrap_or_default().into()
     }
 }
