@@ -219,7 +219,7 @@ impl<'a> Converter<'a> {
     }
 }
 
-fn number(value: &Value) -> Option<f64> {
+pub(crate) fn number(value: &Value) -> Option<f64> {
     match value {
         #[expect(clippy::cast_precision_loss, reason = "it was a double in Lua")]
         Value::Integer(number) => Some(*number as f64),

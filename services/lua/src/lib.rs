@@ -1,10 +1,11 @@
 //! This crate runs the Lua 5.1 scripts of Redis clients, within limits.
 //!
 //! Each thread keeps one VM, and no script can leave anything in it for the next. A hook meters instructions. Library
-//! functions whose work memory does not bound are written in Lua, so the same hook meters them.
+//! functions whose work memory does not bound are written in Lua, so the same hook meters them, or count their own steps.
 
 mod convert;
 mod meter;
+mod native;
 mod vm;
 
 pub use meter::{LuaLimits, Stop};

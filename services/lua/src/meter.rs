@@ -60,7 +60,7 @@ impl ScriptMeter {
         Ok(())
     }
 
-    /// Keeps the first cause, and returns the error that unwinds the script.
+    /// Keeps the first cause, and returns the error that unwinds the script. Only this error has no message.
     pub(crate) fn stop(&self, stop: Stop) -> mlua::Error {
         if self.stopped.get().is_none() {
             self.stopped.set(Some(stop));

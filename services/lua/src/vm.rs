@@ -2,7 +2,7 @@
 //! of compiled scripts, and drops it only if a script has left it large.
 
 use std::cell::Cell;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::rc::Rc;
 
@@ -11,6 +11,7 @@ use tombolo_resp::{Bytes, Protocol, Reply};
 
 use crate::convert::{CallArguments, Converter};
 use crate::meter::ScriptMeter;
+use crate::native::{self, SharedJsonOptions, catchable_message};
 use crate::{LuaLimits, Stop, sha1_hex};
 
 /// The files form one chunk, so each sees the locals of those before it.
@@ -25,9 +26,9 @@ const LIBRARY: &str = concat!(
 /// One instruction can scan a long string, so the hook must run often.
 const STEPS_PER_HOOK: u32 = 16;
 /// Above this size, a VM collects its garbage after a run. It is dropped if more than half remains.
-const IDLE_BYTES: usize = 1 << 20;
-/// The cache is emptied when its sources exceed this size.
-const CACHE_BYTES: usize = 256 << 10;
+const IDLE_BYTES: usize = 2 << 20;
+/// The cache is emptied when its sources exceed this size. It holds all scripts of `BullMQ`, which have 400 KB.
+const CACHE_BYTES: usize = 512 << 10;
 /// A cached script counts for at least this size, because mlua can hold only 8,000 references.
 const ENTRY_BYTES: usize = 512;
 const NO_MEMORY_LIMIT: usize = 0;
@@ -39,9 +40,11 @@ thread_local! {
 pub(crate) struct Vm {
     compile: Function,
     run: Function,
-    cache: HashMap<Bytes, Function>,
+    /// The key is a source after its length. Comparing those is much faster than hashing a long source.
+    cache: BTreeMap<(usize, Bytes), Function>,
     cache_bytes: usize,
     meter: Rc<ScriptMeter>,
+    json_options: SharedJsonOptions,
     lua: Lua,
 }
 
@@ -83,10 +86,14 @@ impl Vm {
             tracing::debug!("script logged {:?}", text.to_string_lossy());
             Ok(())
         })?;
-        let (compile, run) = lua.load(LIBRARY).set_name("=library").call((sha1, log))?;
-        let cache = HashMap::new();
+        let message = lua.create_function(|_, error: mlua::Error| Ok(catchable_message(&error)))?;
         let meter = Rc::default();
-        Ok(Box::new(Self { compile, run, cache, cache_bytes: 0, meter, lua }))
+        let json_options = Rc::default();
+        let libraries = native::libraries(&lua, &meter, &json_options)?;
+        let chunk = lua.load(LIBRARY).set_name("=library");
+        let (compile, run) = chunk.call((sha1, log, message, libraries))?;
+        let cache = BTreeMap::new();
+        Ok(Box::new(Self { compile, run, cache, cache_bytes: 0, meter, json_options, lua }))
     }
 
     fn limit(&self, limits: LuaLimits) -> mlua::Result<()> {
@@ -120,13 +127,14 @@ impl Vm {
         if source.len() > self.meter.memory_bytes.get() {
             return Err(self.meter.stop(Stop::Memory));
         }
-        if let Some(script) = self.cache.get(source) {
+        let key = (source.len(), source.clone());
+        if let Some(script) = self.cache.get(&key) {
             return Ok(Compiled::Script(script.clone()));
         }
         match self.compile.call(self.lua.create_string(&source[..])?)? {
             Value::Function(script) => {
                 self.cache_bytes += source.len().max(ENTRY_BYTES);
-                self.cache.insert(source.clone(), script.clone());
+                self.cache.insert(key, script.clone());
                 Ok(Compiled::Script(script))
             }
             Value::String(line) => Ok(Compiled::Error(line.to_string_lossy())),
@@ -143,6 +151,7 @@ impl Vm {
         call: &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
         lack: &dyn Fn(&str) -> Option<String>,
     ) -> mlua::Result<Reply> {
+        self.json_options.take();
         let converter = |protocol| Converter::new(&self.lua, &self.meter, protocol);
         let keys = converter(Protocol::Resp2).strings(keys)?;
         let arguments = converter(Protocol::Resp2).strings(arguments)?;

@@ -60,8 +60,8 @@ fn a_runtime_error_names_the_script_and_line() {
             "dofile()",
             "ERR user_script:1: Script attempted to access nonexistent global variable 'dofile'",
         ),
-        ("cjson.encode(1)", "ERR user_script:1: The Lua library 'cjson' is not supported"),
-        ("load()", "ERR user_script:1: The Lua function 'load' is not supported"),
+        ("return cmsgpack.unpack('\\145')", "ERR user_script:1: Missing bytes in input."),
+        ("load()", "ERR user_script:1: The Lua global 'load' is not supported"),
         ("redis.debug()", "ERR user_script:1: The Lua function 'redis.debug' is not supported"),
         ("redis.nothing()", "ERR user_script:1: attempt to call field 'nothing' (a nil value)"),
         ("table.sort({{}, {}})", "ERR user_script:1: attempt to compare two table values"),
@@ -98,7 +98,9 @@ fn rewritten_functions_agree_with_lua() {
 
 #[test]
 fn shared_tables_cannot_change() {
-    for table in "_G redis string table math getmetatable('') getmetatable('').__index".split(' ') {
+    let tables = "_G redis string table math cjson cmsgpack struct bit rawget(_G,'bit') \
+        getmetatable(_G) getmetatable('') getmetatable('').__index rawget(getmetatable(''),'__index')";
+    for table in tables.split(' ') {
         for write in [
             "t[1] = 1",
             "rawset(t, 1, 1)",
@@ -124,6 +126,13 @@ fn a_script_cannot_catch_a_stop() {
         ("table.sort({('a'):rep(7000):byte(1, -1)})", Stop::Steps),
         ("('a'):rep(2^31)", Stop::Memory),
         ("local s = ('a'):rep(2e5) redis.pcall(s, s, s, s, s, s)", Stop::Memory),
+        (
+            "local t = {('a'):rep(1e4)} for i = 1, 40 do t = {t, t} end cjson.encode(t)",
+            Stop::Memory,
+        ),
+        ("local t = {('a'):rep(1e4)} t[2] = t t[3] = t cmsgpack.pack(t)", Stop::Memory),
+        ("local s = ('a'):rep(2e5) struct.pack('ssssss', s, s, s, s, s, s)", Stop::Memory),
+        ("cjson.decode('[' .. ('{},'):rep(4e4))", Stop::Memory),
         ("redis.pcall('stop')", Stop::Host),
     ] {
         for call in ["f()", "pcall(pcall, f)", "xpcall(f, f)", "xpcall(error, f)"] {
@@ -141,7 +150,9 @@ fn a_script_cannot_catch_a_stop() {
 #[test]
 fn the_host_can_end_a_script_that_needs_what_only_redis_has() {
     let eval = |source: &str| run(&bytes(source), &[], &[], LIMITS, &mut |_| None, &|_| None);
-    for body in ["cjson.encode(1)", "local f = string.dump f()", "redis.set_repl(redis.REPL_AOF)"] {
+    for body in
+        ["coroutine.running()", "local f = string.dump f()", "redis.set_repl(redis.REPL_AOF)"]
+    {
         for call in ["f()", "pcall(pcall, f)", "xpcall(f, type)", "xpcall(error, f)"] {
             let source = format!("local function f() {body} end {call}");
             assert_eq!(eval(&source), Err(Stop::Host), "{source}");
@@ -174,11 +185,73 @@ fn a_result_has_a_bounded_depth_and_size() {
 }
 
 #[test]
-fn unpack_gives_at_most_7997_values() {
-    assert_eq!(wire("return select('#', unpack({}, 1, 7997))"), ":7997|");
-    for range in ["1, 7998", "-2^31, 2^31 - 1", "0, 1/0"] {
+fn unpack_gives_at_most_7999_values() {
+    assert_eq!(wire("return select('#', unpack({}, 1, 7999))"), ":7999|");
+    // The hook must cope with a full stack, at whichever instruction it runs.
+    for idle in 0..16 {
+        let source = format!(
+            "local t = {{}} for i = 1, 7999 do t[i] = i end for i = 1, {idle} do end
+            return select(2, pcall(redis.call, 'a', 'b', unpack(t)))[8001]"
+        );
+        let limits = LuaLimits { memory_bytes: 8 << 20, ..LIMITS };
+        assert_eq!(eval(&source, limits), Ok(Reply::bulk("7999")));
+    }
+    for range in ["1, 8000", "-2^31, 2^31 - 1", "0, 1/0"] {
         let line =
             "-ERR user_script:1: too many results to unpack script: SHA, on @user_script:1.|";
         assert_eq!(wire(&format!("unpack({{}}, {range})")), line);
+    }
+}
+
+#[test]
+fn the_libraries_pay_a_step_for_each_value() {
+    for source in [
+        "local t = {} for i = 1, 40 do t = {t, t} end cjson.encode(t)",
+        "cjson.encode_sparse_array(false, 0) cjson.encode({[2^30] = 1})",
+        "cjson.decode('[' .. ('1,'):rep(2000))",
+        "local t = {} for i = 1, 9 do t[i] = t end cmsgpack.pack(t)",
+        r"cmsgpack.unpack('\221\255\255\255\255' .. ('\192'):rep(2000))",
+        "struct.size((' '):rep(2000))",
+    ] {
+        assert_eq!(eval(source, LuaLimits { steps: 1500, ..LIMITS }), Err(Stop::Steps), "{source}");
+    }
+}
+
+#[test]
+fn the_options_of_cjson_end_with_their_script() {
+    let third = "return cjson.encode(1 / 3)";
+    assert_eq!(wire(&format!("cjson.encode_number_precision(2) {third}")), "$4|0.33|");
+    assert_eq!(
+        wire(&format!("cjson.new().encode_number_precision(3) {third}")),
+        "$16|0.33333333333333|"
+    );
+}
+
+#[test]
+fn the_libraries_bound_nesting_and_the_number_of_values() {
+    let deep = "cjson.encode_max_depth(1e9) cjson.decode_max_depth(1e9)";
+    for (body, most, error) in [
+        ("local t = 1 for i = 1, n do t = {a = t} end cjson.encode(t)", 1500, "excessive nesting"),
+        ("cjson.decode(('['):rep(n) .. (']'):rep(n))", 1500, "too many nested"),
+        (r"cmsgpack.unpack(('\160'):rep(3999) .. ('\129\160'):rep(n) .. 1)", 1500, "nests more"),
+        (r"cmsgpack.unpack(('\160'):rep(n))", 4000, "use unpack_one"),
+        ("struct.unpack(('c'):rep(n), ('a'):rep(n))", 4000, "too many results"),
+    ] {
+        assert_eq!(wire(&format!("{deep} local n = {most} {body}")), "_|", "{body}");
+        let reply = wire(&format!("{deep} local n = {most} + 1 {body}"));
+        assert!(reply.contains(error), "{reply}");
+    }
+}
+
+#[test]
+fn a_library_that_lacks_memory_stops_the_script() {
+    for memory_bytes in (0..16_000).step_by(37) {
+        let source = format!(
+            "local packed = cmsgpack.pack(cjson.new().decode('[[{memory_bytes}], {{}}]'))
+            return select(2, pcall(cjson.encode, {{cmsgpack.unpack(packed), type}}))"
+        );
+        let expected = Reply::bulk("Cannot serialise function: type not supported");
+        let result = eval(&source, LuaLimits { memory_bytes, ..LIMITS });
+        assert!(result == Ok(expected) || result == Err(Stop::Memory), "{result:?}");
     }
 }

@@ -4,8 +4,8 @@
 /// The length of the longest integer.
 const INTEGER_BYTES: usize = "-9223372036854775808".len();
 
-/// The digits of a double that follow its first one.
-const PRECISION: isize = 16;
+/// The digits that tell any two doubles apart.
+const DOUBLE_DIGITS: usize = 17;
 
 /// Below this, Rust and C spell a whole number alike.
 const SHORT_WHOLE_NUMBERS: f64 = 1e15;
@@ -31,19 +31,29 @@ pub fn parse_double(text: &[u8]) -> Option<f64> {
 
 /// Formats a number as C's `%.17g` does.
 pub fn format_double(number: f64) -> String {
+    format_with_digits(number, DOUBLE_DIGITS)
+}
+
+/// Formats a number as C's `%g` does with this precision.
+pub fn format_with_digits(number: f64, digits: usize) -> String {
     if number.fract() == 0.0 && number.abs() < SHORT_WHOLE_NUMBERS {
-        return number.to_string();
+        let whole = number.to_string();
+        if whole.len() <= digits {
+            return whole;
+        }
     }
-    let scientific = format!("{number:.*e}", PRECISION.unsigned_abs());
-    let Some((digits, exponent)) = scientific.split_once('e') else {
+    let places = digits.saturating_sub(1);
+    let scientific = format!("{number:.places$e}");
+    let Some((mantissa, exponent)) = scientific.split_once('e') else {
         // Only an infinity and NaN have no exponent.
         return scientific.to_lowercase();
     };
+    let exponent: isize = exponent.parse().unwrap_or_default();
     let trimmed = |text: &str| text.trim_end_matches('0').trim_end_matches('.').to_owned();
-    match exponent.parse::<isize>().unwrap_or_default() {
-        PRECISION => format!("{number:.0}"),
-        exponent @ -4..PRECISION => trimmed(&format!("{number:.*}", exponent.abs_diff(PRECISION))),
-        exponent => format!("{}e{exponent:+03}", trimmed(digits)),
+    match places.checked_add_signed(-exponent) {
+        Some(0) => format!("{number:.0}"),
+        Some(places) if exponent >= -4 => trimmed(&format!("{number:.places$}")),
+        _ => format!("{}e{exponent:+03}", trimmed(mantissa)),
     }
 }
 

@@ -3,7 +3,7 @@
 -- This file builds their globals, and the helpers of the other files.
 -- Scripts reach shared tables only through empty read-only proxies. They never see the real globals.
 
-local sha1, log = ...
+local sha1, log, catchable_message, libraries = ...
 
 local error = error
 local pcall = pcall
@@ -71,13 +71,14 @@ local function integer(value, index, name, default)
   return number == number and modf(number) or 0
 end
 
+-- Maps each proxy to its shared table.
 local proxies = {}
 
 local function refuse() fail(READONLY) end
 
-local function readonly(shared)
-  local proxy = setmetatable({}, { __index = shared, __newindex = refuse, __metatable = false })
-  proxies[proxy] = true
+local function readonly(shared, shown_metatable)
+  local proxy = setmetatable({}, { __index = shared, __newindex = refuse, __metatable = shown_metatable or false })
+  proxies[proxy] = shared
   return proxy
 end
 
@@ -99,9 +100,12 @@ end
 -- The library checks its ranges first, so these mean that the stack could not grow.
 local NO_STACK = { ["too many results to unpack"] = true, ["stack overflow (string slice too long)"] = true }
 
--- Raises an error again if scripts may not catch it. Errors from Rust are the only userdata.
-local function rethrow_stop(problem)
-  if problem == NO_MEMORY or type(problem) == "userdata" or NO_STACK[library_error(problem)] then error(problem, 0) end
+-- Returns an error as scripts see it, or raises it again if they may not catch it.
+local function caught(problem)
+  if problem == NO_MEMORY or NO_STACK[library_error(problem)] then error(problem, 0) end
+  -- All other userdata are errors from Rust.
+  if type(problem) ~= "userdata" or problem == libraries.cjson.null then return problem end
+  return catchable_message(problem) or error(problem, 0)
 end
 
 local function error_line(problem)
@@ -129,6 +133,15 @@ local function missed_call(problem)
     and find(problem, "a nil value", 1, true) and lack(missed)
 end
 
+-- A C function has 8,000 stack slots, and the arguments of `unpack` take three.
+local C_RESULTS = 7997
+
+-- Works like `unpack`, for up to two more values.
+local function spread(t, first, last)
+  if last - first < C_RESULTS then return unpack(t, first, last) end
+  return rawget(t, first), rawget(t, first + 1), unpack(t, first + 2, last)
+end
+
 -- Lua's pcall fails an assertion of debug builds when it returns many values, so they travel in a table.
 local function pack(...) return { count = select("#", ...), ... } end
 
@@ -137,8 +150,8 @@ local function packed(body, ...) return pack(body(...)) end
 -- The handler runs after unwinding. Lua would run it inside a failed hook, where nothing meters it.
 local function protect(handler, ...)
   local ok, result = pcall(packed, ...)
-  if ok then return true, unpack(result, 1, result.count) end
-  rethrow_stop(result)
+  if ok then return true, spread(result, 1, result.count) end
+  result = caught(result)
   result = missed_call(result) or library_error(result) or result
   if handler then return false, (select(2, protect(nil, handler, result))) end
   return false, error_line(result) or result
@@ -148,10 +161,11 @@ function globals.pcall(...) return protect(nil, ...) end
 
 function globals.xpcall(body, handler) return protect(handler, body) end
 
-globals._G = readonly(globals)
+globals._G = readonly(globals, readonly({}))
 globals.math = readonly(math)
 globals.string = readonly(strings)
 globals.table = readonly(tables)
+for name, library in pairs(libraries) do globals[name] = readonly(library) end
 
 local string_meta = getmetatable("")
 string_meta.__index = strings
@@ -159,21 +173,17 @@ string_meta.__metatable = readonly({ __index = globals.string })
 
 lacks_functions(strings, "string.", { dump = true })
 
-local LACKING_GLOBALS = {
-  bit = "library", cjson = "library", cmsgpack = "library", coroutine = "library", struct = "library",
-  collectgarbage = "function", gcinfo = "function", load = "function", loadstring = "function",
-}
+local LACKING_GLOBALS = { collectgarbage = true, coroutine = true, gcinfo = true, load = true, loadstring = true }
 
 -- Returns the message about a global that only Redis has.
 local function missed_global(name)
-  return LACKING_GLOBALS[name] and lack("The Lua " .. LACKING_GLOBALS[name] .. " '" .. name .. "'")
+  return LACKING_GLOBALS[name] and lack("The Lua global '" .. name .. "'")
 end
 
 -- Scripts test for a global this way, because reading a missing one is an error.
 function globals.rawget(t, key)
-  if not rawequal(t, globals._G) then return (rawget(t, key)) end
-  if not missed_global(key) then return (rawget(globals, key)) end
-  return nil
+  if rawequal(t, globals._G) then missed_global(key) end
+  return (rawget(proxies[t] or t, key))
 end
 
 setmetatable(globals, {

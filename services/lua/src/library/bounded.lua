@@ -3,8 +3,8 @@
 --
 -- Memory does not bound `#t`: a table with 31 entries can have a length of 2^30.
 
--- A C function has 8,000 stack slots, and its arguments take three.
-local RESULTS = 7997
+-- Redis's `unpack(t)` gives this many values.
+local RESULTS = 7999
 
 function globals.unpack(t, first, last)
   expect("table", t, 1, "unpack")
@@ -12,14 +12,14 @@ function globals.unpack(t, first, last)
   last = integer(last, 3, "unpack", #t)
   if first > last then return end
   if last - first >= RESULTS or first <= -2 ^ 31 or last >= 2 ^ 31 - 1 then fail("too many results to unpack") end
-  return unpack(t, first, last)
+  return spread(t, first, last)
 end
 
 function strings.byte(s, first, last)
   s = text(s, 1, "byte")
   if last == nil then return byte(s, first) end
   s = sub(s, first or 1, last)
-  if #s > RESULTS then fail("stack overflow (string slice too long)") end
+  if #s > C_RESULTS then fail("stack overflow (string slice too long)") end
   return byte(s, 1, -1)
 end
 

@@ -41,7 +41,6 @@ local function compile(source)
   end
   local ok, script, problem = pcall(load, reader(source, start), "@user_script")
   if not ok then error(script, 0) end
-  rethrow_stop(problem)
-  if not script then return COMPILE_ERROR .. problem end
+  if not script then return COMPILE_ERROR .. caught(problem) end
   return setfenv(script, globals._G)
 end

@@ -54,6 +54,7 @@ function redis.log(...)
 end
 
 function redis.setresp(number)
+  if number == nil then error({ err = "ERR redis.setresp() requires one argument." }) end
   number = tonumber(number)
   if number ~= 2 and number ~= 3 then error({ err = "ERR RESP version must be 2 or 3." }) end
   version = number
@@ -66,17 +67,19 @@ function redis.set_repl(flags)
   if flags == redis.REPL_NONE or flags == redis.REPL_AOF or flags == redis.REPL_REPLICA then
     fail(lack("Any flag of redis.set_repl but REPL_ALL"))
   end
-  if flags ~= redis.REPL_ALL then error({ err = "ERR Only REPL_ALL is supported: every write replicates" }) end
+  if flags ~= redis.REPL_ALL then
+    error({ err = "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE." })
+  end
 end
 
 -- This can run inside a failed hook, so it must not call the script's code.
 local function locate(problem)
-  if type(problem) ~= "userdata" then place = where() end
+  place = where()
   return problem
 end
 
 local function describe(problem)
-  rethrow_stop(problem)
+  problem = caught(problem)
   if error_line(problem) then return error_line(problem) end
   if type(problem) == "table" then return "ERR unknown error" end
   local message = missed_call(problem) or library_error(problem)

@@ -65,7 +65,7 @@ fn a_script_has_all_that_redis_offers_or_writes_nothing() {
             scripts.push(format!("redis.call('{name}')"));
         }
     }
-    assert!(scripts.contains(&"redis.call('xadd')".to_owned()));
+    assert!(scripts.contains(&"redis.call('sort')".to_owned()));
     for script in scripts {
         let (reply, is_kept) = run_on_job(&mut own, &after_pop(&script));
         assert!(reply == "present" || is_kept && reply.contains(LACKING), "{script}: {reply}");
@@ -77,22 +77,22 @@ fn a_script_can_catch_a_lack_only_before_it_writes() {
     let cluster = start_alone(&|_| {});
     let mut client = RespClient::to(cluster.at("a"));
     for (attempt, name) in [
-        ("pcall(function() return cjson.decode('1') end)", "The Lua library 'cjson'"),
+        ("pcall(function() return loadstring('') end)", "The Lua global 'loadstring'"),
         ("pcall(redis.acl_check_cmd, 'GET')", "The Lua function 'redis.acl_check_cmd'"),
-        ("redis.pcall('xadd', 's', '*', 'a', 1)", "The command 'XADD'"),
+        ("redis.pcall('sort', 's')", "The command 'SORT'"),
     ] {
         let refused = (format!("ERR {name} {LACKING}"), true);
         assert_eq!(run_on_job(&mut client, &after_pop(attempt)), refused);
         let fallback = format!("{attempt} return redis.call('LPOP', 'jobs')");
         assert_eq!(run_on_job(&mut client, &fallback), ("job".to_owned(), false));
     }
-    let passed_on = format!("local reply = redis.pcall('XLEN', 's') {}", after_pop("return reply"));
-    let refused = (format!("ERR The command 'XLEN' {LACKING}"), true);
+    let passed_on = format!("local reply = redis.pcall('DUMP', 's') {}", after_pop("return reply"));
+    let refused = (format!("ERR The command 'DUMP' {LACKING}"), true);
     assert_eq!(run_on_job(&mut client, &passed_on), refused);
-    for probe in ["rawget(_G, 'cjson')", "select(2, pcall(function() return cjson end))"] {
-        let script = format!("local json = {probe} {}", after_pop("return json.decode('1')"));
+    for probe in ["rawget(_G, 'coroutine')", "select(2, pcall(function() return coroutine end))"] {
+        let script = format!("local threads = {probe} {}", after_pop("return threads.running()"));
         let (reply, is_kept) = run_on_job(&mut client, &script);
-        assert!(is_kept && reply.ends_with(&format!("'cjson' {LACKING})")), "{reply}");
+        assert!(is_kept && reply.ends_with(&format!("'coroutine' {LACKING})")), "{reply}");
     }
 }
 
@@ -125,8 +125,8 @@ fn the_commands_around_such_a_script_keep_their_writes() {
     let cluster = start_alone(&|_| {});
     let [mut client, mut subscriber] = [cluster.at("a"); 2].map(RespClient::to);
     assert!(matches!(subscriber.call("SUBSCRIBE news"), Reply::Array(_)));
-    let refusal = format!("ERR The Lua library 'bit' {LACKING}");
-    let eval = |command: &str| format!("EVAL redis.call('INCR','n')redis.call({command})bit() 0");
+    let refusal = format!("ERR The Lua global 'load' {LACKING}");
+    let eval = |command: &str| format!("EVAL redis.call('INCR','n')redis.call({command})load() 0");
     for command in ["'SET','new',1", "'FLUSHDB'"] {
         assert_eq!(
             client.ask(&format!("SET n 1; MULTI; INCR n; {}; INCR n; EXEC", eval(command))),
