@@ -5,9 +5,9 @@ use core::num::NonZeroUsize;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{
     BatchFrame, BorrowRequest, DecodeError, FRAME_HEADER_BYTES, ForwardedRequest,
-    ForwardedResponse, Frame, FrameAssembler, FrameError, FrameHeader, Probe, ProbeReply,
-    TokenReply, TokenRequest, change_dot, decode_change, decode_frame, encode_frame, seal,
-    split_frame,
+    ForwardedResponse, Frame, FrameAssembler, FrameError, FrameHeader, ListenerReport, Probe,
+    ProbeReply, TokenReply, TokenRequest, change_dot, decode_change, decode_frame, encode_frame,
+    seal, split_frame,
 };
 use tombolo_replication::RunningHash;
 
@@ -49,8 +49,12 @@ fn forwarded(bytes: &[u8]) {
         Ok(probe) => check_round_trip(&probe, Probe::encode, |bytes| Probe::decode(bytes)),
         Err(error) => check_error(&error),
     }
-    match BorrowRequest::decode(bytes) {
-        Ok(it) => check_round_trip(&it, BorrowRequest::encode, |it| BorrowRequest::decode(it)),
+    match ListenerReport::decode(bytes) {
+        Ok(report) => {
+            check_round_trip(&report, ListenerReport::encode, |bytes| {
+                ListenerReport::decode(bytes)
+            });
+        }
         Err(error) => check_error(&error),
     }
     match ProbeReply::decode(bytes) {

@@ -5,6 +5,7 @@
 use core::fmt::Debug;
 
 use tombolo_datatypes::redis::key_prefix;
+pub use tombolo_keyspace::ChannelKind;
 use tombolo_replication::access::{Grant, Scope};
 use tombolo_resp::{Bytes, Reply};
 
@@ -12,6 +13,9 @@ use crate::error::error_reply;
 
 /// The table that a token needs for channels, which belong to no database.
 const TABLE: &str = "redis-channels";
+
+/// The channel on which a sentinel names a new master.
+pub const SWITCH_MASTER: &[u8] = b"+switch-master";
 
 /// The longest channel or pattern.
 const CHANNEL_BYTES_MAX: usize = 512;
@@ -22,6 +26,8 @@ const REDIS_MESSAGE_BYTES_MAX: usize = 512 << 10;
 /// The arguments of a `PUBLISH`.
 #[derive(Clone, Debug)]
 pub struct ChannelMessage {
+    /// The channel's kind.
+    pub kind: ChannelKind,
     /// The channel's name.
     pub channel: Bytes,
     /// The bytes that subscribers get.
@@ -31,7 +37,7 @@ pub struct ChannelMessage {
 /// What `PUBLISH` must know of a region's subscribers.
 pub trait Subscribers: Debug + Send + Sync {
     /// Counts the subscriptions that a message on `channel` would reach.
-    fn receivers(&self, channel: &[u8]) -> usize;
+    fn receivers(&self, kind: ChannelKind, channel: &[u8]) -> usize;
 
     /// Returns the size of the patterns with which every message is compared.
     fn pattern_bytes(&self) -> usize;
@@ -52,5 +58,9 @@ pub fn check_lengths(channel: &[u8], message: &[u8]) -> Result<(), Reply> {
 
 /// Checks a channel's name as if it were a key. No view can do that, because channels are not stored.
 pub fn check_grant(grant: &Grant, scope: Scope, channel: &[u8]) -> Result<(), Reply> {
+    if scope == Scope::Write && channel == SWITCH_MASTER {
+        // Sentinel clients would send their tokens to the address in the message.
+        return grant.check_unconfined(Scope::Administer).map_err(error_reply);
+    }
     grant.check(scope, TABLE, key_prefix(channel)).map_err(error_reply)
 }

@@ -12,7 +12,7 @@ use tombolo_replication::Gate;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply, RespLimits, encode_request};
 
 use crate::attempt::UnitEffects;
-use crate::channel::ChannelMessage;
+use crate::channel::{ChannelKind, ChannelMessage};
 use crate::executor::{Executor, PipelineJob};
 use crate::pipeline::{DATABASES, Pipeline, table_of};
 use crate::unit::{Invocation, Unit};
@@ -147,9 +147,8 @@ fn encode_answer(effects: UnitEffects, protocol: Protocol) -> Vec<u8> {
     let mut answer = Vec::new();
     Reply::Array(effects.replies).encode(protocol, &mut answer);
     if !effects.messages.is_empty() {
-        let parts =
-            effects.messages.into_iter().flat_map(|message| [message.channel, message.content]);
-        Reply::Array(parts.map(Reply::Bulk).collect()).encode(protocol, &mut answer);
+        let parts = effects.messages.into_iter().flat_map(encode_message);
+        Reply::Array(parts.collect()).encode(protocol, &mut answer);
     }
     answer
 }
@@ -160,11 +159,28 @@ fn decode_answer(mut answer: &[u8]) -> Option<UnitEffects> {
     if !answer.is_empty() {
         let Ok(Reply::Array(parts)) = Reply::decode(&mut answer) else { return None };
         for pair in parts.chunks(2) {
-            let [Reply::Bulk(channel), Reply::Bulk(content)] = pair else { return None };
-            messages.push(ChannelMessage { channel: channel.clone(), content: content.clone() });
+            messages.push(decode_message(pair)?);
         }
     }
     Some(UnitEffects { replies, messages, ..UnitEffects::default() })
+}
+
+fn encode_message(ChannelMessage { kind, channel, content }: ChannelMessage) -> [Reply; 2] {
+    let channel = match kind {
+        ChannelKind::Ordinary => Reply::Bulk(channel),
+        ChannelKind::Shard => Reply::Array(vec![Reply::Bulk(channel)]),
+    };
+    [channel, Reply::Bulk(content)]
+}
+
+fn decode_message(pair: &[Reply]) -> Option<ChannelMessage> {
+    let [channel, Reply::Bulk(content)] = pair else { return None };
+    let (kind, channel) = match channel {
+        Reply::Bulk(name) => (ChannelKind::Ordinary, name),
+        Reply::Array(parts) if let [Reply::Bulk(name)] = &parts[..] => (ChannelKind::Shard, name),
+        _ => return None,
+    };
+    Some(ChannelMessage { kind, channel: channel.clone(), content: content.clone() })
 }
 
 #[cfg(test)]
@@ -209,7 +225,9 @@ mod tests {
 
     #[test]
     fn an_answer_keeps_its_bytes_with_and_without_messages() {
-        for (text, messages) in [("*1|:1|", 0), ("*1|:1|*4|$1|c|$2|hi|$1|d|$0||", 2)] {
+        for (text, messages) in
+            [("*1|:1|", 0), ("*1|:1|*4|$1|c|$2|hi|$1|d|$0||", 2), ("*1|:1|*2|*1|$1|c|$2|hi|", 1)]
+        {
             let answer = text.replace('|', "\r\n").into_bytes();
             let effects = decode_answer(&answer).unwrap();
             assert_eq!(effects.messages.len(), messages);

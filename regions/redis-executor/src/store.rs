@@ -15,7 +15,7 @@ use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use crate::background::SLOW_LOADS;
-use crate::channel::{self, ChannelMessage};
+use crate::channel::{self, ChannelKind, ChannelMessage};
 use crate::error::abort;
 use crate::executor::PipelineJob;
 use crate::open_keys::OpenKeys;
@@ -217,7 +217,12 @@ impl KeyStore for AttemptStore<'_, '_> {
         self.job.executor.cursors.load(cursor)
     }
 
-    fn publish(&mut self, channel: &Bytes, content: &Bytes) -> Result<Reply, Abort> {
+    fn publish(
+        &mut self,
+        kind: ChannelKind,
+        channel: &Bytes,
+        content: &Bytes,
+    ) -> Result<Reply, Abort> {
         if let Err(refusal) = channel::check_lengths(channel, content) {
             return Ok(refusal);
         }
@@ -228,8 +233,12 @@ impl KeyStore for AttemptStore<'_, '_> {
         let subscribers = &self.job.executor.subscribers;
         let work_left = self.work_left.ok_or(Abort::Exhausted)?;
         self.work_left = work_left.checked_sub(subscribers.pattern_bytes() * channel.len());
-        self.messages.push(ChannelMessage { channel: channel.clone(), content: content.clone() });
-        Ok(Reply::count(subscribers.receivers(channel)))
+        self.messages.push(ChannelMessage {
+            kind,
+            channel: channel.clone(),
+            content: content.clone(),
+        });
+        Ok(Reply::count(subscribers.receivers(kind, channel)))
     }
 
     fn published(&self) -> usize {

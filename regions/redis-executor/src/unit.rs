@@ -80,7 +80,7 @@ impl Unit {
     }
 
     pub(crate) fn publishes(&self) -> bool {
-        self.commands().any(|command| command.name == "publish")
+        self.commands().any(|command| matches!(command.name, "publish" | "spublish"))
     }
 
     pub(crate) fn has_script(&self) -> bool {

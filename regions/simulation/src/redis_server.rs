@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tombolo_actors::{ForwardAnswer, ForwardHandler, ForwardRequest, Region};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_keyspace::{Abort, Script};
-use tombolo_redis_executor::channel::{ChannelMessage, Subscribers};
+use tombolo_redis_executor::channel::{ChannelKind, ChannelMessage, Subscribers};
 use tombolo_redis_executor::{
     Combiner, ExecutionObserver, Executor, Frontend, RedisClient, ScriptLimits,
 };
@@ -85,7 +85,7 @@ impl Frontend for BareFrontend {
 }
 
 impl Subscribers for BareFrontend {
-    fn receivers(&self, _: &[u8]) -> usize {
+    fn receivers(&self, _: ChannelKind, _: &[u8]) -> usize {
         0
     }
 

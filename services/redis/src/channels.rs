@@ -15,12 +15,13 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_api::mount::Resource;
 use tombolo_causality::VersionVector;
 use tombolo_keyspace::matches;
-use tombolo_redis_executor::channel::{ChannelMessage, Subscribers};
+use tombolo_redis_executor::channel::{ChannelKind, ChannelMessage, Subscribers};
 use tombolo_resp::{Bytes, Reply};
 
 use self::outbox::OutboxMessage;
 pub(crate) use self::outbox::{MessageMemory, SubscriberOutbox};
 use self::waiting::{PublishedMessage, WaitingMessages};
+use crate::clients::ClientEntry;
 use crate::{ServerState, lock};
 
 /// The size of all distinct patterns. Every message is compared with them.
@@ -34,20 +35,28 @@ const UNPACED_MESSAGES: usize = 64;
 pub(crate) enum SubscribeBy {
     Name,
     Pattern,
+    /// By the name of a shard channel.
+    Shard,
 }
 
-/// One collection for the subscriptions by name, and one for those by pattern.
+impl SubscribeBy {
+    pub(crate) const ALL: [Self; 3] = [Self::Name, Self::Pattern, Self::Shard];
+}
+
+/// One collection for each way to subscribe.
 #[derive(Debug, Default)]
-pub(crate) struct NamesAndPatterns<T> {
+pub(crate) struct SubscriptionSets<T> {
     pub(crate) names: T,
     pub(crate) patterns: T,
+    pub(crate) shards: T,
 }
 
-impl<T> NamesAndPatterns<T> {
+impl<T> SubscriptionSets<T> {
     pub(crate) fn get(&self, by: SubscribeBy) -> &T {
         match by {
             SubscribeBy::Name => &self.names,
             SubscribeBy::Pattern => &self.patterns,
+            SubscribeBy::Shard => &self.shards,
         }
     }
 
@@ -55,11 +64,12 @@ impl<T> NamesAndPatterns<T> {
         match by {
             SubscribeBy::Name => &mut self.names,
             SubscribeBy::Pattern => &mut self.patterns,
+            SubscribeBy::Shard => &mut self.shards,
         }
     }
 }
 
-type Outboxes = NamesAndPatterns<BTreeMap<Bytes, Vec<Arc<SubscriberOutbox>>>>;
+type Outboxes = SubscriptionSets<BTreeMap<Bytes, Vec<Arc<SubscriberOutbox>>>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Channels {
@@ -115,8 +125,15 @@ impl Channels {
         [messages, bytes, patterns.at(self.pattern_bytes(), CHANNEL_PATTERNS_BYTES_MAX)]
     }
 
-    pub(crate) fn subscribers(&self, channel: &[u8]) -> usize {
-        lock(&self.subscriptions).names.get(channel).map_or(0, Vec::len)
+    /// Counts the channels or patterns that have subscribers.
+    pub(crate) fn count(&self, by: SubscribeBy) -> usize {
+        lock(&self.subscriptions).get(by).len()
+    }
+
+    pub(crate) fn is_subscribed(&self, channel: &[u8], outbox: &Arc<SubscriberOutbox>) -> bool {
+        let subscriptions = lock(&self.subscriptions);
+        let mut outboxes = subscriptions.names.get(channel).into_iter().flatten();
+        outboxes.any(|other| Arc::ptr_eq(other, outbox))
     }
 }
 
@@ -125,8 +142,10 @@ impl Subscribers for Channels {
         bytes_of(&lock(&self.subscriptions).patterns)
     }
 
-    fn receivers(&self, channel: &[u8]) -> usize {
-        receivers(&lock(&self.subscriptions), channel).map(|(_, outboxes)| outboxes.len()).sum()
+    fn receivers(&self, kind: ChannelKind, channel: &[u8]) -> usize {
+        receivers(&lock(&self.subscriptions), kind, channel)
+            .map(|(_, outboxes)| outboxes.len())
+            .sum()
     }
 }
 
@@ -136,10 +155,15 @@ fn bytes_of(names: &BTreeMap<Bytes, Vec<Arc<SubscriberOutbox>>>) -> usize {
 
 /// Returns the subscribers of `channel`, and those of each pattern that matches it.
 fn receivers<'a>(
-    Outboxes { names, patterns }: &'a Outboxes,
+    Outboxes { names, patterns, shards }: &'a Outboxes,
+    kind: ChannelKind,
     channel: &[u8],
 ) -> impl Iterator<Item = (Option<&'a Bytes>, &'a Vec<Arc<SubscriberOutbox>>)> {
-    let matching = patterns.iter().filter(|(pattern, _)| matches(pattern, channel));
+    let (names, patterns) = match kind {
+        ChannelKind::Ordinary => (names, Some(patterns)),
+        ChannelKind::Shard => (shards, None),
+    };
+    let matching = patterns.into_iter().flatten().filter(|(pattern, _)| matches(pattern, channel));
     let by_pattern = matching.map(|(pattern, outboxes)| (Some(pattern), outboxes));
     let by_name = names.get(channel).map(|outboxes| (None, outboxes));
     by_name.into_iter().chain(by_pattern)
@@ -153,11 +177,12 @@ impl ServerState {
         after: &VersionVector,
         messages: Vec<ChannelMessage>,
     ) {
-        for ChannelMessage { channel, content } in messages {
+        for ChannelMessage { kind, channel, content } in messages {
             let published = PublishedMessage {
                 region: self.region.name(),
                 connection: connection as u64,
                 after: after.clone(),
+                kind,
                 channel,
                 content,
             };
@@ -176,7 +201,7 @@ impl ServerState {
         if waiting.is_due(&published, self.region.view().vector()) {
             return self.deliver(&published);
         }
-        if self.channels.receivers(&published.channel) == 0 {
+        if self.channels.receivers(published.kind, &published.channel) == 0 {
             return;
         }
         let metrics = &self.metrics;
@@ -217,11 +242,22 @@ impl ServerState {
         }
     }
 
-    fn deliver(&self, PublishedMessage { channel, content, .. }: &PublishedMessage) {
+    /// Queues a push for one client.
+    pub(crate) fn push(&self, client: &ClientEntry, push: Reply) {
+        client.outbox.push(&OutboxMessage::new(push, 1, &self.message_memory));
+    }
+
+    fn deliver(&self, published: &PublishedMessage) {
+        self.deliver_here(published.kind, &published.channel, &published.content);
+    }
+
+    /// Gives a message to the subscribers of this region.
+    pub(crate) fn deliver_here(&self, kind: ChannelKind, channel: &Bytes, content: &Bytes) {
         let subscriptions = lock(&self.channels.subscriptions);
-        for (pattern, outboxes) in receivers(&subscriptions, channel) {
+        for (pattern, outboxes) in receivers(&subscriptions, kind, channel) {
             let mut parts = match pattern {
                 Some(pattern) => vec![Reply::bulk("pmessage"), Reply::Bulk(pattern.clone())],
+                None if kind == ChannelKind::Shard => vec![Reply::bulk("smessage")],
                 None => vec![Reply::bulk("message")],
             };
             parts.push(Reply::Bulk(channel.clone()));

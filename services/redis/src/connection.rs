@@ -1,12 +1,17 @@
 //! A connection takes the requests that have arrived, executes them in order, and then waits for more.
 
+mod client;
+mod command_info;
 mod commands;
+mod config;
+mod discovery;
 mod dispatch;
 mod flush;
 mod handshake;
-mod information;
+mod info;
 mod memory;
 mod multi;
+mod other_clients;
 #[cfg(test)]
 mod page_tests;
 mod pipeline;
@@ -16,7 +21,6 @@ mod waits;
 
 use core::future::{pending, poll_fn};
 use core::pin::{Pin, pin};
-use core::sync::atomic::{AtomicUsize, Ordering};
 use core::task::Poll;
 use core::time::Duration;
 use std::borrow::Cow;
@@ -25,15 +29,18 @@ use std::sync::Arc;
 use tokio::time::{Instant, sleep_until, timeout};
 use tombolo_api::mount::{Admission, Refusal, Socket};
 use tombolo_redis_executor::RedisClient;
-use tombolo_resp::{Bytes, Reply, RespLimits, RespRequestError};
+use tombolo_resp::{Reply, RespLimits, RespRequestError};
 
+use self::client::ReplyMode;
 use self::memory::{ConnectionMemory, InputState};
 use self::multi::Multi;
 use self::pipeline::PendingCommands;
 use self::subscriptions::Subscriptions;
 use crate::ServerState;
+use crate::clients::{ClientEntry, ClientSocket};
 use crate::frontend::ConnectionFrontend;
 use crate::metrics::GaugeShare;
+use crate::statistics::CallTally;
 use crate::stream::BufferedSocket;
 
 /// The memory of one command or transaction, unless two of the longest values take more.
@@ -52,8 +59,13 @@ struct RedisConnection<'a> {
     ended: Pin<&'a mut dyn Future<Output = Refusal>>,
     stream: BufferedSocket,
     memory: ConnectionMemory,
-    id: usize,
-    name: Option<Bytes>,
+    entry: Arc<ClientEntry>,
+    /// The full name of the last command.
+    command: &'static str,
+    tally: CallTally,
+    /// The time for which the running command has been blocked.
+    blocked_time: Duration,
+    reply_mode: ReplyMode,
     /// The time by which a client without a token must have sent one.
     login_deadline: Instant,
     client: RedisClient<ConnectionFrontend<'a>>,
@@ -76,10 +88,13 @@ enum Wakeup {
 }
 
 pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: Admission) {
-    static IDS: AtomicUsize = AtomicUsize::new(1);
+    let registration = match ClientSocket::of(&socket) {
+        Ok(facts) => server.clients.register(facts),
+        Err(error) => return tracing::debug!(%error, "a Redis connection broke"),
+    };
     let _open = GaugeShare::new(&server.metrics.connections);
     let ended = pin!(admission.ended());
-    let id = IDS.fetch_add(1, Ordering::Relaxed);
+    let id = registration.entry.id;
     let combiner = server.combiner_of_this_worker();
     let frontend = ConnectionFrontend { server: Arc::clone(&server), admission: &admission, id };
     let mut client = RedisClient::new(Arc::clone(&server.executor), combiner, frontend);
@@ -88,18 +103,23 @@ pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: A
         ended,
         stream: BufferedSocket::new(socket),
         memory: ConnectionMemory::new(&client.context.account(server.region.memory())),
-        id,
-        name: None,
+        entry: Arc::clone(&registration.entry),
+        command: "",
+        tally: server.statistics.tally(),
+        blocked_time: Duration::ZERO,
+        reply_mode: ReplyMode::On,
         login_deadline: Instant::now() + server.region.settings().http.keep_alive,
         client,
         request_bytes: 0,
         pending: PendingCommands::default(),
         multi: None,
-        subscriptions: Subscriptions::new(&server),
-        server,
+        subscriptions: Subscriptions::new(&server, &registration.entry.outbox),
+        server: Arc::clone(&server),
     };
     while connection.turn().await.is_ok() {}
+    connection.share_facts();
     drop(connection.subscriptions);
+    drop(registration);
     if let Ok(Err(error)) = timeout(LINGER, poll_fn(|cx| connection.stream.poll_close(cx))).await {
         tracing::debug!(%error, "a Redis connection broke");
     }
@@ -109,6 +129,9 @@ impl RedisConnection<'_> {
     /// Executes the requests that have arrived, and waits for more.
     async fn turn(&mut self) -> Result<(), Closed> {
         for _ in 0..TURN_REQUESTS {
+            if self.entry.is_killed() {
+                return Err(Closed);
+            }
             match self.stream.request(self.limits()) {
                 Ok(Some(request)) => self.dispatch(request).await?,
                 Ok(None) => break,
@@ -142,6 +165,7 @@ impl RedisConnection<'_> {
     /// Sends what it can and lets others run, but reads no more.
     async fn pause(&mut self) -> Result<(), Closed> {
         self.count_replies();
+        self.share_facts();
         tokio::task::yield_now().await;
         poll_fn(|cx| {
             let is_closed = self.ended.as_mut().poll(cx).is_ready()
@@ -173,12 +197,23 @@ impl RedisConnection<'_> {
     fn send(&mut self, reply: Reply) {
         if let Reply::Error(line) = &reply {
             self.server.metrics.errors.inc();
+            self.server.statistics.record_error(line);
             // The rest of the line stays out of the log, because a script can choose it.
             if let Some((code @ ("NOAUTH" | "NOPERM"), _)) = line.split_once(' ') {
                 self.admission.record_denial(code);
             }
         }
-        self.stream.push(Cow::Owned(reply), self.client.protocol);
+        if self.reply_mode.advance() || matches!(reply, Reply::Push(_)) {
+            self.stream.push(Cow::Owned(reply), self.client.protocol);
+        }
+    }
+
+    /// Sends the reply to a command that has run for `time`.
+    fn answer(&mut self, command: &'static str, time: Duration, reply: Reply) {
+        let calls = self.tally.of(command);
+        calls.time += time;
+        calls.failed += u64::from(matches!(reply, Reply::Error(_)));
+        self.send(reply);
     }
 
     /// Moves bytes and messages, until there is progress or `event` comes.
@@ -187,6 +222,7 @@ impl RedisConnection<'_> {
         mut event: Pin<&mut dyn Future<Output = ()>>,
     ) -> Result<Wakeup, Closed> {
         self.send_messages()?;
+        self.share_facts();
         let lacked_memory = self.lacks_memory();
         let input = self.reserve_memory()?;
         if self.memory.is_used() {
@@ -213,7 +249,7 @@ impl RedisConnection<'_> {
             poll_fn(|cx| {
                 let is_late =
                     login_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready());
-                if is_late || self.ended.as_mut().poll(cx).is_ready() {
+                if is_late || self.entry.is_killed() || self.ended.as_mut().poll(cx).is_ready() {
                     return Poll::Ready(Err(Closed));
                 }
                 let mut traffic = self.stream.poll_relief(cx);
@@ -233,7 +269,7 @@ impl RedisConnection<'_> {
                     Poll::Ready(Err(_broken)) => return Poll::Ready(Err(Closed)),
                     Poll::Pending => {}
                 }
-                if self.subscriptions.count() > 0 && message.as_mut().poll(cx).is_ready() {
+                if message.as_mut().poll(cx).is_ready() {
                     return Poll::Ready(Ok(Wakeup::Traffic));
                 }
                 event.as_mut().poll(cx).map(|()| Ok(Wakeup::Event))

@@ -11,11 +11,15 @@
 
 mod blocked;
 mod channels;
+mod clients;
 mod connection;
 mod error;
 mod frontend;
 mod metrics;
+mod peers;
 mod script_cache;
+mod sentinel;
+mod statistics;
 mod stream;
 
 use std::collections::HashMap;
@@ -32,15 +36,19 @@ use tombolo_redis_executor::{Combiner, Executor};
 
 use self::blocked::BlockedClients;
 use self::channels::{Channels, MessageMemory};
+use self::clients::ClientRegistry;
 use self::frontend::{BackgroundCounter, run_lua};
 use self::metrics::RedisMetrics;
+use self::peers::PeerListeners;
 use self::script_cache::ScriptCache;
+use self::sentinel::Sentinel;
+use self::statistics::Statistics;
 
 /// The Redis server of one region.
 #[derive(Debug)]
 pub struct Redis {
     server: Arc<ServerState>,
-    tasks: [JoinHandle<()>; 3],
+    tasks: Vec<JoinHandle<()>>,
 }
 
 /// The state that all connections share.
@@ -50,6 +58,10 @@ struct ServerState {
     message_memory: Arc<MessageMemory>,
     metrics: RedisMetrics,
     channels: Arc<Channels>,
+    clients: ClientRegistry,
+    peers: PeerListeners,
+    sentinel: Sentinel,
+    statistics: Statistics,
     blocked: BlockedClients,
     scripts: ScriptCache,
     executor: Arc<Executor>,
@@ -69,17 +81,27 @@ impl Redis {
             message_memory: MessageMemory::new(region.memory()),
             metrics,
             channels,
+            clients: ClientRegistry::default(),
+            peers: PeerListeners::new(region.memory()),
+            sentinel: Sentinel::default(),
+            statistics: Statistics::default(),
             blocked: BlockedClients::new(),
             scripts: ScriptCache::new(region.memory()),
             executor,
             combiners: Mutex::default(),
         });
         region.set_command_handler(&(Arc::clone(&server) as Arc<dyn ForwardHandler>));
-        let tasks = [
+        let mut tasks = vec![
             spawn_local(Arc::clone(&server).receive_publications()),
             spawn_local(Arc::clone(&server).release_messages()),
             spawn_local(Arc::clone(&server).wake_blocked()),
         ];
+        if region.settings().listen.redis.is_some() {
+            tasks.push(spawn_local(Arc::clone(&server).receive_reports()));
+            tasks.push(spawn_local(Arc::clone(&server).send_reports()));
+            tasks.push(spawn_local(Arc::clone(&server).move_clients()));
+            tasks.push(spawn_local(Arc::clone(&server).measure_rate()));
+        }
         Arc::new(Self { server, tasks })
     }
 }

@@ -53,6 +53,14 @@ impl ScriptCache {
         lock(&self.0).by_digest.get(&digest.to_ascii_lowercase()).cloned()
     }
 
+    pub(crate) fn count(&self) -> usize {
+        lock(&self.0).by_digest.len()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        lock(&self.0).memory.bytes()
+    }
+
     pub(crate) fn clear(&self) {
         let mut cached = lock(&self.0);
         cached.by_digest.clear();

@@ -33,6 +33,9 @@ pub(crate) struct BufferedSocket {
     pub(crate) has_input: bool,
     /// True once the client sends no more.
     pub(crate) has_ended: bool,
+    /// The bytes that have moved since the connection last took these counts.
+    pub(crate) received_bytes: u64,
+    pub(crate) sent_bytes: u64,
 }
 
 #[derive(Default)]
@@ -70,12 +73,18 @@ impl BufferedSocket {
             stalled_since: None,
             has_input: false,
             has_ended: false,
+            received_bytes: 0,
+            sent_bytes: 0,
         }
     }
 
     /// Returns the memory of unexecuted requests, once the current argument has arrived.
     pub(crate) fn input_bytes(&self) -> usize {
         self.parser.bytes() + self.input.bytes.len().max(self.parser.awaited_bytes())
+    }
+
+    pub(crate) fn spare_input_bytes(&self) -> usize {
+        self.input.bytes.capacity() - self.input.bytes.len()
     }
 
     /// Returns the memory of unsent replies.
@@ -143,6 +152,7 @@ impl BufferedSocket {
         self.input.bytes.reserve(wanted);
         let mut socket = (&mut self.socket).take(wanted as u64);
         let received = ready!(pin!(socket.read_buf(&mut self.input.bytes)).poll(cx))?;
+        self.received_bytes += received as u64;
         self.has_ended = received == 0;
         self.has_input = true;
         Poll::Ready(Ok(()))
@@ -175,7 +185,10 @@ impl BufferedSocket {
         while !self.output.rest().is_empty() {
             match ready!(Pin::new(&mut self.socket).poll_write(cx, self.output.rest()))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                count => self.output.consume(count),
+                count => {
+                    self.output.consume(count);
+                    self.sent_bytes += count as u64;
+                }
             }
             self.stalled_since = self.is_congested().then(Instant::now);
         }

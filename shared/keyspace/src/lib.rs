@@ -25,5 +25,5 @@ pub use events::{EventClass, KeyEvent};
 pub use fault::Abort;
 pub use glob::matches;
 pub use script::{Eval, Script};
-pub use store::{ElementCursors, KeyStore, Rivals, item_key, long_key_error};
+pub use store::{ChannelKind, ElementCursors, KeyStore, Rivals, item_key, long_key_error};
 pub use transaction::Transaction;

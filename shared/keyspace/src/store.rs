@@ -10,6 +10,15 @@ use tombolo_resp::{Bytes, Reply};
 
 use crate::Abort;
 
+/// Redis has two sets of channels, and a name in one means nothing in the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChannelKind {
+    /// The channels of `PUBLISH`.
+    Ordinary,
+    /// The channels of `SPUBLISH`, which no pattern matches.
+    Shard,
+}
+
 /// The rows of one database, without the writes of the transaction.
 pub trait KeyStore {
     /// Returns a row, which may be deleted or expired.
@@ -37,7 +46,12 @@ pub trait KeyStore {
     fn load_cursor(&mut self, cursor: u64) -> Option<Key>;
 
     /// Takes a message, and returns the reply to `PUBLISH`.
-    fn publish(&mut self, channel: &Bytes, message: &Bytes) -> Result<Reply, Abort>;
+    fn publish(
+        &mut self,
+        kind: ChannelKind,
+        channel: &Bytes,
+        message: &Bytes,
+    ) -> Result<Reply, Abort>;
 
     /// Returns the number of messages that it has taken.
     fn published(&self) -> usize;

@@ -32,6 +32,7 @@ mod joined_item;
 mod journal;
 mod ledger_record;
 pub mod limits;
+mod listener_report;
 mod live;
 mod members;
 mod page;
@@ -84,6 +85,7 @@ pub use journal::{
     FrameBase, JournalFrame, JournalFrameBuilder, JournalRecord, RelativeFrame, StreamStart,
 };
 pub use ledger_record::{decode_ledger_record, encode_ledger_record};
+pub use listener_report::{ChannelDigest, CountsUpdate, ListenerReport, ListenerStatus};
 pub use page::{EncodedPage, PageDecoder, PathRange, encode_page, encode_root_row};
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use probe::{Probe, ProbeReply};

@@ -22,6 +22,7 @@ use tombolo_storage::Prefetched;
 
 use super::{CheckedView, Client, ClientContext, FeedAccess, LocalDocuments};
 use crate::error::{RequestError, SubmitError, TableError};
+use crate::host::clock::ms;
 use crate::peers::forwarding::ForwardHandler;
 use crate::peers::pubsub::PubSub;
 use crate::region::{ConsumerPermit, Region};
@@ -81,6 +82,16 @@ impl RestrictedRegion {
             return SubmitError::Refused(WriteRefusal::UpgradeNeeded { protocol_min }).into();
         }
         TableError::UpgradeNeeded { regions }.into()
+    }
+
+    /// Returns the peers that have a working link and speak `protocol_min`, the nearest first.
+    pub fn connected_peers(&self, protocol_min: u8) -> Vec<RegionId> {
+        let silence_ms_max = ms(self.settings().replication.silence_max);
+        let mut links = self.0.0.links.all();
+        links.retain(|link| link.is_usable(silence_ms_max));
+        links.retain(|link| link.health().protocol >= Some(protocol_min));
+        links.sort_by_cached_key(|link| link.health().rtt_us.unwrap_or(u64::MAX));
+        links.iter().map(|link| link.peer).collect()
     }
 
     /// Returns the local documents of `table`.

@@ -3,6 +3,7 @@
 //! A message arrives at most once, and in its publisher's order. It is never stored or relayed, so it misses a
 //! peer without a connection. A full queue drops it: neither a publisher nor a connection ever waits.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -23,6 +24,8 @@ const PUBLICATIONS_IN_FLIGHT_BYTES_MAX: usize = 256 << 10;
 pub struct PubSub {
     own: RegionId,
     connections: PublicationQueues,
+    /// The queues for messages to one peer.
+    direct: Mutex<BTreeMap<RegionId, PublicationQueues>>,
     subscribers: PublicationQueues,
     /// The count of dropped messages.
     pub metrics: PubSubMetrics,
@@ -58,6 +61,7 @@ struct PublicationQueue {
 #[derive(Debug)]
 pub(crate) struct PeerQueue {
     subscriber: Subscriber,
+    direct: Subscriber,
     in_flight_bytes: usize,
     /// The send time of a heartbeat, and the bytes that its answer confirms.
     mark: Option<(u64, usize)>,
@@ -68,6 +72,7 @@ impl PubSub {
         Self {
             own,
             connections: PublicationQueues::default(),
+            direct: Mutex::default(),
             subscribers: PublicationQueues::default(),
             metrics: PubSubMetrics::default(),
         }
@@ -81,13 +86,26 @@ impl PubSub {
         self.metrics.dropped.inc_by(self.connections.offer(self.own, message));
     }
 
+    /// Works like [`Self::publish`] for one peer. The message passes the published ones, so they cannot crowd it out.
+    pub fn send(&self, peer: RegionId, message: &Publication) {
+        if message.bytes() > Publication::BYTES_MAX {
+            return self.metrics.dropped.inc();
+        }
+        let direct = self.direct.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(queues) = direct.get(&peer) {
+            self.metrics.dropped.inc_by(queues.offer(self.own, message));
+        }
+    }
+
     /// Subscribes to the other regions' messages whose channels begin with `prefix`.
     pub fn subscribe(&self, prefix: &'static [u8]) -> Subscriber {
         self.subscribers.add(prefix)
     }
 
-    pub(crate) fn connect(&self) -> PeerQueue {
-        PeerQueue { subscriber: self.connections.add(b""), in_flight_bytes: 0, mark: None }
+    pub(crate) fn connect(&self, peer: RegionId) -> PeerQueue {
+        let mut queues = self.direct.lock().unwrap_or_else(PoisonError::into_inner);
+        let direct = queues.entry(peer).or_default().add(b"");
+        PeerQueue { subscriber: self.connections.add(b""), direct, in_flight_bytes: 0, mark: None }
     }
 
     pub(crate) fn deliver(&self, peer: RegionId, message: &Publication) {
@@ -135,7 +153,11 @@ impl PeerQueue {
         if self.in_flight_bytes + Publication::BYTES_MAX > PUBLICATIONS_IN_FLIGHT_BYTES_MAX {
             return None;
         }
-        let (_, message) = self.subscriber.next().await?;
+        let (_, message) = tokio::select! {
+            biased;
+            direct = self.direct.next() => direct?,
+            published = self.subscriber.next() => published?,
+        };
         self.in_flight_bytes += message.bytes();
         Some(message)
     }
@@ -172,7 +194,7 @@ mod tests {
     #[tokio::test]
     async fn a_slow_peer_gets_no_publications_until_it_answers() {
         let pubsub = PubSub::new(RegionId::new("a").unwrap());
-        let mut queue = pubsub.connect();
+        let mut queue = pubsub.connect(RegionId::new("b").unwrap());
         let largest = message(0, Publication::BYTES_MAX);
         pubsub.publish(&message(0, Publication::BYTES_MAX + 1));
         (0..=PUBLICATIONS_BYTES_MAX / largest.bytes()).for_each(|_| pubsub.publish(&largest));

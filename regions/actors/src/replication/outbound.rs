@@ -153,7 +153,7 @@ impl OutboundConnection {
             pending_calls: PendingCalls::default(),
             acknowledged: from_acknowledged,
             incoming: from_reader,
-            publications: has_pubsub.then(|| self.links.pubsub.connect()),
+            publications: has_pubsub.then(|| self.links.pubsub.connect(link.peer)),
             is_peer_behind: false,
             announced_hold: (welcome.protocol >= Protocols::WITH_HOLDS).then_some(false),
             answered_us,

@@ -117,6 +117,14 @@ impl SubscriberOutbox {
         lock(&self.queue).messages.is_empty()
     }
 
+    pub(crate) fn len(&self) -> usize {
+        lock(&self.queue).messages.len()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        lock(&self.queue).bytes
+    }
+
     pub(crate) fn has_overflowed(&self) -> bool {
         lock(&self.queue).has_overflowed
     }

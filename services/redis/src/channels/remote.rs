@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use tombolo_actors::host;
 use tombolo_causality::{RegionId, VersionVector};
+use tombolo_keyspace::ChannelKind;
 use tombolo_protocol::{DecodeError, EncodeError, Publication, RedisMessage};
 use tombolo_replication::Gate;
 use tombolo_resp::Bytes;
@@ -17,10 +18,13 @@ use crate::{ServerState, lock};
 /// The start of a publication's channel, if its fragments form a [`RedisMessage`]. The Redis channel follows.
 const PREFIX: &[u8] = b"redis5/";
 
+/// The same for a shard channel. Before protocol 5 a region has no subscribers of those, and does not listen here.
+const SHARD_PREFIX: &[u8] = b"redis-shard/";
+
 /// The same if they form only the content, as before protocol 5.
 const BARE_PREFIX: &[u8] = b"redis/";
 
-/// The start of both.
+/// The start of all three.
 const COMMON_PREFIX: &[u8] = b"redis";
 
 /// The id, the fragment's number and the number of fragments.
@@ -38,27 +42,37 @@ struct Assembly {
 
 /// Returns the fragments of a message, in the newest form that all regions read.
 fn encode(published: &PublishedMessage, gate: Gate) -> Result<Vec<Publication>, EncodeError> {
-    let PublishedMessage { connection, after, channel, content, .. } = published;
-    if !gate.allows(RedisMessage::PROTOCOL_MIN) {
-        return Ok(fragments(&[BARE_PREFIX, channel].concat(), content));
-    }
+    let PublishedMessage { connection, after, kind, channel, content, .. } = published;
+    let prefix = match kind {
+        ChannelKind::Shard => SHARD_PREFIX,
+        ChannelKind::Ordinary if gate.allows(RedisMessage::PROTOCOL_MIN) => PREFIX,
+        ChannelKind::Ordinary => return Ok(fragments(&[BARE_PREFIX, channel].concat(), content)),
+    };
     let message = RedisMessage { connection: *connection, after: after.clone(), content };
-    Ok(fragments(&[PREFIX, channel].concat(), &message.encode()?))
+    Ok(fragments(&[prefix, channel].concat(), &message.encode()?))
 }
 
 /// Reads the assembled `bytes` of a publication's `channel`.
 fn decode(region: RegionId, channel: &[u8], bytes: &[u8]) -> Result<PublishedMessage, DecodeError> {
-    let (channel, message) = if let Some(channel) = channel.strip_prefix(BARE_PREFIX) {
-        (channel, RedisMessage { connection: 0, after: VersionVector::new(), content: bytes })
+    let (kind, channel, message) = if let Some(channel) = channel.strip_prefix(BARE_PREFIX) {
+        let message = RedisMessage { connection: 0, after: VersionVector::new(), content: bytes };
+        (ChannelKind::Ordinary, channel, message)
+    } else if let Some(channel) = channel.strip_prefix(SHARD_PREFIX) {
+        (ChannelKind::Shard, channel, RedisMessage::decode(bytes)?)
     } else {
         let unknown = DecodeError::Malformed { what: "channel of a Redis message" };
-        (channel.strip_prefix(PREFIX).ok_or(unknown)?, RedisMessage::decode(bytes)?)
+        (
+            ChannelKind::Ordinary,
+            channel.strip_prefix(PREFIX).ok_or(unknown)?,
+            RedisMessage::decode(bytes)?,
+        )
     };
     let RedisMessage { connection, after, content } = message;
     Ok(PublishedMessage {
         region,
         connection,
         after,
+        kind,
         channel: channel.into(),
         content: content.into(),
     })
@@ -135,6 +149,7 @@ mod tests {
             region,
             connection: 7,
             after: after.clone(),
+            kind: ChannelKind::Ordinary,
             channel: Bytes::from(*b"c"),
             content: Bytes::from(*b"hi"),
         };

@@ -11,6 +11,7 @@ use std::collections::HashSet;
 use tokio::time::Instant;
 use tombolo_api::mount::{Fills, Resource};
 use tombolo_causality::{RegionId, VersionVector};
+use tombolo_keyspace::ChannelKind;
 use tombolo_resp::Bytes;
 
 /// The messages that wait.
@@ -29,6 +30,7 @@ pub(super) struct PublishedMessage {
     pub(super) connection: u64,
     /// The publisher's earlier writes.
     pub(super) after: VersionVector,
+    pub(super) kind: ChannelKind,
     pub(super) channel: Bytes,
     pub(super) content: Bytes,
 }
@@ -136,6 +138,7 @@ mod tests {
             region: region(),
             connection,
             after: up_to(after_seq),
+            kind: ChannelKind::Ordinary,
             channel: channel.as_bytes().into(),
             content: Bytes::default(),
         }

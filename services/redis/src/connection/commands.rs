@@ -14,7 +14,7 @@ pub(super) type PlainHandler = fn(&mut RedisConnection<'_>, &[Bytes]) -> Command
 
 #[derive(Clone, Copy)]
 pub(super) enum CommandAction {
-    /// The only kind that a transaction queues, beside commands on data.
+    /// A transaction queues it, and runs it after the commands on data.
     Plain(PlainHandler),
     Auth,
     Hello,
@@ -48,7 +48,7 @@ const fn row(name: &'static str, arity: i8, action: CommandAction) -> Connection
     clippy::redundant_closure_for_method_calls,
     reason = "a method's path would fix the lifetime"
 )]
-pub(super) static COMMANDS: [ConnectionCommand; 24] = [
+pub(super) static COMMANDS: &[ConnectionCommand] = &[
     row("multi", 1, CommandAction::Multi),
     row("exec", 1, CommandAction::Exec),
     row("discard", 1, CommandAction::Discard),
@@ -61,6 +61,8 @@ pub(super) static COMMANDS: [ConnectionCommand; 24] = [
     row("psubscribe", -2, CommandAction::Subscribe(SubscribeBy::Pattern)),
     row("unsubscribe", -1, CommandAction::Unsubscribe(SubscribeBy::Name)),
     row("punsubscribe", -1, CommandAction::Unsubscribe(SubscribeBy::Pattern)),
+    row("ssubscribe", -2, CommandAction::Subscribe(SubscribeBy::Shard)),
+    row("sunsubscribe", -1, CommandAction::Unsubscribe(SubscribeBy::Shard)),
     row("pubsub", -2, CommandAction::Plain(|connection, arguments| connection.pubsub(arguments))),
     row("auth", -2, CommandAction::Auth),
     row("hello", -1, CommandAction::Hello),
@@ -70,13 +72,39 @@ pub(super) static COMMANDS: [ConnectionCommand; 24] = [
     row("reset", 1, CommandAction::Reset),
     row("wait", 3, CommandAction::Wait),
     row("flushall", -1, CommandAction::FlushAll),
+    row(
+        "sentinel",
+        -2,
+        CommandAction::Plain(|connection, arguments| connection.sentinel(arguments)),
+    ),
+    row("role", 1, CommandAction::Plain(|connection, _| connection.role())),
     row("info", -1, CommandAction::Plain(|connection, arguments| connection.info(arguments))),
-    row("config", -2, CommandAction::Plain(|_, arguments| super::information::config(arguments))),
-    row("command", -1, CommandAction::Plain(|_, arguments| super::information::command(arguments))),
+    row("config", -2, CommandAction::Plain(|connection, arguments| connection.config(arguments))),
+    row(
+        "command",
+        -1,
+        CommandAction::Plain(|_, arguments| super::command_info::command(arguments)),
+    ),
 ];
 
 pub(super) fn find(name: &[u8]) -> Option<&'static ConnectionCommand> {
     COMMANDS.iter().find(|command| name.eq_ignore_ascii_case(command.name.as_bytes()))
+}
+
+/// The subcommands that `CLIENT LIST` and `INFO` name, as Redis does.
+const SUBCOMMANDS: &str = "client|caching client|getname client|getredir client|id client|info client|kill \
+    client|list client|no-evict client|reply client|setinfo client|setname client|tracking client|trackinginfo \
+    client|unblock command|count command|info command|list config|get config|resetstat config|set pubsub|channels \
+    pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub script|exists script|flush script|load";
+
+/// Returns the name of a command with that of its subcommand, if it has one.
+pub(super) fn full_name(name: &'static str, request: &[Bytes]) -> &'static str {
+    let ("client" | "command" | "config" | "pubsub" | "script", [_, word, ..]) = (name, request)
+    else {
+        return name;
+    };
+    let wanted = format!("{name}|{}", excerpt(word));
+    SUBCOMMANDS.split(' ').find(|known| known.eq_ignore_ascii_case(&wanted)).unwrap_or(name)
 }
 
 /// Returns the first argument in lower case, and the others.
@@ -87,7 +115,7 @@ pub(super) fn subcommand(arguments: &[Bytes]) -> (String, &[Bytes]) {
     }
 }
 
-pub(super) fn unknown_subcommand(command: &str, name: &str) -> CommandResult {
+pub(super) fn unknown_subcommand<T>(command: &str, name: &str) -> Result<T, Reply> {
     Err(Reply::error(format!(
         "ERR unknown subcommand or wrong number of arguments for '{command}|{name}'"
     )))

@@ -3,6 +3,9 @@
 //! So a request is admitted, and then joins the open transaction or the pipeline if it can. Any other request waits for
 //! the pipeline, and then runs alone.
 
+use core::time::Duration;
+
+use tokio::time::Instant;
 use tombolo_keyspace::{Command, KeyAccess, check_arity};
 use tombolo_redis_executor::{DATABASES, Invocation, Unit, error_reply};
 use tombolo_replication::access::Scope;
@@ -10,12 +13,21 @@ use tombolo_resp::{Bytes, Parser, Protocol, Reply};
 
 use super::commands::{self, CommandAction, ConnectionCommand};
 use super::{Closed, RedisConnection};
+use crate::clients::Blockage;
 use crate::error::{excerpt, refused};
+use crate::lock;
 
 /// A request that the connection may make.
 pub(super) enum AdmittedRequest {
     Data(Invocation),
     Other(CommandAction, Vec<Bytes>),
+}
+
+impl AdmittedRequest {
+    pub(super) fn words(&self) -> &[Bytes] {
+        let (Self::Data(Invocation { request: words, .. }) | Self::Other(_, words)) = self;
+        words
+    }
 }
 
 impl RedisConnection<'_> {
@@ -27,11 +39,11 @@ impl RedisConnection<'_> {
             self.server.metrics.closed_invalid.inc();
             return Err(Closed);
         }
-        match self.admit(request).and_then(|request| self.queue(request)) {
+        match self.take_request(request) {
             Err(error) => self.refuse(error),
             Ok(None) => {}
             Ok(Some(AdmittedRequest::Data(invocation))) if is_pipelined(&invocation) => {
-                self.pending.add(Unit::One(invocation));
+                self.pending.add(self.command, Unit::One(invocation));
             }
             Ok(Some(request)) => Box::pin(self.run_alone(request)).await?,
         }
@@ -39,9 +51,21 @@ impl RedisConnection<'_> {
         Ok(())
     }
 
-    fn admit(&mut self, request: Vec<Bytes>) -> Result<AdmittedRequest, Reply> {
+    /// Admits and counts a request. Returns it, unless a transaction has queued it.
+    fn take_request(&mut self, request: Vec<Bytes>) -> Result<Option<AdmittedRequest>, Reply> {
         self.request_bytes = Parser::bytes_of(&request);
-        let (name, request) = look_up(request)?;
+        let (name, arity, request) = look_up(request)?;
+        self.command = commands::full_name(name, request.words());
+        let taken = check_arity(name, arity, request.words())
+            .and_then(|()| self.admit(name, request))
+            .and_then(|request| self.queue(request));
+        let calls = self.tally.of(self.command);
+        calls.admitted += u64::from(taken.is_ok());
+        calls.rejected += u64::from(taken.is_err());
+        taken
+    }
+
+    fn admit(&mut self, name: &str, request: AdmittedRequest) -> Result<AdmittedRequest, Reply> {
         if self.needs_token() && !matches!(name, "auth" | "hello" | "quit" | "reset") {
             return Err(Reply::error("NOAUTH Authentication required."));
         }
@@ -50,7 +74,7 @@ impl RedisConnection<'_> {
             && !matches!(name, "ping" | "quit" | "reset")
         {
             return Err(Reply::error(format!(
-                "ERR Can't execute '{name}': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+                "ERR Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
             )));
         }
         let request = self.with_script(request);
@@ -93,11 +117,13 @@ impl RedisConnection<'_> {
 
     async fn run_alone(&mut self, request: AdmittedRequest) -> Result<(), Closed> {
         self.execute_pending().await?;
+        let began = Instant::now();
+        self.blocked_time = Duration::ZERO;
         let (action, request) = match request {
             AdmittedRequest::Other(action, request) => (action, request),
             AdmittedRequest::Data(invocation) => {
                 let reply = self.run_data_command(invocation).await?;
-                self.send(reply);
+                self.finish(began, reply);
                 return Ok(());
             }
         };
@@ -119,26 +145,36 @@ impl RedisConnection<'_> {
             CommandAction::FlushAll => {
                 self.delete_all(&(0..DATABASES).collect::<Vec<_>>(), arguments).await
             }
-            CommandAction::Script => self.script(arguments).await,
-            CommandAction::EvalSha(_) => super::scripts::unknown(),
+            CommandAction::Script => self.script(request).await,
+            CommandAction::EvalSha(_) => Err(super::scripts::unknown()),
             CommandAction::Subscribe(by) => return self.subscribe(by, arguments).await,
             CommandAction::Unsubscribe(by) => return self.unsubscribe(by, arguments).await,
         };
-        self.send(answer.unwrap_or_else(|error| error));
+        self.finish(began, answer.unwrap_or_else(|error| error));
         Ok(())
+    }
+
+    /// Answers a command that has run alone.
+    fn finish(&mut self, began: Instant, mut reply: Reply) {
+        if core::mem::take(&mut lock(&self.entry.facts).blockage) == Blockage::Failed {
+            reply = Reply::error("UNBLOCKED client unblocked via CLIENT UNBLOCK");
+        }
+        self.answer(self.command, began.elapsed().saturating_sub(self.blocked_time), reply);
     }
 }
 
-/// Finds the request's command, and checks the number of arguments. Also returns the name in lower case.
-fn look_up(request: Vec<Bytes>) -> Result<(&'static str, AdmittedRequest), Reply> {
+/// Finds the request's command. Also returns its name in lower case, and its arity.
+fn look_up(request: Vec<Bytes>) -> Result<(&'static str, i8, AdmittedRequest), Reply> {
     let name = &request[0];
     if let Some(command) = Command::find(name) {
-        check_arity(command.name, command.arity, &request)?;
-        return Ok((command.name, AdmittedRequest::Data(Invocation { command, request })));
+        return Ok((
+            command.name,
+            command.arity,
+            AdmittedRequest::Data(Invocation { command, request }),
+        ));
     }
     if let Some(&ConnectionCommand { name, arity, action }) = commands::find(name) {
-        check_arity(name, arity, &request)?;
-        return Ok((name, AdmittedRequest::Other(action, request)));
+        return Ok((name, arity, AdmittedRequest::Other(action, request)));
     }
     let name = excerpt(name);
     Err(Reply::error(format!("ERR unknown command '{name}', or one that Tombolo does not support")))

@@ -1,17 +1,15 @@
-//! These commands set a connection's token, protocol, database and name.
+//! These commands set a connection's token, protocol and database.
 
 use tokio::time::Instant;
 use tombolo_redis_executor::DATABASES;
 use tombolo_resp::{Bytes, Protocol, Reply, parse_integer};
 
 use super::RedisConnection;
-use super::commands::{CommandResult, subcommand, unknown_subcommand};
-use super::information::VERSION;
-use super::subscriptions::Subscriptions;
+use super::client::ReplyMode;
+use super::commands::{CommandResult, subcommand};
+use super::info::VERSION;
 use crate::error::{integer, refused, syntax};
-
-/// The longest name of a connection.
-const NAME_BYTES: usize = 1_024;
+use crate::lock;
 
 pub(super) fn parse_database(text: &[u8]) -> Result<usize, Reply> {
     match usize::try_from(integer(text)?) {
@@ -29,6 +27,10 @@ fn parse_protocol(version: &[u8]) -> Result<Protocol, Reply> {
     }
 }
 
+pub(super) fn protocol_number(protocol: Protocol) -> i64 {
+    if protocol == Protocol::Resp2 { 2 } else { 3 }
+}
+
 impl RedisConnection<'_> {
     /// Takes a token as the password of any user. As in REST, a region without tokens does not read it.
     pub(super) async fn auth(&mut self, arguments: &[Bytes]) -> CommandResult {
@@ -36,6 +38,7 @@ impl RedisConnection<'_> {
         if self.server.region.settings().security.tokens {
             let principal = self.admission.authenticate(&String::from_utf8_lossy(token)).await;
             self.client.context.principal = Some(principal.map_err(|refusal| refused(&refusal))?);
+            lock(&self.entry.facts).principal.clone_from(&self.client.context.principal);
             self.drop_forbidden_subscriptions();
         }
         Ok(Reply::OK)
@@ -78,10 +81,10 @@ impl RedisConnection<'_> {
         let facts = [
             ("server", Reply::bulk("redis")),
             ("version", Reply::bulk(VERSION)),
-            ("proto", Reply::Integer(self.protocol_number())),
-            ("id", Reply::count(self.id)),
+            ("proto", Reply::Integer(protocol_number(protocol))),
+            ("id", Reply::count(self.entry.id)),
             ("mode", Reply::bulk("standalone")),
-            ("role", Reply::bulk("master")),
+            ("role", Reply::bulk(if self.server.region.is_ready() { "master" } else { "replica" })),
             ("modules", Reply::Array(Vec::new())),
         ];
         Ok(Reply::Map(
@@ -97,50 +100,16 @@ impl RedisConnection<'_> {
     pub(super) fn reset(&mut self) -> CommandResult {
         if self.client.context.principal.take().is_some() {
             self.admission.log_out();
+            lock(&self.entry.facts).principal = None;
             self.login_deadline = Instant::now() + self.server.region.settings().http.keep_alive;
         }
         self.multi = None;
-        self.name = None;
+        lock(&self.entry.facts).name = None;
+        self.reply_mode = ReplyMode::On;
         self.client.database = 0;
         self.client.protocol = Protocol::Resp2;
-        self.subscriptions = Subscriptions::new(&self.server);
+        self.subscriptions.clear();
         self.unwatch()?;
         Ok(Reply::Status("RESET".into()))
-    }
-
-    pub(super) fn client(&mut self, arguments: &[Bytes]) -> CommandResult {
-        let (name, arguments) = subcommand(arguments);
-        match (name.as_str(), arguments) {
-            ("id", []) => Ok(Reply::count(self.id)),
-            ("getname", []) => Ok(self.name.clone().into()),
-            ("setname", [name]) => self.set_name(name),
-            ("setinfo", [_, _]) => Ok(Reply::OK),
-            ("info", []) => Ok(Reply::Verbatim(format!(
-                "id={} addr={} name={} db={} resp={}\n",
-                self.id,
-                self.admission.remote().map(|address| address.to_string()).unwrap_or_default(),
-                String::from_utf8_lossy(self.name.as_deref().unwrap_or_default()),
-                self.client.database,
-                self.protocol_number(),
-            ))),
-            _ => unknown_subcommand("client", &name),
-        }
-    }
-
-    fn set_name(&mut self, name: &Bytes) -> CommandResult {
-        if name.len() > NAME_BYTES {
-            return Err(Reply::error(format!("ERR the name exceeds {NAME_BYTES} bytes")));
-        }
-        if !name.iter().all(u8::is_ascii_graphic) {
-            return Err(Reply::error(
-                "ERR Client names cannot contain spaces, newlines or special characters.",
-            ));
-        }
-        self.name = if name.is_empty() { None } else { Some(name.clone()) };
-        Ok(Reply::OK)
-    }
-
-    fn protocol_number(&self) -> i64 {
-        if self.client.protocol == Protocol::Resp2 { 2 } else { 3 }
     }
 }

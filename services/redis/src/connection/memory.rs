@@ -157,7 +157,7 @@ impl RedisConnection<'_> {
     }
 
     /// Returns the memory of everything but replies.
-    fn held_bytes(&self) -> usize {
+    pub(super) fn held_bytes(&self) -> usize {
         let queued = self.request_bytes
             + self.pending.bytes
             + self.multi.as_ref().map_or(0, |multi| multi.bytes);

@@ -8,8 +8,11 @@ use super::RedisConnection;
 use super::commands::{CommandAction, CommandResult, PlainHandler};
 use super::dispatch::AdmittedRequest;
 use super::handshake::parse_database;
+use super::scripts::QueuedScripts;
 
-const DISCARDED: &str = "EXECABORT Transaction discarded because of previous errors.";
+const NOT_ALLOWED: &str = "ERR Command not allowed inside a transaction";
+
+pub(super) const DISCARDED: &str = "EXECABORT Transaction discarded because of previous errors.";
 
 #[derive(Default)]
 pub(super) struct Multi {
@@ -21,6 +24,7 @@ pub(super) struct Multi {
     database: Option<usize>,
     /// The reply to `EXEC`, if the transaction has failed. It then keeps no commands.
     failure: Option<Reply>,
+    pub(super) scripts: QueuedScripts,
     pub(super) bytes: usize,
 }
 
@@ -28,7 +32,8 @@ pub(super) struct Multi {
 struct QueuedCommand {
     /// Its place among all commands of the transaction.
     place: usize,
-    handler: PlainHandler,
+    /// Its handler, or its error if that is known already.
+    handler: Result<PlainHandler, Reply>,
     words: Vec<Bytes>,
 }
 
@@ -37,42 +42,61 @@ impl Multi {
         *self = Self { failure: Some(failure), ..Self::default() };
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.invocations.len() + self.others.len()
+    }
+
     fn add(&mut self, request: AdmittedRequest, bytes_max: usize) -> Result<(), Reply> {
-        let (AdmittedRequest::Data(Invocation { request: words, .. })
-        | AdmittedRequest::Other(_, words)) = &request;
-        let bytes = self.bytes + size_of::<AdmittedRequest>() + Parser::bytes_of(words);
-        if bytes > bytes_max {
-            return Err(Reply::error(format!("ERR the transaction exceeds {bytes_max} bytes")));
-        }
-        self.bytes = bytes;
-        let place = self.invocations.len() + self.others.len();
         match request {
             AdmittedRequest::Data(invocation) => {
+                self.reserve(&invocation.request, bytes_max)?;
                 if invocation.command.access != KeyAccess::None
                     && *self.database.get_or_insert(self.selected) != self.selected
                 {
                     return Err(Reply::error("ERR a transaction cannot use two databases"));
                 }
                 self.invocations.push(invocation);
+                self.forget_if_failed();
+                Ok(())
             }
             AdmittedRequest::Other(CommandAction::Plain(handler), words) => {
                 if words[0].eq_ignore_ascii_case(b"select") {
                     self.selected = parse_database(&words[1]).unwrap_or(self.selected);
                 }
-                self.others.push(QueuedCommand { place, handler, words });
+                self.add_other(Ok(handler), words, bytes_max)
             }
             AdmittedRequest::Other(CommandAction::EvalSha(_), words) => {
-                let handler: PlainHandler = |_, _| super::scripts::unknown();
-                self.others.push(QueuedCommand { place, handler, words });
+                self.add_other(Err(super::scripts::unknown()), words, bytes_max)
             }
-            AdmittedRequest::Other(..) => {
-                return Err(Reply::error("ERR Command not allowed inside a transaction"));
-            }
+            AdmittedRequest::Other(..) => Err(Reply::error(NOT_ALLOWED)),
         }
+    }
+
+    pub(super) fn add_other(
+        &mut self,
+        handler: Result<PlainHandler, Reply>,
+        words: Vec<Bytes>,
+        bytes_max: usize,
+    ) -> Result<(), Reply> {
+        self.reserve(&words, bytes_max)?;
+        self.others.push(QueuedCommand { place: self.len(), handler, words });
+        self.forget_if_failed();
+        Ok(())
+    }
+
+    fn reserve(&mut self, words: &[Bytes], bytes_max: usize) -> Result<(), Reply> {
+        let bytes = self.bytes + size_of::<AdmittedRequest>() + Parser::bytes_of(words);
+        if bytes > bytes_max {
+            return Err(Reply::error(format!("ERR the transaction exceeds {bytes_max} bytes")));
+        }
+        self.bytes = bytes;
+        Ok(())
+    }
+
+    fn forget_if_failed(&mut self) {
         if let Some(failure) = self.failure.take() {
             self.fail(failure);
         }
-        Ok(())
     }
 }
 
@@ -104,12 +128,15 @@ impl RedisConnection<'_> {
         match request {
             AdmittedRequest::Other(CommandAction::Exec, _) if fits_pipeline => {
                 let invocations = core::mem::take(&mut multi.invocations);
-                self.pending.add(Unit::Multi { watched: Vec::new(), invocations });
+                self.pending.add(self.command, Unit::Multi { watched: Vec::new(), invocations });
                 self.multi = None;
             }
             AdmittedRequest::Other(action, _) if is_never_queued(action) => {
                 return Ok(Some(request));
             }
+            // `SCRIPT` queues itself, once it has compiled its source.
+            AdmittedRequest::Other(CommandAction::Script, _) => return Ok(Some(request)),
+            _ if self.command == "client|reply" => return Err(Reply::error(NOT_ALLOWED)),
             _ => {
                 multi.add(request, bytes_max)?;
                 self.pending.add_reply(Reply::Status("QUEUED".into()));
@@ -131,7 +158,7 @@ impl RedisConnection<'_> {
         for QueuedCommand { place, handler, words } in multi.others {
             replies.extend(data_replies.by_ref().take(place - replies.len()));
             let answer = if room > 0 {
-                handler(self, &words[1..])
+                handler.and_then(|handler| handler(self, &words[1..]))
             } else {
                 Err(Reply::error("ERR the reply is too large"))
             };

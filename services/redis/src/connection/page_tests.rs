@@ -8,7 +8,7 @@ use tombolo_keyspace::Command;
 use super::commands::{COMMANDS, ConnectionCommand};
 
 /// The commands of the connection, with their groups and differences.
-const OTHERS: [(&str, &str, &str); 15] = [
+const OTHERS: [(&str, &str, &str); 16] = [
     (
         "Keys",
         "flushall",
@@ -17,7 +17,7 @@ const OTHERS: [(&str, &str, &str); 15] = [
     (
         "Transactions",
         "multi exec",
-        "The keys must be in one database. `SCRIPT`, `WAIT`, `AUTH`, `HELLO` and subscriptions cannot be queued.",
+        "The keys must be in one database. `CLIENT REPLY`, `WAIT`, `AUTH`, `HELLO` and subscriptions cannot be queued.",
     ),
     (
         "Transactions",
@@ -31,8 +31,12 @@ const OTHERS: [(&str, &str, &str); 15] = [
         "Each region remembers its own scripts, until it restarts or needs the room.",
     ),
     ("Scripts", "script", "It has `LOAD`, `EXISTS` and `FLUSH`."),
-    ("Pub/sub", "subscribe psubscribe unsubscribe punsubscribe", ""),
-    ("Pub/sub", "pubsub", "It has `CHANNELS`, `NUMSUB` and `NUMPAT`, for this region."),
+    ("Pub/sub", "subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe", ""),
+    (
+        "Pub/sub",
+        "pubsub",
+        "`NUMSUB` and `SHARDNUMSUB` [count all connected regions](redis-pubsub.md#counting-subscribers). The other subcommands see this region.",
+    ),
     (
         "Connection",
         "auth hello",
@@ -42,11 +46,20 @@ const OTHERS: [(&str, &str, &str); 15] = [
     (
         "Connection",
         "client",
-        "It has `ID`, `INFO`, `GETNAME`, `SETNAME` and `SETINFO`, which keeps nothing.",
+        "It [sees this region](redis-server.md#client), and lacks `PAUSE`, `UNPAUSE` and `NO-EVICT ON`.",
     ),
     ("Server", "wait", "It counts the other regions that hold the connection's writes on disk."),
-    ("Server", "info", "It has a few fields, and no `keyspace` section."),
-    ("Server", "config", "It has only `GET`, for a few fixed values."),
+    ("Server", "info", "It has [the fields that are true here](redis-server.md#info)."),
+    (
+        "Server",
+        "config",
+        "It has `GET`, `SET` and `RESETSTAT`, for [a few parameters](redis-server.md#config).",
+    ),
+    (
+        "Server",
+        "sentinel role",
+        "Each ready region [names itself as the master](redis-server.md#sentinel).",
+    ),
     ("Server", "command", "It has `COUNT`, `INFO` and `LIST`."),
 ];
 

@@ -5,6 +5,7 @@ use core::future::pending;
 use core::pin::pin;
 use std::collections::VecDeque;
 
+use tokio::time::Instant;
 use tombolo_redis_executor::{Pipeline, Unit};
 use tombolo_resp::{Parser, Reply};
 
@@ -18,16 +19,19 @@ pub(super) struct PendingCommands {
     units: Vec<Unit>,
     /// The replies in order, with a gap for each unit.
     replies: VecDeque<Option<Reply>>,
+    /// The command that the client sent for each gap.
+    commands: VecDeque<&'static str>,
     pub(super) bytes: usize,
 }
 
 impl PendingCommands {
-    pub(super) fn add(&mut self, unit: Unit) {
+    pub(super) fn add(&mut self, command: &'static str, unit: Unit) {
         for invocation in unit.invocations() {
             self.bytes += Parser::bytes_of(&invocation.request);
         }
         self.units.push(unit);
         self.replies.push_back(None);
+        self.commands.push_back(command);
     }
 
     pub(super) fn add_reply(&mut self, reply: Reply) {
@@ -48,9 +52,13 @@ impl RedisConnection<'_> {
             let mut pipeline = Pipeline::new(self.client.database, self.client.protocol, units);
             while !pipeline.is_empty() {
                 self.wait_for_room().await?;
-                for reply in self.client.execute(&mut pipeline).await {
+                let began = Instant::now();
+                let replies = self.client.execute(&mut pipeline).await;
+                let share = began.elapsed() / replies.len().max(1).try_into().unwrap_or(u32::MAX);
+                for reply in replies {
                     self.pending.replies.pop_front();
-                    self.send(reply);
+                    let command = self.pending.commands.pop_front().unwrap_or_default();
+                    self.answer(command, share, reply);
                     self.send_known_replies();
                 }
                 self.count_replies();

@@ -2,6 +2,8 @@
 //!
 //! So the connection turns it into an `EVAL` with the source, before it is queued or forwarded.
 
+use std::collections::BTreeMap;
+
 use tombolo_actors::SubmitError;
 use tombolo_actors::host::permits::run_blocking;
 use tombolo_actors::memory::{Purpose, SMALL_BYTES};
@@ -11,31 +13,42 @@ use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use super::RedisConnection;
-use super::commands::{CommandAction, CommandResult, subcommand, unknown_subcommand};
+use super::commands::{CommandAction, CommandResult, PlainHandler, subcommand, unknown_subcommand};
 use super::dispatch::AdmittedRequest;
 use super::flush::check_mode;
+use super::multi::DISCARDED;
 use crate::frontend::lua_limits;
 
 /// The memory that compiling takes for each byte of a script.
 const COMPILED_BYTES: usize = 16;
 
-pub(super) fn unknown() -> CommandResult {
-    Err(Reply::error("NOSCRIPT No matching script. Please use EVAL."))
+/// The effects that a transaction's `SCRIPT` commands will have. Its later `EVALSHA`s must see them already.
+#[derive(Default)]
+pub(super) struct QueuedScripts {
+    loaded: BTreeMap<Vec<u8>, Bytes>,
+    is_flushed: bool,
+}
+
+pub(super) fn unknown() -> Reply {
+    Reply::error("NOSCRIPT No matching script. Please use EVAL.")
 }
 
 impl RedisConnection<'_> {
     /// Remembers the script of an `EVAL`, and turns an `EVALSHA` of a known one into that.
-    pub(super) fn with_script(&self, request: AdmittedRequest) -> AdmittedRequest {
+    pub(super) fn with_script(&mut self, request: AdmittedRequest) -> AdmittedRequest {
         let (name, source, words) = match &request {
             AdmittedRequest::Data(Invocation { command, request })
                 if command.name.starts_with("eval") =>
             {
                 let source = &request[1];
-                self.server.scripts.add(source);
+                let digest = self.server.scripts.add(source);
+                if let Some(multi) = self.multi.as_mut().filter(|multi| multi.scripts.is_flushed) {
+                    multi.scripts.loaded.insert(digest.into(), source.clone());
+                }
                 (command.name, source.clone(), request)
             }
             AdmittedRequest::Other(CommandAction::EvalSha(name), words)
-                if let Some(source) = self.server.scripts.get(&words[1]) =>
+                if let Some(source) = self.find_script(&words[1]) =>
             {
                 (*name, source, words)
             }
@@ -48,38 +61,82 @@ impl RedisConnection<'_> {
         AdmittedRequest::Data(Invocation { command, request })
     }
 
-    pub(super) async fn script(&mut self, arguments: &[Bytes]) -> CommandResult {
+    fn find_script(&self, digest: &[u8]) -> Option<Bytes> {
+        if let Some(multi) = &self.multi {
+            let loaded = multi.scripts.loaded.get(&digest.to_ascii_lowercase());
+            if loaded.is_some() || multi.scripts.is_flushed {
+                return loaded.cloned();
+            }
+        }
+        self.server.scripts.get(digest)
+    }
+
+    /// Runs `SCRIPT`, or queues it in the open transaction.
+    pub(super) async fn script(&mut self, request: Vec<Bytes>) -> CommandResult {
+        let handler = self.prepare_script(&request[1..]).await;
+        let bytes_max = self.limits().request_bytes_max;
+        let Some(multi) = &mut self.multi else {
+            return handler.and_then(|handler| handler(self, &request[1..]));
+        };
+        let queued = match handler {
+            // As in Redis, only a fault of the command itself waits for `EXEC`.
+            Err(Reply::Error(line)) if !line.starts_with("ERR") => Err(Reply::Error(line)),
+            handler => multi.add_other(handler, request, bytes_max),
+        };
+        queued.inspect_err(|_| multi.fail(Reply::error(DISCARDED)))?;
+        Ok(Reply::Status("QUEUED".into()))
+    }
+
+    /// Does the part of `SCRIPT` that can wait or fail, and returns the rest.
+    async fn prepare_script(&mut self, arguments: &[Bytes]) -> Result<PlainHandler, Reply> {
         let (name, arguments) = subcommand(arguments);
-        let server = &self.server;
         match (name.as_str(), arguments) {
             ("load", [source]) => {
-                let account = self.client.context.account(server.region.memory());
-                let bytes = COMPILED_BYTES * source.len().saturating_sub(SMALL_BYTES);
-                let memory = account.reserve(Purpose::Work, bytes).await;
-                let _memory = memory.map_err(|cause| error_reply(SubmitError::from(cause)))?;
-                let permit =
-                    server.executor.command_permits().acquire().await.map_err(error_reply)?;
-                let copy = source.clone();
-                let check = move || tombolo_lua::check(&copy, lua_limits(ScriptLimits::LONG));
-                let checked = run_blocking(permit, check).await.map_err(error_reply)?;
-                checked.map_err(Reply::error)?;
-                Ok(Reply::bulk(server.scripts.add(source)))
+                self.compile(source.clone()).await?;
+                if let Some(multi) = &mut self.multi {
+                    multi
+                        .scripts
+                        .loaded
+                        .insert(tombolo_lua::sha1_hex(source).into(), source.clone());
+                }
+                Ok(load)
             }
-            ("exists", [_, ..]) => Ok(Reply::Array(
-                arguments
-                    .iter()
-                    .map(|digest| Reply::Integer(server.scripts.get(digest).is_some().into()))
-                    .collect(),
-            )),
+            ("exists", [_, ..]) => Ok(exists),
             ("flush", mode) => {
                 check_mode(mode)?;
                 self.client.context.grant().check_unconfined(Scope::Write).map_err(error_reply)?;
-                server.scripts.clear();
-                Ok(Reply::OK)
+                if let Some(multi) = &mut self.multi {
+                    multi.scripts = QueuedScripts { is_flushed: true, ..QueuedScripts::default() };
+                }
+                Ok(flush)
             }
             _ => unknown_subcommand("script", &name),
         }
     }
+
+    async fn compile(&mut self, source: Bytes) -> Result<(), Reply> {
+        let account = self.client.context.account(self.server.region.memory());
+        let bytes = COMPILED_BYTES * source.len().saturating_sub(SMALL_BYTES);
+        let memory = account.reserve(Purpose::Work, bytes).await;
+        let _memory = memory.map_err(|cause| error_reply(SubmitError::from(cause)))?;
+        let permit = self.server.executor.command_permits().acquire().await.map_err(error_reply)?;
+        let check = move || tombolo_lua::check(&source, lua_limits(ScriptLimits::LONG));
+        run_blocking(permit, check).await.map_err(error_reply)?.map_err(Reply::error)
+    }
+}
+
+fn load(connection: &mut RedisConnection<'_>, arguments: &[Bytes]) -> CommandResult {
+    Ok(Reply::bulk(connection.server.scripts.add(&arguments[1])))
+}
+
+fn exists(connection: &mut RedisConnection<'_>, arguments: &[Bytes]) -> CommandResult {
+    let found = arguments[1..].iter().map(|digest| connection.server.scripts.get(digest));
+    Ok(Reply::Array(found.map(|source| Reply::Integer(source.is_some().into())).collect()))
+}
+
+fn flush(connection: &mut RedisConnection<'_>, _: &[Bytes]) -> CommandResult {
+    connection.server.scripts.clear();
+    Ok(Reply::OK)
 }
 
 /// True if the script begins like `#!lua flags=no-writes`.

@@ -13,8 +13,8 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::commands::{CommandResult, subcommand, unknown_subcommand};
 use super::{Closed, RedisConnection};
-use crate::ServerState;
-use crate::channels::{NamesAndPatterns, SubscribeBy, SubscriberOutbox};
+use crate::channels::{SubscribeBy, SubscriberOutbox, SubscriptionSets};
+use crate::{ServerState, sentinel};
 
 /// The memory of a subscription beside its name.
 const SUBSCRIPTION_BYTES: usize = 160;
@@ -25,23 +25,37 @@ const LISTING_COMPARISONS: usize = 32 << 20;
 /// The channels and the patterns of one connection, until it is dropped.
 pub(super) struct Subscriptions {
     server: Arc<ServerState>,
-    subscribed: NamesAndPatterns<BTreeSet<Bytes>>,
+    subscribed: SubscriptionSets<BTreeSet<Bytes>>,
     pub(super) outbox: Arc<SubscriberOutbox>,
     pub(super) bytes: usize,
 }
 
 impl Subscriptions {
-    pub(super) fn new(server: &Arc<ServerState>) -> Self {
+    pub(super) fn new(server: &Arc<ServerState>, outbox: &Arc<SubscriberOutbox>) -> Self {
         Self {
             server: Arc::clone(server),
-            subscribed: NamesAndPatterns::default(),
-            outbox: Arc::default(),
+            subscribed: SubscriptionSets::default(),
+            outbox: Arc::clone(outbox),
             bytes: 0,
         }
     }
 
     pub(super) fn count(&self) -> usize {
-        self.subscribed.names.len() + self.subscribed.patterns.len()
+        self.subscribed.names.len() + self.subscribed.patterns.len() + self.subscribed.shards.len()
+    }
+
+    pub(super) fn count_by(&self, by: SubscribeBy) -> usize {
+        self.subscribed.get(by).len()
+    }
+
+    /// Ends all subscriptions, and drops the unread messages.
+    pub(super) fn clear(&mut self) {
+        for by in SubscribeBy::ALL {
+            for name in self.all(by) {
+                self.remove(by, &name);
+            }
+        }
+        self.outbox.take();
     }
 
     fn all(&self, by: SubscribeBy) -> Vec<Bytes> {
@@ -52,6 +66,7 @@ impl Subscriptions {
         if !self.subscribed.get(by).contains(name) {
             self.server.channels.subscribe(by, name, &self.outbox)?;
             self.subscribed.get_mut(by).insert(name.clone());
+            self.server.peers.add_subscribers(by, name, 1);
             self.bytes += SUBSCRIPTION_BYTES + name.len();
             self.server.metrics.subscriptions.inc();
         }
@@ -61,6 +76,7 @@ impl Subscriptions {
     fn remove(&mut self, by: SubscribeBy, name: &[u8]) {
         if self.subscribed.get_mut(by).remove(name) {
             self.server.channels.unsubscribe(by, name, &self.outbox);
+            self.server.peers.add_subscribers(by, name, -1);
             self.bytes -= SUBSCRIPTION_BYTES + name.len();
             self.server.metrics.subscriptions.dec();
         }
@@ -70,18 +86,17 @@ impl Subscriptions {
         let verb = match by {
             SubscribeBy::Name => verb.to_owned(),
             SubscribeBy::Pattern => format!("p{verb}"),
+            SubscribeBy::Shard => format!("s{verb}"),
         };
-        Reply::Push(vec![Reply::bulk(verb), name.cloned().into(), Reply::count(self.count())])
+        let shards = self.subscribed.shards.len();
+        let count = if by == SubscribeBy::Shard { shards } else { self.count() - shards };
+        Reply::Push(vec![Reply::bulk(verb), name.cloned().into(), Reply::count(count)])
     }
 }
 
 impl Drop for Subscriptions {
     fn drop(&mut self) {
-        for by in [SubscribeBy::Name, SubscribeBy::Pattern] {
-            for name in self.all(by) {
-                self.remove(by, &name);
-            }
-        }
+        self.clear();
     }
 }
 
@@ -139,7 +154,7 @@ impl RedisConnection<'_> {
 
     /// Ends the subscriptions that a new token does not grant.
     pub(super) fn drop_forbidden_subscriptions(&mut self) {
-        for by in [SubscribeBy::Name, SubscribeBy::Pattern] {
+        for by in SubscribeBy::ALL {
             for name in self.subscriptions.all(by) {
                 if self.check_channel(by, &name).is_err() {
                     self.end_subscription(by, &name);
@@ -161,8 +176,8 @@ impl RedisConnection<'_> {
     pub(super) fn check_pubsub(&self, arguments: &[Bytes]) -> Result<(), Reply> {
         let (name, names) = subcommand(arguments);
         let by = match name.as_str() {
-            "channels" => SubscribeBy::Pattern,
-            "numsub" => SubscribeBy::Name,
+            "channels" | "shardchannels" => SubscribeBy::Pattern,
+            "numsub" | "shardnumsub" => SubscribeBy::Name,
             _ => return Ok(()),
         };
         names.iter().try_for_each(|name| self.check_channel(by, name))
@@ -175,25 +190,26 @@ impl RedisConnection<'_> {
         let granted = |by| {
             channels.names(by).into_iter().filter(move |name| self.check_channel(by, name).is_ok())
         };
+        let by = if name.starts_with("shard") { SubscribeBy::Shard } else { SubscribeBy::Name };
         match (name.as_str(), arguments) {
-            ("channels", [] | [_]) => {
+            ("channels" | "shardchannels", [] | [_]) => {
                 // Each byte from a pattern's first star on may be compared with each byte of a name.
                 let pattern = arguments.iter().flat_map(|pattern| pattern.iter());
                 let tail_bytes = pattern.skip_while(|byte| **byte != b'*').count();
-                let name_bytes: usize = granted(SubscribeBy::Name).map(|name| name.len()).sum();
+                let name_bytes: usize = granted(by).map(|name| name.len()).sum();
                 if tail_bytes * name_bytes > LISTING_COMPARISONS {
                     return Err(Reply::error("ERR the pattern is too long for this many channels"));
                 }
-                let names = granted(SubscribeBy::Name)
+                let names = granted(by)
                     .filter(|name| arguments.iter().all(|pattern| matches(pattern, name)));
                 Ok(Reply::Array(names.map(Reply::Bulk).collect()))
             }
-            ("numsub", names) => {
+            ("numsub" | "shardnumsub", names) => {
                 let mut counts = Vec::new();
                 for name in names {
                     counts.extend([
                         Reply::Bulk(name.clone()),
-                        Reply::count(channels.subscribers(name)),
+                        Reply::Integer(self.server.peers.subscribers(by, name)),
                     ]);
                 }
                 Ok(Reply::Array(counts))
@@ -205,6 +221,9 @@ impl RedisConnection<'_> {
 
     fn check_channel(&self, by: SubscribeBy, name: &[u8]) -> Result<(), Reply> {
         check_lengths(name, &[])?;
+        if sentinel::is_event(name) {
+            return Ok(());
+        }
         // A pattern must be granted whatever it matches, so only its literal start counts.
         let is_wildcard = |byte: &u8| by == SubscribeBy::Pattern && b"*?[\\".contains(byte);
         let literal = name.split(is_wildcard).next().unwrap_or(name);

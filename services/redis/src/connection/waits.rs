@@ -11,6 +11,7 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::commands::CommandResult;
 use super::{Closed, RedisConnection, Wakeup};
+use crate::clients::Blockage;
 use crate::error::{integer, syntax};
 use crate::metrics::GaugeShare;
 
@@ -93,21 +94,28 @@ impl RedisConnection<'_> {
         Ok(Ok(Reply::count(self.client.history.replicas(&region, &region.view()))))
     }
 
-    /// Returns true if `event` comes before the deadline.
+    /// Returns true if `event` comes before the deadline, and before a `CLIENT UNBLOCK`.
     async fn wait_until(
         &mut self,
         deadline: Instant,
         mut event: Pin<&mut dyn Future<Output = ()>>,
     ) -> Result<bool, Closed> {
-        while !self.stream.has_ended {
-            match timeout_at(deadline, self.wait(event.as_mut())).await {
-                Ok(Ok(Wakeup::Traffic)) => {}
-                Ok(Ok(Wakeup::Event)) => return Ok(true),
-                Ok(Err(Closed)) => break,
-                Err(_elapsed) => return Ok(false),
+        let began = Instant::now();
+        self.entry.change_blockage(Blockage::None, Blockage::Blocked);
+        let has_come = loop {
+            if self.stream.has_ended {
+                return Err(Closed);
             }
-        }
-        Err(Closed)
+            match timeout_at(deadline, self.wait(event.as_mut())).await {
+                Ok(Ok(Wakeup::Traffic)) if self.entry.facts().blockage == Blockage::Blocked => {}
+                Ok(Ok(Wakeup::Traffic)) | Err(_) => break false,
+                Ok(Ok(Wakeup::Event)) => break true,
+                Ok(Err(Closed)) => return Err(Closed),
+            }
+        };
+        self.blocked_time += began.elapsed();
+        let was_blocked = self.entry.change_blockage(Blockage::Blocked, Blockage::None);
+        Ok(was_blocked && has_come)
     }
 }
 

@@ -24,7 +24,7 @@ const LACKING_COMMANDS: &str = "asking bitcount bitfield bitfield_ro bitop bitpo
     flushall geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro \
     geosearch geosearchstore getbit hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime \
     hpttl httl info lastsave lcs lolwut memory migrate move object pfadd pfcount pfdebug pfmerge pfselftest \
-    pubsub readonly readwrite restore restore-asking select setbit slowlog sort sort_ro spublish swapdb xack \
+    pubsub readonly readwrite restore restore-asking select setbit slowlog sort sort_ro swapdb xack \
     xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim \
     zdiff zdiffstore zinter zintercard zinterstore zunion zunionstore";
 
@@ -135,7 +135,7 @@ fn pay_for(tx: &mut Transaction, reply: Reply) -> Result<Reply, Abort> {
 }
 
 fn writes(command: &Command) -> bool {
-    command.access == KeyAccess::Write || command.name == "publish"
+    command.access == KeyAccess::Write || matches!(command.name, "publish" | "spublish")
 }
 
 fn callable(request: &Request, access: KeyAccess) -> Result<&'static Command, &'static str> {

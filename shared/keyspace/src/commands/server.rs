@@ -5,10 +5,11 @@ use tombolo_resp::Reply;
 use crate::arguments::{Request, all_arguments, arguments, arity_error};
 use crate::command::CommandSection;
 use crate::fault::Outcome;
-use crate::{Command, Transaction};
+use crate::{ChannelKind, Command, Transaction};
 
 pub(super) const COMMANDS: &[Command] = &[
     CommandSection("Pub/sub").without_database("publish", 3, publish),
+    CommandSection("Pub/sub").without_database("spublish", 3, spublish),
     CommandSection("Connection").without_database("echo", 2, ping),
     CommandSection("Connection").without_database("ping", -1, ping),
     CommandSection("Server")
@@ -31,7 +32,15 @@ fn time(tx: &mut Transaction, _: &Request) -> Outcome {
 }
 
 fn publish(tx: &mut Transaction, request: &Request) -> Outcome {
+    publish_on(ChannelKind::Ordinary, tx, request)
+}
+
+fn spublish(tx: &mut Transaction, request: &Request) -> Outcome {
+    publish_on(ChannelKind::Shard, tx, request)
+}
+
+fn publish_on(kind: ChannelKind, tx: &mut Transaction, request: &Request) -> Outcome {
     let [channel, message] = arguments(request)?;
     tx.budget.spend_bytes(size_of_val(request) + channel.len() + message.len())?;
-    Ok(tx.store.publish(channel, message)?)
+    Ok(tx.store.publish(kind, channel, message)?)
 }

@@ -86,7 +86,7 @@ impl KeyStore for Memory {
         self.cursor.take()
     }
 
-    fn publish(&mut self, _: &Bytes, _: &Bytes) -> Result<Reply, Abort> {
+    fn publish(&mut self, _: crate::ChannelKind, _: &Bytes, _: &Bytes) -> Result<Reply, Abort> {
         Ok(Reply::Integer(0))
     }
 

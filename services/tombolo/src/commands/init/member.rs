@@ -16,10 +16,11 @@ use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
 const OWN_SECTIONS: [&str; 3] = ["listen", "storage", "clock"];
-const OWN_SETTINGS: [(&str, &str); 6] = [
+const OWN_SETTINGS: [(&str, &str); 7] = [
     ("region", "memory_bytes_max"),
     ("admin", "url"),
     ("admin", "coordinates"),
+    ("redis", "advertise"),
     ("security", "first_token_hash"),
     ("tls", "https_cert_file"),
     ("tls", "https_key_file"),

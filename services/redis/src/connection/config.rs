@@ -1,0 +1,107 @@
+//! `CONFIG` shows the settings with which Redis comes nearest to this region.
+//!
+//! Most are fixed. `CONFIG SET` accepts the value that such a one has, because libraries set what they need at their start.
+
+use tombolo_keyspace::matches;
+use tombolo_redis_executor::{DATABASES, error_reply};
+use tombolo_replication::access::Scope;
+use tombolo_resp::{Bytes, Reply};
+
+use super::RedisConnection;
+use super::commands::{CommandResult, subcommand, unknown_subcommand};
+use crate::error::excerpt;
+
+type Getter = fn(&RedisConnection<'_>) -> String;
+
+/// Checks the grant and the value, and then sets it.
+type Setter = fn(&RedisConnection<'_>, &[u8]) -> Result<(), Reply>;
+
+struct ConfigParameter {
+    name: &'static str,
+    get: Getter,
+    set: Option<Setter>,
+}
+
+const fn fixed(name: &'static str, get: Getter) -> ConfigParameter {
+    ConfigParameter { name, get, set: None }
+}
+
+static PARAMETERS: &[ConfigParameter] = &[
+    fixed("save", |_| String::new()),
+    fixed("appendonly", |_| "yes".to_owned()),
+    fixed("appendfsync", |_| "always".to_owned()),
+    fixed("databases", |_| DATABASES.to_string()),
+    fixed("maxmemory", |_| "0".to_owned()),
+    fixed("maxmemory-policy", |_| "noeviction".to_owned()),
+    fixed("cluster-enabled", |_| "no".to_owned()),
+    fixed("min-replicas-to-write", |_| "0".to_owned()),
+    fixed("timeout", |_| "0".to_owned()),
+    fixed("port", |connection| connection.entry.socket.local.port().to_string()),
+    fixed("maxclients", |connection| {
+        connection.server.region.settings().http.connections_max.to_string()
+    }),
+    fixed("proto-max-bulk-len", |connection| connection.limits().argument_bytes_max.to_string()),
+];
+
+impl RedisConnection<'_> {
+    pub(super) fn config(&mut self, arguments: &[Bytes]) -> CommandResult {
+        let (name, arguments) = subcommand(arguments);
+        match (name.as_str(), arguments) {
+            ("get", [_, ..]) => Ok(self.get_parameters(arguments)),
+            ("set", [_, ..]) if let (pairs, []) = arguments.as_chunks() => {
+                self.set_parameters(pairs)
+            }
+            ("resetstat", []) => {
+                self.client
+                    .context
+                    .grant()
+                    .check_unconfined(Scope::Operate)
+                    .map_err(error_reply)?;
+                self.share_facts();
+                self.server.reset_statistics();
+                Ok(Reply::OK)
+            }
+            _ => unknown_subcommand("config", &name),
+        }
+    }
+
+    fn get_parameters(&self, patterns: &[Bytes]) -> Reply {
+        let mut parts = Vec::new();
+        for ConfigParameter { name, get, .. } in PARAMETERS {
+            if patterns
+                .iter()
+                .any(|pattern| matches(&pattern.to_ascii_lowercase(), name.as_bytes()))
+            {
+                parts.extend([Reply::bulk(name), Reply::bulk(get(self))]);
+            }
+        }
+        Reply::Map(parts)
+    }
+
+    fn set_parameters(&self, pairs: &[[Bytes; 2]]) -> CommandResult {
+        let mut named = Vec::new();
+        let mut changes = Vec::new();
+        for [name, value] in pairs {
+            let name = excerpt(name).to_ascii_lowercase();
+            let refusal =
+                |cause: &str| Err(Reply::error(format!("ERR CONFIG SET failed: '{name}' {cause}")));
+            let Some(parameter) = PARAMETERS.iter().find(|parameter| parameter.name == name) else {
+                return refusal("is no parameter of Tombolo");
+            };
+            if named.contains(&parameter.name) {
+                return refusal("is a duplicate parameter");
+            }
+            named.push(parameter.name);
+            let present = (parameter.get)(self);
+            if let Some(set) = parameter.set {
+                changes.push((set, value));
+            } else if !value.eq_ignore_ascii_case(present.as_bytes()) {
+                return refusal(&format!("is '{present}', and a Redis client cannot change it"));
+            }
+        }
+        for (set, value) in changes {
+            set(self, value)?;
+        }
+        Ok(Reply::OK)
+    }
+}
