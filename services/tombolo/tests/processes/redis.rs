@@ -1,5 +1,7 @@
 //! Tests the listener for Redis clients.
 
+mod channels;
+mod clients;
 mod connections;
 mod differential;
 mod failover;
@@ -10,6 +12,7 @@ mod regions;
 mod rest;
 mod restore;
 mod scripts;
+mod sentinel;
 
 use std::net::SocketAddr;
 use std::path::Path;

@@ -12,6 +12,7 @@ mod expiry;
 mod frames;
 mod functions;
 mod large_joins;
+mod listeners;
 mod pages;
 mod protocol_4;
 mod protocol_5;
@@ -410,6 +411,7 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
+    let names = names.chain([listeners::NAME]);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();

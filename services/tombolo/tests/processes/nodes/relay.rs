@@ -122,6 +122,8 @@ fn redis_clients_pass_through_a_node_until_it_takes_over() {
     node.start();
     let mut relayed = RespClient::to(node);
     assert_eq!(relayed.ask("INCR n; RPUSH l a b"), "1; 2");
+    let master = format!("[127.0.0.1 {}]", holder.redis().port());
+    assert_eq!(relayed.ask("SENTINEL get-master-addr-by-name any"), master);
     holder.stop();
     relayed.expect_end();
     eventually("the node serves", || {

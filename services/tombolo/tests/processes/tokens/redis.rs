@@ -61,6 +61,32 @@ fn a_redis_client_has_the_rights_of_its_token_until_that_is_revoked() {
 }
 
 #[test]
+fn a_confined_token_reaches_only_its_own_connections_and_shard_channels() {
+    let cluster = start_alone(&listen_for_redis);
+    let a = cluster.at("a");
+    let scopes = ["read", "write"];
+    let confined = issue(a, &json!({"name": "ann", "scopes": scopes, "key_prefix": "ann:"}));
+    let wide = issue(a, &json!({"name": "bob", "scopes": scopes}));
+    let [mut ann, mut second, mut bob] = [&confined, &confined, &wide].map(|token| {
+        let mut client = RespClient::to(a);
+        assert!(client.ask("SENTINEL MASTERS").starts_with("NOAUTH"));
+        assert_eq!(client.ask(&format!("AUTH {token}")), "OK");
+        client
+    });
+    assert_eq!(ann.ask("CLIENT LIST").lines().count(), 2);
+    assert_eq!(bob.ask("CLIENT LIST").lines().count(), 3);
+    assert_eq!(bob.ask("CLIENT KILL USER ann"), "0");
+    assert_eq!(ann.ask("CLIENT KILL TYPE normal"), "1");
+    second.expect_end();
+    for line in ["SSUBSCRIBE c", "SPUBLISH c 1", "PUBSUB SHARDNUMSUB c", "CONFIG RESETSTAT"] {
+        assert!(ann.ask(line).starts_with("NOPERM"), "{line}");
+    }
+    assert!(ann.ask("MULTI; SET ann:k 1; SCRIPT FLUSH; EXEC").contains("EXECABORT"));
+    assert_eq!(ann.ask("SUBSCRIBE +switch-master"), "[subscribe +switch-master 1]");
+    assert!(bob.ask("PUBLISH +switch-master elsewhere").starts_with("NOPERM"));
+}
+
+#[test]
 fn a_command_that_gets_noperm_has_written_nothing() {
     let cluster = start_alone(&listen_for_redis);
     let a = cluster.at("a");

@@ -32,7 +32,7 @@ const SPOILABLE: &[&str] = &[
     "pexpireat KEY MS nx|xx|gt|lt~",
     "rename|renamenx KEY KEY",
     "keys PATTERN",
-    "dbsize|randomkey|time|ping|echo,VALUE|publish,NAME,VALUE",
+    "dbsize|randomkey|time|ping|echo,VALUE|publish,NAME,VALUE|spublish,NAME,VALUE",
     "hget|hexists|hstrlen HASH NAME",
     "hmget|hdel HASH NAME...",
     "hgetall|hkeys|hvals|hlen HASH",
