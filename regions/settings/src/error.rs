@@ -20,7 +20,7 @@ pub enum Origin {
     Environment(String),
     /// The program itself: a default, or a value set by a test or a demonstration.
     Program,
-    /// The memory or the disk that the region may use.
+    /// The memory or the disk that the region may use, or another setting.
     Derived,
 }
 
@@ -30,7 +30,7 @@ impl fmt::Display for Origin {
             Self::File(path) => write!(f, "in {}", path.display()),
             Self::Environment(variable) => write!(f, "from the environment variable {variable}"),
             Self::Program => f.write_str("set by the program"),
-            Self::Derived => f.write_str("derived from the memory or the disk"),
+            Self::Derived => f.write_str("derived from the memory, the disk or another setting"),
         }
     }
 }

@@ -178,6 +178,7 @@ impl Settings {
         settings.region.memory_bytes_max = memory_bytes_max;
         settings.overlay(layers)?;
         settings.origins = Origins::from_layers(layers);
+        settings.fit_largest_value();
         settings.check()?;
         Ok(settings)
     }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use tombolo_datatypes::ItemLimits;
 
-use super::{Settings, SettingsError};
+use super::{Http, Journal, Leader, Origin, Replication, Settings, SettingsError};
 
 /// The overhead of a change beyond its values: key, ids and vectors.
-pub(super) const CHANGE_MARGIN_BYTES: u64 = 64 << 10;
+const CHANGE_MARGIN_BYTES: usize = 64 << 10;
 
 impl Settings {
     /// Returns the limits of one item.
@@ -37,12 +37,51 @@ impl Settings {
             conflict_bytes_max: items.conflict_bytes_max,
         }
     }
+
+    /// Raises the defaults that are too small for a raised `http.value_bytes_max`. Other values stay as they are.
+    pub(super) fn fit_largest_value(&mut self) {
+        if self.http.value_bytes_max <= Http::default().value_bytes_max {
+            return;
+        }
+        let group_bytes = self.leader.group_bytes_max;
+        if group_bytes == Leader::default().group_bytes_max && group_bytes < self.group_bytes_min()
+        {
+            self.leader.group_bytes_max = self.group_bytes_min();
+            self.origins.0.insert("leader.group_bytes_max", Origin::Derived);
+        }
+        let segment_bytes = self.journal.segment_bytes;
+        if segment_bytes == Journal::default().segment_bytes
+            && segment_bytes < self.segment_bytes_min()
+        {
+            self.journal.segment_bytes = self.segment_bytes_min();
+            self.origins.0.insert("journal.segment_bytes", Origin::Derived);
+        }
+        let frame_bytes = self.replication.frame_bytes_max;
+        if frame_bytes == Replication::default().frame_bytes_max
+            && frame_bytes < self.frame_bytes_min()
+        {
+            self.replication.frame_bytes_max = self.frame_bytes_min();
+            self.origins.0.insert("replication.frame_bytes_max", Origin::Derived);
+        }
+    }
+
+    fn group_bytes_min(&self) -> usize {
+        self.http.value_bytes_max.saturating_add(CHANGE_MARGIN_BYTES)
+    }
+
+    fn segment_bytes_min(&self) -> u64 {
+        number(self.leader.group_bytes_max).saturating_mul(2)
+    }
+
+    fn frame_bytes_min(&self) -> usize {
+        let change_bytes = self.http.value_bytes_max.saturating_mul(ItemLimits::CHANGE_VALUES_MAX);
+        change_bytes.saturating_add(self.replication.batch_bytes)
+    }
 }
 
 /// Refuses the first setting that is too small for another.
 pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
-    let Settings { http, items, leader, journal, replication, .. } = settings;
-    let value_bytes_max = number(http.value_bytes_max);
+    let Settings { items, leader, journal, replication, .. } = settings;
     let group_bytes_max = number(leader.group_bytes_max);
     let batch_bytes = number(replication.batch_bytes);
     let frame_bytes_max = number(replication.frame_bytes_max);
@@ -53,14 +92,14 @@ pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
         Minimum {
             key: "leader.group_bytes_max",
             given: group_bytes_max,
-            needed: value_bytes_max + CHANGE_MARGIN_BYTES,
+            needed: number(settings.group_bytes_min()),
             beside: "http.value_bytes_max + 65536",
             reason: "the largest value must fit in one journal write",
         },
         Minimum {
             key: "journal.segment_bytes",
             given: journal.segment_bytes,
-            needed: group_bytes_max.saturating_mul(2),
+            needed: settings.segment_bytes_min(),
             beside: "leader.group_bytes_max × 2",
             reason: "one journal write must fit in a segment file",
         },
@@ -74,9 +113,7 @@ pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
         Minimum {
             key: "replication.frame_bytes_max",
             given: frame_bytes_max,
-            needed: value_bytes_max
-                .saturating_mul(number(ItemLimits::CHANGE_VALUES_MAX))
-                .saturating_add(batch_bytes),
+            needed: number(settings.frame_bytes_min()),
             beside: "http.value_bytes_max × 8 + replication.batch_bytes",
             reason: "a frame must hold a full batch plus the largest change",
         },
@@ -163,6 +200,23 @@ mod tests {
     #[test]
     fn defaults_go_together() {
         assert_eq!(check(&defaults()).ok(), Some(()));
+    }
+
+    #[test]
+    fn one_setting_allows_larger_values_even_in_a_file_that_spells_out_the_defaults() {
+        let raised = |value_bytes_max| {
+            let mut settings = defaults();
+            settings.http.value_bytes_max = value_bytes_max;
+            let Settings { leader, journal, replication, .. } =
+                Settings::parse(&settings.to_toml(), "a.toml".as_ref(), []).unwrap();
+            (
+                leader.group_bytes_max >> 10,
+                journal.segment_bytes >> 10,
+                replication.frame_bytes_max >> 10,
+            )
+        };
+        assert_eq!(raised(2 << 20), (4_096, 16_384, 24_576));
+        assert_eq!(raised(16 << 20), (16_448, 32_896, 131_328));
     }
 
     #[test]

@@ -135,8 +135,8 @@ fn a_missing_required_setting_is_reported() {
 #[test]
 fn settings_that_do_not_go_together_are_refused_with_the_reason() {
     assert_eq!(
-        refusal("[http]\nvalue_bytes_max = 8388608\n", &[]),
-        "leader.group_bytes_max = 4194304 must be at least 8454144 (http.value_bytes_max + 65536), \
+        refusal("[http]\nvalue_bytes_max = 8388608\n[leader]\ngroup_bytes_max = 5000000\n", &[]),
+        "leader.group_bytes_max = 5000000 must be at least 8454144 (http.value_bytes_max + 65536), \
          because the largest value must fit in one journal write"
     );
     let others = "[[cluster.regions]]\nname = \"eu-west\"\nreplication = \"eu:1\"\n";
