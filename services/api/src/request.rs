@@ -126,12 +126,13 @@ impl<'a> ApiRequest<'a> {
     }
 
     /// Decodes the item's key from the path or the query.
-    pub(crate) fn key(&self) -> Result<Key, Problem> {
+    pub(crate) fn key(&self, cx: &ApiContext) -> Result<Key, Problem> {
         let text = match self.path_value(Variable::Key) {
             Some(raw) => decode(raw, Plus::Literal).map_err(Problem::UnreadableKey)?,
             None => self.query().key()?.ok_or(Problem::NoKey)?,
         };
-        Ok(Key::new(&text)?)
+        // The handler reports a name that is invalid.
+        cx.key(&self.name().unwrap_or_default(), &text)
     }
 
     /// Answers with `problem`, and names the request's key, table, conflict or member in its detail.
@@ -139,7 +140,7 @@ impl<'a> ApiRequest<'a> {
         let condition = conditions::for_write(self.headers);
         let expected = condition.map_or(Expected::Version, |it| Expected::by(it.as_ref()));
         let name = self.name().ok();
-        let key = self.key().ok();
+        let key = self.key(cx).ok();
         let names_item = self.path_value(Variable::Key).is_some()
             || self.route().is_some_and(|route| route.has(Property::KeyInQuery));
         let first_variable = self.route().and_then(|route| route.variables().next());

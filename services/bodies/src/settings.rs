@@ -17,7 +17,7 @@ pub struct SettingBody {
     pub key: String,
     /// A secret reads `(hidden)`.
     pub value: String,
-    /// `default`, `file`, `environment`, or `derived` from the memory or the disk that the region may use.
+    /// `default`, `file`, `environment`, or `derived` from the memory, the disk or another setting.
     pub source: String,
     /// True if the value normally differs between regions.
     pub per_region: bool,

@@ -82,13 +82,24 @@ impl FileItem {
         key: String,
         content: ItemContent,
     ) -> Result<Self, LocatedFault> {
+        Self::with_redis_members(at, key, content, Vec::new())
+    }
+
+    /// Works like [`Self::new`]. An item with Redis's members may have a longer key.
+    fn with_redis_members(
+        at: TextPosition,
+        key: String,
+        content: ItemContent,
+        redis: JsonMembers,
+    ) -> Result<Self, LocatedFault> {
+        let validate = if redis.is_empty() { Key::new } else { Key::stored };
         let checked = if key.is_empty() {
             Err(FileFault::EmptyKey)
         } else {
-            Key::new(&key).map(drop).map_err(FileFault::Key)
+            validate(&key).map(drop).map_err(FileFault::Key)
         };
         checked.map_err(|fault| fault.at(at))?;
-        Ok(Self { at, key, content, expiry: ItemExpiry::Unnamed, floor: None, redis: Vec::new() })
+        Ok(Self { at, key, content, expiry: ItemExpiry::Unnamed, floor: None, redis })
     }
 
     /// An item from an object with `key` and `value`.
@@ -120,13 +131,14 @@ impl FileItem {
             return Err(FileFault::UnknownMember { name: name.clone() }.at(at));
         }
         let key = key.map_err(|fault| fault.at(at))?;
-        let item = Self::new(at, key, ItemContent::from_members(members, at)?)?;
+        let item =
+            Self::with_redis_members(at, key, ItemContent::from_members(members, at)?, redis)?;
         let expiry = match deadline {
             Some(deadline) => ItemExpiry::from_json(&deadline).map_err(|fault| fault.at(at))?,
             None if is_answer => ItemExpiry::Never,
             None => ItemExpiry::Unnamed,
         };
-        Ok(Self { expiry, floor, redis, ..item })
+        Ok(Self { expiry, floor, ..item })
     }
 
     /// The object that [`read`](Self::read) turns back into this item.

@@ -140,7 +140,7 @@ impl WholeLine {
     pub fn parse(line: &str, data_type: DataType) -> Result<Self, LineError> {
         let LineJson { key, value, siblings, redis, revision, yjs, floor, expires_at_ms } =
             serde_json::from_str(line)?;
-        let key = Key::new(&key)?;
+        let key = Key::for_type(&key, data_type)?;
         let content = match (value, siblings, redis, revision, yjs) {
             (Some(value), None, None, None, None) => {
                 LineContent::Values(PlainValues::parse(&[value], floor)?)

@@ -102,14 +102,14 @@ pub trait ElementCursors {
 
 /// Returns the error for a key that has no [`item_key`].
 pub fn long_key_error() -> String {
-    format!("ERR key exceeds {} bytes; binary data counts a third more", Key::BYTES_MAX)
+    format!("ERR key exceeds {} bytes; binary data counts a third more", Key::REDIS_BYTES_MAX)
 }
 
 /// Returns the key of the item that holds a Redis key, unless it is too long.
 pub fn item_key(key: &[u8]) -> Option<Key> {
     // Escaping never shortens a key, so a long one is refused without that work.
-    if key.len() > Key::BYTES_MAX {
+    if key.len() > Key::REDIS_BYTES_MAX {
         return None;
     }
-    Key::new(&key_text(key)).ok()
+    Key::stored(&key_text(key)).ok()
 }

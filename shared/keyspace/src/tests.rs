@@ -93,7 +93,7 @@ fn a_small_request_for_much_work_exhausts_the_transaction() {
 fn a_command_with_a_long_key_or_string_writes_nothing() {
     let store = &mut Memory::default();
     assert_eq!(commit(store, "SETRANGE long 9999 a"), Reply::Integer(10_000));
-    assert_eq!(commit(store, &format!("SET {} 1", "k".repeat(512))), Reply::OK);
+    assert_eq!(commit(store, &format!("SET {} 1", "k".repeat(2_048))), Reply::OK);
     let mut tx = begin(store, 0);
     for line in [
         "APPEND long a",
@@ -105,9 +105,21 @@ fn a_command_with_a_long_key_or_string_writes_nothing() {
             Reply::error("ERR string exceeds maximum allowed size (10000 bytes)")
         );
     }
-    let reply = run(&mut tx, &format!("MSET new 1 {} 1", "k".repeat(513))).unwrap();
-    assert_eq!(reply, Reply::error("ERR key exceeds 512 bytes; binary data counts a third more"));
+    let reply = run(&mut tx, &format!("MSET new 1 {} 1", "k".repeat(2_049))).unwrap();
+    assert_eq!(reply, Reply::error("ERR key exceeds 2048 bytes; binary data counts a third more"));
     assert_eq!(tx.finish(), []);
+}
+
+#[test]
+fn a_key_that_is_too_long_is_a_miss_for_a_read() {
+    let store = &mut Memory::default();
+    let long = "k".repeat(2_049);
+    commit(store, "SET short 1");
+    let values = vec![Reply::bulk("1"), Reply::Null];
+    assert_eq!(commit(store, &format!("MGET short {long}")), Reply::Array(values));
+    for (command, reply) in [("EXISTS", 0), ("TTL", -2), ("HLEN", 0)] {
+        assert_eq!(commit(store, &format!("{command} {long}")), Reply::Integer(reply));
+    }
 }
 
 #[test]

@@ -22,7 +22,7 @@ use crate::fault::{CommandFault, Outcome, ensure};
 use crate::open_key::OpenKey;
 use crate::random::Random;
 use crate::{
-    Abort, BudgetLimits, Command, ElementCursors, Eval, KeyStore, check_arity, item_key,
+    Abort, BudgetLimits, Command, ElementCursors, Eval, KeyAccess, KeyStore, check_arity, item_key,
     long_key_error,
 };
 
@@ -54,6 +54,8 @@ pub struct Transaction<'a> {
     closable_counted_bytes: usize,
     /// The stored keys of which only the head was read.
     heads: BTreeMap<Key, Option<ExistingKey>>,
+    /// While a command only reads: the empty draft that stands for each key that is too long.
+    unstorable: Option<Box<Draft>>,
     /// While a script runs: the keys that it has opened, each with its draft from before the script.
     savepoint: Option<BTreeMap<Key, Option<Box<Draft>>>>,
 }
@@ -90,6 +92,7 @@ impl<'a> Transaction<'a> {
             drafts: BTreeMap::new(),
             events: None,
             heads: BTreeMap::new(),
+            unstorable: None,
             savepoint: None,
         }
     }
@@ -181,7 +184,10 @@ impl<'a> Transaction<'a> {
             longest = longest.max(argument.len());
         }
         // A shorter key fits even if it is escaped.
-        if longest > Key::BYTES_MAX / 2 {
+        let may_be_long = longest > Key::REDIS_BYTES_MAX / 2;
+        let only_reads = command.access == KeyAccess::Read;
+        self.unstorable = (may_be_long && only_reads).then(Box::default);
+        if may_be_long && !only_reads {
             for key in command.keys_of(request) {
                 checked_key(key)?;
             }
@@ -228,8 +234,16 @@ impl<'a> Transaction<'a> {
         self.budget.release(core::mem::take(&mut self.closable_counted_bytes));
     }
 
+    /// True if the command takes `key` for missing, because it is too long.
+    fn is_unstorable(&self, key: &[u8]) -> bool {
+        self.unstorable.is_some() && item_key(key).is_none()
+    }
+
     /// Looks at a key without opening it.
     pub(crate) fn existing(&mut self, key: &[u8]) -> Outcome<Option<ExistingKey>> {
+        if self.is_unstorable(key) {
+            return Ok(None);
+        }
         let item = checked_key(key)?;
         if let Some(draft) = self.drafts.get(&item) {
             return Ok(ExistingKey::of_draft(draft));
@@ -247,6 +261,11 @@ impl<'a> Transaction<'a> {
 
     /// Opens a key of any kind.
     pub(crate) fn any(&mut self, key: &[u8]) -> Outcome<OpenKey<'_>> {
+        if self.is_unstorable(key) {
+            let Self { unstorable, budget, random, now_ms, .. } = self;
+            let draft = unstorable.get_or_insert_default();
+            return Ok(OpenKey { draft, kind: Kind::String, budget, random, now_ms: *now_ms });
+        }
         let item = checked_key(key)?;
         if self.closable_bytes > OPEN_STATES_BYTES && !self.drafts.contains_key(&item) {
             self.close_unchanged_keys();

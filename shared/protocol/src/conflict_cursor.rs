@@ -16,7 +16,7 @@ const VERSION: u8 = 1;
 const WHAT: &str = "conflict cursor";
 const CHECKSUM_BYTES: usize = 4;
 /// The longest cursor: enough for a key, two dots and their framing.
-const TEXT_BYTES_MAX: usize = 2_048;
+const TEXT_BYTES_MAX: usize = 2 * Key::REDIS_BYTES_MAX;
 
 /// A position in the listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +58,7 @@ pub fn decode_conflict_cursor(text: &str) -> Result<ConflictCursor, DecodeError>
     let after = after.map(|(stamp, dot, id)| {
         (WriteId { stamp: HybridTimestamp::from_wide_bits(stamp), dot }, ConflictId(id))
     });
-    let key = Key::new(key).map_err(|_| malformed)?;
+    let key = Key::stored(key).map_err(|_| malformed)?;
     Ok(ConflictCursor { item: ItemKey { table: TableId(table), key }, after })
 }
 
@@ -72,7 +72,7 @@ mod tests {
         let replica = ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(u64::MAX));
         let dot = Dot::new(replica, u64::MAX);
         let written = WriteId { stamp: HybridTimestamp::from_bits(u64::MAX), dot };
-        let item = ItemKey { table: TableId(dot), key: Key::new(key).unwrap() };
+        let item = ItemKey { table: TableId(dot), key: Key::stored(key).unwrap() };
         ConflictCursor { item, after: Some((written, ConflictId([255; 16]))) }
     }
 

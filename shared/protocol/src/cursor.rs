@@ -164,7 +164,7 @@ pub fn decode_cursor(text: &str) -> Result<ScanCursor, DecodeError> {
     if crc32c::crc32c(content) != u32::from_le_bytes(*checksum) {
         return Err(malformed);
     }
-    let is_key = core::str::from_utf8(position).is_ok_and(|position| Key::new(position).is_ok());
+    let is_key = core::str::from_utf8(position).is_ok_and(|position| Key::stored(position).is_ok());
     if !is_key && (version != WITH_ORDER || position.is_empty()) {
         return Err(malformed);
     }

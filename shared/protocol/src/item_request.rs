@@ -299,7 +299,7 @@ pub(crate) fn decode_session((written, read): SessionV1) -> Result<Session, Deco
 }
 
 pub(crate) fn decode_key(text: &str) -> Result<Key, DecodeError> {
-    Key::new(text).map_err(|_| DecodeError::Malformed { what: "key" })
+    Key::stored(text).map_err(|_| DecodeError::Malformed { what: "key" })
 }
 
 fn encode_scan<'a>(table: &'a str, range: &'a ScanRange) -> Result<RequestV1<'a>, EncodeError> {

@@ -58,7 +58,7 @@ fn append_item(out: Vec<u8>, item: &ItemKey, row: &[u8]) -> Result<Vec<u8>, Enco
 fn decode_item(bytes: &[u8]) -> Result<JoinedItem, DecodeError> {
     let wire: JoinedV1<'_> = decode_exact(WHAT, bytes)?;
     require(WHAT, wire.table.seq > 0)?;
-    let key = Key::new(wire.key).map_err(|_| DecodeError::Malformed { what: "key" })?;
+    let key = Key::stored(wire.key).map_err(|_| DecodeError::Malformed { what: "key" })?;
     let item = ItemKey { table: TableId(wire.table), key };
     Ok(JoinedItem { item, state: decode_row(wire.row)? })
 }

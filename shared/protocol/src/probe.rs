@@ -47,7 +47,7 @@ impl Probe {
         let (item, suspect): (Option<(Dot, &str)>, _) =
             decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
         let item =
-            item.map(|(id, key)| Key::new(key).map(|key| ItemKey { table: TableId(id), key }));
+            item.map(|(id, key)| Key::stored(key).map(|key| ItemKey { table: TableId(id), key }));
         let item = item.transpose().map_err(|_| DecodeError::Malformed { what: "key" })?;
         Ok(Self { item, suspect })
     }

@@ -106,7 +106,7 @@ pub fn decode_void_write(bytes: &[u8]) -> Result<VoidWrite, DecodeError> {
     let ((table, key), rest) =
         take::<(Dot, &str)>(VOID, strip_version(VOID, VOID_VERSION, bytes)?)?;
     require(VOID, table.seq > 0)?;
-    let key = Key::new(key).map_err(|_| DecodeError::Malformed { what: "key" })?;
+    let key = Key::stored(key).map_err(|_| DecodeError::Malformed { what: "key" })?;
     let [write] =
         decode_writes(rest)?.try_into().map_err(|_| DecodeError::Malformed { what: VOID })?;
     Ok(VoidWrite { item: ItemKey { table: TableId(table), key }, write })

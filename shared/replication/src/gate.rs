@@ -13,8 +13,8 @@ use crate::leader::TableOperation;
 use crate::request::Ttl;
 use crate::tentative::Tentative;
 use crate::{
-    Body, Catalog, Change, Consistency, Cut, ItemDelta, Membership, Reconfiguration, Reign, Schema,
-    Strategy, TableDefinition, TableShape,
+    Body, Catalog, Change, Consistency, Cut, ItemDelta, Key, Membership, Reconfiguration, Reign,
+    Schema, Strategy, TableDefinition, TableShape,
 };
 
 /// The protocol that every member and witness reads. It never decreases.
@@ -140,6 +140,13 @@ impl TableOperation {
     }
 }
 
+impl Key {
+    /// Returns the first protocol that reads this key.
+    pub fn protocol_min(&self) -> u8 {
+        needs(5, self.as_str().len() > Self::BYTES_MAX)
+    }
+}
+
 impl Cut {
     /// The first protocol that reads a cut.
     pub const PROTOCOL_MIN: u8 = 4;
@@ -190,6 +197,7 @@ impl Body {
                 let clearing = needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves());
                 deadline.max(expiry).max(clearing).max(delta.body.data_type().protocol_min())
             }))
+            .max(newest(items.iter().map(|item| item.key.protocol_min())))
             .max(needs(Change::MANY_DELTAS_PROTOCOL_MIN, items.len() > Change::ITEMS_MAX)),
             Self::Define(table) => table.protocol_min(),
             Self::Alter { consistency, .. } => consistency.protocol_min(),

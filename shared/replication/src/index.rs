@@ -57,7 +57,7 @@ pub struct Index {
 
 impl Index {
     /// The longest entry.
-    pub const ENTRY_BYTES: usize = VALUES_BYTES_MAX + 1 + Key::BYTES_MAX;
+    pub const ENTRY_BYTES: usize = VALUES_BYTES_MAX + 1 + Key::REDIS_BYTES_MAX;
 
     /// Returns the index `name` of `table`, if it has one.
     pub fn named(table: &TableDefinition, name: &str) -> Option<Self> {

@@ -5,8 +5,9 @@ use core::fmt;
 use std::sync::Arc;
 
 use tombolo_causality::Dot;
+use tombolo_datatypes::DataType;
 
-/// An item's key within its table: 1 to 512 bytes of UTF-8, neither `.` nor `..`.
+/// An item's key within its table: 1 to 512 bytes of UTF-8, neither `.` nor `..`. A Redis key may have 2 KiB.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key(Arc<str>);
 
@@ -14,11 +15,13 @@ pub struct Key(Arc<str>);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum KeyError {
-    /// Empty, or more than [`Key::BYTES_MAX`] bytes.
-    #[error("a key must have 1 to {max} bytes, not {actual}", max = Key::BYTES_MAX)]
+    /// Empty, or too long.
+    #[error("a key must have 1 to {max} bytes, not {actual}")]
     Length {
         /// The length in bytes.
         actual: usize,
+        /// The limit.
+        max: usize,
     },
     /// `.` or `..`, which have a special meaning in paths.
     #[error("a key cannot be `.` or `..`")]
@@ -29,12 +32,29 @@ impl Key {
     /// The longest key, in bytes.
     pub const BYTES_MAX: usize = 512;
 
-    /// Validates `text` as a key.
+    /// The longest key of a Redis table. An index entry with it must fit the 2,704 bytes of a key in PostgreSQL.
+    pub const REDIS_BYTES_MAX: usize = 2 << 10;
+
+    /// Validates a key that every table can have.
     pub fn new(text: &str) -> Result<Self, KeyError> {
+        Self::within(text, Self::BYTES_MAX)
+    }
+
+    /// Validates a key that some table can have, such as one from the disk or from a peer.
+    pub fn stored(text: &str) -> Result<Self, KeyError> {
+        Self::within(text, Self::REDIS_BYTES_MAX)
+    }
+
+    /// Validates a key for a table of `data_type`.
+    pub fn for_type(text: &str, data_type: DataType) -> Result<Self, KeyError> {
+        if data_type.is_redis() { Self::stored(text) } else { Self::new(text) }
+    }
+
+    fn within(text: &str, max: usize) -> Result<Self, KeyError> {
         match text {
             "." | ".." => Err(KeyError::Dots),
-            _ if text.is_empty() || text.len() > Self::BYTES_MAX => {
-                Err(KeyError::Length { actual: text.len() })
+            _ if text.is_empty() || text.len() > max => {
+                Err(KeyError::Length { actual: text.len(), max })
             }
             _ => Ok(Self(text.into())),
         }
@@ -139,10 +159,22 @@ mod tests {
     #[test]
     fn keys_have_1_to_512_bytes_and_are_not_dots() {
         assert!(Key::new(&"k".repeat(512)).is_ok());
-        assert_eq!(Key::new(&"k".repeat(513)), Err(KeyError::Length { actual: 513 }));
-        assert_eq!(Key::new(""), Err(KeyError::Length { actual: 0 }));
+        assert_eq!(Key::new(&"k".repeat(513)), Err(KeyError::Length { actual: 513, max: 512 }));
+        assert_eq!(Key::new(""), Err(KeyError::Length { actual: 0, max: 512 }));
         assert_eq!(Key::new(".."), Err(KeyError::Dots));
         assert!(Key::new("a/b c\u{0}😀...").is_ok());
+    }
+
+    #[test]
+    fn only_a_redis_key_may_be_longer_and_needs_protocol_5() {
+        let protocol = |bytes, data_type| {
+            Key::for_type(&"k".repeat(bytes), data_type).ok().map(|key| key.protocol_min())
+        };
+        assert_eq!(protocol(512, DataType::Redis), Some(1));
+        assert_eq!(protocol(513, DataType::Redis), Some(5));
+        assert_eq!(protocol(2_048, DataType::Redis), Some(5));
+        assert_eq!(protocol(2_049, DataType::Redis), None);
+        assert_eq!(protocol(513, DataType::Register), None);
     }
 
     #[test]

@@ -207,7 +207,7 @@ impl PageReader<'_> {
     ) -> Result<Option<ScanCursor>, RequestError> {
         let order = ScanOrder { direction, ..ScanOrder::by_key(self.table.id) };
         if let Some(position) = position(self.range, &order)? {
-            let key = str::from_utf8(position).ok().and_then(|text| Key::new(text).ok());
+            let key = str::from_utf8(position).ok().and_then(|text| Key::stored(text).ok());
             keys = keys.after(key.ok_or(RequestError::ForeignCursor)?);
         }
         let mut last = None;

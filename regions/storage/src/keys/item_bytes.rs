@@ -31,7 +31,7 @@ pub(crate) fn key_of(bytes: &[u8]) -> Result<Key, StorageError> {
 /// Validates the part of a stored key or entry that must hold an item's key.
 pub(crate) fn parse_key(bytes: Option<&[u8]>) -> Result<Key, StorageError> {
     let text = bytes.and_then(|bytes| core::str::from_utf8(bytes).ok());
-    let key = text.and_then(|text| Key::new(text).ok());
+    let key = text.and_then(|text| Key::stored(text).ok());
     key.ok_or_else(|| StorageError::Mismatched {
         detail: "corrupt key in the state file".to_owned(),
     })

@@ -82,7 +82,11 @@ fn page_query(
         None => None,
     };
     let key = query.key()?.filter(|key| !key.is_empty());
-    let key = key.map(|key| Key::new(&key)).transpose()?;
+    let key = key.map(|key| match &table {
+        Some(table) => Key::for_type(&key, table.shape.data_type),
+        None => Key::new(&key),
+    });
+    let key = key.transpose()?;
     let outcome = query.get("state")?.map(|name| parse_outcome(&name)).transpose()?;
     let start = query.non_empty("cursor")?.map(|text| decode_conflict_cursor(&text)).transpose();
     let start = start.map_err(Problem::BadCursor)?;

@@ -147,7 +147,7 @@ pub(crate) async fn read(
     access: &Access,
 ) -> Result<HttpResponse, Problem> {
     let guarantees = request.read_guarantees(cx)?;
-    let reads = entries::reads(&read_body(cx, request).await?)?;
+    let reads = entries::reads(&read_body(cx, request).await?, &|table, key| cx.key(table, key))?;
     access.admit_entries(request, reads.len())?;
     let subject = |at: usize| {
         let (table, key) = reads.get(at)?;
@@ -229,7 +229,8 @@ async fn to_write(
 ) -> Result<ItemWrite, Problem> {
     let bytes = entry.value_bytes();
     let mut data_type = None;
-    let mut write = entry.to_write(cx.body_limits.bytes_max, |table| {
+    let parse_key = |table: &str, key: &str| cx.key(table, key);
+    let mut write = entry.to_write(cx.body_limits.bytes_max, &parse_key, |table| {
         data_type = client.table(table).ok().map(|table| table.shape.data_type);
         *has_table &= data_type.is_some();
         // Without its type, a long patch stays a text.

@@ -42,7 +42,7 @@ pub(crate) async fn get(
 }
 
 async fn try_get(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<HttpResponse, Problem> {
-    let key = request.key()?;
+    let key = request.key(cx)?;
     let guarantees = request.read_guarantees(cx)?;
     let name = request.name()?;
     let view = request.client(cx, &[]).view(Some(&name), Some(&key), guarantees).await?;

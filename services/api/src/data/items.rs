@@ -22,7 +22,7 @@ pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let key = request.key()?;
+    let key = request.key(cx)?;
     let name = request.name()?;
     let guarantees = request.read_guarantees(cx)?;
     let condition = conditions::for_read(request.headers)?;
@@ -54,7 +54,7 @@ pub(crate) async fn write(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let ApiRequest { method, headers, span, .. } = *request;
-    let key = request.key()?;
+    let key = request.key(cx)?;
     let table = request.name()?.into_owned();
     let guarantees = request.write_guarantees(cx)?;
     let condition = conditions::for_write(headers)?;

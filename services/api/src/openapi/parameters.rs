@@ -52,8 +52,8 @@ const fn required_header(name: &'static str, meaning: &'static str) -> Param {
 pub(super) static TABLE: Param = in_path("table", "The table's name.", table_name);
 pub(super) static KEY: Param = in_path(
     "key",
-    "The item's key: 1 to 512 bytes of UTF-8, percent-encoded. Write a slash as `%2F`. `.` and `..` are \
-     not valid keys.",
+    "The item's key: 1 to 512 bytes of UTF-8, or up to 2,048 in a Redis table, percent-encoded. Write a \
+     slash as `%2F`. `.` and `..` are not valid keys.",
     key,
 );
 pub(super) static KEY_IN_QUERY: Param = Param {
@@ -337,12 +337,12 @@ fn table_or_all() -> Schema {
 }
 
 fn key_or_all() -> Schema {
-    ObjectBuilder::new().schema_type(Type::String).max_length(Some(512)).build().into()
+    ObjectBuilder::new().schema_type(Type::String).max_length(Some(2_048)).build().into()
 }
 
 pub(super) fn key() -> Schema {
     let builder = ObjectBuilder::new().schema_type(Type::String);
-    builder.min_length(Some(1)).max_length(Some(512)).build().into()
+    builder.min_length(Some(1)).max_length(Some(2_048)).build().into()
 }
 
 fn number() -> Schema {

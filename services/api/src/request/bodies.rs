@@ -41,13 +41,15 @@ pub fn parse_merge_patch(body: &[u8], data_type: DataType) -> Result<Operation, 
 /// Parses the body of a transaction on tables of `data_type`.
 pub fn parse_writes(body: &[u8], data_type: DataType) -> Result<Vec<ItemWrite>, BodyRefusal> {
     let entries = entries::writes(body, Ttl::Unnamed).map_err(|problem| refusal(&problem))?;
-    let writes = entries.iter().map(|entry| entry.to_write(body.len(), |_| Some(data_type)));
+    let parse_key = |_: &str, key: &str| Ok(Key::for_type(key, data_type)?);
+    let writes =
+        entries.iter().map(|entry| entry.to_write(body.len(), &parse_key, |_| Some(data_type)));
     writes.collect::<Result<_, _>>().map_err(|problem| refusal(&problem))
 }
 
 /// Parses the body of a read of several items.
 pub fn parse_reads(body: &[u8]) -> Result<Vec<(String, Key)>, BodyRefusal> {
-    entries::reads(body).map_err(|problem| refusal(&problem))
+    entries::reads(body, &|_, key| Ok(Key::new(key)?)).map_err(|problem| refusal(&problem))
 }
 
 /// Parses the body of a table's PUT, in a cluster of `regions`.

@@ -6,9 +6,11 @@ use tokio::sync::Semaphore;
 use tombolo_actors::host::permits::ReadPermits;
 use tombolo_actors::{Nodes, Region};
 use tombolo_causality::RegionId;
+use tombolo_replication::Key;
 
 use crate::http::connections::Connections;
 use crate::http::reply::ResponseHeaders;
+use crate::problem::Problem;
 use crate::request::body::BodyLimits;
 use crate::request::guarantees::WaitLimits;
 use crate::telemetry::traces::Tracer;
@@ -57,6 +59,20 @@ impl ApiContext {
             digest_permits: Arc::new(Semaphore::new(1)),
             region,
         }
+    }
+
+    /// Validates a client's key for `table`. Only a long one depends on the table.
+    pub(crate) fn key(&self, table: &str, text: &str) -> Result<Key, Problem> {
+        Key::new(text).or_else(|error| {
+            let view = self.region.view();
+            let table = view.catalog().by_name(table).ok_or(error)?;
+            let key = Key::for_type(text, table.shape.data_type)?;
+            // Even a read may be forwarded to a region that cannot decode the key.
+            if !view.catalog().gate().allows(key.protocol_min()) {
+                return Err(self.region.restricted().upgrade_needed(key.protocol_min()).into());
+            }
+            Ok(key)
+        })
     }
 
     /// Returns the members that count, in their order.

@@ -42,6 +42,9 @@ pub(crate) enum EntryAction<'a> {
     Check,
 }
 
+/// Validates the key of an entry, given its table and its text.
+pub(crate) type KeyParser<'a> = &'a dyn Fn(&str, &str) -> Result<Key, Problem>;
+
 /// Returns the longest body with entries.
 pub(crate) fn bytes_max(value_bytes_max: usize) -> usize {
     ENTRIES_BYTES_MAX.max(value_bytes_max + ENTRY_OVERHEAD_BYTES)
@@ -53,9 +56,11 @@ pub(crate) fn writes(body: &[u8], ttl: Ttl) -> Result<Vec<WriteEntry<'_>>, Probl
 }
 
 /// Parses `{"reads":[…]}`.
-pub(crate) fn reads(body: &[u8]) -> Result<Vec<(String, Key)>, Problem> {
+pub(crate) fn reads(body: &[u8], parse_key: KeyParser<'_>) -> Result<Vec<(String, Key)>, Problem> {
     list(body, "reads", ["table", "key"], |[table, key]| {
-        Ok((text("table", table)?.into_owned(), Key::new(&text("key", key)?)?))
+        let table = text("table", table)?;
+        let key = parse_key(&table, &text("key", key)?)?;
+        Ok((table.into_owned(), key))
     })
 }
 
@@ -129,9 +134,10 @@ impl<'a> WriteEntry<'a> {
     pub(crate) fn to_write(
         &self,
         value_bytes_max: usize,
+        parse_key: KeyParser<'_>,
         data_type: impl FnOnce(&str) -> Option<DataType>,
     ) -> Result<ItemWrite, Problem> {
-        let key = Key::new(&self.key)?;
+        let key = parse_key(&self.table, &self.key)?;
         let json = |value: JsonSlice<'_>| -> Result<JsonText, Problem> {
             if value.text().len() > value_bytes_max {
                 return Err(Problem::ValueTooLarge { bytes_max: value_bytes_max });

@@ -184,5 +184,5 @@ fn decode_item(
 }
 
 fn decode_key(text: &str) -> Result<Key, DecodeError> {
-    Key::new(text).map_err(|_| DecodeError::Malformed { what: "key" })
+    Key::stored(text).map_err(|_| DecodeError::Malformed { what: "key" })
 }

@@ -63,7 +63,7 @@ pub(crate) fn decode(
         value: value(kept_value, lost.value.as_ref())?,
         written: decode_write_id((*kept_dot, *kept_stamp), replicas)?,
     };
-    let key = Key::new(wire.key).map_err(|_| DecodeError::Malformed { what: "key" })?;
+    let key = Key::stored(wire.key).map_err(|_| DecodeError::Malformed { what: "key" })?;
     let item = ItemKey { table: TableId(replicas.dot(wire.table)?), key };
     let element = wire.element.map(decode_path).transpose()?;
     let unknown = |what| DecodeError::UnknownName { what };

@@ -174,7 +174,7 @@ fn decode_copy(wire: &ItemCopyV1<'_>) -> Result<ItemCopy, DecodeError> {
 }
 
 pub(super) fn decode_key(text: &str) -> Result<Key, DecodeError> {
-    Key::new(text).map_err(|_| DecodeError::Malformed { what: "key" })
+    Key::stored(text).map_err(|_| DecodeError::Malformed { what: "key" })
 }
 
 pub(super) fn decode_table(dot: Dot) -> Result<TableId, DecodeError> {

@@ -156,7 +156,7 @@ fn vectors_and_tallies_that_do_not_ascend_are_refused() {
 
 #[test]
 fn keys_and_json_are_validated_like_client_input() {
-    for key in ["", "..", &"k".repeat(513)] {
+    for key in ["", "..", &"k".repeat(2_049)] {
         assert_eq!(items(&[((1, 1), key, vec![], 1, DELETION)]), malformed("key"));
     }
     for json in ["", "{", r#"{"a":1,"a":2}"#, "1 2"] {

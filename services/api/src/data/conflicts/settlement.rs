@@ -79,7 +79,7 @@ async fn find(
 ) -> Result<FoundConflict, Problem> {
     let expiry_ms = cx.region.expiry_ms();
     // Earlier releases ignored `table` and `key` here, so a wrong hint is no error.
-    let key = query.key().ok().flatten().and_then(|key| Key::new(&key).ok());
+    let key = query.key().ok().flatten().and_then(|key| Key::stored(&key).ok());
     if let (Ok(Some(table)), Some(key)) = (query.non_empty("table"), key) {
         let view = cx.region.view();
         let table = view.catalog().by_name(&table);

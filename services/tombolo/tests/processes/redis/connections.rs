@@ -151,8 +151,8 @@ fn oversized_commands_are_refused_and_the_connection_goes_on() {
     assert!(client.ask("RENAME l m").ends_with("so move its elements in parts"));
     assert!(
         client
-            .ask(&format!("SET {0} 1; SET {0}x 1", &value[..512]))
-            .starts_with("OK; ERR key exceeds 512 bytes")
+            .ask(&format!("SET {0} 1; SET {0}x 1", &value[..2_048]))
+            .starts_with("OK; ERR key exceeds 2048 bytes")
     );
 
     let pairs: Vec<_> = (0..4_097).map(|nth| format!("{nth} 1")).collect();
@@ -164,8 +164,8 @@ fn oversized_commands_are_refused_and_the_connection_goes_on() {
 
 #[test]
 fn a_lone_deletion_beyond_one_change_works_in_steps_and_in_its_turn() {
-    // A change of several keys then holds 8 KiB, or about 25 keys.
-    let cluster = start_alone(&|settings| settings.http.value_bytes_max = 1 << 10);
+    // A change of several keys then holds 20,000 bytes, or about 60 keys.
+    let cluster = start_alone(&|settings| settings.http.value_bytes_max = 2_500);
     let mut client = RespClient::to(cluster.at("a"));
     for count in [100, 4_097] {
         let keys: Vec<_> = (0..count).map(|nth| nth.to_string()).collect();
@@ -173,10 +173,10 @@ fn a_lone_deletion_beyond_one_change_works_in_steps_and_in_its_turn() {
         let keys = keys.join(" ");
         client.ask(&adds.join("; "));
         assert!(
-            client.ask(&format!("MULTI; DEL {keys}; EXEC")).contains("would exceed 8192 bytes")
+            client.ask(&format!("MULTI; DEL {keys}; EXEC")).contains("would exceed 20000 bytes")
         );
         assert!(
-            client.ask(&format!("DEL {keys} {}", "k".repeat(513))).starts_with("ERR key exceeds")
+            client.ask(&format!("DEL {keys} {}", "k".repeat(2_049))).starts_with("ERR key exceeds")
         );
         assert_eq!(
             client.ask(&format!("SET 0 a; UNLINK {keys} 0; SET 1 b; KEYS *; DEL 1")),

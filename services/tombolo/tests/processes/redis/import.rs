@@ -75,7 +75,7 @@ fn an_import_names_the_keys_that_it_cannot_copy_and_leaves_no_part_of_them() {
     let to = cluster.at("a").redis();
     let before_7 = ["--databases", "17", "--rename-command", "PEXPIRETIME", ""];
     let (_redis, from, mut source) = start_redis(root.path(), &before_7);
-    let long = "k".repeat(513);
+    let long = "k".repeat(2_049);
     for line in [
         "SET good 1 EX 7200",
         "XADD stream * f v",

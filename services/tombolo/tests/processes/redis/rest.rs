@@ -37,6 +37,25 @@ pub(super) fn fill(client: &mut RespClient) -> Value {
     ])
 }
 
+#[test]
+fn a_key_of_2_kib_is_replicated_stored_and_served_by_rest() {
+    let mut cluster = super::start();
+    let [first, second] = ["a", "b"].map(|letter| letter.repeat(2_048));
+    let written = RespClient::to(cluster.at("a")).ask(&format!("SET {first} 1; WAIT 2 0"));
+    assert_eq!(written, "OK; 2");
+    cluster.at_mut("b").restart();
+    let b = cluster.at("b");
+    assert_eq!(b.send("PUT", &item(TABLE, &second), Some(&json!("2"))).status, 201);
+    assert_eq!(RespClient::to(b).ask(&format!("MGET {first} {second} {second}x")), "[1 2 nil]");
+    assert_eq!(b.send("GET", &item(TABLE, &format!("{second}x")), None).status, 400);
+
+    let page = |query: &str| {
+        b.send("GET", &format!("/v1/tables/{TABLE}/items?limit=1{query}"), None).json()
+    };
+    let cursor = page("")["cursor"].as_str().unwrap().to_owned();
+    assert_eq!(page(&format!("&cursor={cursor}"))["items"][0]["key"], second);
+}
+
 /// Removes the members that tell where and when an item was written.
 fn content(value: &Value) -> Value {
     if let Some(all) = value.as_array() {
