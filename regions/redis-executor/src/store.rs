@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_actors::{CheckedView, Found, KeyRange, LeaderTable, RequestError};
-use tombolo_causality::VersionVector;
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_datatypes::redis::stream::StreamId;
 use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_keyspace::{Abort, KeyStore, Rivals};
 use tombolo_replication::Key;
@@ -249,6 +250,10 @@ impl KeyStore for AttemptStore<'_, '_> {
         self.messages.truncate(count);
     }
 
+    fn region(&self) -> RegionId {
+        self.job.executor.region.name()
+    }
+
     fn rivals(&self) -> Option<Rivals> {
         let table = self.job.pipeline.table;
         let region = &self.job.executor.region;
@@ -257,8 +262,8 @@ impl KeyStore for AttemptStore<'_, '_> {
         if regions <= 1 || region.view().catalog().by_name(table)?.shape.strategy.home().is_some() {
             return None;
         }
-        let place = members.listed().iter().position(|member| member.region == region.name());
-        Some(Rivals { table, region: region.name(), place: place.unwrap_or(regions), regions })
+        let tag = StreamId::tag(region.name(), members.listed().iter().map(|member| member.region));
+        Some(Rivals { table, region: region.name(), tag })
     }
 }
 

@@ -193,6 +193,8 @@ counted! {
         RedisCleared => "Redis collection cleared by version",
         RedisKeyCompared => "Redis key compared with its commands",
         PoppedAtHome => "Redis list popped at its home",
+        RedisStreamCompared => "Redis stream compared with its commands",
+        DeliveredToGroup => "Redis stream entry delivered to a group",
         LockedThroughPeer => "Redis lock granted to a forwarded command",
         RedisCombined => "writes of Redis connections combined",
         RedisRanLong => "long Redis command run in the background",

@@ -139,7 +139,7 @@ fn discard(
 pub(crate) fn strings(reply: &Reply) -> Vec<Bytes> {
     match reply {
         Reply::Bulk(string) => vec![string.clone()],
-        Reply::Array(parts) => parts.iter().flat_map(strings).collect(),
+        Reply::Array(parts) | Reply::Keyed(parts) => parts.iter().flat_map(strings).collect(),
         _ => Vec::new(),
     }
 }

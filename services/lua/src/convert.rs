@@ -64,14 +64,19 @@ impl<'a> Converter<'a> {
             Reply::Null | Reply::NullArray if is_resp3 => Ok(Value::Nil),
             Reply::Null | Reply::NullArray => Ok(Value::Boolean(false)),
             Reply::Set(elements) if is_resp3 => self.record(&[("set", self.set(elements)?)]),
-            Reply::Map(elements) if is_resp3 => self.record(&[("map", self.map(elements)?)]),
-            Reply::Pairs(elements) if is_resp3 => self.list(elements.len() / 2, &|pair| {
-                self.list(2, &|part| self.value(&elements[2 * pair + part]))
-            }),
+            Reply::Map(elements) | Reply::Keyed(elements) if is_resp3 => {
+                self.record(&[("map", self.map(elements)?)])
+            }
+            Reply::Pairs(elements) if !is_resp3 => {
+                self.list(elements.len(), &|index| self.value(&elements[index]))
+            }
+            Reply::Pairs(elements) | Reply::Keyed(elements) => self
+                .list(elements.len() / 2, &|pair| {
+                    self.list(2, &|part| self.value(&elements[2 * pair + part]))
+                }),
             Reply::Array(elements)
             | Reply::Set(elements)
             | Reply::Map(elements)
-            | Reply::Pairs(elements)
             | Reply::Push(elements) => {
                 self.list(elements.len(), &|index| self.value(&elements[index]))
             }

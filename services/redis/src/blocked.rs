@@ -1,8 +1,8 @@
 //! `BLPOP jobs 0` must return once the list has an element. That may come from any region or protocol, from a repair
 //! or from a rollback, so no command can be relied on to wake the client.
 //!
-//! One task therefore looks at the awaited keys after each commit. It wakes as many clients as a key has elements, the
-//! earliest first, and they pop again.
+//! One task therefore looks at the awaited keys after each commit. It wakes as many clients as a key can answer, the
+//! earliest first, and they repeat their commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -12,7 +12,8 @@ use tokio::time::{Instant, sleep};
 use tombolo_actors::{CheckedView, Found, GrantedKey, RequestError, SubmitError, host};
 use tombolo_api::mount::Resource;
 use tombolo_datatypes::ItemState;
-use tombolo_datatypes::redis::{Draft, Kind};
+use tombolo_datatypes::redis::Draft;
+use tombolo_keyspace::Awaited;
 
 use crate::{ServerState, lock};
 
@@ -31,21 +32,20 @@ pub(crate) struct BlockedClients<K = Arc<GrantedKey>> {
 
 #[derive(Debug)]
 struct Queues<K> {
-    by_key: BTreeMap<K, Vec<BlockedPop>>,
+    by_key: BTreeMap<K, Vec<BlockedCommand>>,
     entries: usize,
 }
 
 #[derive(Debug)]
-struct BlockedPop {
-    /// The kind of key that it can pop.
-    kind: Kind,
+struct BlockedCommand {
+    awaited: Awaited,
     ready: Arc<Notify>,
 }
 
 /// A client's places in the queues, until it is dropped.
 pub(crate) struct QueuePlaces<'a, K: Ord> {
     blocked: &'a BlockedClients<K>,
-    keys: BTreeSet<K>,
+    keys: BTreeSet<(K, Awaited)>,
     pub(crate) ready: Arc<Notify>,
 }
 
@@ -56,19 +56,19 @@ impl<K: Ord + Clone> BlockedClients<K> {
     }
 
     /// Returns `None` at the limit.
-    pub(crate) fn enter(&self, keys: BTreeSet<K>, kind: Kind) -> Option<QueuePlaces<'_, K>> {
+    pub(crate) fn enter(&self, keys: BTreeSet<(K, Awaited)>) -> Option<QueuePlaces<'_, K>> {
         let mut queues = lock(&self.queues);
         if queues.entries + keys.len() > BLOCKED_KEYS_MAX {
             return None;
         }
         queues.entries += keys.len();
         let ready = Arc::new(Notify::new());
-        for key in &keys {
+        for (key, awaited) in &keys {
             queues
                 .by_key
                 .entry(key.clone())
                 .or_default()
-                .push(BlockedPop { kind, ready: Arc::clone(&ready) });
+                .push(BlockedCommand { awaited: awaited.clone(), ready: Arc::clone(&ready) });
         }
         self.changed.notify_one();
         Some(QueuePlaces { blocked: self, keys, ready })
@@ -88,9 +88,9 @@ impl<K: Ord> Drop for QueuePlaces<'_, K> {
     fn drop(&mut self) {
         let mut queues = lock(&self.blocked.queues);
         queues.entries -= self.keys.len();
-        for key in &self.keys {
+        for (key, _) in &self.keys {
             let Some(queue) = queues.by_key.get_mut(key) else { continue };
-            queue.retain(|pop| !Arc::ptr_eq(&pop.ready, &self.ready));
+            queue.retain(|command| !Arc::ptr_eq(&command.ready, &self.ready));
             if queue.is_empty() {
                 queues.by_key.remove(key);
             }
@@ -157,7 +157,7 @@ impl ServerState {
         for key in keys {
             let Some(table) = view.catalog().by_name(key.table()) else { continue };
             match view.find_granted(table, &key)? {
-                None => {}
+                None => self.wake(&key, None, now_ms),
                 Some(Found::State(state)) => self.wake(&key, Some(state), now_ms),
                 Some(Found::Unloaded(_)) => unloaded.push(key),
             }
@@ -166,12 +166,16 @@ impl ServerState {
     }
 
     fn wake(&self, key: &Arc<GrantedKey>, state: Option<Arc<ItemState>>, now_ms: u64) {
-        let draft = Draft::new(state, now_ms);
+        let mut draft = Draft::new(state, now_ms);
         let queues = lock(&self.blocked.queues);
         let Some(queue) = queues.by_key.get(key) else { return };
-        let fitting = queue.iter().filter(|pop| Some(pop.kind) == draft.kind());
-        for pop in fitting.take(draft.len()) {
-            pop.ready.notify_one();
+        let mut supplies = BTreeMap::new();
+        for BlockedCommand { awaited, ready } in queue {
+            let supply = supplies.entry(awaited).or_insert_with(|| awaited.supply(&mut draft));
+            if *supply > 0 {
+                *supply -= 1;
+                ready.notify_one();
+            }
         }
     }
 }
@@ -183,12 +187,12 @@ mod tests {
     #[test]
     fn blocked_keys_are_limited_until_a_client_leaves() {
         let blocked = BlockedClients::new();
-        let another = BTreeSet::from([usize::MAX]);
-        let twice = (0..2 * BLOCKED_KEYS_MAX).map(|nth| nth / 2);
-        let first = blocked.enter(twice.collect(), Kind::List).unwrap();
-        assert!(blocked.enter(another.clone(), Kind::List).is_none());
+        let another = BTreeSet::from([(usize::MAX, Awaited::NextEntry)]);
+        let twice = (0..2 * BLOCKED_KEYS_MAX).map(|nth| (nth / 2, Awaited::NextEntry));
+        let first = blocked.enter(twice.collect()).unwrap();
+        assert!(blocked.enter(another.clone()).is_none());
         drop(first);
-        assert!(blocked.enter(another, Kind::List).is_some());
+        assert!(blocked.enter(another).is_some());
         assert!(lock(&blocked.queues).by_key.is_empty());
     }
 }

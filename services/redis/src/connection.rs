@@ -16,6 +16,7 @@ mod other_clients;
 mod page_tests;
 mod pipeline;
 mod scripts;
+mod stream_reads;
 mod subscriptions;
 mod waits;
 

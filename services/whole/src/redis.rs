@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tombolo_datatypes::ItemState;
+use tombolo_datatypes::redis::stream::is_stream_element;
 use tombolo_datatypes::redis::{Draft, Kind, position_between, score_bytes, score_of};
 use tombolo_replication::Key;
 use tombolo_replication::leader::Condition;
@@ -30,6 +31,7 @@ pub(crate) struct RedisJson {
     r#type: String,
     offset: usize,
     /// A hash has each field before its value, and a sorted set each member before its score.
+    /// A stream has the names and values of its elements.
     elements: Vec<TextOrBytes>,
 }
 
@@ -116,7 +118,7 @@ fn elements<'a>(
             let names = draft.stored_names(first).into_iter().flatten();
             Box::new(names.filter_map(|name| draft.get(&name).map(|score| (name, score))))
         }
-        Kind::Hash | Kind::Set | Kind::List => {
+        Kind::Hash | Kind::Set | Kind::List | Kind::Stream => {
             let start = draft.rank(&|element| *element.name < *first.unwrap_or_default());
             let rest = draft.range(start..usize::MAX);
             Box::new(rest.map(|element| (Arc::clone(&element.name), Arc::clone(&element.value))))
@@ -129,7 +131,7 @@ impl RedisJson {
         match kind {
             Kind::String | Kind::List => self.elements.push(TextOrBytes(value)),
             Kind::Set => self.elements.push(TextOrBytes(name)),
-            Kind::Hash => self.elements.extend([name, value].map(TextOrBytes)),
+            Kind::Hash | Kind::Stream => self.elements.extend([name, value].map(TextOrBytes)),
             Kind::SortedSet => {
                 let score = format!("{:?}", score_of(&value));
                 self.elements.extend([name, score.as_bytes().into()].map(TextOrBytes));
@@ -139,7 +141,9 @@ impl RedisJson {
 
     pub(crate) fn parse(self) -> Result<RedisPart, LineError> {
         let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == self.r#type) else {
-            return Err(LineError::Malformed("`type` must be string, hash, set, zset or list"));
+            return Err(LineError::Malformed(
+                "`type` must be string, hash, set, zset, list or stream",
+            ));
         };
         if self.elements.is_empty() {
             return Err(LineError::Malformed("`elements` is empty"));
@@ -154,9 +158,14 @@ impl RedisJson {
             elements.push(match kind {
                 Kind::String | Kind::List => (Bytes::default(), first),
                 Kind::Set => (first, Bytes::default()),
-                Kind::Hash => (first, second()?),
+                Kind::Hash | Kind::Stream => (first, second()?),
                 Kind::SortedSet => (first, parse_score(&second()?)?),
             });
+        }
+        if kind == Kind::Stream
+            && !elements.iter().all(|(name, value)| is_stream_element(name, value))
+        {
+            return Err(LineError::Malformed("an element is no entry, group or total of a stream"));
         }
         Ok(RedisPart { kind, offset: self.offset, elements })
     }

@@ -41,7 +41,9 @@ fn a_faulty_line_is_refused_with_its_cause() {
     let revision = |old, new| FILE.lines().nth(2).unwrap().replace(old, new);
     let line = |members| format!(r#"{{"key":"k",{members}}}"#);
     for (data_type, text, cause) in [
-        (DataType::Redis, redis("stream", r#"["a"]"#), "`type` must be"),
+        (DataType::Redis, redis("graph", r#"["a"]"#), "`type` must be"),
+        (DataType::Redis, redis("stream", r#"["e a1-a0","1:f9:v"]"#), "no entry"),
+        (DataType::Redis, redis("stream", r#"["e a10-a0","1:f1:v"]"#), "no entry"),
         (DataType::Redis, redis("hash", r#"["a"]"#), "needs pairs"),
         (DataType::Redis, redis("set", "[]"), "is empty"),
         (DataType::Redis, redis("zset", r#"["a","NaN"]"#), "no number"),

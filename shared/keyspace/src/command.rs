@@ -5,13 +5,12 @@
 
 use std::sync::LazyLock;
 
-use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Reply};
 
-use crate::Transaction;
 use crate::arguments::{Request, key_count};
-use crate::commands::SECTIONS;
+use crate::commands::{SECTIONS, keys_and_ids};
 use crate::fault::{Outcome, wrong_arity};
+use crate::{Blocking, Transaction};
 
 /// The bytes of a name that fit into its packed form. No command has a longer name.
 const PACKED_NAME_BYTES: usize = size_of::<u128>();
@@ -36,6 +35,10 @@ pub enum KeyAccess {
 pub(crate) enum KeyArguments {
     None,
     First,
+    /// The first argument is a subcommand.
+    Second,
+    /// The first half of the words after `STREAMS`.
+    Streams,
     FirstTwo,
     All,
     /// The last argument is a timeout.
@@ -50,8 +53,9 @@ impl KeyArguments {
     /// Returns the first key, the last key and the step, as in `COMMAND INFO`.
     const fn positions(self) -> [i8; 3] {
         match self {
-            Self::None | Self::CountedAt(_) => [0, 0, 0],
+            Self::None | Self::Streams | Self::CountedAt(_) => [0, 0, 0],
             Self::First => [1, 1, 1],
+            Self::Second => [2, 2, 1],
             Self::FirstTwo => [1, 2, 1],
             Self::All => [1, -1, 1],
             Self::AllButLast => [1, -2, 1],
@@ -65,6 +69,8 @@ impl KeyArguments {
         match self {
             Self::None => None,
             Self::First => arguments.get(..1),
+            Self::Second => arguments.get(1..2),
+            Self::Streams => keys_and_ids(arguments).map(|(keys, _ids)| keys),
             Self::FirstTwo => arguments.get(..2),
             Self::All | Self::EveryOther => Some(arguments),
             Self::AllButLast => arguments.split_last().map(|(_timeout, keys)| keys),
@@ -94,17 +100,6 @@ pub struct Command {
     key_arguments: KeyArguments,
     wait: Option<WaitParser>,
     pub(crate) run: Handler,
-}
-
-/// What a blocking command waits for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Blocking {
-    /// Any of these keys can serve it.
-    pub keys: Vec<Bytes>,
-    /// The kind that such a key must have.
-    pub kind: Kind,
-    /// The longest wait, if there is one.
-    pub timeout_ms: Option<u64>,
 }
 
 impl Command {

@@ -20,8 +20,10 @@ mod server;
 mod set_options;
 mod sets;
 mod sorted_sets;
+mod streams;
 mod strings;
 
+pub(crate) use self::streams::keys_and_ids;
 use crate::Command;
 
 pub(crate) static SECTIONS: &[&[Command]] = &[
@@ -30,6 +32,7 @@ pub(crate) static SECTIONS: &[&[Command]] = &[
     sets::COMMANDS,
     sorted_sets::COMMANDS,
     lists::COMMANDS,
+    streams::COMMANDS,
     keys::COMMANDS,
     expiry::COMMANDS,
     scripts::COMMANDS,

@@ -4,6 +4,7 @@
 //! waiting, subscriptions and the Lua interpreter are the caller's.
 
 mod arguments;
+mod blocking;
 mod budget;
 mod command;
 mod commands;
@@ -19,8 +20,9 @@ mod store;
 mod tests;
 mod transaction;
 
+pub use blocking::{Awaited, Blocking};
 pub use budget::{BudgetLimits, MemoryMeter};
-pub use command::{Blocking, Command, KeyAccess, check_arity};
+pub use command::{Command, KeyAccess, check_arity};
 pub use events::{EventClass, KeyEvent};
 pub use fault::Abort;
 pub use glob::matches;

@@ -59,6 +59,9 @@ pub trait KeyStore {
     /// Drops all but the first `count` of those messages.
     fn keep_published(&mut self, count: usize);
 
+    /// Returns the region that runs the commands.
+    fn region(&self) -> RegionId;
+
     /// Returns `None` if one region decides all commands: the database has a home, or the cluster no second region.
     fn rivals(&self) -> Option<Rivals> {
         None
@@ -72,10 +75,8 @@ pub struct Rivals {
     pub table: &'static str,
     /// This region.
     pub region: RegionId,
-    /// Its place in the list of members.
-    pub place: usize,
-    /// The length of that list.
-    pub regions: usize,
+    /// Its [tag](tombolo_datatypes::redis::stream::StreamId::tag) in the ids of streams.
+    pub tag: u64,
 }
 
 impl Rivals {

@@ -3,6 +3,7 @@
 mod large;
 mod memory;
 mod metering;
+mod streams;
 
 use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Reply};
@@ -47,7 +48,9 @@ fn numbers(count: usize) -> Vec<String> {
 fn texts(reply: &Reply) -> Vec<String> {
     match reply {
         Reply::Bulk(text) => vec![String::from_utf8_lossy(text).into()],
-        Reply::Array(all) | Reply::Set(all) => all.iter().flat_map(texts).collect(),
+        Reply::Array(all) | Reply::Set(all) | Reply::Keyed(all) => {
+            all.iter().flat_map(texts).collect()
+        }
         other => panic!("{other:?}"),
     }
 }
@@ -195,10 +198,7 @@ fn commands_tell_their_keys_waits_and_scans() {
     let (command, words) = request("BZMPOP 0.0001 2 a b MIN");
     let keys = words[3..5].to_vec();
     assert!(command.keys_of(&words).eq(&keys));
-    assert_eq!(
-        command.blocking(&words),
-        Some(Blocking { keys, kind: Kind::SortedSet, timeout_ms: Some(1) })
-    );
+    assert_eq!(command.blocking(&words), Some(Blocking::pop(&keys, Kind::SortedSet, Some(1))));
     for command in Command::all() {
         let only_name = &words[..1];
         assert_eq!(command.keys_of(only_name).count(), 0);

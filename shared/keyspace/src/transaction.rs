@@ -200,6 +200,10 @@ impl<'a> Transaction<'a> {
         self.savepoint = Some(BTreeMap::new());
     }
 
+    pub(crate) fn is_in_script(&self) -> bool {
+        self.savepoint.is_some()
+    }
+
     pub(crate) fn release_savepoint(&mut self) {
         self.savepoint = None;
     }

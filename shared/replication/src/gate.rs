@@ -195,7 +195,12 @@ impl Body {
                 let deadline = needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some());
                 let expiry = needs(Delta::EXPIRY_PROTOCOL_MIN, delta.is_expiry());
                 let clearing = needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves());
-                deadline.max(expiry).max(clearing).max(delta.body.data_type().protocol_min())
+                let stream = needs(Delta::STREAM_PROTOCOL_MIN, delta.writes_stream());
+                deadline
+                    .max(expiry)
+                    .max(clearing)
+                    .max(stream)
+                    .max(delta.body.data_type().protocol_min())
             }))
             .max(newest(items.iter().map(|item| item.key.protocol_min())))
             .max(needs(Change::MANY_DELTAS_PROTOCOL_MIN, items.len() > Change::ITEMS_MAX)),

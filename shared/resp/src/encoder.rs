@@ -78,14 +78,16 @@ fn begin(reply: Reply, protocol: Protocol, out: &mut Vec<u8>) -> Option<Unencode
         return Some(Unencoded::String { bytes, start: 0 });
     }
     reply.encode_head(protocol, out);
+    let nests_pairs = reply.nests_pairs(protocol);
     match reply {
-        Reply::Pairs(elements) if protocol == Protocol::Resp3 => {
+        Reply::Pairs(elements) | Reply::Keyed(elements) if nests_pairs => {
             Some(Unencoded::Pairs(elements.into_iter()))
         }
         Reply::Array(elements)
         | Reply::Set(elements)
         | Reply::Map(elements)
         | Reply::Pairs(elements)
+        | Reply::Keyed(elements)
         | Reply::Push(elements) => Some(Unencoded::Elements(elements.into_iter())),
         _ => None,
     }
@@ -98,7 +100,7 @@ mod tests {
     #[test]
     fn short_pieces_add_up_to_the_whole_encoding() {
         let four = vec![Reply::bulk([b'x'; 100]), Reply::Double(1.5), Reply::bulk(""), Reply::Null];
-        let kinds = [Reply::Array, Reply::Set, Reply::Map, Reply::Pairs, Reply::Push];
+        let kinds = [Reply::Array, Reply::Set, Reply::Map, Reply::Pairs, Reply::Keyed, Reply::Push];
         let reply = Reply::Array(
             kinds.iter().flat_map(|kind| [kind(four.clone()), kind(Vec::new())]).collect(),
         );

@@ -44,6 +44,8 @@ pub enum Reply {
     Map(Vec<Self>),
     /// The two parts of each pair in turn. RESP3 gets an array for each pair.
     Pairs(Vec<Self>),
+    /// Keys and values in turn. RESP3 gets a map, and RESP2 an array for each pair.
+    Keyed(Vec<Self>),
     /// A message to a subscriber.
     Push(Vec<Self>),
 }
@@ -80,6 +82,7 @@ impl Reply {
             | Self::Set(elements)
             | Self::Map(elements)
             | Self::Pairs(elements)
+            | Self::Keyed(elements)
             | Self::Push(elements) => elements.iter().map(Self::bytes).sum(),
             _ => 0,
         };
@@ -90,7 +93,7 @@ impl Reply {
     pub fn encode(&self, protocol: Protocol, out: &mut Vec<u8>) {
         self.encode_head(protocol, out);
         match self {
-            Self::Pairs(elements) if protocol == Protocol::Resp3 => {
+            Self::Pairs(elements) | Self::Keyed(elements) if self.nests_pairs(protocol) => {
                 for pair in elements.chunks(2) {
                     write_header(b"*", 2, out);
                     for part in pair {
@@ -102,6 +105,7 @@ impl Reply {
             | Self::Set(elements)
             | Self::Map(elements)
             | Self::Pairs(elements)
+            | Self::Keyed(elements)
             | Self::Push(elements) => {
                 for element in elements {
                     element.encode(protocol, out);
@@ -109,6 +113,14 @@ impl Reply {
             }
             _ => {}
         }
+    }
+
+    /// True if every two elements form an array in `protocol`.
+    pub(crate) fn nests_pairs(&self, protocol: Protocol) -> bool {
+        matches!(
+            (self, protocol),
+            (Self::Pairs(_), Protocol::Resp3) | (Self::Keyed(_), Protocol::Resp2)
+        )
     }
 
     /// Appends all but the elements.
@@ -141,9 +153,13 @@ impl Reply {
             (Self::NullArray, Protocol::Resp2) => out.extend_from_slice(b"*-1\r\n"),
             (Self::Null | Self::NullArray, Protocol::Resp3) => write_line(b'_', "", out),
             (Self::Set(elements), Protocol::Resp3) => aggregate(b'~', elements.len()),
-            (Self::Map(elements), Protocol::Resp3) => aggregate(b'%', elements.len() / 2),
+            (Self::Map(elements) | Self::Keyed(elements), Protocol::Resp3) => {
+                aggregate(b'%', elements.len() / 2)
+            }
             (Self::Push(elements), Protocol::Resp3) => aggregate(b'>', elements.len()),
-            (Self::Pairs(elements), Protocol::Resp3) => aggregate(b'*', elements.len() / 2),
+            (Self::Pairs(elements), Protocol::Resp3) | (Self::Keyed(elements), Protocol::Resp2) => {
+                aggregate(b'*', elements.len() / 2)
+            }
             (
                 Self::Array(elements)
                 | Self::Set(elements)
@@ -209,6 +225,7 @@ mod tests {
             (Reply::Verbatim("a".into()), "$1|a|", "=5|txt:a|"),
             (Reply::Set(vec![Reply::OK]), "*1|+OK|", "~1|+OK|"),
             (Reply::Map(pair()), "*2|$1|a|$3|1.5|", "%1|$1|a|,1.5|"),
+            (Reply::Keyed(pair()), "*1|*2|$1|a|$3|1.5|", "%1|$1|a|,1.5|"),
             (Reply::Pairs(pair()), "*2|$1|a|$3|1.5|", "*1|*2|$1|a|,1.5|"),
         ] {
             for (protocol, expected) in [(Protocol::Resp2, resp2), (Protocol::Resp3, resp3)] {

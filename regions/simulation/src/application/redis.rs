@@ -6,10 +6,11 @@
 
 mod appends;
 mod removals;
+mod streams;
 
 use core::time::Duration;
 
-use futures_util::future::try_join;
+use futures_util::future::try_join3;
 use tokio::time::sleep;
 use tombolo_datatypes::DataType;
 use tombolo_redis_executor::{Invocation, Pipeline, RedisClient, Unit, table_of};
@@ -20,6 +21,7 @@ use tombolo_resp::Reply;
 
 use self::appends::Appends;
 use self::removals::Removals;
+use self::streams::StreamClients;
 use super::{Application, values};
 use crate::Random;
 use crate::clients::short_key;
@@ -48,9 +50,16 @@ impl Application<'_> {
         }
         let removals = Removals::new(self);
         let appends = Appends::new(self);
-        try_join(removals.run(random.next_u64()), appends.run(random.next_u64())).await?;
+        let streams = StreamClients::new(self);
+        try_join3(
+            removals.run(random.next_u64()),
+            appends.run(random.next_u64()),
+            streams.run(random.next_u64()),
+        )
+        .await?;
         let survey = self.0.wait_until_quiet().await?;
         appends.check(&survey).await?;
+        streams.check(&survey).await?;
         removals.check(&survey).await
     }
 

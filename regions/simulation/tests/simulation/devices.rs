@@ -23,6 +23,8 @@ fn regions_keep_every_acknowledged_revision_and_edit() {
         PathKind::TextsCompared,
         PathKind::RedisKeyCompared,
         PathKind::PoppedAtHome,
+        PathKind::RedisStreamCompared,
+        PathKind::DeliveredToGroup,
         PathKind::LockedThroughPeer,
         PathKind::RedisCombined,
         PathKind::RedisRanLong,

@@ -35,7 +35,7 @@ export interface Item<T = Json> {
     version: string;
     value?: T;
     /** The type of a Redis key. */
-    type?: "string" | "hash" | "set" | "zset" | "list";
+    type?: "string" | "hash" | "set" | "zset" | "list" | "stream";
     /** The encoding of all strings of a Redis value, if any of them is not UTF-8. */
     encoding?: "base64";
     /** The bytes of a Redis key that `key` escapes. */

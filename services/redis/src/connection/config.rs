@@ -36,6 +36,7 @@ static PARAMETERS: &[ConfigParameter] = &[
     fixed("cluster-enabled", |_| "no".to_owned()),
     fixed("min-replicas-to-write", |_| "0".to_owned()),
     fixed("timeout", |_| "0".to_owned()),
+    fixed("stream-node-max-entries", |_| "100".to_owned()),
     fixed("port", |connection| connection.entry.socket.local.port().to_string()),
     fixed("maxclients", |connection| {
         connection.server.region.settings().http.connections_max.to_string()

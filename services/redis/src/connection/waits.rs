@@ -37,28 +37,39 @@ impl WaitArguments {
 }
 
 impl RedisConnection<'_> {
-    /// Repeats a pop whenever one of its keys has an element, until it succeeds or its time is up.
+    /// Repeats a command whenever one of its keys can answer it, until it succeeds or its time is up.
     pub(super) async fn block(
         &mut self,
-        invocation: Invocation,
-        blocking: Blocking,
+        mut invocation: Invocation,
+        mut blocking: Blocking,
     ) -> Result<Reply, Closed> {
         let server = self.server.clone();
         let table = table_of(self.client.database);
         let deadline = deadline(blocking.timeout_ms);
+        if let Err(error) = self.resolve_last_ids(&mut invocation, &mut blocking).await {
+            return Ok(error);
+        }
         let mut waiter = None;
         let mut counted = None;
         loop {
             let reply =
                 self.client.execute_one(self.client.database, Unit::One(invocation.clone())).await;
+            if waiter.is_some()
+                && let Some(error) = self.lost_group(&blocking, &reply).await
+            {
+                return Ok(error);
+            }
             if !matches!(reply, Reply::Null | Reply::NullArray) {
                 return Ok(reply);
             }
             if waiter.is_none() {
                 let client = server.region.client(&mut self.client.context);
-                let keys = blocking.keys.iter().filter_map(|key| item_key(key));
-                match keys.map(|key| client.grant_key(table, key).map(Arc::new)).collect() {
-                    Ok(keys) => waiter = server.blocked.enter(keys, blocking.kind),
+                let keys = blocking.keys.iter().filter_map(|(key, awaited)| {
+                    let granted = client.grant_key(table, item_key(key)?);
+                    Some(granted.map(|key| (Arc::new(key), awaited.clone())))
+                });
+                match keys.collect() {
+                    Ok(keys) => waiter = server.blocked.enter(keys),
                     Err(denial) => return Ok(error_reply(denial)),
                 }
             }

@@ -13,6 +13,7 @@ mod rest;
 mod restore;
 mod scripts;
 mod sentinel;
+mod streams;
 
 use std::net::SocketAddr;
 use std::path::Path;

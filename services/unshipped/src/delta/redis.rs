@@ -4,6 +4,7 @@
 
 use serde::Serialize;
 use serde_json::value::RawValue;
+use tombolo_datatypes::redis::stream::{StreamSection, id_in};
 use tombolo_datatypes::redis::{
     Action, ElementWrite, Kind, LeafRole, Share, Spared, Value, key_text,
 };
@@ -22,6 +23,9 @@ struct ExportedElement {
     name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     name_base64: Option<String>,
+    /// The id of a stream's entry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<String>,
     /// The place in a list. Positions sort in the list's order.
     #[serde(skip_serializing_if = "Option::is_none")]
     position: Option<String>,
@@ -61,6 +65,14 @@ pub(super) fn effects(
         let redis_type = Some(kind.name().to_owned());
         let trim = ExportedEffect { redis_type, ..ExportedEffect::with_value("trim", &kept)? };
         effects.push(trim.expiring(key.deadline));
+    }
+    if let Some(Spared::Outside(names)) = spared {
+        let ends =
+            [names.start(), names.end()].map(|name| ExportedElement::named(Kind::Stream, name));
+        let redis_type = Some(Kind::Stream.name().to_owned());
+        let removal =
+            ExportedEffect { redis_type, ..ExportedEffect::with_value("delete_range", &ends)? };
+        effects.push(removal.expiring(key.deadline));
     }
 
     let mut kind = key.kind;
@@ -123,7 +135,10 @@ impl ExportedElement {
         match kind {
             Kind::String => Self::default(),
             Kind::List => Self { position: Some(key_text(name).into_owned()), ..Self::default() },
-            Kind::Hash | Kind::Set | Kind::SortedSet => {
+            Kind::Stream if StreamSection::ENTRIES.contains(name) => {
+                Self { id: Some(id_in(name).to_string()), ..Self::default() }
+            }
+            Kind::Hash | Kind::Set | Kind::SortedSet | Kind::Stream => {
                 let name = key_text(name).into_owned();
                 Self { name_base64: base64_if_escaped(&name), name: Some(name), ..Self::default() }
             }

@@ -1,4 +1,4 @@
-//! A Redis key holds a string, a hash, a set, a sorted set or a list.
+//! A Redis key holds a string, a hash, a set, a sorted set, a list or a stream.
 //!
 //! Every change writes the root cell, which decides the kind, the deadline and a string's value. Each element has a
 //! leaf for its values and one for its increments. A removal replaces the writes that it has seen, so a concurrent
@@ -15,6 +15,7 @@ mod key;
 mod operate;
 mod path;
 mod position;
+pub mod stream;
 mod text;
 mod value;
 mod work;

@@ -127,7 +127,7 @@ impl<'a> ListMove<'a> {
 
 fn wait_to_move(request: &Request) -> Outcome<Blocking> {
     let ListMove { source, timeout_ms, .. } = ListMove::parse(request)?;
-    Ok(Blocking { keys: vec![source.clone()], kind: List, timeout_ms })
+    Ok(Blocking::pop(core::slice::from_ref(source), List, timeout_ms))
 }
 
 fn move_element(tx: &mut Transaction, request: &Request) -> Outcome {

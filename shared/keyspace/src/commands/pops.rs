@@ -59,7 +59,7 @@ impl<'a> Pop<'a> {
     }
 
     pub(super) fn wait(self) -> Blocking {
-        Blocking { keys: self.keys.to_vec(), kind: self.kind, timeout_ms: self.timeout_ms }
+        Blocking::pop(self.keys, self.kind, self.timeout_ms)
     }
 
     pub(super) fn run(self, tx: &mut Transaction) -> Outcome {

@@ -90,6 +90,10 @@ impl KeyStore for Memory {
         Ok(Reply::Integer(0))
     }
 
+    fn region(&self) -> RegionId {
+        RegionId::new("a").unwrap()
+    }
+
     fn published(&self) -> usize {
         0
     }

@@ -33,6 +33,7 @@ enum SparedV1<'a> {
     Nothing,
     Kind(u8),
     Elements(u8, #[serde(borrow)] Vec<NameV1<'a>>),
+    Outside(#[serde(borrow)] NameV1<'a>, #[serde(borrow)] NameV1<'a>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -140,6 +141,7 @@ fn encode_spared(spared: &Spared) -> Result<SparedV1<'_>, EncodeError> {
     Ok(match spared {
         Spared::Nothing => SparedV1::Nothing,
         Spared::Kind(kind) => SparedV1::Kind(*kind as u8),
+        Spared::Outside(names) => SparedV1::Outside(NameV1(names.start()), NameV1(names.end())),
         Spared::Elements(kind, names) => {
             ascending(WHAT, names.iter())?;
             SparedV1::Elements(*kind as u8, names.iter().map(|name| NameV1(name)).collect())
@@ -151,6 +153,7 @@ fn decode_spared(spared: SparedV1<'_>) -> Result<Spared, DecodeError> {
     Ok(match spared {
         SparedV1::Nothing => Spared::Nothing,
         SparedV1::Kind(kind) => Spared::Kind(decode_kind(kind)?),
+        SparedV1::Outside(first, last) => Spared::Outside((first.0.into()..=last.0.into()).into()),
         SparedV1::Elements(kind, names) => {
             ascending(WHAT, names.iter().map(|name| name.0))?;
             Spared::Elements(decode_kind(kind)?, names.iter().map(|name| name.0.into()).collect())
@@ -216,7 +219,7 @@ fn check_element(
     write: &ElementWrite,
 ) -> Result<(), FormatViolation> {
     let fits = match (kind, role, write) {
-        (Kind::Hash | Kind::List, LeafRole::Values, ElementWrite::Value(_)) => true,
+        (Kind::Hash | Kind::List | Kind::Stream, LeafRole::Values, ElementWrite::Value(_)) => true,
         (Kind::Set, LeafRole::Values, ElementWrite::Value(value)) => value.is_empty(),
         (Kind::SortedSet, LeafRole::Values, ElementWrite::Value(value)) => is_score(value),
         (

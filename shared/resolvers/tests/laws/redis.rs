@@ -6,6 +6,8 @@ mod clearing;
 mod concurrent;
 #[path = "redis/model.rs"]
 mod model;
+#[path = "redis/streams.rs"]
+mod streams;
 
 use std::sync::Arc;
 
@@ -20,7 +22,7 @@ use crate::forgetting::deliver;
 use crate::history::{Region, all_changes, run_with_gc, steps_with_gc};
 
 /// `#` stands for a digit. The first three write a string, and the next five a hash.
-const SCRIPTS: [&str; 20] = [
+const SCRIPTS: [&str; 23] = [
     "SET #",
     "INCR #",
     "SET 0; INCR #",
@@ -41,6 +43,9 @@ const SCRIPTS: [&str; 20] = [
     "HSET e #; HSET h #",
     "KEEP 1; HINCR g #; KEEP 2",
     "HINCR f #; KEEP 1; HSET g #",
+    "XADD #",
+    "XADD #; XADD a; XTRIM 2",
+    "XDEL 1; XTRIM 3; XADD #; XTRIM 3",
 ];
 
 fn script(choice: u8) -> String {
@@ -106,6 +111,10 @@ fn execute(region: &Region, draft: &mut Draft, command: &str) -> Option<()> {
             of(Kind::List)?;
             let first = draft.range(0..1).next()?.name.clone();
             draft.remove(&first);
+        }
+        "XADD" | "XDEL" | "XTRIM" => {
+            of(Kind::Stream)?;
+            streams::execute(region, draft, words[0], last);
         }
         other => unreachable!("{other}"),
     }

@@ -58,6 +58,7 @@ pub(super) struct ItemWithValue {
 }
 
 /// The type of a Redis key. A hash is an object, a zset an object of scores, and a set or a list an array.
+/// A stream is an array of objects with `id` and `fields`.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[expect(dead_code, reason = "it is a shape; answers are written by hand")]
@@ -67,6 +68,7 @@ pub(in crate::openapi) enum RedisType {
     Set,
     Zset,
     List,
+    Stream,
 }
 
 /// The encoding of all strings of a Redis value, if any of them is not UTF-8.

@@ -6,7 +6,7 @@ from typing import Any, Literal, NotRequired, Required, TypedDict
 Consistency = Literal["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"]
 Outcome = Literal["not_applied", "applied_locally", "unknown"]
 OnSessionLoss = Literal["refuse", "wait", "continue"]
-_RedisType = Literal["string", "hash", "set", "zset", "list"]
+_RedisType = Literal["string", "hash", "set", "zset", "list", "stream"]
 
 
 class Item(TypedDict, total=False):

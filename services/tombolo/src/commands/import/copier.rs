@@ -1,6 +1,7 @@
 //! The copier takes a page of keys through four pipelines: types, lengths, contents and writes.
 
 mod large;
+mod streams;
 
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -105,7 +106,7 @@ impl Copier {
         let mut batch = Vec::new();
         let mut bytes = 0;
         for (key, length) in self.measure(names)? {
-            if key.kind != Kind::String && length > PIECE_ELEMENTS {
+            if key.kind == Kind::Stream || key.kind != Kind::String && length > PIECE_ELEMENTS {
                 self.copy_large(&key)?;
                 continue;
             }
@@ -247,7 +248,7 @@ impl Copier {
         }
         Ok(replies
             .iter()
-            .find(|it| !matches!(it, Reply::Status(_) | Reply::Integer(_)))
+            .find(|it| matches!(it, Reply::Error(_) | Reply::Null | Reply::NullArray))
             .map(reason))
     }
 

@@ -37,6 +37,7 @@ impl ImportedKey {
             Kind::Set => "SCARD",
             Kind::SortedSet => "ZCARD",
             Kind::List => "LLEN",
+            Kind::Stream => "XLEN",
         };
         [command.as_bytes(), &self.name]
     }
@@ -48,6 +49,7 @@ impl ImportedKey {
             Kind::Set => vec![b"SMEMBERS", &self.name],
             Kind::SortedSet => vec![b"ZRANGE", &self.name, b"0", b"-1", b"WITHSCORES"],
             Kind::List => vec![b"LRANGE", &self.name, b"0", b"-1"],
+            Kind::Stream => vec![b"XRANGE", &self.name, b"-", b"+"],
         }
     }
 
@@ -57,11 +59,11 @@ impl ImportedKey {
             Kind::Hash => Some(b"HSCAN"),
             Kind::Set => Some(b"SSCAN"),
             Kind::SortedSet => Some(b"ZSCAN"),
-            Kind::String | Kind::List => None,
+            Kind::String | Kind::List | Kind::Stream => None,
         }
     }
 
-    /// Writes the strings that a read or a scan has returned.
+    /// Writes the strings that a read or a scan has returned. A stream takes one entry.
     pub(super) fn write<'a>(&'a self, strings: &'a [Bytes]) -> Vec<&'a [u8]> {
         let command = match self.kind {
             Kind::String => "SET",
@@ -69,6 +71,7 @@ impl ImportedKey {
             Kind::Set => "SADD",
             Kind::SortedSet => "ZADD",
             Kind::List => "RPUSH",
+            Kind::Stream => "XADD",
         };
         let mut words = vec![command.as_bytes(), &self.name];
         words.extend(strings.iter().map(|string| &**string));

@@ -73,8 +73,8 @@ fn a_transaction_uses_one_database() {
         "OK; OK; 0; ERR DB index is out of range"
     );
     assert_eq!(
-        client.ask("XADD s * a b"),
-        "ERR unknown command 'XADD', or one that Tombolo does not support"
+        client.ask("GEOADD s 0 0 a"),
+        "ERR unknown command 'GEOADD', or one that Tombolo does not support"
     );
 }
 

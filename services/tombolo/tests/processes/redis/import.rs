@@ -78,7 +78,7 @@ fn an_import_names_the_keys_that_it_cannot_copy_and_leaves_no_part_of_them() {
     let long = "k".repeat(2_049);
     for line in [
         "SET good 1 EX 7200",
-        "XADD stream * f v",
+        &format!("XADD stream * f {}", "x".repeat(2 << 20)),
         "SETRANGE string 2000000 x",
         "SETRANGE huge 70000000 x",
         &format!("SET {long} 1"),

@@ -6,6 +6,7 @@
 //! A clearing records no resets, so a share that goes on concurrently keeps its earlier total. A key with increments
 //! therefore lists its removals as long as it is no larger than an item of another type.
 
+use core::ops::RangeInclusive;
 use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
@@ -44,6 +45,8 @@ pub enum Spared {
     Kind(Kind),
     /// The elements with these names stay, as after `LTRIM`. The names ascend.
     Elements(Kind, Arc<[Bytes]>),
+    /// A stream's elements stay unless their names are in this range, as after `XTRIM`.
+    Outside(Arc<RangeInclusive<Bytes>>),
 }
 
 /// A removal in one of its two forms. The other is empty.
@@ -68,7 +71,14 @@ impl Spared {
             Self::Elements(spared, names) => {
                 *spared == kind && names.binary_search_by(|other| (**other).cmp(name)).is_ok()
             }
+            Self::Outside(names) => {
+                kind == Kind::Stream && (*name < **names.start() || *name > **names.end())
+            }
         }
+    }
+
+    fn has_leaf(&self, path: &Path) -> bool {
+        path.with_redis_parts(|kind, name, _| self.contains(kind, name))
     }
 
     fn names(&self) -> &[Bytes] {
@@ -76,6 +86,9 @@ impl Spared {
     }
 
     fn bytes(&self) -> usize {
+        if let Self::Outside(names) = self {
+            return 2 * LENGTH_BYTES + names.start().len() + names.end().len();
+        }
         self.names().iter().map(|name| LENGTH_BYTES + name.len()).sum()
     }
 }
@@ -129,6 +142,10 @@ impl RedisState {
     /// True if a list is faster to apply than a clearing, or must record resets.
     fn prefers_list(&self, spared: &Spared, limits: &ItemLimits) -> bool {
         let cells = &self.elements.cells;
+        if let Spared::Outside(_) = spared {
+            // A command takes this form because the list might not fit its change.
+            return false;
+        }
         if self.removed_count(spared) * REBUILT_PER_REMOVED < self.spared_count(spared) {
             return true;
         }
@@ -137,8 +154,13 @@ impl RedisState {
                 || cells.present().any(|(path, _)| path.role() == LeafRole::Increments))
     }
 
+    /// Counts the spared elements from above.
     fn spared_count(&self, spared: &Spared) -> usize {
-        if let Spared::Kind(kind) = spared { self.len(*kind) } else { spared.names().len() }
+        match spared {
+            Spared::Kind(kind) => self.len(*kind),
+            Spared::Outside(_) => self.len(Kind::Stream),
+            Spared::Nothing | Spared::Elements(..) => spared.names().len(),
+        }
     }
 
     /// Counts the removed elements from below.
@@ -174,6 +196,7 @@ impl RedisState {
         match spared {
             Spared::Nothing => Vec::new(),
             Spared::Kind(kind) => cells.iter().filter(|(path, _)| path.kind() == *kind).collect(),
+            Spared::Outside(_) => cells.iter().filter(|(path, _)| spared.has_leaf(path)).collect(),
             Spared::Elements(kind, names) => {
                 let mut leaves = Vec::with_capacity(names.len());
                 for name in &**names {
@@ -212,11 +235,8 @@ fn remove_leaf(
     cell: &Live<ElementWrite>,
     spared: &Spared,
 ) -> Option<CellDelta<ElementWrite>> {
-    if let Spared::Elements(..) = spared {
-        let (kind, name, _) = path.redis_parts();
-        if spared.contains(kind, &name) {
-            return None;
-        }
+    if matches!(spared, Spared::Elements(..) | Spared::Outside(_)) && spared.has_leaf(path) {
+        return None;
     }
     match path.role() {
         LeafRole::Values => Some(CellDelta { replaced: cell.dots_of(&|_| true), content: None }),

@@ -290,6 +290,24 @@ impl Draft {
         self.is_changed = true;
     }
 
+    /// Removes a stream's elements with these ranks, and names only the first and the last. It visits those that stay.
+    pub fn remove_range(&mut self, ranks: Range<usize>) {
+        debug_assert_eq!(self.kind(), Some(Kind::Stream));
+        let first = self.range(ranks.clone()).next().map(|element| element.name.clone());
+        let last = self.range(ranks.clone()).next_back().map(|element| element.name.clone());
+        let Some((first, last)) = first.zip(last) else { return };
+        // An edit has only one range, so a second removal names what stays.
+        let is_first = self.edit.spared.is_none();
+        let removed: Vec<_> =
+            self.edit.elements.extract_if(.., |_, edit| edit.result.is_none()).collect();
+        self.retain(&[0..ranks.start, ranks.end..self.len]);
+        if is_first && let Some(spared) = &mut self.edit.spared {
+            *spared = Spared::Outside(Arc::new(first..=last));
+            // Earlier removals outside the range must still be named.
+            self.edit.elements.extend(removed);
+        }
+    }
+
     /// True unless [`Self::retain`] has removed the stored element of that name.
     fn spares(&self, name: &[u8]) -> bool {
         let spared = self.edit.spared.as_ref().zip(self.kind());

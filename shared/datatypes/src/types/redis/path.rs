@@ -4,13 +4,14 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
+use super::stream::{StreamSection, id_in};
 use super::text::{escape, key_bytes};
 use super::{Bytes, Kind};
 use crate::Path;
 use crate::json::{escaped, string};
 
 /// The letter of each kind.
-const LETTERS: &str = "nhszl";
+const LETTERS: &str = "nhszlx";
 
 /// The path of a string's increments, which all counters share.
 pub(super) static COUNTER: LazyLock<Path> = LazyLock::new(|| Path::from_checked(r#"{"n":1}"#));
@@ -71,8 +72,13 @@ impl Path {
         bytes + rest.len()
     }
 
-    /// Returns the element's name as text. A string has none.
+    /// Returns the element's name as text. A string has none, and a stream's entry has its id.
     pub(crate) fn redis_field(&self) -> Option<String> {
+        if let (Kind::Stream, name, _) = self.redis_parts()
+            && StreamSection::ENTRIES.contains(&name)
+        {
+            return Some(id_in(&name).to_string());
+        }
         (self.kind() != Kind::String).then(|| self.tagged_name().chars().skip(1).collect())
     }
 

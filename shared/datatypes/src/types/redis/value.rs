@@ -4,6 +4,7 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
+use super::stream::{id_in, unpack_fields};
 use super::{Kind, RedisState, Reset, Share, score_of};
 use crate::json::escaped;
 use crate::{ItemState, JsonText, Pointer, WriteId};
@@ -28,8 +29,8 @@ impl ItemState {
             return None;
         }
         let (_, written) = self.visible(crate::Presence::Added)?;
-        let json =
-            format!(r#"{{"type":"{}","length":{},"value":null}}"#, kind.name(), key.len(kind));
+        let length = key.shown_ranks(kind).len();
+        let json = format!(r#"{{"type":"{}","length":{length},"value":null}}"#, kind.name());
         Some((JsonText::from_checked(&json), written))
     }
 }
@@ -80,6 +81,13 @@ impl Value<'_> {
     fn render(self, out: &mut String, string: &dyn Fn(&[u8]) -> Option<String>) -> Option<()> {
         match self {
             Self::Element(Kind::SortedSet, value) => out.push_str(&score(score_of(value))),
+            Self::Element(Kind::Stream, value) => match unpack_fields(value) {
+                Some(fields) => {
+                    let quoted: Option<Vec<_>> = fields.into_iter().map(string).collect();
+                    out.extend(["[", &quoted?.join(","), "]"]);
+                }
+                None => out.push_str(&string(value)?),
+            },
             Self::Element(_, value) => out.push_str(&string(value)?),
             Self::Increments(kind, share, reset) => {
                 Value::Element(kind, &kind.value_of(share.beyond(kind, reset)))
@@ -92,13 +100,19 @@ impl Value<'_> {
                 let is_object = matches!(kind, Kind::Hash | Kind::SortedSet);
                 out.push(if is_object { '{' } else { '[' });
                 let mut separator = "";
-                for (element, ()) in key.elements.index.range(key.elements.ranks(kind)) {
+                for (element, ()) in key.elements.index.range(key.shown_ranks(kind)) {
                     out.push_str(separator);
                     if is_object {
                         out.extend([&string(&element.name)?, ":"]);
+                    } else if kind == Kind::Stream {
+                        let id = id_in(&element.name).to_string();
+                        out.extend([r#"{"id":""#, &id, r#"","fields":"#]);
                     }
                     let shown = if kind == Kind::Set { &element.name } else { &element.value };
                     Value::Element(kind, shown).render(out, string)?;
+                    if kind == Kind::Stream {
+                        out.push('}');
+                    }
                     separator = ",";
                 }
                 out.push(if is_object { '}' } else { ']' });

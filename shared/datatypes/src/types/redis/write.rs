@@ -29,6 +29,8 @@ pub enum Kind {
     SortedSet,
     /// Values, whose names are [positions](super::position_between).
     List,
+    /// Entries and their [bookkeeping](super::stream).
+    Stream,
 }
 
 /// One change's write to the root cell.
@@ -68,11 +70,12 @@ pub enum ElementWrite {
 
 impl Kind {
     /// All kinds, in order.
-    pub const ALL: [Self; 5] = [Self::String, Self::Hash, Self::Set, Self::SortedSet, Self::List];
+    pub const ALL: [Self; 6] =
+        [Self::String, Self::Hash, Self::Set, Self::SortedSet, Self::List, Self::Stream];
 
     /// Returns the name that Redis uses.
     pub fn name(self) -> &'static str {
-        ["string", "hash", "set", "zset", "list"][self as usize]
+        ["string", "hash", "set", "zset", "list", "stream"][self as usize]
     }
 }
 

@@ -34,7 +34,7 @@ fn path() -> impl Strategy<Value = Path> {
     let part = select(&[LeafRole::Values, LeafRole::Increments][..]);
     (select(&Kind::ALL[..]), select(BYTES), part).prop_map(|(kind, name, part)| match kind {
         Kind::String => Path::redis(kind, b"", LeafRole::Increments),
-        Kind::Set | Kind::List => Path::redis(kind, name, LeafRole::Values),
+        Kind::Set | Kind::List | Kind::Stream => Path::redis(kind, name, LeafRole::Values),
         Kind::Hash | Kind::SortedSet => Path::redis(kind, name, part),
     })
 }
@@ -63,11 +63,16 @@ fn element(path: &Path) -> BoxedStrategy<ElementWrite> {
 }
 
 fn clearing() -> impl Strategy<Value = Clearing> {
-    let parts = (dots(), 0..3, select(&Kind::ALL[..]), btree_set(select(BYTES), 0..3));
+    let parts = (dots(), 0..4, select(&Kind::ALL[..]), btree_set(select(BYTES), 0..3));
     parts.prop_map(|(seen, form, kind, names)| {
         let spared = match form {
             0 => Spared::Nothing,
             1 => Spared::Kind(kind),
+            2 => {
+                let [first, last] = [names.first(), names.last()]
+                    .map(|name| name.copied().unwrap_or_default().into());
+                Spared::Outside((first..=last).into())
+            }
             _ => Spared::Elements(kind, names.into_iter().map(Into::into).collect()),
         };
         Clearing { seen: seen.iter().map(|dot| (dot.replica, dot.seq)).collect(), spared }

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId};
+use tombolo_datatypes::redis::stream::{
+    GroupPosition, PendingEntry, StreamId, StreamSection, StreamTotals, pack_fields,
+};
 use tombolo_datatypes::redis::{Draft, Kind, LeafRole, position_between, score_bytes};
 use tombolo_datatypes::{DataType, Delta, ItemLimits, ItemState, Outcome, Path};
 use tombolo_protocol::{RedisMessage, decode_change, decode_row, encode_row, seal};
@@ -12,8 +15,14 @@ use tombolo_resolvers::ResolverKind;
 use super::changes::{change, eu, stamp, us};
 use super::golden;
 
-pub(crate) const NAMES: [&str; 4] =
-    ["change-redis", "row-redis", "redis-message", "change-redis-clearing"];
+pub(crate) const NAMES: [&str; 6] = [
+    "change-redis",
+    "row-redis",
+    "redis-message",
+    "change-redis-clearing",
+    "change-redis-stream",
+    "row-redis-stream",
+];
 
 fn bytes(text: &str) -> Arc<[u8]> {
     text.as_bytes().into()
@@ -98,6 +107,40 @@ fn clearings() {
     let change = change_of(deltas.to_vec());
     assert_eq!(change.protocol_min(), 5);
     assert_eq!(decode_change(&golden(NAMES[3], &seal(change.clone()).unwrap().bytes)), Ok(change));
+}
+
+#[test]
+fn streams() {
+    let mut state = ItemState::new(DataType::Redis);
+    let limits = ItemLimits { removal_bytes_max: Some(0), ..ItemLimits::default() };
+    let [deleted, first, last] = [8, 9, 10].map(|ms| StreamId { ms, seq: 417 });
+    let fields = pack_fields(&["f", ""].map(bytes));
+    let group = b"a b\xff";
+    let pending = PendingEntry { delivered_ms: 11, deliveries: 2, consumer: bytes("c") };
+    let elements = [
+        (StreamSection::ENTRIES.with_id(first), fields.clone()),
+        (StreamSection::ENTRIES.with_id(last), fields),
+        (StreamSection::GROUPS.with_label(group), GroupPosition { last, read: None }.to_bytes()),
+        (StreamSection::consumers(group).with_label(b"c"), bytes("11")),
+        (StreamSection::owned(group, b"c").with_id(last), bytes("")),
+        (StreamSection::pending(group).with_id(last), pending.to_bytes()),
+        (
+            StreamSection::TOTALS.with_label(b"us"),
+            StreamTotals { last, added: 3, deleted }.to_bytes(),
+        ),
+    ];
+    let addition = write(&mut state, us(), &limits, &|draft| {
+        for (name, value) in elements.clone() {
+            draft.insert(Kind::Stream, name, value);
+        }
+    });
+    assert_eq!(change_of(vec![addition.clone()]).protocol_min(), 5);
+    let trim = write(&mut state, us(), &limits, &|draft| draft.remove_range(0..1));
+    assert!(trim.clears_leaves());
+    let change = change_of(vec![addition, trim]);
+    let sealed = seal(change.clone()).unwrap();
+    assert_eq!(decode_change(&golden("change-redis-stream", &sealed.bytes)), Ok(change));
+    assert_eq!(decode_row(&golden("row-redis-stream", &encode_row(&state).unwrap())), Ok(state));
 }
 
 /// All sizes are linear, so it tests a hundredth of the elements against a hundredth of the limits.

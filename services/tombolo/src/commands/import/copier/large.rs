@@ -5,6 +5,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Parser, Reply};
 
 use super::{BATCH_BYTES, Copier, Miss};
@@ -65,6 +66,9 @@ impl Copier {
         copy: &ImportedKey,
         expire: &[&[u8]],
     ) -> Result<(), Miss> {
+        if key.kind == Kind::Stream {
+            return self.fill_stream(key, copy, expire);
+        }
         let Some(scan) = key.scan() else { return self.fill_list(key, copy, expire) };
         let mut cursor = Bytes::from(*b"0");
         let count = PIECE_ELEMENTS.to_string();

@@ -16,6 +16,16 @@ pub(super) fn normalize(name: &[u8], reply: &mut Reply) {
         (b"randomkey" | b"hrandfield" | b"srandmember" | b"zrandmember" | b"time", reply) => {
             blank(reply);
         }
+        (b"xinfo", reply) => blank_stream_details(reply),
+        (b"xpending", Reply::Array(rows)) => {
+            for row in rows {
+                if let Reply::Array(row) = row
+                    && let [_, _, Reply::Integer(idle), _] = &mut row[..]
+                {
+                    *idle = 0;
+                }
+            }
+        }
         // Redis leaves it to the processor to convert 2^63 from a script.
         (_, Reply::Integer(number @ i64::MIN)) => *number = i64::MAX,
         // Lifetimes are multiples of 1,000 seconds.
@@ -31,6 +41,22 @@ fn sort(reply: &mut Reply, width: usize) {
         let mut groups: Vec<_> = all.chunks(width).collect();
         groups.sort_by_cached_key(|group| format!("{group:?}"));
         *all = groups.concat();
+    }
+}
+
+/// Removes times, and the sizes of Redis's tree.
+fn blank_stream_details(reply: &mut Reply) {
+    match reply {
+        Reply::Integer(time_ms @ 1_000_000_000_000..) => *time_ms = 0,
+        Reply::Array(all) | Reply::Map(all) => {
+            for [name, value] in all.as_chunks_mut().0 {
+                if ["idle", "radix-tree-keys", "radix-tree-nodes"].map(Reply::bulk).contains(name) {
+                    *value = Reply::Null;
+                }
+            }
+            all.iter_mut().for_each(blank_stream_details);
+        }
+        _ => {}
     }
 }
 

@@ -15,6 +15,9 @@ const WRITES: &[&str] = &[
     "zadd ZSET SCORE,NAME...",
     "lpush|rpush LIST NAME...",
     "zadd lexical 0,NAME...",
+    "xadd STREAM 1-*|2-*|2-*|ID NAME,VALUE...",
+    "xgroup create STREAM GROUP 0|0|$|ID mkstream~ entriesread,INDEX~",
+    "xreadgroup group GROUP CONSUMER count,1|count,2|noack~ streams STREAM >",
 ];
 
 /// These may also lose, gain or change an argument.
@@ -72,6 +75,17 @@ const SPOILABLE: &[&str] = &[
     "rpoplpush|brpoplpush LIST LIST TIMEOUT~",
     "lmpop|blmpop,TIMEOUT 1,LIST|2,LIST,LIST|INDEX,LIST left|right count,INDEX~",
     "blpop|brpop LIST... TIMEOUT",
+    "xadd STREAM nomkstream~ TRIM~ 2-*|ID NAME VALUE",
+    "xtrim STREAM TRIM limit,INDEX~",
+    "xlen STREAM",
+    "xdel|xsetid STREAM ID",
+    "xrange|xrevrange STREAM EDGE EDGE count,INDEX~",
+    "xread count,INDEX|noack~ streams STREAM,ID|STREAM,STREAM,0,$|STREAM,>",
+    "xreadgroup group GROUP CONSUMER count,INDEX~ streams STREAM,0|STREAM,STREAM,>,ID|STREAM,$",
+    "xack STREAM GROUP ID...",
+    "xpending STREAM GROUP -,+,20|EDGE,EDGE,INDEX|-,+,20,CONSUMER~",
+    "xclaim STREAM GROUP CONSUMER 0|0|9000000 ID... force|justid|retrycount,INDEX|lastid,ID...",
+    "xautoclaim STREAM GROUP CONSUMER 0|0|9000000 EDGE count,INDEX~ justid~",
 ];
 
 /// Other arguments would make these depend on time, chance, precision or a limit.
@@ -85,17 +99,28 @@ const EXACT: &[&str] = &[
     "spop SET 0|1000|-1|x",
     "scan|hscan,HASH|sscan,SET|zscan,ZSET 0|0|0|x count 1000|1000|0 match,PATTERN~ type,set~",
     "eval|eval_ro return{KEYS[1];ARGV[1]} INDEX KEY...",
+    "xsetid STREAM ID entriesadded,INDEX~ maxdeletedid,ID~",
+    "xgroup destroy,STREAM,GROUP|setid,STREAM,GROUP,EDGE|setid,STREAM,GROUP,$,entriesread,INDEX",
+    "xgroup createconsumer|delconsumer STREAM GROUP CONSUMER",
+    "xinfo groups,STREAM|consumers,STREAM,GROUP",
+    "xinfo stream STREAM full|full,count,INDEX|x~",
     "flushdb async|x|sync,x|x,x",
 ];
 
 fn rule(name: &str) -> Option<&'static str> {
     Some(match name {
-        "KEY" => "s|s%|h|.|m|m:é|z|z*|l|l\r\n||..|\u{fffd}",
+        "KEY" => "s|s%|e|h|.|m|m:é|z|z*|l|l\r\n||..|\u{fffd}",
         "STRING" => "s|s|s%||KEY",
         "HASH" => "h|h|h|.|KEY",
         "SET" => "m|m|m:é|m:é|KEY",
         "ZSET" => "z|z|z|z*|KEY",
         "LIST" => "l|l|l|l\r\n|KEY",
+        "STREAM" => "e|e|e|e|e|e:2|KEY",
+        "GROUP" => "g|g|g|g 2",
+        "CONSUMER" => "c|c|c!||%",
+        "ID" => "0|1|1-1|2|2-1|2-2|2-3|2-5|2-10",
+        "EDGE" => "-|-|+|+|ID|ID|(1|(2-1|(0-0",
+        "TRIM" => "maxlen,INDEX|maxlen,=,3|maxlen,~,2|minid,ID",
         "NAME" => "a|b|ab|1|10||%|a/\0",
         "VALUE" => "NAME|INDEX|INDEX|007|a longer text|9223372036854775807|-9223372036854775808",
         "INDEX" => "0|0|1|1|2|3|-1|-1|-2|-3|20|-20",
