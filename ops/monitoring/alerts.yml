@@ -130,6 +130,13 @@ groups:
           summary: "{{ $labels.instance }} knows bounded counters that are oversold"
           runbook: docs/alerts/counter-deficit.md
 
+      - alert: TomboloRedisNeedsHome
+        expr: tombolo_redis_contested_tables > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} shares a Redis queue or lock that has no home"
+          runbook: docs/alerts/redis-needs-home.md
+
   - name: tombolo-capacity
     rules:
       # The two rules differ in their severity. The warning lasts while the resource is critical.

@@ -6,8 +6,8 @@ use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{
     BatchFrame, BorrowRequest, DecodeError, FRAME_HEADER_BYTES, ForwardedRequest,
     ForwardedResponse, Frame, FrameAssembler, FrameError, FrameHeader, ListenerReport, Probe,
-    ProbeReply, TokenReply, TokenRequest, change_dot, decode_change, decode_frame, encode_frame,
-    seal, split_frame,
+    ProbeReply, RedisAcquisitions, TokenReply, TokenRequest, change_dot, decode_change,
+    decode_frame, encode_frame, seal, split_frame,
 };
 use tombolo_replication::RunningHash;
 
@@ -56,6 +56,9 @@ fn forwarded(bytes: &[u8]) {
             });
         }
         Err(error) => check_error(&error),
+    }
+    if let Ok(acquisitions) = RedisAcquisitions::decode(bytes) {
+        assert_eq!(acquisitions.encode(), bytes);
     }
     match ProbeReply::decode(bytes) {
         Ok(reply) => {

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tombolo_actors::host;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::Operation;
-use tombolo_keyspace::{Abort, BudgetLimits, Script, Transaction};
+use tombolo_keyspace::{Abort, Acquisition, BudgetLimits, Script, Transaction};
 use tombolo_replication::Key;
 use tombolo_resp::Reply;
 
@@ -38,6 +38,7 @@ pub(crate) enum Attempt {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnitEffects {
     pub(crate) replies: Vec<Reply>,
+    pub(crate) acquisitions: Vec<Acquisition>,
     /// The changes to the keys that were read. The connection's later reads must not fall behind them.
     pub(crate) seen: VersionVector,
     pub(crate) writes: Vec<(Key, Operation)>,
@@ -109,8 +110,15 @@ impl PipelineJob {
             }
         }
         self.memory.cover_replies(reply_bytes)?;
+        let acquisitions = transaction.take_acquisitions();
         let writes = transaction.finish();
-        Ok(UnitEffects { replies, writes, seen: store.seen, messages: store.messages })
+        Ok(UnitEffects {
+            replies,
+            acquisitions,
+            writes,
+            seen: store.seen,
+            messages: store.messages,
+        })
     }
 }
 
@@ -135,6 +143,7 @@ pub(crate) fn together_or_singly(
         reply_bytes += effects.replies.iter().map(Reply::bytes).sum::<usize>();
         let needs_steps = effects.replies.iter().any(|reply| unit.needs_steps_after(reply));
         all.replies.extend(effects.replies);
+        all.acquisitions.extend(effects.acquisitions);
         all.seen.join(&effects.seen);
         all.messages.extend(effects.messages);
         // No attempt has reserved the sum of these replies.

@@ -11,9 +11,10 @@ use std::sync::Arc;
 use tombolo_actors::ClientContext;
 use tombolo_causality::{Session, VersionVector};
 use tombolo_datatypes::DataType;
-use tombolo_replication::TableDefinition;
+use tombolo_keyspace::Acquisition;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::ErrorCode;
+use tombolo_replication::{TableDefinition, TableId};
 use tombolo_resp::{Protocol, Reply};
 
 pub use self::deletion::DeletionProgress;
@@ -38,6 +39,9 @@ pub trait Frontend {
         after: &VersionVector,
         messages: Vec<ChannelMessage>,
     ) -> impl Future<Output = ()>;
+
+    /// Records pops and locks that other regions may have granted too.
+    fn record_acquisitions(&self, _table: TableId, _acquisitions: Vec<Acquisition>) {}
 
     /// Records that a number of units have failed.
     fn record_failure(&self, code: ErrorCode, units: usize);
@@ -134,6 +138,11 @@ impl<F: Frontend> RedisClient<F> {
             self.frontend.record_failure(error.failure().code, units);
             error_reply(error)
         })?;
+        if let Some(table) = &table
+            && !effects.acquisitions.is_empty()
+        {
+            self.frontend.record_acquisitions(table.id, effects.acquisitions);
+        }
         if !effects.messages.is_empty() {
             let after = self.history.writes(&region.view());
             self.frontend.publish(&after, effects.messages).await;

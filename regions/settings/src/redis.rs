@@ -15,6 +15,9 @@ section! {
         /// exist do not change. Give all regions the same value.
         "home" home: Option<RegionId> [None] = None,
             Allowed::Form("a region's name, or an empty string for none");
+        /// The keys that several regions may pop from or lock without a home, and without an alarm.
+        "contests_ignored" contests_ignored: Vec<String> [None] = Vec::new(),
+            Allowed::Form("a list of up to 64 patterns as for KEYS, such as cache:*");
         /// The keyspace notifications that this region sends after its start, as in Redis's
         /// `notify-keyspace-events`.
         "notify_keyspace_events" notify_keyspace_events: String [None] = String::new(),

@@ -25,6 +25,8 @@ use tokio::net::TcpStream;
 use tokio_util::either::Either;
 use tombolo_actors::RequestError;
 use tombolo_actors::metrics::{IntCounter, Page};
+use tombolo_bodies::region::RedisContestBody;
+use tombolo_replication::access::Grant;
 use tombolo_tls::TlsStream;
 
 pub use self::admission::Admission;
@@ -85,6 +87,11 @@ pub type Socket = Either<TcpStream, Box<TlsStream>>;
 pub trait SocketService: Debug + Send + Sync {
     /// Serves one connection on an HTTP worker. It must return soon after [`Admission::ended`] does.
     fn serve(self: Arc<Self>, socket: Socket, admission: Admission) -> LocalBoxFuture<'static, ()>;
+
+    /// Lists the databases of `grant` that need a home.
+    fn contests(&self, _grant: &Grant) -> Vec<RedisContestBody> {
+        Vec::new()
+    }
 
     /// Returns the counter of its clients' commands. They count as requests of applications.
     fn command_counter(&self) -> Option<IntCounter> {

@@ -88,6 +88,24 @@ pub struct RegionBody {
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required, max_items = 100))]
     pub resolver_failures: Vec<ResolverFailureBody>,
+    /// The Redis databases that need a home, among the token's tables.
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required, max_items = 16))]
+    pub redis_contests: Vec<RedisContestBody>,
+}
+
+/// A Redis database without a home, in which several regions have popped from one key or taken one lock.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = RedisContest))]
+pub struct RedisContestBody {
+    pub table: String,
+    /// The latest such key, if the token may read it.
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub key: Option<String>,
+    /// True if that key is a lock, and false if it is a queue.
+    pub is_lock: bool,
+    /// The regions that use it.
+    pub regions: Vec<String>,
 }
 
 /// The bounded counters that are below their floors, because a share was spent twice.

@@ -6,6 +6,7 @@ mod clocks;
 mod homes;
 mod items;
 mod links;
+mod redis;
 pub(crate) mod regions;
 pub(crate) mod security;
 
@@ -22,6 +23,7 @@ pub fn alarms(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     alarms.extend(capacity::alarms(status));
     alarms.extend(status.reports.iter().flat_map(security::alarms));
     alarms.extend(items::alarms(status));
+    alarms.extend(redis::alarms(status));
     alarms.extend(agreement::alarms(status));
     alarms.extend(clocks::alarms(status));
     alarms

@@ -6,10 +6,10 @@ use tombolo_actors::metrics::IntCounter;
 use tombolo_actors::{ForwardAnswer, ForwardHandler, ForwardRequest};
 use tombolo_api::mount::Admission;
 use tombolo_causality::{RegionId, VersionVector};
-use tombolo_datatypes::DataType;
-use tombolo_keyspace::{Abort, Script};
+use tombolo_keyspace::{Abort, Acquisition, Script};
 use tombolo_redis_executor::channel::ChannelMessage;
 use tombolo_redis_executor::{ExecutionObserver, Frontend, ScriptLimits};
+use tombolo_replication::TableId;
 use tombolo_replication::request::ErrorCode;
 use tombolo_resp::Reply;
 
@@ -30,12 +30,16 @@ pub(crate) struct BackgroundCounter(pub(crate) IntCounter);
 
 impl Frontend for ConnectionFrontend<'_> {
     async fn define_table(&self, name: &str) -> Result<(), Reply> {
-        let defined = self.admission.define_table(name, DataType::Redis).await;
+        let defined = self.admission.define_database(name).await;
         defined.map(drop).map_err(|refusal| refused(&refusal))
     }
 
     async fn publish(&self, after: &VersionVector, messages: Vec<ChannelMessage>) {
         self.server.publish(self.id, after, messages).await;
+    }
+
+    fn record_acquisitions(&self, table: TableId, acquisitions: Vec<Acquisition>) {
+        self.server.contests.record(table, acquisitions);
     }
 
     fn record_failure(&self, code: ErrorCode, units: usize) {

@@ -13,6 +13,7 @@ mod blocked;
 mod channels;
 mod clients;
 mod connection;
+mod contests;
 mod error;
 mod frontend;
 mod metrics;
@@ -32,11 +33,14 @@ use tombolo_actors::memory::Purpose;
 use tombolo_actors::metrics::{IntCounter, Page};
 use tombolo_actors::{ForwardHandler, RestrictedRegion};
 use tombolo_api::mount::{Admission, Fills, Resource, Socket, SocketService};
+use tombolo_bodies::region::RedisContestBody;
 use tombolo_redis_executor::{Combiner, Executor};
+use tombolo_replication::access::Grant;
 
 use self::blocked::BlockedClients;
 use self::channels::{Channels, MessageMemory};
 use self::clients::ClientRegistry;
+use self::contests::Contests;
 use self::frontend::{BackgroundCounter, run_lua};
 use self::metrics::RedisMetrics;
 use self::peers::PeerListeners;
@@ -64,6 +68,7 @@ struct ServerState {
     statistics: Statistics,
     blocked: BlockedClients,
     scripts: ScriptCache,
+    contests: Arc<Contests>,
     executor: Arc<Executor>,
     /// Each worker combines its own connections, so that no reply wakes another thread.
     combiners: Mutex<HashMap<ThreadId, Combiner>>,
@@ -87,11 +92,13 @@ impl Redis {
             statistics: Statistics::default(),
             blocked: BlockedClients::new(),
             scripts: ScriptCache::new(region.memory()),
+            contests: Contests::new(region),
             executor,
             combiners: Mutex::default(),
         });
         region.set_command_handler(&(Arc::clone(&server) as Arc<dyn ForwardHandler>));
         let mut tasks = vec![
+            spawn_local(Arc::clone(&server.contests).exchange()),
             spawn_local(Arc::clone(&server).receive_publications()),
             spawn_local(Arc::clone(&server).release_messages()),
             spawn_local(Arc::clone(&server).wake_blocked()),
@@ -120,7 +127,13 @@ impl SocketService for Redis {
     fn report_metrics(&self, page: &mut Page) {
         let usage = self.server.region.memory().usage(Purpose::RedisBuffers);
         self.server.metrics.memory_bytes.set(usage.bytes.try_into().unwrap_or(i64::MAX));
+        let contested = self.server.contests.count();
+        self.server.metrics.contested.set(contested.try_into().unwrap_or(i64::MAX));
         self.server.metrics.report(page);
+    }
+
+    fn contests(&self, grant: &Grant) -> Vec<RedisContestBody> {
+        self.server.contests.report(grant)
     }
 
     fn command_counter(&self) -> Option<IntCounter> {

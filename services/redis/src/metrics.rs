@@ -15,6 +15,8 @@ metrics! {
         IntGauge "tombolo_redis_subscriptions" => subscriptions;
         /// Memory of Redis clients' buffers.
         IntGauge "tombolo_redis_memory_bytes" => memory_bytes;
+        /// Redis databases without a home in which this region and another share a queue or a lock.
+        IntGauge "tombolo_redis_contested_tables" => contested;
         /// Commands that Redis clients have sent.
         IntCounter "tombolo_redis_commands_total" => commands;
         /// Error replies to Redis clients.

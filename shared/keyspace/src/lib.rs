@@ -3,6 +3,7 @@
 //! A [`Transaction`] reads from a [`KeyStore`] and yields one operation for each key that it has written. Connections,
 //! waiting, subscriptions and the Lua interpreter are the caller's.
 
+mod acquisitions;
 mod arguments;
 mod blocking;
 mod budget;
@@ -20,6 +21,7 @@ mod store;
 mod tests;
 mod transaction;
 
+pub use acquisitions::{Acquisition, AcquisitionKind};
 pub use blocking::{Awaited, Blocking};
 pub use budget::{BudgetLimits, MemoryMeter};
 pub use command::{Command, KeyAccess, check_arity};

@@ -14,6 +14,7 @@ use tombolo_datatypes::{ItemState, Operation};
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
+use crate::acquisitions::Acquisition;
 use crate::arguments::Request;
 use crate::budget::{MemoryMeter, TransactionBudget};
 use crate::events::KeyEvent;
@@ -53,7 +54,8 @@ pub struct Transaction<'a> {
     /// The part of it that the budget counts.
     closable_counted_bytes: usize,
     /// The stored keys of which only the head was read.
-    heads: BTreeMap<Key, Option<ExistingKey>>,
+    pub(crate) heads: BTreeMap<Key, Option<ExistingKey>>,
+    pub(crate) acquisitions: Vec<Acquisition>,
     /// While a command only reads: the empty draft that stands for each key that is too long.
     unstorable: Option<Box<Draft>>,
     /// While a script runs: the keys that it has opened, each with its draft from before the script.
@@ -92,6 +94,7 @@ impl<'a> Transaction<'a> {
             drafts: BTreeMap::new(),
             events: None,
             heads: BTreeMap::new(),
+            acquisitions: Vec::new(),
             unstorable: None,
             savepoint: None,
         }
@@ -205,7 +208,8 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn release_savepoint(&mut self) {
-        self.savepoint = None;
+        let opened = self.savepoint.take().unwrap_or_default();
+        self.record_locks_of_script(opened.into_keys());
     }
 
     /// Takes back the writes since the savepoint.

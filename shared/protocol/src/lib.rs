@@ -38,6 +38,7 @@ mod members;
 mod page;
 mod position;
 mod probe;
+mod redis_acquisitions;
 mod redis_message;
 mod replica_table;
 mod row;
@@ -89,6 +90,7 @@ pub use listener_report::{ChannelDigest, CountsUpdate, ListenerReport, ListenerS
 pub use page::{EncodedPage, PageDecoder, PathRange, encode_page, encode_root_row};
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use probe::{Probe, ProbeReply};
+pub use redis_acquisitions::{KeyDigest, RedisAcquisitions};
 pub use redis_message::RedisMessage;
 pub use row::{
     decode_row, encode_row, encode_row_for, row_has_deadline, row_is_contested, row_is_tentative,

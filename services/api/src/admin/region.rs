@@ -20,6 +20,7 @@ use tombolo_tls::CertificateExpiry;
 use crate::admin::resolvers;
 use crate::http::reply::ResponseHeaders;
 use crate::http::rfc3339;
+use crate::mount::SocketService;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -68,6 +69,7 @@ pub(crate) fn get(
     admin_url: Option<AdminUrl>,
     load: Option<Load>,
     jwks: Option<JwksBody>,
+    redis: Option<&dyn SocketService>,
 ) -> HttpResponse {
     let region = &cx.region;
     let grant = request.context.grant();
@@ -102,6 +104,7 @@ pub(crate) fn get(
         catching_up: region.is_catching_up(),
         impairment: region.impairment().map(Impairment::name).map(str::to_owned),
         resolver_failures: resolvers::failures(region, grant),
+        redis_contests: redis.map(|redis| redis.contests(grant)).unwrap_or_default(),
         console_url: admin_url.map(|url| format!("{url}/console")),
         last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
         resources: Some(resources_body(region, load)),

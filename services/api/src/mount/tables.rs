@@ -1,5 +1,6 @@
 //! Other protocols define and drop tables, and the audit log records it.
 
+use serde_json::{Value, json};
 use tombolo_actors::{ConfirmationScope, Region};
 use tombolo_datatypes::DataType;
 use tombolo_replication::TableName;
@@ -24,7 +25,8 @@ impl MountRequest<'_> {
         {
             return Ok(false);
         }
-        Ok(!self.call_table(name, define(&self.cx.region, data_type)?).await?)
+        let operation = define(&self.cx.region, &json!({"type": data_type.name()}))?;
+        Ok(!self.call_table(name, operation).await?)
     }
 
     /// Drops a table of any type.
@@ -57,10 +59,10 @@ impl MountRequest<'_> {
 }
 
 impl Admission {
-    /// Defines a table with the defaults of `data_type`, unless a table of any type has this name.
+    /// Defines the table of a Redis database, unless a table of any type has this name.
     ///
     /// It needs only the scope `write` for the table. At return, the table is in this region's view.
-    pub async fn define_table(&self, name: &str, data_type: DataType) -> Result<(), Refusal> {
+    pub async fn define_database(&self, name: &str) -> Result<(), Refusal> {
         let region = &self.region;
         let mut audit = AuditTrail::begin(region.audit(), "redis define {table}".to_owned(), name);
         let call = async {
@@ -70,7 +72,7 @@ impl Admission {
                 Rule::Scope(Scope::Write).check(&principal.grant, Some(name))?;
             }
             // Any writer can repeat this call, so only a new table counts as an action.
-            if ensure_table(region, TableName::new(name)?, data_type).await? {
+            if ensure_database(region, TableName::new(name)?).await? {
                 audit.allow();
             } else {
                 audit.dismiss();
@@ -84,11 +86,7 @@ impl Admission {
 }
 
 /// Returns true if this call has created the table.
-async fn ensure_table(
-    region: &Region,
-    name: TableName,
-    data_type: DataType,
-) -> Result<bool, Problem> {
+async fn ensure_database(region: &Region, name: TableName) -> Result<bool, Problem> {
     let exists = || region.view().catalog().by_name(name.as_str()).is_some();
     let call = |operation| {
         let command =
@@ -98,7 +96,7 @@ async fn ensure_table(
     if exists() {
         return Ok(false);
     }
-    match call(define(region, data_type)?).await.map_err(Problem::from) {
+    match call(define(region, &database_definition(region)?)?).await.map_err(Problem::from) {
         Ok(answer) => Ok(!answer.existed),
         Err(_) if exists() => Ok(false),
         // Another definition has won. An empty alteration waits for it to arrive here.
@@ -110,8 +108,22 @@ async fn ensure_table(
     }
 }
 
-fn define(region: &Region, data_type: DataType) -> Result<TableOperation, Problem> {
-    let text = parse_json(format!(r#"{{"type":"{}"}}"#, data_type.name()).as_bytes())?;
+/// Returns the body that defines a database. It has the home of the settings, if they name one.
+fn database_definition(region: &Region) -> Result<Value, Problem> {
+    let Some(home) = region.settings().redis.home else { return Ok(json!({"type": "redis"})) };
+    let membership = region.members();
+    let members = membership.members();
+    if !members.iter().any(|member| member.region == home) {
+        let detail = format!("redis.home names {home}, which is no member of the cluster");
+        return Err(Problem::RegionsMismatch { detail });
+    }
+    let acks = if members.len() > 1 { "semi_sync" } else { "async" };
+    let strategy = json!({"mode": "leader_follower", "home": home.as_str(), "acks": acks});
+    Ok(json!({"type": "redis", "strategy": strategy, "consistency": "strong"}))
+}
+
+fn define(region: &Region, body: &Value) -> Result<TableOperation, Problem> {
+    let text = parse_json(body.to_string().as_bytes())?;
     let regions: Vec<_> = region.members().members().iter().map(|member| member.region).collect();
     Ok(TableOperation::Define(definition::parse(&text, &regions)?))
 }

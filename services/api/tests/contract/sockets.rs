@@ -9,7 +9,6 @@ use tokio::net::TcpStream;
 use tombolo_actors::Region;
 use tombolo_api::mount::{Admission, Socket, SocketService};
 use tombolo_api::{Listeners, open};
-use tombolo_datatypes::DataType;
 use tombolo_functions::QuickJs;
 use tombolo_replication::access::{Secret, TokenId};
 use tombolo_settings::FirstToken;
@@ -24,7 +23,7 @@ impl SocketService for Calls {
             let mut lines = BufReader::new(socket).lines();
             while let Ok(Some(line)) = lines.next_line().await {
                 let result = match &*line {
-                    "define" => admission.define_table("t", DataType::Counter).await,
+                    "define" => admission.define_database("t").await,
                     "wait" => Err(admission.ended().await),
                     "log out" => {
                         admission.log_out();

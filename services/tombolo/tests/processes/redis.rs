@@ -5,6 +5,7 @@ mod clients;
 mod connections;
 mod differential;
 mod failover;
+mod homes;
 mod import;
 mod lag;
 mod queue;

@@ -7,6 +7,7 @@ use tombolo_resp::{Bytes, Reply};
 use super::collections::{length, values};
 use super::list_searches::{linsert, lpos, lrem};
 use super::pops::Pop;
+use crate::acquisitions::AcquisitionKind;
 use crate::arguments::ListEnd::{self, Back, Front};
 use crate::arguments::{
     Request, arguments, arguments_and_rest, arity_error, integer, pop_count, ranks, timeout_ms,
@@ -91,6 +92,7 @@ fn pop(tx: &mut Transaction, request: &Request, from: ListEnd) -> Outcome {
         return Err(arity_error(request));
     }
     let count = pop_count(rest)?;
+    tx.record_pop(key, List)?;
     let mut list = tx.open(key, List)?;
     Ok(match count {
         Some(_) if list.is_empty() => Reply::NullArray,
@@ -135,6 +137,7 @@ fn move_element(tx: &mut Transaction, request: &Request) -> Outcome {
     let Some(element) = outermost(&mut tx.open(source, List)?, from) else {
         return Ok(Reply::Null);
     };
+    tx.record_acquisition(AcquisitionKind::Pop, source);
     // The push comes first, so a list that rotates its only element keeps its deadline.
     push_values(&mut tx.open(destination, List)?, core::slice::from_ref(&element.value), to)?;
     tx.any(source)?.remove(&element.name)?;

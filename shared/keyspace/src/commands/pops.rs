@@ -6,6 +6,7 @@ use tombolo_datatypes::redis::{Element, Kind};
 use tombolo_resp::{Bytes, Reply};
 
 use super::collections::{entries, values};
+use crate::acquisitions::AcquisitionKind;
 use crate::arguments::{
     ListEnd, Request, all_arguments, arguments_and_rest, at_least, is, key_count, timeout_ms,
 };
@@ -74,6 +75,7 @@ impl<'a> Pop<'a> {
                 (_, None) => entries(popped, self.kind),
                 (_, Some(_)) => vec![Reply::Array(popped.into_iter().map(with_score).collect())],
             };
+            tx.record_acquisition(AcquisitionKind::Pop, key);
             reply.insert(0, Reply::Bulk(key.clone()));
             return Ok(Reply::Array(reply));
         }

@@ -75,6 +75,7 @@ fn smembers(tx: &mut Transaction, request: &Request) -> Outcome {
 fn spop(tx: &mut Transaction, request: &Request) -> Outcome {
     let ([key], rest) = arguments_and_rest(request)?;
     let count = pop_count(rest)?;
+    tx.record_pop(key, Set)?;
     let mut set = tx.open(key, Set)?;
     let picked = sample(&mut set, count.unwrap_or(1))?;
     set.remove_all(&picked)?;

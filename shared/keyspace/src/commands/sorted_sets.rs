@@ -159,6 +159,7 @@ fn rank(tx: &mut Transaction, request: &Request, from: ListEnd) -> Outcome {
 fn pop(tx: &mut Transaction, request: &Request, from: ListEnd) -> Outcome {
     let ([key], rest) = arguments_and_rest(request)?;
     let count = pop_count(rest)?;
+    tx.record_pop(key, SortedSet)?;
     let popped = tx.open(key, SortedSet)?.pop(count.unwrap_or(1), from)?;
     let replies = entries(popped, SortedSet);
     Ok(if count.is_some() { Reply::Pairs(replies) } else { Reply::Array(replies) })

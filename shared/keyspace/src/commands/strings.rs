@@ -6,6 +6,7 @@ use tombolo_resp::{Bytes, Reply};
 use super::counters::{self, CounterPlace, DECIMALS};
 use super::expiry::TimeForm;
 use super::set_options::{ExpiryOption, SetCondition, SetOptions};
+use crate::acquisitions::AcquisitionKind;
 use crate::arguments::{
     Request, all_arguments, arguments, arguments_and_rest, integer, magnitude, pairs, ranks,
 };
@@ -46,6 +47,9 @@ fn set(tx: &mut Transaction, request: &Request) -> Outcome {
         Some(expiry) => expiry.deadline(request, tx.now_ms)?,
         None => None,
     };
+    if matches!(options.condition, Some(SetCondition::IfAbsent)) && tx.any(key)?.is_empty() {
+        tx.record_acquisition(AcquisitionKind::Lock, key);
+    }
     let old = if options.returns_old { read_string(tx, key)? } else { None };
     let mut key = tx.any(key)?;
     let is_allowed = match options.condition {
@@ -82,6 +86,9 @@ fn msetnx(tx: &mut Transaction, request: &Request) -> Outcome {
         if !tx.any(key)?.is_empty() {
             return Ok(Reply::Integer(0));
         }
+    }
+    for [key, _] in pairs(request, all_arguments(request))? {
+        tx.record_acquisition(AcquisitionKind::Lock, key);
     }
     mset(tx, request)?;
     Ok(Reply::Integer(1))

@@ -62,7 +62,8 @@ impl Api {
                 Box::pin(conflicts::settle(cx, request, SettleAction::Undo)).await
             }
             Route::Region => {
-                Ok(region::get(cx, request, self.admin_url(), series.load(), access.jwks()))
+                let redis = self.0.redis.as_deref();
+                Ok(region::get(cx, request, self.admin_url(), series.load(), access.jwks(), redis))
             }
             Route::Cluster => {
                 let backend = ConsoleBackend::new(self.clone(), request.headers);

@@ -45,14 +45,12 @@ fn a_key_of_2_kib_is_replicated_stored_and_served_by_rest() {
     assert_eq!(written, "OK; 2");
     cluster.at_mut("b").restart();
     let b = cluster.at("b");
-    assert_eq!(b.send("PUT", &item(TABLE, &second), Some(&json!("2"))).status, 201);
+    b.put(TABLE, &second, "2");
     assert_eq!(RespClient::to(b).ask(&format!("MGET {first} {second} {second}x")), "[1 2 nil]");
-    assert_eq!(b.send("GET", &item(TABLE, &format!("{second}x")), None).status, 400);
+    assert_eq!(b.call("GET", &item(TABLE, &format!("{second}x")), None).status, 400);
 
-    let page = |query: &str| {
-        b.send("GET", &format!("/v1/tables/{TABLE}/items?limit=1{query}"), None).json()
-    };
-    let cursor = page("")["cursor"].as_str().unwrap().to_owned();
+    let page = |query: &str| b.get(&format!("/v1/tables/{TABLE}/items?limit=1{query}"));
+    let cursor = page("")["next"].as_str().unwrap().to_owned();
     assert_eq!(page(&format!("&cursor={cursor}"))["items"][0]["key"], second);
 }
 

@@ -8,20 +8,23 @@ use tombolo_datatypes::redis::stream::{
 };
 use tombolo_datatypes::redis::{Draft, Kind, LeafRole, position_between, score_bytes};
 use tombolo_datatypes::{DataType, Delta, ItemLimits, ItemState, Outcome, Path};
-use tombolo_protocol::{RedisMessage, decode_change, decode_row, encode_row, seal};
-use tombolo_replication::{Body, Change, ItemDelta, Key, TableId};
+use tombolo_protocol::{
+    KeyDigest, RedisAcquisitions, RedisMessage, decode_change, decode_row, encode_row, seal,
+};
+use tombolo_replication::{Body, Change, ItemDelta, ItemKey, Key, TableId};
 use tombolo_resolvers::ResolverKind;
 
 use super::changes::{change, eu, stamp, us};
 use super::golden;
 
-pub(crate) const NAMES: [&str; 6] = [
+pub(crate) const NAMES: [&str; 7] = [
     "change-redis",
     "row-redis",
     "redis-message",
     "change-redis-clearing",
     "change-redis-stream",
     "row-redis-stream",
+    "redis-acquisitions",
 ];
 
 fn bytes(text: &str) -> Arc<[u8]> {
@@ -176,6 +179,15 @@ fn a_large_collection_fits_its_limit_and_its_row_and_deletion_fit_a_change() {
     check(200_000, &|it, nth| {
         drop(it.insert(Kind::List, position_between(None, None, 2 * nth as u64), bytes("xxx")));
     });
+}
+
+#[test]
+fn the_keys_of_pops_and_locks() {
+    let item = ItemKey { table: TableId(Dot::new(us(), 7)), key: Key::new("jobs").unwrap() };
+    let acquisitions = RedisAcquisitions(vec![KeyDigest::of(&item)]);
+    let bytes = golden("redis-acquisitions", &acquisitions.encode());
+    assert_eq!(RedisAcquisitions::decode(&bytes), Ok(acquisitions));
+    assert!(RedisAcquisitions::decode(&bytes[..4]).is_err());
 }
 
 #[test]
