@@ -39,6 +39,9 @@ impl Leader {
         let shape = &table.shape;
         let data_type = shape.data_type;
         data_type.check_key(item.key.as_str(), &operation)?;
+        if !self.catalog().gate().allows(item.key.protocol_min()) {
+            return Err(WriteRefusal::UpgradeNeeded { protocol_min: item.key.protocol_min() });
+        }
         if command.claim > 0 && data_type.is_synced() {
             return Err(WriteRefusal::SyncedType { data_type, feature: "global claims" });
         }
