@@ -5,7 +5,7 @@
 use core::convert::Infallible;
 
 use tombolo_causality::{Dot, HybridTimestamp};
-use tombolo_datatypes::JsonText;
+use tombolo_datatypes::{JsonText, VisibleValue};
 use tombolo_protocol::{decode_row, encode_catalog, encode_exceptions, encode_row};
 use tombolo_replication::leader::Applier;
 use tombolo_replication::{
@@ -15,6 +15,9 @@ use tombolo_replication::{
 use tombolo_resolvers::ResolverKind;
 
 use crate::property::check_round_trip;
+
+/// One far bit makes a long string of zeros, for which a reader reserves memory first. A longer one is not built here.
+const BUILT_BITMAP_BYTES: usize = 64 << 10;
 
 /// Applies `change` with its dependencies met, under every resolver that its tables may have.
 pub(crate) fn check_applied(change: &Change) {
@@ -46,11 +49,17 @@ fn check_under(change: &Change, resolver: usize) {
     };
     assert!(joined.is_new && region.applied().contains(&change.dot), "it is not applied");
     assert!(joined.quarantined.is_none() || joined.states.is_empty(), "set aside, and it shows");
+    let has_blocks = change.deltas().iter().any(|item| item.delta.touches_blocks());
     for (_, state) in &joined.states {
         check_round_trip(state, encode_row, |row| decode_row(row));
         let resolver = ResolverKind::for_type(state.data_type())[0].resolver();
         let lost = resolver.all_conflicts(state).into_iter().map(|it| it.kept.value);
         for value in lost.chain([resolver.visible(state).value()]).flatten() {
+            if has_blocks
+                && matches!(value, VisibleValue::Redis(key) if key.bytes() > BUILT_BITMAP_BYTES)
+            {
+                continue;
+            }
             assert!(JsonText::parse(value.to_json().as_str().as_bytes()).is_ok(), "invalid JSON");
         }
     }

@@ -1,8 +1,8 @@
 //! Lists the fuzz targets with their seeds and memory limits.
 
 use crate::{
-    bodies, certificates, couch, editors, files, frames, journal, keys, resp, settings, tokens,
-    whole,
+    bodies, certificates, couch, editors, files, frames, hyperloglogs, journal, keys, resp,
+    settings, tokens, whole,
 };
 
 /// One family of decoders.
@@ -24,7 +24,7 @@ pub struct Target {
 
 impl Target {
     /// All targets.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self {
             name: "frames",
             run: frames,
@@ -80,6 +80,14 @@ impl Target {
             files: &[],
             memory_base_bytes_max: 64 << 10,
             memory_bytes_per_byte_max: 256,
+        },
+        Self {
+            name: "hyperloglogs",
+            run: hyperloglogs,
+            golden: &[],
+            files: &[],
+            memory_base_bytes_max: 96 << 10,
+            memory_bytes_per_byte_max: 1,
         },
         Self {
             name: "editors",

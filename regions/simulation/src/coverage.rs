@@ -190,6 +190,7 @@ counted! {
         TextEdited => "text edited",
         TextCompacted => "text compacted during edits",
         TextsCompared => "text compared with its acknowledged edits",
+        RedisBlocksCompared => "bitmap and HyperLogLog compared with their commands",
         RedisCleared => "Redis collection cleared by version",
         RedisKeyCompared => "Redis key compared with its commands",
         PoppedAtHome => "Redis list popped at its home",

@@ -36,12 +36,14 @@ pub(crate) struct TransactionBudget {
     left: BudgetLimits,
     /// The estimated memory of the open keys, the writes and the replies.
     held_bytes: usize,
+    /// The strings that the running command has built from blocks.
+    pub(crate) built_bytes: usize,
     pub(crate) meter: Option<Arc<dyn MemoryMeter>>,
 }
 
 impl TransactionBudget {
     pub(crate) fn new(limits: BudgetLimits) -> Self {
-        Self { left: limits, held_bytes: 0, meter: None }
+        Self { left: limits, held_bytes: 0, built_bytes: 0, meter: None }
     }
 
     pub(crate) fn spend_steps(&mut self, steps: usize) -> Result<(), Abort> {
@@ -86,6 +88,12 @@ impl TransactionBudget {
     /// Checks for memory that is paid later, or freed at once.
     pub(crate) fn check_room(&self, bytes: usize) -> Result<(), Abort> {
         if bytes <= self.left.bytes { self.cover(bytes) } else { Err(Abort::Exhausted) }
+    }
+
+    /// Checks for a string that the command builds. It may hold all of them until it pays for its reply.
+    pub(crate) fn check_built(&mut self, bytes: usize) -> Result<(), Abort> {
+        self.built_bytes += bytes;
+        self.check_room(self.built_bytes)
     }
 
     pub(crate) fn check_value(&self, bytes: usize) -> Outcome<()> {

@@ -41,6 +41,8 @@ pub(crate) enum KeyArguments {
     Streams,
     FirstTwo,
     All,
+    /// The first argument is an operator.
+    AllButFirst,
     /// The last argument is a timeout.
     AllButLast,
     /// Keys and values alternate.
@@ -58,6 +60,7 @@ impl KeyArguments {
             Self::Second => [2, 2, 1],
             Self::FirstTwo => [1, 2, 1],
             Self::All => [1, -1, 1],
+            Self::AllButFirst => [2, -1, 1],
             Self::AllButLast => [1, -2, 1],
             Self::EveryOther => [1, -1, 2],
         }
@@ -73,6 +76,7 @@ impl KeyArguments {
             Self::Streams => keys_and_ids(arguments).map(|(keys, _ids)| keys),
             Self::FirstTwo => arguments.get(..2),
             Self::All | Self::EveryOther => Some(arguments),
+            Self::AllButFirst => arguments.get(1..),
             Self::AllButLast => arguments.split_last().map(|(_timeout, keys)| keys),
             Self::CountedAt(position) => {
                 let (count, rest) = request.get(position..)?.split_first()?;

@@ -3,12 +3,15 @@
 //!
 //! A command checks its arguments and keys in the order that Redis does, and all before its first write.
 
+mod bit_fields;
+mod bitmaps;
 mod collections;
 mod conditions;
 mod counters;
 mod element_scans;
 mod expiry;
 mod hashes;
+mod hyperloglogs;
 mod keys;
 mod list_searches;
 mod lists;
@@ -28,6 +31,8 @@ use crate::Command;
 
 pub(crate) static SECTIONS: &[&[Command]] = &[
     strings::COMMANDS,
+    bitmaps::COMMANDS,
+    hyperloglogs::COMMANDS,
     hashes::COMMANDS,
     sets::COMMANDS,
     sorted_sets::COMMANDS,

@@ -1,6 +1,8 @@
 //! A command that forgets to pay for its work could hold up the leader. So commands use a key through an [`OpenKey`],
 //! which pays from the transaction's budget for the bytes that it writes and the ranges that it copies.
 
+mod strings;
+
 use core::ops::{Deref, Range};
 
 use tombolo_datatypes::redis::{Draft, Element, Kind};
@@ -41,10 +43,6 @@ impl Deref for OpenKey<'_> {
 }
 
 impl OpenKey<'_> {
-    pub(crate) fn string(&self) -> Option<Bytes> {
-        if self.kind == Kind::String { self.get(b"") } else { None }
-    }
-
     pub(crate) fn set(&mut self, value: Bytes, deadline: Option<u64>) -> Outcome<()> {
         if self.is_past(deadline) {
             self.draft.delete();

@@ -1,5 +1,6 @@
 //! These tests cover what the comparison with a real Redis cannot: limits, time, cursors and random choices.
 
+mod blocks;
 mod large;
 mod memory;
 mod metering;

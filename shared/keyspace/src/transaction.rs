@@ -172,6 +172,7 @@ impl<'a> Transaction<'a> {
 
     /// Runs a request of the right arity. The caller pays for the reply.
     pub(crate) fn run(&mut self, command: &Command, request: &Request) -> Result<Reply, Abort> {
+        self.budget.built_bytes = 0;
         match self.admit(command, request).and_then(|()| (command.run)(self, request)) {
             Ok(reply) => Ok(reply),
             Err(CommandFault::Error(line)) => Ok(Reply::Error(line)),

@@ -5,6 +5,7 @@
 //! states its protocol: no item of it exists before its table has passed the gate.
 
 use tombolo_causality::Epoch;
+use tombolo_datatypes::redis::Block;
 use tombolo_datatypes::{Delta, ItemLimits, Pointer};
 use tombolo_resolvers::ResolverKind;
 
@@ -184,6 +185,16 @@ impl Membership {
     }
 }
 
+/// Returns the first protocol that reads a delta.
+pub(crate) fn delta_protocol_min(delta: &Delta) -> u8 {
+    (delta.body.data_type().protocol_min())
+        .max(needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some()))
+        .max(needs(Delta::EXPIRY_PROTOCOL_MIN, delta.is_expiry()))
+        .max(needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves()))
+        .max(needs(Delta::STREAM_PROTOCOL_MIN, delta.writes_stream()))
+        .max(needs(Block::PROTOCOL_MIN, delta.touches_blocks()))
+}
+
 impl Body {
     /// The first protocol that reads [`Self::RedefineMany`].
     pub const REDEFINE_MANY_PROTOCOL_MIN: u8 = 4;
@@ -191,19 +202,11 @@ impl Body {
     /// Returns the first protocol that reads this body.
     pub fn protocol_min(&self) -> u8 {
         match self {
-            Self::Items(items) => newest(items.iter().map(|ItemDelta { delta, .. }| {
-                let deadline = needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some());
-                let expiry = needs(Delta::EXPIRY_PROTOCOL_MIN, delta.is_expiry());
-                let clearing = needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves());
-                let stream = needs(Delta::STREAM_PROTOCOL_MIN, delta.writes_stream());
-                deadline
-                    .max(expiry)
-                    .max(clearing)
-                    .max(stream)
-                    .max(delta.body.data_type().protocol_min())
-            }))
-            .max(newest(items.iter().map(|item| item.key.protocol_min())))
-            .max(needs(Change::MANY_DELTAS_PROTOCOL_MIN, items.len() > Change::ITEMS_MAX)),
+            Self::Items(items) => {
+                newest(items.iter().map(|ItemDelta { delta, .. }| delta_protocol_min(delta)))
+                    .max(newest(items.iter().map(|item| item.key.protocol_min())))
+                    .max(needs(Change::MANY_DELTAS_PROTOCOL_MIN, items.len() > Change::ITEMS_MAX))
+            }
             Self::Define(table) => table.protocol_min(),
             Self::Alter { consistency, .. } => consistency.protocol_min(),
             Self::Redefine(table) => table.protocol_min().max(3),

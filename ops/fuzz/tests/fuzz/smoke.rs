@@ -53,6 +53,11 @@ fn all_that_editors_may_store_loads_and_compacts() {
 }
 
 #[test]
+fn hyperloglogs_round_trip_or_are_refused() {
+    holds("hyperloglogs");
+}
+
+#[test]
 fn key_sets_give_keys_or_name_their_faults() {
     holds("keys");
 }

@@ -5,12 +5,13 @@
 //! final keys show what became of every command.
 
 mod appends;
+mod blocks;
 mod removals;
 mod streams;
 
 use core::time::Duration;
 
-use futures_util::future::try_join3;
+use futures_util::future::try_join4;
 use tokio::time::sleep;
 use tombolo_datatypes::DataType;
 use tombolo_redis_executor::{Invocation, Pipeline, RedisClient, Unit, table_of};
@@ -20,6 +21,7 @@ use tombolo_resolvers::ResolverKind;
 use tombolo_resp::Reply;
 
 use self::appends::Appends;
+use self::blocks::Blocks;
 use self::removals::Removals;
 use self::streams::StreamClients;
 use super::{Application, values};
@@ -50,16 +52,19 @@ impl Application<'_> {
         }
         let removals = Removals::new(self);
         let appends = Appends::new(self);
+        let blocks = Blocks(self);
         let streams = StreamClients::new(self);
-        try_join3(
+        try_join4(
             removals.run(random.next_u64()),
             appends.run(random.next_u64()),
             streams.run(random.next_u64()),
+            blocks.run(random.next_u64()),
         )
         .await?;
         let survey = self.0.wait_until_quiet().await?;
         appends.check(&survey).await?;
         streams.check(&survey).await?;
+        blocks.check(&survey).await?;
         removals.check(&survey).await
     }
 

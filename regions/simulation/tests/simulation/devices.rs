@@ -27,6 +27,7 @@ fn regions_keep_every_acknowledged_revision_and_edit() {
         PathKind::DeliveredToGroup,
         PathKind::LockedThroughPeer,
         PathKind::RedisCombined,
+        PathKind::RedisBlocksCompared,
         PathKind::RedisRanLong,
         PathKind::RedisRepliesCompared,
     ] {

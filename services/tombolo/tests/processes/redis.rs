@@ -1,5 +1,6 @@
 //! Tests the listener for Redis clients.
 
+mod bitmaps;
 mod channels;
 mod clients;
 mod connections;

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use tombolo_datatypes::redis::stream::{StreamSection, id_in};
 use tombolo_datatypes::redis::{
-    Action, ElementWrite, Kind, LeafRole, Share, Spared, Value, key_text,
+    Action, BlockKind, ElementWrite, Kind, LeafRole, Share, Spared, Value, key_text,
 };
 use tombolo_datatypes::{JsonText, Path, RedisDelta, VisibleValue};
 use tombolo_storage::View;
@@ -16,7 +16,7 @@ use crate::UnshippedError;
 use crate::effect::{ExportedEffect, RedisValue};
 use crate::output::base64_if_escaped;
 
-/// A write to a field, a member or a list's element, or an increment of a string.
+/// A write to a field, a member or a list's element, or to a part of a string.
 #[derive(Default, Serialize)]
 struct ExportedElement {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -35,6 +35,15 @@ struct ExportedElement {
     value: Option<Box<RawValue>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     increment: Option<Box<RawValue>>,
+    /// The offsets of the bits of one block that are set.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ones: Vec<usize>,
+    /// Those that are cleared.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    zeros: Vec<usize>,
+    /// The registers of one block, as a string for `PFMERGE`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hyperloglog: Option<Box<RawValue>>,
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     deleted: bool,
 }
@@ -84,8 +93,8 @@ pub(super) fn effects(
             continue;
         }
         let element = match &touch.content {
-            Some(content) => ExportedElement::written(element_kind, &name, content)?,
-            None if is_cleared || part == LeafRole::Increments => None,
+            Some(content) => ExportedElement::written(path, content)?,
+            None if is_cleared || part == LeafRole::Increments || path.block().is_some() => None,
             None if key.kind.is_some() && keeps_earlier_value(write, path, view)? => None,
             None => Some(ExportedElement {
                 deleted: true,
@@ -146,12 +155,9 @@ impl ExportedElement {
     }
 
     /// Returns `None` for a write that only resets increments.
-    fn written(
-        kind: Kind,
-        name: &[u8],
-        content: &ElementWrite,
-    ) -> Result<Option<Self>, UnshippedError> {
-        let mut element = Self::named(kind, name);
+    fn written(path: &Path, content: &ElementWrite) -> Result<Option<Self>, UnshippedError> {
+        let (kind, name, _) = path.redis_parts();
+        let mut element = Self::named(kind, &name);
         match content {
             ElementWrite::Value(_) if kind == Kind::Set => {}
             ElementWrite::Value(value) => {
@@ -165,6 +171,18 @@ impl ExportedElement {
                 let shown = RedisValue::parse(&json(Value::Increments(kind, &last, None)))?;
                 element.increment = Some(shown.value);
             }
+            ElementWrite::Block(block) => match path.block() {
+                Some(id) if id.kind == BlockKind::Bits => {
+                    element.ones = block.offsets_of(id, true);
+                    element.zeros = block.offsets_of(id, false);
+                }
+                Some(id) => {
+                    let shown = RedisValue::parse(&json(Value::Block(id, &block.levels)))?;
+                    element.encoding = shown.encoding;
+                    element.hyperloglog = Some(shown.value);
+                }
+                None => return Ok(None),
+            },
         }
         Ok(Some(element))
     }

@@ -113,6 +113,16 @@ impl<T: Content> CellMap<T> {
         self.cells.seek(&is_before).map(|(path, cell)| (path, &**cell))
     }
 
+    /// Does [`Self::seek_present`], and ends with the last cell for which `is_before_end` holds.
+    pub(crate) fn present_between(
+        &self,
+        is_before: impl Fn(&Path) -> bool,
+        is_before_end: impl Fn(&Path) -> bool,
+    ) -> impl DoubleEndedIterator<Item = (&Path, &Live<T>)> {
+        let ranks = self.cells.rank(&is_before)..self.cells.rank(&is_before_end);
+        self.cells.range(ranks).map(|(path, cell)| (path, &**cell))
+    }
+
     /// Returns the present cells for which `is_same` holds. They must sort next to `path`, as spellings do.
     pub(crate) fn around(
         &self,

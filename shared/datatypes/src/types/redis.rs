@@ -5,17 +5,21 @@
 //! write survives it. docs/design/redis.md gives the reasons.
 
 mod amount;
+mod block;
 mod clearing;
 mod conflicts;
 mod draft;
 mod elements;
 mod expiry;
+mod hyperloglog;
 mod increments;
 mod key;
+mod levels;
 mod operate;
 mod path;
 mod position;
 pub mod stream;
+mod string;
 mod text;
 mod value;
 mod work;
@@ -26,13 +30,17 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, ReplicaId};
 
 pub use self::amount::{Amount, add_decimals, is_score, score_bytes, score_of};
+pub use self::block::{Block, BlockId, BlockKind};
 pub use self::clearing::{Clearing, Spared};
 pub use self::draft::{Draft, Edit};
 use self::elements::BoxedElements;
 pub use self::elements::Element;
+pub use self::hyperloglog::{HyperLogLog, HyperLogLogError, Register};
 pub use self::increments::{Increments, Reset, Share};
+pub use self::levels::Levels;
 pub use self::path::LeafRole;
 pub use self::position::position_between;
+pub use self::string::StringParts;
 pub use self::text::{key_bytes, key_prefix, key_text};
 pub use self::value::Value;
 pub use self::write::{Action, ElementWrite, KeyWrite, Kind};
@@ -103,7 +111,10 @@ impl Crdt for RedisState {
     fn built_json_bytes(&self, content_bytes: usize, _: &ItemState) -> usize {
         /// The longest escape of one byte in JSON.
         const ESCAPED_BYTES: usize = 6;
-        ESCAPED_BYTES * content_bytes
+        // A bitmap stores no zeros between its blocks.
+        let composed_bytes =
+            if self.elements.has_blocks() { self.string_parts().estimated_bytes() } else { 0 };
+        ESCAPED_BYTES * content_bytes.max(composed_bytes)
     }
 
     fn cells_mut(&mut self) -> (&mut Live<KeyWrite>, Option<&mut CellMap<ElementWrite>>) {
@@ -197,10 +208,11 @@ impl Crdt for RedisState {
             part(&element.value);
         }
         if self.is_counter()
-            && let Some(string) = self.string()
+            && let Some(string) = self.plain_string()
         {
             part(&string);
         }
+        self.digest_blocks(part);
     }
 
     fn check_key(key: &str, _: &Operation) -> Result<(), OperationError> {

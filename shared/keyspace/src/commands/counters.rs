@@ -40,7 +40,7 @@ pub(super) fn add(tx: &mut Transaction, key: &[u8], place: CounterPlace, amount:
     };
     let mut key = tx.open(key, place.kind())?;
     let name = place.name();
-    let old = match key.get(&name) {
+    let old = match key.value(&name)? {
         Some(text) => parse_integer(&text).ok_or(no_integer)?,
         None => 0,
     };
@@ -61,7 +61,7 @@ pub(super) fn add_float(
     };
     let mut key = tx.open(key, place.kind())?;
     let name = place.name();
-    let old = key.get(&name);
+    let old = key.value(&name)?;
     let old = old.as_deref().unwrap_or(b"0");
     key.budget.visit(old)?;
     let rounded = parse_double(old).ok_or(no_float)? + double(amount)?;

@@ -73,7 +73,7 @@ fn rename(tx: &mut Transaction, request: &Request) -> Outcome {
         return Ok(Reply::OK);
     }
     let deadline = source.deadline();
-    if let Some(value) = source.string() {
+    if let Some(value) = source.string()? {
         tx.any(new_key)?.set(value, deadline)?;
     } else {
         let elements = source.all()?;

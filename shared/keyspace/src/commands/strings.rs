@@ -95,7 +95,7 @@ fn msetnx(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn read_string(tx: &mut Transaction, key: &[u8]) -> Outcome<Option<Bytes>> {
-    Ok(tx.open(key, Kind::String)?.string())
+    tx.open(key, Kind::String)?.string()
 }
 
 fn get(tx: &mut Transaction, request: &Request) -> Outcome {
@@ -107,7 +107,7 @@ fn mget(tx: &mut Transaction, request: &Request) -> Outcome {
     let keys = all_arguments(request);
     let mut values = Vec::with_capacity(keys.len());
     for key in keys {
-        values.push(tx.any(key)?.string().into());
+        values.push(tx.any(key)?.string()?.into());
     }
     Ok(Reply::Array(values))
 }
@@ -115,15 +115,16 @@ fn mget(tx: &mut Transaction, request: &Request) -> Outcome {
 fn getset(tx: &mut Transaction, request: &Request) -> Outcome {
     let [key, value] = arguments(request)?;
     let mut key = tx.open(key, Kind::String)?;
-    let old = key.string();
+    let old = key.string()?;
     key.set(value.clone(), None)?;
     Ok(old.into())
 }
 
 fn getdel(tx: &mut Transaction, request: &Request) -> Outcome {
     let [key] = arguments(request)?;
-    // A string is the element with the empty name.
-    let old = tx.open(key, Kind::String)?.draft.remove(&Bytes::default());
+    let mut string = tx.open(key, Kind::String)?;
+    let old = string.string()?;
+    string.draft.delete();
     Ok(old.into())
 }
 
@@ -131,7 +132,7 @@ fn getex(tx: &mut Transaction, request: &Request) -> Outcome {
     let ([key], options) = arguments_and_rest(request)?;
     let options = SetOptions::parse(options, &["persist"])?;
     let mut key = tx.open(key, Kind::String)?;
-    let Some(value) = key.string() else { return Ok(Reply::Null) };
+    let Some(value) = key.string()? else { return Ok(Reply::Null) };
     if let Some(expiry) = options.expiry {
         key.expire(expiry.deadline(request, key.now_ms)?);
     }
@@ -142,16 +143,15 @@ fn getrange(tx: &mut Transaction, request: &Request) -> Outcome {
     let [key, first, last] = arguments(request)?;
     let first = integer(first)?;
     let mut last = integer(last)?;
-    let value = read_string(tx, key)?.unwrap_or_default();
+    let mut key = tx.open(key, Kind::String)?;
+    let len = key.string_len()?;
     // Unlike in a list, an end before the start of the string means its first byte.
-    let ends_before_start = last < 0 && magnitude(last) > value.len();
+    let ends_before_start = last < 0 && magnitude(last) > len;
     let is_reversed = first < 0 && first > last;
     if ends_before_start && !is_reversed {
         last = 0;
     }
-    let part = &value[ranks(first, last, value.len())];
-    tx.budget.check_room(part.len())?;
-    Ok(Reply::bulk(part))
+    Ok(Reply::bulk(key.substring(ranks(first, last, len))?))
 }
 
 fn strlen(tx: &mut Transaction, request: &Request) -> Outcome {
@@ -160,7 +160,7 @@ fn strlen(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn length(tx: &mut Transaction, key: &[u8]) -> Outcome {
-    Ok(Reply::count(read_string(tx, key)?.map_or(0, |value| value.len())))
+    Ok(Reply::count(tx.open(key, Kind::String)?.string_len()?))
 }
 
 fn incr(tx: &mut Transaction, request: &Request) -> Outcome {
@@ -206,8 +206,8 @@ fn setrange(tx: &mut Transaction, request: &Request) -> Outcome {
 
 /// Writes `part` at an offset, or else at the end.
 fn overwrite(tx: &mut Transaction, key: &[u8], offset: Option<usize>, part: &[u8]) -> Outcome {
-    let key = tx.open(key, Kind::String)?;
-    let old = key.string().unwrap_or_default();
+    let mut key = tx.open(key, Kind::String)?;
+    let old = key.string()?.unwrap_or_default();
     let start = offset.unwrap_or(old.len());
     let len = start.saturating_add(part.len()).max(old.len());
     key.budget.check_value(len)?;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::redis::{
-    Action, Amount, Clearing, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share,
-    Spared, is_score,
+    Action, Amount, Block, BlockId, Clearing, ElementWrite, Increments, KeyWrite, Kind, LeafRole,
+    Levels, Reset, Share, Spared, is_score,
 };
 use tombolo_datatypes::{CellDelta, CellMap, Crdt, Live, Path, RedisDelta, RedisState};
 
@@ -56,7 +56,12 @@ enum ElementV1<'a> {
     Value(#[serde(serialize_with = "raw")] &'a [u8]),
     /// A share's start, total and last increment; and each reset's write, start and total.
     Increments(Option<(u64, i128, i128)>, Vec<(WireDot, u64, i128)>),
+    /// The generation, the bytes of one plane, and the planes.
+    Block(WireStamp, usize, #[serde(serialize_with = "raw")] &'a [u8]),
 }
+
+/// The facts about a leaf that decide which writes it can hold.
+type Leaf = (Kind, LeafRole, Option<BlockId>);
 
 impl Format for RedisState {
     const KIND: u8 = 9;
@@ -77,8 +82,10 @@ impl Format for RedisState {
             let (kind, name, role) = path.redis_parts();
             let replaced: Vec<_> =
                 touch.replaced.iter().map(|dot| replicas.dot(*dot)).collect::<Result<_, _>>()?;
-            let write =
-                touch.content.as_ref().map(|write| encode_element((kind, role), write, replicas));
+            let write = touch
+                .content
+                .as_ref()
+                .map(|write| encode_element((kind, role, path.block()), write, replicas));
             out =
                 append(WHAT, out, &(encode_path(kind, &name, role), replaced, write.transpose()?))?;
         }
@@ -172,12 +179,16 @@ fn encode_path(kind: Kind, name: &[u8], role: LeafRole) -> PathV1<'_> {
 fn decode_path(
     PathV1(leaf, name): &PathV1<'_>,
     before: Option<&Path>,
-) -> Result<(Path, (Kind, LeafRole)), DecodeError> {
+) -> Result<(Path, Leaf), DecodeError> {
     let kind = decode_kind(leaf / 2)?;
     let role = if leaf % 2 == 0 { LeafRole::Values } else { LeafRole::Increments };
     let path = Path::redis(kind, name, role);
-    require(WHAT, before < Some(&path) && (kind != Kind::String || name.is_empty()))?;
-    Ok((path, (kind, role)))
+    let block = path.block();
+    require(
+        WHAT,
+        before < Some(&path) && (kind != Kind::String || name.is_empty() || block.is_some()),
+    )?;
+    Ok((path, (kind, role, block)))
 }
 
 fn check_key(write: &KeyWrite) -> Result<(), FormatViolation> {
@@ -214,10 +225,7 @@ fn decode_key((action, kind, deadline, deleted): KeyV1<'_>) -> Result<KeyWrite, 
     Ok(write)
 }
 
-fn check_element(
-    (kind, role): (Kind, LeafRole),
-    write: &ElementWrite,
-) -> Result<(), FormatViolation> {
+fn check_element((kind, role, block): Leaf, write: &ElementWrite) -> Result<(), FormatViolation> {
     let fits = match (kind, role, write) {
         (Kind::Hash | Kind::List | Kind::Stream, LeafRole::Values, ElementWrite::Value(_)) => true,
         (Kind::Set, LeafRole::Values, ElementWrite::Value(value)) => value.is_empty(),
@@ -230,13 +238,14 @@ fn check_element(
             ascending(WHAT, increments.resets.iter().map(|reset| reset.share.replica))?;
             increments.resets.iter().all(|reset| (1..=reset.share.seq).contains(&reset.start))
         }
+        (_, _, ElementWrite::Block(write)) => block.is_some_and(|id| write.fits(id.kind)),
         _ => false,
     };
     require(WHAT, fits)
 }
 
 fn encode_element<'a>(
-    leaf: (Kind, LeafRole),
+    leaf: Leaf,
     write: &'a ElementWrite,
     replicas: &mut ReplicaTable,
 ) -> Result<ElementV1<'a>, EncodeError> {
@@ -253,11 +262,15 @@ fn encode_element<'a>(
                 resets,
             )
         }
+        ElementWrite::Block(block) => {
+            let Block { generation, levels } = &**block;
+            ElementV1::Block(generation.to_wide_bits(), levels.width(), levels.planes())
+        }
     })
 }
 
 fn decode_element(
-    leaf: (Kind, LeafRole),
+    leaf: Leaf,
     wire: ElementV1<'_>,
     replicas: ReplicaLookup<'_>,
 ) -> Result<ElementWrite, DecodeError> {
@@ -275,6 +288,12 @@ fn decode_element(
             });
             ElementWrite::Increments(Increments { share, resets }.into())
         }
+        ElementV1::Block(generation, width, planes) => {
+            let generation = HybridTimestamp::from_wide_bits(generation);
+            let levels =
+                Levels::from_parts(width, planes).ok_or(DecodeError::Malformed { what: WHAT })?;
+            ElementWrite::Block(Block { generation, levels }.into())
+        }
     };
     check_element(leaf, &write)?;
     Ok(write)
@@ -288,7 +307,7 @@ fn encode_leaf(
 ) -> Result<Vec<u8>, EncodeError> {
     path.with_redis_parts(|kind, name, role| {
         let cell = encode_live(cell, replicas, |write, replicas| {
-            encode_element((kind, role), write, replicas)
+            encode_element((kind, role, path.block()), write, replicas)
         })?;
         append(WHAT, out, &(encode_path(kind, name, role), cell))
     })

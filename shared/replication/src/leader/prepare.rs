@@ -6,7 +6,8 @@ use tombolo_resolvers::{ResolverKind, Terms};
 use super::expiry::is_obstacle;
 use super::preparation::JoinedItem;
 use super::{Condition, ItemCommand, Leader, WriteCommand, WriteRefusal, condition, prune};
-use crate::ItemKey;
+use crate::gate::delta_protocol_min;
+use crate::{Gate, ItemKey};
 
 /// The size of a delta that fits a frame under any settings.
 pub(super) const ALWAYS_FITTING_BYTES: usize = 1 << 20;
@@ -87,6 +88,11 @@ impl Leader {
         };
         if let Some(at_ms) = deadline {
             delta.set_deadline(&state, at_ms);
+        }
+        // Earlier forms have passed the gate with their table or their deadline.
+        let protocol_min = delta_protocol_min(&delta);
+        if protocol_min > Gate::FIRST_RECORDED && !self.catalog().gate().allows(protocol_min) {
+            return Err(WriteRefusal::UpgradeNeeded { protocol_min });
         }
         // A data type limits what it writes. Replacing lost and hidden writes adds to that, and they have no limit.
         if delta.bytes() > limits.change_bytes_max.max(ALWAYS_FITTING_BYTES) {

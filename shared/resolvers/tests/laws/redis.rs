@@ -1,5 +1,7 @@
 //! These commands build the histories of a Redis key. Its index and its drafts show what its cells hold.
 
+#[path = "redis/blocks.rs"]
+mod blocks;
 #[path = "redis/clearing.rs"]
 mod clearing;
 #[path = "redis/concurrent.rs"]
@@ -13,7 +15,7 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use tombolo_datatypes::redis::{
-    Draft, Kind, add_decimals, position_between, score_bytes, score_of,
+    Draft, Kind, Register, add_decimals, position_between, score_bytes, score_of,
 };
 use tombolo_datatypes::{Crdt, DataType, ItemState, Operation, Outcome, RedisState};
 use tombolo_resolvers::ResolverKind;
@@ -22,7 +24,7 @@ use crate::forgetting::deliver;
 use crate::history::{Region, all_changes, run_with_gc, steps_with_gc};
 
 /// `#` stands for a digit. The first three write a string, and the next five a hash.
-const SCRIPTS: [&str; 23] = [
+const SCRIPTS: [&str; 27] = [
     "SET #",
     "INCR #",
     "SET 0; INCR #",
@@ -46,6 +48,10 @@ const SCRIPTS: [&str; 23] = [
     "XADD #",
     "XADD #; XADD a; XTRIM 2",
     "XDEL 1; XTRIM 3; XADD #; XTRIM 3",
+    "FLIP #",
+    "PFADD #",
+    "DEL; FLIP #; FLIP 102#",
+    "REWRITE; FLIP #",
 ];
 
 fn script(choice: u8) -> String {
@@ -76,17 +82,17 @@ fn execute(region: &Region, draft: &mut Draft, command: &str) -> Option<()> {
     let name: Arc<[u8]> = if words.len() == 3 { words[1] } else { "" }.as_bytes().into();
     let value: Arc<[u8]> = last.as_bytes().into();
     let of = |kind| shown.is_none_or(|it| it == kind).then_some(kind);
-    let old = draft.get(&name);
-    let sum = || add_decimals(old.as_deref().unwrap_or(b"0"), &value);
+    let old = || draft.get(&name);
+    let sum = || add_decimals(old().as_deref().unwrap_or(b"0"), &value);
     match words[0] {
         "SET" => draft.set(value, None),
         "DEL" => drop(draft.delete()),
         "EXPIRE" => draft.set_deadline(Some(region.wall_ms + last.parse::<u64>().unwrap())),
         "PERSIST" => draft.set_deadline(None),
-        "INCR" => draft.increment(of(Kind::String)?, name, sum()?),
-        "HINCR" => draft.increment(of(Kind::Hash)?, name, sum()?),
+        "INCR" => draft.increment(of(Kind::String)?, name.clone(), sum()?),
+        "HINCR" => draft.increment(of(Kind::Hash)?, name.clone(), sum()?),
         "ZINCR" => {
-            let score = old.as_deref().map_or(0.0, score_of) + last.parse::<f64>().unwrap();
+            let score = old().as_deref().map_or(0.0, score_of) + last.parse::<f64>().unwrap();
             draft.increment(of(Kind::SortedSet)?, name, score_bytes(score));
         }
         "HSET" => drop(draft.insert(of(Kind::Hash)?, name, value)),
@@ -102,6 +108,19 @@ fn execute(region: &Region, draft: &mut Draft, command: &str) -> Option<()> {
             let end = draft.range(0..usize::MAX).next_back().map(|it| &*it.name);
             let position = position_between(end, None, 2 * u64::from(tag));
             draft.insert(kind, position, value);
+        }
+        "REWRITE" => draft.set(of(Kind::String).and(old())?, None),
+        "FLIP" => {
+            of(Kind::String)?;
+            let offset = last.parse().unwrap();
+            let bit = bit_of(draft, offset);
+            assert_eq!(draft.set_bit(offset, !bit), bit);
+            assert_ne!(bit_of(draft, offset), bit);
+        }
+        "PFADD" => {
+            of(Kind::String)?;
+            let registers = elements_of(last).map(|element| Register::of(element.as_bytes()));
+            draft.raise_registers(&registers).ok()?;
         }
         "KEEP" => {
             shown.filter(|kind| *kind != Kind::String)?;
@@ -119,6 +138,16 @@ fn execute(region: &Region, draft: &mut Draft, command: &str) -> Option<()> {
         other => unreachable!("{other}"),
     }
     Some(())
+}
+
+fn bit_of(draft: &Draft, offset: usize) -> bool {
+    let byte = offset / 8;
+    draft.string_parts().read(byte..byte + 1)[0] & (0x80 >> (offset % 8)) != 0
+}
+
+/// Returns the elements that `PFADD` adds for a word. They are enough for two words to share a block.
+fn elements_of(word: &str) -> [String; 8] {
+    core::array::from_fn(|nth| format!("{word}:{nth}"))
 }
 
 /// Describes all that commands can read.

@@ -1,7 +1,9 @@
-//! A Redis key has three kinds of conflict: a value that another has beaten, increments to a value that is no number,
-//! and the data of a kind that another hides. The latest write of that kind stands for all its data.
+//! A Redis key has three kinds of conflict: a value that another has beaten, increments or registers that do not fit
+//! their value, and the data of a kind that another hides. The latest write of that kind stands for all its data.
 
-use super::{Action, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState, Value};
+use super::{
+    Action, BlockKind, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState, Value,
+};
 use crate::{
     CellConflict, CellDelta, CellEntry, CellWrite, Delta, Effect, Live, LossReason, Outcome, Path,
     Presence, Settlement, VisibleValue,
@@ -18,6 +20,7 @@ impl RedisState {
             + cells.loser_count(Presence::Added)
             + self.elements.unadded_shares
             + of_counter
+            + self.lost_registers().map(|(_, cell)| cell.len()).sum::<usize>()
     }
 
     /// Returns the conflicts of the key, and then those of its first `leaves_max` contested leaves.
@@ -57,6 +60,8 @@ impl RedisState {
                     add(showing(entry.at(Some(path)), lost), kept, outcome, self.is_unadded(path));
                 } else if let Some(value) = entry.value.value() {
                     add(entry.at(Some(path)), kept, outcome, Some(value) != leaves.base());
+                } else if entry.value.block().is_some() {
+                    add(entry.at(Some(path)), kept, outcome, self.has_lost_registers());
                 }
             }
         }
@@ -73,7 +78,9 @@ impl RedisState {
         if self.elements.cells.is_empty() {
             return false;
         }
-        self.unadded_counter().is_some() || self.hidden_kinds().next().is_some()
+        self.unadded_counter().is_some()
+            || self.has_lost_registers()
+            || self.hidden_kinds().next().is_some()
     }
 
     pub(super) fn hidden_kinds(&self) -> impl Iterator<Item = Kind> {
@@ -87,7 +94,10 @@ impl RedisState {
         let mut ctx = Vec::new();
         if let Some(path) = element {
             let kind = self.kind();
-            if path.role() != LeafRole::Values || kind != Some(path.kind()) {
+            if path.role() != LeafRole::Values
+                || path.block().is_some()
+                || kind != Some(path.kind())
+            {
                 return None;
             }
             let cell = self.elements.cells.get(path)?;
@@ -142,11 +152,19 @@ impl RedisState {
         self.elements.unadded.get(path).is_some() || self.unadded_counter() == Some(path)
     }
 
+    /// Returns the blocks of registers, if they have met a value that is no HyperLogLog.
+    fn lost_registers(&self) -> impl Iterator<Item = (&Path, &Live<ElementWrite>)> {
+        let kind = BlockKind::Registers;
+        let numbers = if self.has_lost_registers() { kind.numbers() } else { 0..0 };
+        self.elements.cells.blocks(kind, numbers)
+    }
+
     fn contested_leaves(&self) -> impl Iterator<Item = (&Path, &Live<ElementWrite>)> {
         let cells = &self.elements.cells;
         let unadded = self.elements.unadded.keys().chain(self.unadded_counter());
         let unadded = unadded.filter_map(|path| Some((path, cells.get(path)?)));
-        cells.marked().chain(unadded.filter(|(_, cell)| !cell.is_marked()))
+        let unfit = unadded.chain(self.lost_registers());
+        cells.marked().chain(unfit.filter(|(_, cell)| !cell.is_marked()))
     }
 }
 

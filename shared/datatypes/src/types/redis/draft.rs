@@ -2,13 +2,17 @@
 //!
 //! So commands read and change a key through a draft. It shows their writes at once, and sums them up in one edit.
 
+mod blocks;
+
 use core::ops::Range;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::clearing::REBUILT_PER_REMOVED;
 use super::elements::ValueChange;
-use super::{Amount, Bytes, Element, Kind, LeafRole, RedisState, Spared};
+use super::{
+    Amount, BlockId, BlockKind, Bytes, Element, Kind, LeafRole, Levels, RedisState, Spared,
+};
 use crate::ordered_map::OrderedMap;
 use crate::{ItemState, Operation, Path};
 
@@ -27,6 +31,8 @@ pub struct Edit {
     /// The value of a `SET`.
     pub(super) string: Option<Bytes>,
     pub(super) elements: BTreeMap<Bytes, ElementEdit>,
+    /// The new levels of a string's blocks.
+    pub(super) blocks: BTreeMap<BlockId, Levels>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -121,9 +127,9 @@ impl Draft {
         self.state.is_some()
     }
 
-    /// Counts the elements that commands have written or removed.
+    /// Counts the elements and blocks that commands have written or removed.
     pub fn written_elements(&self) -> usize {
-        self.edit.elements.len()
+        self.edit.elements.len() + self.edit.blocks.len()
     }
 
     /// Returns the kind, or `None` if the key does not exist.
@@ -148,6 +154,11 @@ impl Draft {
 
     /// Returns the value of an element. A string has the empty name.
     pub fn get(&self, name: &[u8]) -> Option<Bytes> {
+        if self.has_blocks() { self.string_parts().whole() } else { self.element(name) }
+    }
+
+    /// Does [`Self::get`], but leaves out the blocks of a string.
+    fn element(&self, name: &[u8]) -> Option<Bytes> {
         match self.edit.elements.get(name) {
             Some(edit) => edit.result.clone(),
             None if !self.spares(name) => None,
@@ -233,12 +244,14 @@ impl Draft {
         old
     }
 
-    /// Takes a number to `result` by an increment, which adds to concurrent ones. Beyond the range of increments it
-    /// works like [`Self::insert`].
+    /// Takes a number to `result` by an increment, which adds to concurrent ones. Beyond the range of increments, and
+    /// beneath bits that would hide them, it works like [`Self::insert`].
     pub fn increment(&mut self, kind: Kind, name: Bytes, result: Bytes) {
         let old = self.get(&name);
         let before = old.as_ref().map_or(Some(Amount::default()), |old| kind.amount_of(old));
-        let Some((before, after)) = before.zip(kind.amount_of(&result)) else {
+        let has_bits = self.has_blocks() && self.string_parts().has(BlockKind::Bits);
+        let after = if has_bits { None } else { kind.amount_of(&result) };
+        let Some((before, after)) = before.zip(after) else {
             self.insert(kind, name, result);
             return;
         };

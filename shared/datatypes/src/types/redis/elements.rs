@@ -8,7 +8,7 @@ use core::ops::{Deref, DerefMut, Range};
 use std::sync::LazyLock;
 
 use super::path::COUNTER;
-use super::{Bytes, ElementWrite, Kind, LeafRole, score_of};
+use super::{BlockKind, Bytes, ElementWrite, Kind, LeafRole, score_of};
 use crate::ordered_map::OrderedMap;
 use crate::{CellDeltas, CellMap, DeltaHeader, Footprint, Live, Outcome, Path, memory};
 
@@ -41,6 +41,10 @@ pub(super) struct Elements {
     name_bytes: usize,
     /// True if the string has increments.
     pub(super) is_counter: bool,
+    /// True if the string has blocks of bits.
+    pub(super) has_bits: bool,
+    /// True if the string has blocks of registers.
+    pub(super) has_registers: bool,
 }
 
 /// The elements of a key. A plain string has none, and so allocates nothing for them.
@@ -142,6 +146,7 @@ impl Elements {
         elements.cells = cells;
         elements.index = OrderedMap::from_sorted(index);
         elements.update_counter();
+        elements.update_blocks();
         elements
     }
 
@@ -167,6 +172,15 @@ impl Elements {
 
     fn update_counter(&mut self) {
         self.is_counter = self.cells.get(&COUNTER).is_some_and(Live::has_shares);
+    }
+
+    pub(super) fn has_blocks(&self) -> bool {
+        self.has_bits || self.has_registers
+    }
+
+    fn update_blocks(&mut self) {
+        self.has_bits = self.cells.has_blocks(BlockKind::Bits);
+        self.has_registers = self.cells.has_blocks(BlockKind::Registers);
     }
 
     pub(super) fn apply(&mut self, header: &DeltaHeader<'_>, touched: &CellDeltas<ElementWrite>) {
@@ -198,7 +212,10 @@ impl Elements {
     /// Indexes the element of `path` again. The index still describes it as in the leaves `before`.
     pub(super) fn update(&mut self, path: &Path, before: &CellMap<ElementWrite>) {
         if path.kind() == Kind::String {
-            return self.update_counter();
+            return match path.role() {
+                LeafRole::Values => self.update_blocks(),
+                LeafRole::Increments => self.update_counter(),
+            };
         }
         let before = leaves(before, path.stem());
         let after = leaves(&self.cells, path.stem());

@@ -21,15 +21,16 @@ impl RedisState {
     /// Returns the number of elements of `kind`.
     pub(super) fn len(&self, kind: Kind) -> usize {
         if kind == Kind::String {
-            usize::from(self.winner().is_some() || self.is_counter())
+            usize::from(self.winner().is_some() || self.has_string_leaves())
         } else {
             self.elements.ranks(kind).len()
         }
     }
 
+    /// Returns the value of an element. That of a string lacks its blocks.
     pub(super) fn get(&self, kind: Kind, name: &[u8]) -> Option<Bytes> {
         if kind == Kind::String {
-            return self.string();
+            return self.plain_string();
         }
         self.elements.leaves(Path::redis(kind, name, LeafRole::Values).stem()).value()
     }
@@ -65,7 +66,12 @@ impl RedisState {
         self.elements.is_counter
     }
 
-    pub(super) fn string(&self) -> Option<Bytes> {
+    fn has_string_leaves(&self) -> bool {
+        self.is_counter() || self.elements.has_blocks()
+    }
+
+    /// Returns the string without its blocks.
+    pub(super) fn plain_string(&self) -> Option<Bytes> {
         self.counter().resolve(self.base()).value
     }
 
@@ -104,7 +110,7 @@ impl RedisState {
             .or_else(|| self.latest_deadline(&|entry| Some(entry.dot) == winner))
             .or_else(|| self.latest_deadline(&is_update))
             .or_else(|| self.latest_deadline(&|entry| entry.value.kind == Some(kind)))?;
-        if kind == Kind::String && !self.is_counter() {
+        if kind == Kind::String && !self.has_string_leaves() {
             return Some(deadline);
         }
         // An element that was written after the deadline must not expire with it: its author knew another.

@@ -74,6 +74,9 @@ impl RedisState {
             let kept = kept.filter(|kept| spared.contains(*kept, name));
             self.edit_element(author, kind, name, element, kept, &mut touched);
         }
+        for (id, levels) in &edit.blocks {
+            touched.insert(id.path(), self.write_block(*id, levels, kept));
+        }
         self.check_size(&touched, clears.as_ref().map(|_| &spared), limits)?;
         let touched = packed(touched);
         let action = match &edit.string {

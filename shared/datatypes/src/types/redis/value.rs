@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
 use super::stream::{id_in, unpack_fields};
-use super::{Kind, RedisState, Reset, Share, score_of};
+use super::{BlockId, BlockKind, HyperLogLog, Kind, Levels, RedisState, Reset, Share, score_of};
 use crate::json::escaped;
 use crate::{ItemState, JsonText, Pointer, WriteId};
 
@@ -18,6 +18,8 @@ pub enum Value<'a> {
     Element(Kind, &'a [u8]),
     /// One replica's increments to an element.
     Increments(Kind, &'a Share, Option<&'a Reset>),
+    /// One write to a block: its bytes of a bitmap, or a HyperLogLog with only its registers.
+    Block(BlockId, &'a Levels),
 }
 
 impl ItemState {
@@ -39,10 +41,14 @@ impl Value<'_> {
     /// Returns the size of the data, without reading it. A collection counts its overhead too.
     pub fn bytes(self) -> usize {
         match self {
+            Self::Key(Kind::String, key) if key.elements.has_blocks() => {
+                key.string_parts().estimated_bytes()
+            }
             Self::Key(Kind::String, key) => key.base().map_or(0, |base| base.len()),
             Self::Key(_, key) => key.elements.cells.present_bytes(crate::Presence::Added),
             Self::Element(_, value) => value.len(),
             Self::Increments(..) => size_of::<Share>(),
+            Self::Block(_, levels) => levels.planes().len(),
         }
     }
 
@@ -63,7 +69,10 @@ impl Value<'_> {
     }
 
     pub(crate) fn to_json(self) -> JsonText {
-        let (Self::Key(kind, _) | Self::Element(kind, _) | Self::Increments(kind, ..)) = self;
+        let kind = match self {
+            Self::Key(kind, _) | Self::Element(kind, _) | Self::Increments(kind, ..) => kind,
+            Self::Block(..) => Kind::String,
+        };
         let mut out = format!(r#"{{"type":"{}","#, kind.name());
         let head_bytes = out.len();
         out.reserve(self.bytes());
@@ -93,8 +102,9 @@ impl Value<'_> {
                 Value::Element(kind, &kind.value_of(share.beyond(kind, reset)))
                     .render(out, string)?;
             }
+            Self::Block(id, levels) => out.push_str(&string(&block_bytes(id, levels))?),
             Self::Key(Kind::String, key) => {
-                out.push_str(&string(&key.string().unwrap_or_default())?);
+                out.push_str(&string(&key.string_parts().whole().unwrap_or_default())?);
             }
             Self::Key(kind, key) => {
                 let is_object = matches!(kind, Kind::Hash | Kind::SortedSet);
@@ -139,6 +149,17 @@ impl PartialEq for Value<'_> {
             return ours.eq(theirs);
         }
         self.to_json() == other.to_json()
+    }
+}
+
+fn block_bytes(id: BlockId, levels: &Levels) -> Vec<u8> {
+    match id.kind {
+        BlockKind::Bits => {
+            let mut bytes = vec![0; levels.width()];
+            levels.write_over(0, &mut bytes);
+            bytes
+        }
+        BlockKind::Registers => HyperLogLog::of_block(id, levels).to_bytes(),
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_causality::HybridTimestamp;
 
-use super::{Bytes, Increments, Value};
+use super::{Block, Bytes, Increments, Value};
 use crate::{Content, Effect, Operation, Path, Presence, VisibleValue, memory};
 
 /// The largest encoded size of a write to the root cell, without its value.
@@ -12,6 +12,9 @@ pub(super) const KEY_BYTES: usize = 56;
 
 /// The largest encoded size of a share, or of a reset.
 const SHARE_BYTES: usize = 48;
+
+/// The largest encoded size of a block, without its planes.
+const BLOCK_BYTES: usize = 24;
 
 /// The memory of the value that the index computes from increments.
 const SUM_BYTES: usize = 32;
@@ -66,6 +69,8 @@ pub enum ElementWrite {
     Value(Bytes),
     /// The element's increments change.
     Increments(Arc<Increments>),
+    /// Bits or registers of a string change.
+    Block(Arc<Block>),
 }
 
 impl Kind {
@@ -88,6 +93,10 @@ impl KeyWrite {
 impl ElementWrite {
     pub(super) fn value(&self) -> Option<&Bytes> {
         if let Self::Value(value) = self { Some(value) } else { None }
+    }
+
+    pub(super) fn block(&self) -> Option<&Block> {
+        if let Self::Block(block) = self { Some(block) } else { None }
     }
 
     pub(super) fn increments(&self) -> Option<&Increments> {
@@ -148,6 +157,9 @@ impl Content for ElementWrite {
             Self::Increments(increments) => {
                 increments.share.as_ref().map(|share| Value::Increments(kind, share, None))
             }
+            Self::Block(block) => {
+                path.and_then(Path::block).map(|id| Value::Block(id, &block.levels))
+            }
         };
         value.map_or(Effect::Removal, |value| Effect::Value(VisibleValue::Redis(value)))
     }
@@ -173,6 +185,9 @@ impl Content for ElementWrite {
                     + memory::allocated(size_of_val(&*increments.resets))
                     + sum
             }
+            Self::Block(block) => {
+                memory::shared(size_of::<Block>()) + memory::allocated(block.levels.planes().len())
+            }
         }
     }
 
@@ -182,6 +197,7 @@ impl Content for ElementWrite {
             Self::Increments(increments) => {
                 SHARE_BYTES * (increments.resets.len() + usize::from(increments.share.is_some()))
             }
+            Self::Block(block) => BLOCK_BYTES + block.levels.planes().len(),
         }
     }
 

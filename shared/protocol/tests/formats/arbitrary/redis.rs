@@ -4,9 +4,10 @@ use proptest::collection::{btree_set, vec};
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
+use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::redis::{
-    Action, Amount, Clearing, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share,
-    Spared, score_bytes,
+    Action, Amount, Block, BlockId, BlockKind, Clearing, ElementWrite, Increments, KeyWrite, Kind,
+    LeafRole, Levels, Reset, Share, Spared, score_bytes,
 };
 use tombolo_datatypes::{CellDelta, Path, RedisDelta, RedisState};
 
@@ -33,13 +34,30 @@ fn key() -> BoxedStrategy<KeyWrite> {
 fn path() -> impl Strategy<Value = Path> {
     let part = select(&[LeafRole::Values, LeafRole::Increments][..]);
     (select(&Kind::ALL[..]), select(BYTES), part).prop_map(|(kind, name, part)| match kind {
+        Kind::String if part == LeafRole::Values => {
+            let kind = [BlockKind::Bits, BlockKind::Registers][name.len() % 2];
+            BlockId { kind, number: name.len() }.path()
+        }
         Kind::String => Path::redis(kind, b"", LeafRole::Increments),
         Kind::Set | Kind::List | Kind::Stream => Path::redis(kind, name, LeafRole::Values),
         Kind::Hash | Kind::SortedSet => Path::redis(kind, name, part),
     })
 }
 
+fn block(kind: BlockKind) -> impl Strategy<Value = ElementWrite> {
+    (stamp(), 0..4_usize, 0..=6_usize, any::<[u8; 18]>()).prop_map(
+        move |(stamp, width, depth, bytes)| {
+            let generation = if kind == BlockKind::Bits { stamp } else { HybridTimestamp::ZERO };
+            let levels = Levels::from_parts(width, &bytes[..width * depth]).unwrap();
+            ElementWrite::Block(Block { generation, levels }.into())
+        },
+    )
+}
+
 fn element(path: &Path) -> BoxedStrategy<ElementWrite> {
+    if let Some(id) = path.block() {
+        return block(id.kind).boxed();
+    }
     let (kind, _, part) = path.redis_parts();
     let score = select(&[0.0, -1.5, 1e299, f64::INFINITY][..]);
     let parts = (select(BYTES), score, option::of(number()), any::<[i128; 2]>(), dots());

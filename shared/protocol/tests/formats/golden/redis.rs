@@ -6,7 +6,7 @@ use tombolo_causality::{Dot, ReplicaId};
 use tombolo_datatypes::redis::stream::{
     GroupPosition, PendingEntry, StreamId, StreamSection, StreamTotals, pack_fields,
 };
-use tombolo_datatypes::redis::{Draft, Kind, LeafRole, position_between, score_bytes};
+use tombolo_datatypes::redis::{Draft, Kind, LeafRole, Register, position_between, score_bytes};
 use tombolo_datatypes::{DataType, Delta, ItemLimits, ItemState, Outcome, Path};
 use tombolo_protocol::{
     KeyDigest, RedisAcquisitions, RedisMessage, decode_change, decode_row, encode_row, seal,
@@ -17,7 +17,7 @@ use tombolo_resolvers::ResolverKind;
 use super::changes::{change, eu, stamp, us};
 use super::golden;
 
-pub(crate) const NAMES: [&str; 7] = [
+pub(crate) const NAMES: [&str; 9] = [
     "change-redis",
     "row-redis",
     "redis-message",
@@ -25,6 +25,8 @@ pub(crate) const NAMES: [&str; 7] = [
     "change-redis-stream",
     "row-redis-stream",
     "redis-acquisitions",
+    "change-redis-blocks",
+    "row-redis-blocks",
 ];
 
 fn bytes(text: &str) -> Arc<[u8]> {
@@ -188,6 +190,50 @@ fn the_keys_of_pops_and_locks() {
     let bytes = golden("redis-acquisitions", &acquisitions.encode());
     assert_eq!(RedisAcquisitions::decode(&bytes), Ok(acquisitions));
     assert!(RedisAcquisitions::decode(&bytes[..4]).is_err());
+}
+
+#[test]
+fn blocks() {
+    let mut state = ItemState::new(DataType::Redis);
+    let edits: [&dyn Fn(&mut Draft); 4] = [
+        &|draft| assert_eq!(draft.raise_registers(&[]), Ok(true)),
+        &|draft| assert_eq!(draft.raise_registers(&[Register::of(b"a")]), Ok(true)),
+        &|draft| assert!(!draft.set_bit(1033, true)),
+        &|draft| assert!(draft.set_bit(1033, false)),
+    ];
+    let change =
+        change_of(edits.map(|edit| write(&mut state, us(), &ItemLimits::default(), edit)).to_vec());
+    assert_eq!(change.protocol_min(), 5);
+    let sealed = seal(change.clone()).unwrap();
+    assert_eq!(decode_change(&golden("change-redis-blocks", &sealed.bytes)), Ok(change));
+    assert_eq!(decode_row(&golden("row-redis-blocks", &encode_row(&state).unwrap())), Ok(state));
+}
+
+#[test]
+fn a_write_to_a_full_bitmap_or_hyperloglog_is_small() {
+    let limits = ItemLimits::default();
+    let check = |memory_bytes: usize, fill: &dyn Fn(&mut Draft), edit: &dyn Fn(&mut Draft)| {
+        let mut state = ItemState::new(DataType::Redis);
+        write(&mut state, us(), &limits, fill);
+        let delta = write(&mut state, eu(), &limits, edit);
+        let logged_bytes = seal(change_of(vec![delta])).unwrap().bytes.len();
+        assert!(logged_bytes < 400, "{logged_bytes}");
+        assert!(state.footprint().bytes < memory_bytes, "{:?}", state.footprint());
+    };
+    let set_last =
+        |draft: &mut Draft, block: usize| assert!(!draft.set_bit(1024 * block + 1023, true));
+    // A 16th of a mebibyte takes less than a 16th of 5 MiB.
+    check((5 << 20) / 16, &|draft| (0..512).for_each(|block| set_last(draft, block)), &|draft| {
+        assert!(!draft.set_bit(7, true));
+    });
+    let register = |number: u32| Register::of(&number.to_be_bytes());
+    let mut registers: Vec<_> = (0..50_000).map(register).collect();
+    registers.sort_unstable();
+    check(40 << 10, &|draft| assert_eq!(draft.raise_registers(&registers), Ok(true)), &|draft| {
+        assert!(
+            (50_000..50_100).any(|number| draft.raise_registers(&[register(number)]) == Ok(true))
+        );
+    });
 }
 
 #[test]

@@ -9,13 +9,16 @@ fn open(state: &ItemState) -> Draft {
     Draft::new(Some(Arc::new(state.clone())), 0)
 }
 
-/// Adds `by` to a counter for each `+`, adds it to a set for each `s`, and deletes the key for each `x`.
+/// Adds `by` to a counter for each `+`, adds it to a set for each `s`, sets that bit for each `b`, and deletes the key
+/// for each `x`.
 fn run(state: &mut ItemState, commands: &str, by: &str) -> Vec<Change> {
     let changes = commands.chars().filter_map(|command| {
         let mut draft = open(state);
         if command == '+' {
             let sum = add_decimals(draft.get(b"").as_deref().unwrap_or(b"0"), by.as_bytes());
             draft.increment(Kind::String, [].into(), sum.unwrap());
+        } else if command == 'b' {
+            draft.set_bit(by.parse().unwrap(), true);
         } else if command == 's' {
             draft.insert(Kind::Set, by.as_bytes().into(), [].into());
         } else {
@@ -60,6 +63,16 @@ fn reauthored_increments_count_once() {
             assert_eq!(shown, sum, "{common:?}, then {kept:?} and {forked:?}");
         }
     }
+}
+
+#[test]
+fn the_bits_of_both_histories_stay() {
+    let mut state = ItemState::new(DataType::Redis);
+    let mut rewriter = reauthorer(run(&mut state, "b", "0").len() as u64, false);
+    let changes = run(&mut state.clone(), "b", "1");
+    run(&mut state, "b", "2");
+    apply(&mut state, &rewriter.reauthor(&changes[0]).unwrap().change);
+    assert_eq!(open(&state).get(b""), Some([0b1110_0000].into()));
 }
 
 #[test]

@@ -197,6 +197,16 @@ fn a_shorter_life_is_recorded_once_all_members_read_it() {
 }
 
 #[test]
+fn a_bit_is_refused_until_all_members_read_blocks() {
+    let mut a = upgraded("a");
+    let t = table(&mut a, "t", DataType::Redis);
+    let mut draft = tombolo_datatypes::redis::Draft::default();
+    draft.set_bit(7, true);
+    let write = several([command(t, "k", draft.into_operation().unwrap())]);
+    assert_eq!(a.decide(1, write, &[None]).unwrap_err().missing_protocol(), Some(5));
+}
+
+#[test]
 fn many_redis_keys_share_a_change_once_all_members_read_it() {
     let mut a = upgraded("a");
     let t = table(&mut a, "t", DataType::Redis);

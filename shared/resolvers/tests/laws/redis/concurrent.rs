@@ -3,7 +3,7 @@
 use tombolo_datatypes::{DataType, Operation, SettleAction, Settlement, VisibleValue};
 use tombolo_resolvers::ResolverKind;
 
-use super::drafted;
+use super::{bit_of, drafted, open};
 use crate::history::{Region, region};
 
 /// Two regions with one clock, which starts at 1000 and advances by 1 before each change.
@@ -29,6 +29,26 @@ impl Pair {
         other.pull(&one.log);
         assert_eq!(one.state, other.state);
         self
+    }
+
+    /// Checks the bits that are 1, and that there is no conflict.
+    #[track_caller]
+    fn has_ones(self, expected: &[usize]) -> Self {
+        let draft = open(&self.0[0].state, 0);
+        let offsets = 0..8 * draft.string_parts().bytes();
+        assert_eq!(offsets.filter(|offset| bit_of(&draft, *offset)).collect::<Vec<_>>(), expected);
+        assert!(!self.0[0].state.is_contested());
+        self
+    }
+
+    /// Checks the count of a HyperLogLog, and that there is no conflict.
+    #[track_caller]
+    fn counts(self, expected: i64) {
+        assert_eq!(
+            open(&self.0[0].state, 0).string_parts().hyperloglog().unwrap().count(),
+            expected
+        );
+        assert!(!self.0[0].state.is_contested());
     }
 
     /// Checks the value, the deadline and the open conflicts.
@@ -147,6 +167,51 @@ fn the_latest_kind_shows_and_the_next_write_removes_the_other() {
     race("", "SET a", "SADD m").shows("[m] over a").then("SADD n", "").shows("[m,n]");
     let pair = race("", "SADD m", "HSET f a").shows("{f:a} over [m]");
     pair.then("restore", "").shows("[m] over {f:a}").then("SREM m", "").shows("nil");
+}
+
+#[test]
+fn bits_merge_one_by_one() {
+    race("", "FLIP 1, FLIP 3", "FLIP 2, FLIP 3")
+        .has_ones(&[1, 2, 3])
+        .then("FLIP 2", "FLIP 4")
+        .has_ones(&[1, 3, 4]);
+    race("SET a", "FLIP 7", "FLIP 6").shows("b");
+    race("SET a", "FLIP 6", "SET p").shows("r");
+    race("SET 1", "FLIP 5", "INCR 1").shows("6").then("INCR 2", "").shows("8");
+}
+
+#[test]
+fn a_bit_keeps_its_block_through_a_del_and_later_bits_show_over_that() {
+    race("FLIP 1; FLIP 1024", "FLIP 2", "DEL").has_ones(&[1, 2]);
+    race("FLIP 1, FLIP 1", "DEL; FLIP 1", "FLIP 2").has_ones(&[1, 2]);
+}
+
+#[test]
+fn a_bit_changes_only_a_deadline_that_has_passed() {
+    race("SET a", "EXPIRE 60", "FLIP 6").shows("c until 1062");
+    race("SET a", "EXPIRE 1", "FLIP 6").shows("c");
+}
+
+#[test]
+fn hyperloglogs_merge_as_unions() {
+    race("PFADD a", "PFADD b, PFADD c", "PFADD c, PFADD d").counts(32);
+    race("", "PFADD a", "PFADD b; REWRITE").counts(16);
+    race("", "PFADD a", "PFADD b, DEL").counts(8);
+}
+
+#[test]
+fn registers_that_meet_another_string_are_conflicts() {
+    let resolver = ResolverKind::Merge.resolver();
+    for other in ["SET 1", "INCR 1"] {
+        let Pair([mut one, _]) = race("", "PFADD a", other);
+        assert_eq!(text(resolver.visible(&one.state).value()), "1");
+        let conflicts = resolver.open_conflicts(&one.state);
+        assert!(text(conflicts[0].lost.value).starts_with("SFlMT"), "HYLL in base64");
+        let count = conflicts.len();
+        assert!(one.operate(operation(&one, "restore"), false).is_none());
+        one.operate(operation(&one, "dismiss"), false).unwrap();
+        assert_eq!(resolver.conflict_count(&one.state), count - 1);
+    }
 }
 
 #[test]

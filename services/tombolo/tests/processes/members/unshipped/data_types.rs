@@ -57,6 +57,9 @@ fn write_unshipped(c: &LocalRegion, rev: &Value) {
         "ZADD z 1.5 m",
         "PERSIST s",
         "DEL gone",
+        "SETBIT bits 1030 1",
+        "SETBIT bits 1030 0",
+        "PFADD counted",
     ] {
         redis.ask(command);
     }
@@ -108,6 +111,9 @@ fn assert_redis_writes(export: &ExportOutput) {
             ["z", "update", "zset", [{"name": "m", "value": 1.5}]],
             ["s", "expire", null, null],
             ["gone", "delete", null, null],
+            ["bits", "update", "string", [{"ones": [1030]}]],
+            ["bits", "update", "string", [{"zeros": [1030]}]],
+            ["counted", "update", "string", [{"encoding": "base64", "hyperloglog": "SFlMTAEAAAAAAAAAAAAAgH//"}]],
         ])
     );
     let deadlines = export.rows("redis-0", &["expires_at"]);

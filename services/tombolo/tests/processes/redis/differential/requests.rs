@@ -28,6 +28,11 @@ const SPOILABLE: &[&str] = &[
     "set STRING VALUE nx|Xx|get|keepttl|exat,SECONDS|pxat,MS...",
     "getex STRING persist|exat,SECONDS|pxat,MS|pxat,1~ persist|get|pxat,MS~",
     "getrange|substr STRING INDEX INDEX",
+    "getbit BITMAP OFFSET",
+    "setbit BITMAP OFFSET 0|1|1",
+    "bitcount,BITMAP|bitpos,BITMAP,0|bitpos,BITMAP,1 INDEX|INDEX,INDEX|INDEX,OFFSET~ bit|byte~",
+    "bitop and|or|xor|not BITMAP BITMAP BITMAP~",
+    "bitfield|bitfield|bitfield_ro BITMAP FIELD...",
     "mset|msetnx STRING,VALUE...",
     "mget|exists|touch|del|unlink KEY KEY~",
     "type|persist|expiretime|pexpiretime KEY",
@@ -95,6 +100,11 @@ const EXACT: &[&str] = &[
     "expire|pexpire timed LIFE nx|xx~",
     "ttl|pttl timed",
     "set,float|incrbyfloat,float|hset,floats,a|hincrbyfloat,floats,a 1|-0.5|.25|3e2|inf|x",
+    "pfadd COUNTED VALUE~ VALUE~",
+    "pfcount|pfmerge COUNTED...",
+    "del|strlen|type COUNTED",
+    "getrange COUNTED 16 -1",
+    "rename|pfcount,KEY COUNTED COUNTED",
     "setrange STRING INDEX VALUE",
     "spop SET 0|1000|-1|x",
     "scan|hscan,HASH|sscan,SET|zscan,ZSET 0|0|0|x count 1000|1000|0 match,PATTERN~ type,set~",
@@ -111,6 +121,16 @@ fn rule(name: &str) -> Option<&'static str> {
     Some(match name {
         "KEY" => "s|s%|e|h|.|m|m:é|z|z*|l|l\r\n||..|\u{fffd}",
         "STRING" => "s|s|s%||KEY",
+        "BITMAP" => "bits|bits|STRING",
+        "OFFSET" => "0|1|6|7|8|13|1020|1023|1024|3000",
+        "FIELD" => {
+            "get,PLACE|set,PLACE,NUMBER|incrby,PLACE,NUMBER|set,u1,OFFSET,INDEX|overflow,MODE"
+        }
+        "PLACE" => "u1,OFFSET|i1,OFFSET|u4,#3|i5,OFFSET|u16,#1|u63,OFFSET|i64,OFFSET",
+        "NUMBER" => "INDEX|INDEX|70000|9223372036854775807|-4000000000000000000",
+        "MODE" => "wrap|sat|fail",
+        // Other commands would show the count that only Redis caches in these strings.
+        "COUNTED" => "p|p|p2|p3",
         "HASH" => "h|h|h|.|KEY",
         "SET" => "m|m|m:é|m:é|KEY",
         "ZSET" => "z|z|z|z*|KEY",
