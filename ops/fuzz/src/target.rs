@@ -1,7 +1,7 @@
 //! Lists the fuzz targets with their seeds and memory limits.
 
 use crate::{
-    bodies, certificates, couch, editors, files, frames, hyperloglogs, journal, keys, resp,
+    bodies, certificates, couch, editors, files, frames, hyperloglogs, journal, keys, lua, resp,
     settings, tokens, whole,
 };
 
@@ -24,7 +24,7 @@ pub struct Target {
 
 impl Target {
     /// All targets.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self {
             name: "frames",
             run: frames,
@@ -136,6 +136,15 @@ impl Target {
             files: &[],
             memory_base_bytes_max: 64 << 10,
             memory_bytes_per_byte_max: 1 << 10,
+        },
+        Self {
+            name: "lua",
+            run: lua,
+            golden: &[],
+            files: &[],
+            // This covers a new interpreter, and a script's limit.
+            memory_base_bytes_max: 2 << 20,
+            memory_bytes_per_byte_max: 256,
         },
         Self {
             name: "files",

@@ -73,6 +73,11 @@ fn loaded_files_give_json_or_are_refused() {
 }
 
 #[test]
+fn the_input_of_lua_s_libraries_round_trips_or_is_refused() {
+    holds("lua");
+}
+
+#[test]
 fn settings_round_trip_or_are_refused() {
     holds("settings");
 }
