@@ -3,6 +3,7 @@
 //! A `SET` first tries to share a change with other connections. If it cannot, it goes to the leader alone. A unit that
 //! is too long for either place goes to the [background](crate::background).
 
+use core::sync::atomic::AtomicBool;
 use std::sync::Arc;
 
 use tombolo_actors::host::permits::ReadPermits;
@@ -40,6 +41,8 @@ pub struct Executor {
     pub(crate) run_script: ScriptEngine,
     pub(crate) subscribers: Arc<dyn Subscribers>,
     pub(crate) observer: Box<dyn ExecutionObserver>,
+    /// True once protocol 5 is recorded. It spares each command a look at the catalog.
+    pub(crate) is_upgraded: AtomicBool,
     pub(crate) cursors: Cursors,
     pub(crate) cursor_names: CursorNames,
     pub(crate) turns: BackgroundTurns,
@@ -72,6 +75,7 @@ impl Executor {
             run_script,
             subscribers,
             observer,
+            is_upgraded: AtomicBool::new(false),
             cursors,
             cursor_names,
             turns,

@@ -3,24 +3,35 @@
 //! The pipeline then travels to another region as RESP. The answer holds the replies, and the messages that the client's
 //! region publishes.
 
+use core::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use tombolo_actors::{Client, ClientContext, ForwardReply, ForwardRequest, RequestError};
 use tombolo_causality::VersionVector;
+use tombolo_keyspace::Command;
 use tombolo_protocol::{ItemRequest, ItemResponse, RedisMessage};
 use tombolo_replication::Gate;
-use tombolo_resp::{Bytes, Parser, Protocol, Reply, RespLimits, encode_request};
+use tombolo_resp::{Bytes, Parser, Protocol, Reply, RespLimits, encode_request, parse_integer};
 
 use crate::attempt::UnitEffects;
 use crate::channel::{ChannelKind, ChannelMessage};
 use crate::executor::{Executor, PipelineJob};
 use crate::pipeline::{DATABASES, Pipeline, table_of};
+use crate::repeated_scripts::RepeatedScripts;
 use crate::unit::{Invocation, Unit};
 
 /// The first byte of a pipeline that only the home may answer, since protocol 5.
 const FOR_HOME: u8 = b'H';
 /// The first byte of any other pipeline, since protocol 5.
 const FOR_ANY: u8 = b'A';
+/// The word before an `EVAL` that has the number of an earlier source in place of its own, since protocol 5.
+const SAME_SCRIPT: &str = "SAME";
+
+/// The commands that a home reads since protocol 5.
+const NEWER_COMMANDS: &str = "bitcount bitfield bitfield_ro bitop bitpos copy getbit lcs memory \
+    pfadd pfcount pfmerge setbit spublish xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending \
+    xrange xread xreadgroup xrevrange xsetid xtrim zdiff zdiffstore zinter zintercard zinterstore zunion \
+    zunionstore";
 
 /// The region that publishes the messages of a forwarded pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +62,27 @@ impl PipelineJob {
 }
 
 impl Executor {
+    /// Refuses a command that the database's home may not know, because that would fail the whole pipeline.
+    pub fn check_forwardable(
+        &self,
+        database: usize,
+        command: &Command,
+    ) -> Result<(), RequestError> {
+        if self.is_upgraded.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let view = self.region.view();
+        if view.catalog().gate().allows(RedisMessage::PROTOCOL_MIN) {
+            self.is_upgraded.store(true, Ordering::Relaxed);
+        } else if let Some(table) = view.catalog().by_name(table_of(database))
+            && table.shape.strategy.home().is_some()
+            && NEWER_COMMANDS.split(' ').any(|name| name == command.name)
+        {
+            return Err(self.region.upgrade_needed(RedisMessage::PROTOCOL_MIN));
+        }
+        Ok(())
+    }
+
     /// Executes a pipeline that another region has forwarded. If that region does not publish the messages itself,
     /// `publish` gets them, with the changes that they must follow.
     pub async fn answer(
@@ -85,14 +117,23 @@ fn encode_pipeline(pipeline: &Pipeline, gate: Gate) -> Vec<u8> {
     }
     body.push(if pipeline.protocol == Protocol::Resp2 { b'2' } else { b'3' });
     let named = |name: &str, arguments: &[Bytes]| [&[name.as_bytes().into()], arguments].concat();
+    let mut scripts = RepeatedScripts::default();
+    let mut encode = |invocation: &Invocation, body: &mut Vec<u8>| {
+        let Some(number) = scripts.number_of(invocation, gate) else {
+            return encode_request(&invocation.request, body);
+        };
+        let mut request = invocation.request.clone();
+        request[1] = number.to_string().as_bytes().into();
+        encode_request(&named(SAME_SCRIPT, &request), body);
+    };
     for unit in pipeline.units() {
         match unit {
-            Unit::One(invocation) => encode_request(&invocation.request, &mut body),
+            Unit::One(invocation) => encode(invocation, &mut body),
             Unit::Watch(keys) => encode_request(&named("WATCH", keys), &mut body),
             Unit::Multi { watched, invocations } => {
                 encode_request(&named("MULTI", watched), &mut body);
                 for invocation in invocations {
-                    encode_request(&invocation.request, &mut body);
+                    encode(invocation, &mut body);
                 }
                 encode_request(&named("EXEC", &[]), &mut body);
             }
@@ -108,9 +149,10 @@ fn decode_pipeline(table: &str, body: &[u8]) -> Option<(Pipeline, Publisher)> {
         _ => (Publisher::Receiver, body),
     };
     let protocol = if *rest.split_off_first()? == b'2' { Protocol::Resp2 } else { Protocol::Resp3 };
-    let mut units = vec![decode_unit(&mut rest)?];
+    let mut scripts = Vec::new();
+    let mut units = vec![decode_unit(&mut rest, &mut scripts)?];
     while !rest.is_empty() {
-        units.push(decode_unit(&mut rest)?);
+        units.push(decode_unit(&mut rest, &mut scripts)?);
     }
     let mut pipeline = Pipeline::new(database, protocol, units);
     pipeline.needs_home = body.first() == Some(&FOR_HOME);
@@ -118,7 +160,7 @@ fn decode_pipeline(table: &str, body: &[u8]) -> Option<(Pipeline, Publisher)> {
     Some((pipeline, publisher))
 }
 
-fn decode_unit(body: &mut &[u8]) -> Option<Unit> {
+fn decode_unit(body: &mut &[u8], scripts: &mut Vec<Bytes>) -> Option<Unit> {
     let request = decode_request(body)?;
     let (name, arguments) = request.split_first()?;
     match &**name {
@@ -130,11 +172,24 @@ fn decode_unit(body: &mut &[u8]) -> Option<Unit> {
                 if **queued.first()? == *b"EXEC" {
                     return Some(Unit::Multi { watched: arguments.to_vec(), invocations });
                 }
-                invocations.push(Invocation::parse(queued)?);
+                invocations.push(decode_invocation(queued, scripts)?);
             }
         }
-        _ => Invocation::parse(request).map(Unit::One),
+        _ => decode_invocation(request, scripts).map(Unit::One),
     }
+}
+
+/// `scripts` has the sources that the pipeline has spelled out so far.
+fn decode_invocation(mut request: Vec<Bytes>, scripts: &mut Vec<Bytes>) -> Option<Invocation> {
+    if **request.first()? != *SAME_SCRIPT.as_bytes() {
+        let invocation = Invocation::parse(request)?;
+        scripts.extend(invocation.script().cloned());
+        return Some(invocation);
+    }
+    let mut invocation = Invocation::parse(request.split_off(1))?;
+    let number = usize::try_from(parse_integer(invocation.script()?)?).ok()?;
+    invocation.request[1] = Arc::clone(scripts.get(number)?);
+    Some(invocation)
 }
 
 fn decode_request(body: &mut &[u8]) -> Option<Vec<Bytes>> {
@@ -221,6 +276,18 @@ mod tests {
         ] {
             assert!(decode_pipeline(table, body.as_bytes()).is_none(), "{table} {body}");
         }
+    }
+
+    #[test]
+    fn a_repeated_script_travels_once() {
+        let lines = |text: &str| text.replace('|', "\r\n").into_bytes();
+        let both = "*3|$4|eval|$1|a|$1|0|*3|$4|eval|$1|b|$1|0|";
+        let body = |number| lines(&format!("A2{both}*4|$4|SAME|$7|eval_ro|$1|{number}|$1|0|"));
+        let (pipeline, _) = decode_pipeline("redis-0", &body(1)).unwrap();
+        assert_eq!(encode_pipeline(&pipeline, gate(5)), body(1));
+        let spelled = lines(&format!("2{both}*3|$7|eval_ro|$1|b|$1|0|"));
+        assert_eq!(encode_pipeline(&pipeline, gate(4)), spelled);
+        assert!(decode_pipeline("redis-0", &body(2)).is_none());
     }
 
     #[test]

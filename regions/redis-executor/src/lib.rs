@@ -30,6 +30,7 @@ mod open_keys;
 mod pipeline;
 mod procedure;
 mod read_set;
+mod repeated_scripts;
 mod store;
 mod unit;
 
@@ -43,6 +44,7 @@ pub use self::executor::{Executor, ScriptEngine};
 pub use self::memory::REDIS_MEMORY_WAIT_MAX;
 pub use self::observer::ExecutionObserver;
 pub use self::pipeline::{DATABASES, Pipeline, table_of};
+pub use self::repeated_scripts::RepeatedScripts;
 pub use self::unit::{Invocation, Unit};
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -4,6 +4,7 @@ use core::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use tombolo_datatypes::Work;
+pub use tombolo_keyspace::DATABASES;
 use tombolo_keyspace::item_key;
 use tombolo_replication::leader::TurnLimits;
 use tombolo_replication::{Change, Key};
@@ -11,14 +12,12 @@ use tombolo_resp::{Bytes, Protocol};
 
 use crate::unit::{Invocation, Unit};
 
-/// The number of databases.
-pub const DATABASES: usize = 16;
-
 /// Consecutive units of one connection on one database. Clones share the units.
 ///
 /// A unit that names versions must come before all writes, because versions ignore the writes of the same attempt.
 #[derive(Clone, Debug)]
 pub struct Pipeline {
+    pub(crate) database: usize,
     pub(crate) table: &'static str,
     pub(crate) protocol: Protocol,
     /// True if the database's home must answer even if the pipeline only reads.
@@ -42,6 +41,7 @@ impl Pipeline {
         let table = table_of(database);
         let unanswered = 0..units.len();
         Self {
+            database,
             table,
             protocol,
             needs_home: false,

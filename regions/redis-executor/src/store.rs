@@ -129,6 +129,10 @@ impl<'a, 'leader> AttemptStore<'a, 'leader> {
 }
 
 impl KeyStore for AttemptStore<'_, '_> {
+    fn database(&self) -> usize {
+        self.job.pipeline.database
+    }
+
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
         let found = self.find(key)?;
         if let (RowSource::Background { .. }, Some(found)) = (&self.source, &found) {

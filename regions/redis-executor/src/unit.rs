@@ -41,6 +41,11 @@ impl Invocation {
         Some(Self { command, request })
     }
 
+    /// Returns the source of an `EVAL`.
+    pub(crate) fn script(&self) -> Option<&Bytes> {
+        self.command.name.starts_with("eval").then(|| &self.request[1])
+    }
+
     /// Counts each argument after the first key as an element.
     fn work(&self) -> Work {
         let bytes = self.request.iter().map(|argument| argument.len()).sum();
@@ -84,7 +89,7 @@ impl Unit {
     }
 
     pub(crate) fn has_script(&self) -> bool {
-        self.commands().any(|command| command.name.starts_with("eval"))
+        self.invocations().iter().any(|invocation| invocation.script().is_some())
     }
 
     pub(crate) fn uses_keys(&self) -> bool {

@@ -4,6 +4,7 @@ mod client;
 mod command_info;
 mod commands;
 mod config;
+mod copy;
 mod discovery;
 mod dispatch;
 mod flush;

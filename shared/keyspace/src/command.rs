@@ -49,6 +49,8 @@ pub(crate) enum KeyArguments {
     EveryOther,
     /// The word at this position of the request counts the keys, which follow it.
     CountedAt(usize),
+    /// A destination comes before the count of the other keys.
+    FirstAndCounted,
 }
 
 impl KeyArguments {
@@ -56,7 +58,7 @@ impl KeyArguments {
     const fn positions(self) -> [i8; 3] {
         match self {
             Self::None | Self::Streams | Self::CountedAt(_) => [0, 0, 0],
-            Self::First => [1, 1, 1],
+            Self::First | Self::FirstAndCounted => [1, 1, 1],
             Self::Second => [2, 2, 1],
             Self::FirstTwo => [1, 2, 1],
             Self::All => [1, -1, 1],
@@ -66,7 +68,7 @@ impl KeyArguments {
         }
     }
 
-    /// Returns the words from the first key to the last, if the request has them.
+    /// Returns the words from the first key to the last, if the request has them. It omits a key before a count.
     fn span(self, request: &Request) -> Option<&[Bytes]> {
         let (_name, arguments) = request.split_first()?;
         match self {
@@ -82,6 +84,7 @@ impl KeyArguments {
                 let (count, rest) = request.get(position..)?.split_first()?;
                 rest.get(..key_count(count).ok()?)
             }
+            Self::FirstAndCounted => Self::CountedAt(2).span(request),
         }
     }
 }
@@ -130,7 +133,10 @@ impl Command {
     /// Returns the keys that a request names. The request may be invalid.
     pub fn keys_of<'a>(&self, request: &'a [Bytes]) -> impl Iterator<Item = &'a Bytes> + use<'a> {
         let step = if self.key_arguments == KeyArguments::EveryOther { 2 } else { 1 };
-        self.key_arguments.span(request).unwrap_or_default().iter().step_by(step)
+        let has_destination = self.key_arguments == KeyArguments::FirstAndCounted;
+        let destination = if has_destination { request.get(1) } else { None };
+        let others = self.key_arguments.span(request).unwrap_or_default();
+        destination.into_iter().chain(others.iter().step_by(step))
     }
 
     /// Returns `None` if the command never blocks, or its arguments are invalid.

@@ -7,12 +7,14 @@ mod bit_fields;
 mod bitmaps;
 mod collections;
 mod conditions;
+mod copy;
 mod counters;
 mod element_scans;
 mod expiry;
 mod hashes;
 mod hyperloglogs;
 mod keys;
+mod lcs;
 mod list_searches;
 mod lists;
 mod pops;
@@ -22,10 +24,12 @@ mod scripts;
 mod server;
 mod set_options;
 mod sets;
+mod sorted_set_algebra;
 mod sorted_sets;
 mod streams;
 mod strings;
 
+pub use self::copy::KeyCopy;
 pub(crate) use self::streams::keys_and_ids;
 use crate::Command;
 

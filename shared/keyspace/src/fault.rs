@@ -41,7 +41,7 @@ pub(crate) fn invalid_deadline(name: &[u8]) -> CommandFault {
     format!("ERR invalid expire time in '{}' command", lower_case(name)).into()
 }
 
-fn lower_case(name: &[u8]) -> String {
+pub(crate) fn lower_case(name: &[u8]) -> String {
     String::from_utf8_lossy(name).to_ascii_lowercase()
 }
 

@@ -25,9 +25,12 @@ pub use acquisitions::{Acquisition, AcquisitionKind};
 pub use blocking::{Awaited, Blocking};
 pub use budget::{BudgetLimits, MemoryMeter};
 pub use command::{Command, KeyAccess, check_arity};
+pub use commands::KeyCopy;
 pub use events::{EventClass, KeyEvent};
 pub use fault::Abort;
 pub use glob::matches;
 pub use script::{Eval, Script};
-pub use store::{ChannelKind, ElementCursors, KeyStore, Rivals, item_key, long_key_error};
+pub use store::{
+    ChannelKind, DATABASES, ElementCursors, KeyStore, Rivals, item_key, long_key_error,
+};
 pub use transaction::Transaction;

@@ -19,7 +19,7 @@ pub struct Script<'a> {
     pub arguments: &'a [Bytes],
     /// `redis.call`.
     pub call: &'a mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
-    /// Returns the error message for a library that only Redis has.
+    /// Returns the error message for a function that only Redis has.
     pub lack: &'a dyn Fn(&str) -> Option<String>,
 }
 

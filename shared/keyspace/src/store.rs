@@ -10,6 +10,9 @@ use tombolo_resp::{Bytes, Reply};
 
 use crate::Abort;
 
+/// The number of databases.
+pub const DATABASES: usize = 16;
+
 /// Redis has two sets of channels, and a name in one means nothing in the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChannelKind {
@@ -21,6 +24,9 @@ pub enum ChannelKind {
 
 /// The rows of one database, without the writes of the transaction.
 pub trait KeyStore {
+    /// Returns the number of the database.
+    fn database(&self) -> usize;
+
     /// Returns a row, which may be deleted or expired.
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort>;
 

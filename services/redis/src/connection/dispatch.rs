@@ -6,7 +6,7 @@
 use core::time::Duration;
 
 use tokio::time::Instant;
-use tombolo_keyspace::{Command, KeyAccess, check_arity};
+use tombolo_keyspace::{Command, KeyAccess, KeyCopy, check_arity};
 use tombolo_redis_executor::{DATABASES, Invocation, Unit, error_reply};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply};
@@ -42,7 +42,9 @@ impl RedisConnection<'_> {
         match self.take_request(request) {
             Err(error) => self.refuse(error),
             Ok(None) => {}
-            Ok(Some(AdmittedRequest::Data(invocation))) if is_pipelined(&invocation) => {
+            Ok(Some(AdmittedRequest::Data(invocation)))
+                if is_pipelined(&invocation, self.client.database) =>
+            {
                 self.pending.add(self.command, Unit::One(invocation));
             }
             Ok(Some(request)) => Box::pin(self.run_alone(request)).await?,
@@ -78,6 +80,10 @@ impl RedisConnection<'_> {
             )));
         }
         let request = self.with_script(request);
+        if let AdmittedRequest::Data(Invocation { command, .. }) = &request {
+            let executor = &self.server.executor;
+            executor.check_forwardable(self.client.database, command).map_err(error_reply)?;
+        }
         if matches!(&request, AdmittedRequest::Data(invocation) if invocation.command.access == KeyAccess::Write)
         {
             self.client.context.grant().check_scope(Scope::Write).map_err(error_reply)?;
@@ -98,7 +104,7 @@ impl RedisConnection<'_> {
         self.client.protocol == Protocol::Resp2 && self.subscriptions.count() > 0
     }
 
-    /// Runs a blocking pop, a command without keys, or `FLUSHDB`.
+    /// Runs a blocking pop, a command without keys, a `COPY` to another database, or `FLUSHDB`.
     async fn run_data_command(&mut self, invocation: Invocation) -> Result<Reply, Closed> {
         let database = self.client.database;
         if let Some(blocking) = invocation.command.blocking(&invocation.request) {
@@ -110,6 +116,9 @@ impl RedisConnection<'_> {
         }
         if invocation.command.access == KeyAccess::None {
             return Ok(self.client.execute_one(database, Unit::One(invocation)).await);
+        }
+        if let Some(copy) = KeyCopy::leaving(database, &invocation.request) {
+            return Ok(self.copy_to_database(copy).await.unwrap_or_else(|error| error));
         }
         let flushed = self.delete_all(&[database], &invocation.request[1..]).await;
         Ok(flushed.unwrap_or_else(|error| error))
@@ -187,8 +196,9 @@ fn pong(invocation: &Invocation) -> Reply {
     ])
 }
 
-fn is_pipelined(Invocation { command, request }: &Invocation) -> bool {
+fn is_pipelined(Invocation { command, request }: &Invocation, database: usize) -> bool {
     command.access != KeyAccess::None
         && command.name != "flushdb"
+        && KeyCopy::leaving(database, request).is_none()
         && command.blocking(request).is_none()
 }

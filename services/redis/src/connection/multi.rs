@@ -1,7 +1,8 @@
 //! A transaction queues commands until `EXEC`. Those on data then run as one unit, and the others after it.
 
 use tombolo_keyspace::KeyAccess;
-use tombolo_redis_executor::{Invocation, Unit, WatchedKeys};
+use tombolo_redis_executor::{Invocation, RepeatedScripts, Unit, WatchedKeys};
+use tombolo_replication::Gate;
 use tombolo_resp::{Bytes, Parser, Reply};
 
 use super::RedisConnection;
@@ -17,6 +18,7 @@ pub(super) const DISCARDED: &str = "EXECABORT Transaction discarded because of p
 #[derive(Default)]
 pub(super) struct Multi {
     invocations: Vec<Invocation>,
+    scripts: RepeatedScripts,
     others: Vec<QueuedCommand>,
     /// The database after the queued commands.
     selected: usize,
@@ -38,6 +40,15 @@ struct QueuedCommand {
 }
 
 impl Multi {
+    /// Takes back the bytes of an earlier script that `request` shares, before the request adds them again.
+    fn discount(&mut self, request: &AdmittedRequest, gate: Gate) {
+        if let AdmittedRequest::Data(invocation) = request
+            && self.scripts.number_of(invocation, gate).is_some()
+        {
+            self.bytes -= invocation.request[1].len();
+        }
+    }
+
     pub(super) fn fail(&mut self, failure: Reply) {
         *self = Self { failure: Some(failure), ..Self::default() };
     }
@@ -138,6 +149,7 @@ impl RedisConnection<'_> {
             AdmittedRequest::Other(CommandAction::Script, _) => return Ok(Some(request)),
             _ if self.command == "client|reply" => return Err(Reply::error(NOT_ALLOWED)),
             _ => {
+                multi.discount(&request, self.server.region.view().catalog().gate());
                 multi.add(request, bytes_max)?;
                 self.pending.add_reply(Reply::Status("QUEUED".into()));
             }

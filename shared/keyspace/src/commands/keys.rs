@@ -2,7 +2,7 @@
 
 use tombolo_resp::Reply;
 
-use super::scans;
+use super::{copy, scans};
 use crate::arguments::{Request, all_arguments, arguments};
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{NO_KEY, Outcome, ensure};
@@ -10,9 +10,11 @@ use crate::{Command, Transaction};
 
 const SECTION: CommandSection = CommandSection("Keys");
 const COPIES: &str = "It copies the value, which must fit one write.";
+const ACROSS: &str = "The value must fit one write. To another database it copies in two steps, with the events of plain writes, and refuses a stream, a transaction and a script.";
 const STEPS: &str = "Alone, it works in steps if its keys do not fit one write.";
 
 pub(super) const COMMANDS: &[Command] = &[
+    SECTION.write("copy", -3, copy::copy).keys(KeyArguments::FirstTwo).differs(ACROSS),
     SECTION
         .read("dbsize", 1, scans::dbsize)
         .keys(KeyArguments::None)
@@ -65,13 +67,10 @@ fn type_of(tx: &mut Transaction, request: &Request) -> Outcome {
     Ok(Reply::Status(name.into()))
 }
 
-fn rename(tx: &mut Transaction, request: &Request) -> Outcome {
-    let [key, new_key] = arguments(request)?;
+/// Gives `new_key` the value and the deadline of `key`.
+pub(super) fn copy_value(tx: &mut Transaction, key: &[u8], new_key: &[u8]) -> Outcome<()> {
     let mut source = tx.any(key)?;
     let kind = source.kind().ok_or(NO_KEY)?;
-    if key == new_key {
-        return Ok(Reply::OK);
-    }
     let deadline = source.deadline();
     if let Some(value) = source.string()? {
         tx.any(new_key)?.set(value, deadline)?;
@@ -80,6 +79,16 @@ fn rename(tx: &mut Transaction, request: &Request) -> Outcome {
         tx.replace(new_key, kind, elements)?;
         tx.any(new_key)?.expire(deadline);
     }
+    Ok(())
+}
+
+fn rename(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, new_key] = arguments(request)?;
+    ensure(!tx.any(key)?.is_empty(), NO_KEY)?;
+    if key == new_key {
+        return Ok(Reply::OK);
+    }
+    copy_value(tx, key, new_key)?;
     tx.any(key)?.draft.delete();
     Ok(Reply::OK)
 }

@@ -1,6 +1,6 @@
 //! These commands run scripts.
 //!
-//! As in Redis, an error keeps a script's earlier writes. But a script that pops a job and then needs `cjson` would
+//! As in Redis, an error keeps a script's earlier writes. But a script that pops a job and then needs `SORT` would
 //! drop every job here, and none in Redis. So a script that fails for lack of something that Redis has writes nothing.
 //! It may catch that error before its first write, to choose another way. If that fails too, it still writes nothing.
 
@@ -17,16 +17,14 @@ use crate::{Abort, Command, KeyAccess, Script, Transaction, check_arity};
 const SECTION: CommandSection = CommandSection("Scripts");
 const NOT_IN_SCRIPTS: [&str; 8] =
     ["eval", "eval_ro", "blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax"];
-const WRITES_NOTHING: &str = "A script writes nothing if it exceeds its limits, or fails for lack of a library or a command.";
+const WRITES_NOTHING: &str = "A script writes nothing if it exceeds its limits, or fails for lack of a function or a command.";
 
 /// The commands that scripts can call in Redis 7, and not here.
-const LACKING_COMMANDS: &str = "asking bitcount bitfield bitfield_ro bitop bitpos cluster command copy dump \
-    flushall geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro \
-    geosearch geosearchstore getbit hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime \
-    hpttl httl info lastsave lcs lolwut memory migrate move object pfadd pfcount pfdebug pfmerge pfselftest \
-    pubsub readonly readwrite restore restore-asking select setbit slowlog sort sort_ro swapdb xack \
-    xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim \
-    zdiff zdiffstore zinter zintercard zinterstore zunion zunionstore";
+const LACKING_COMMANDS: &str = "asking cluster command dump flushall geoadd geodist geohash geopos \
+    georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore hexpire \
+    hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl info lastsave lolwut \
+    migrate move object pfdebug pfselftest pubsub readonly readwrite restore restore-asking select \
+    slowlog sort sort_ro swapdb";
 
 /// The end of the message about anything lacking.
 const IS_LACKING: &str = "is not supported in scripts; nothing was written by this script";

@@ -9,6 +9,8 @@ use super::conditions::UpdateConditions;
 use super::element_scans::{PAGES, page_of_elements};
 use super::pops::Pop;
 use super::ranges::{self, By};
+use super::sorted_set_algebra::SetOperator::{Difference, Intersection, Union};
+use super::sorted_set_algebra::{show, store, zintercard};
 use crate::arguments::ListEnd::{self, Back, Front};
 use crate::arguments::{Request, arguments, arguments_and_rest, double, flags, pop_count};
 use crate::command::{CommandSection, KeyArguments};
@@ -35,7 +37,16 @@ pub(super) const COMMANDS: &[Command] = &[
         .differs("Setting the same score again is a write, which `WATCH` notices."),
     SECTION.read("zcard", 2, |tx, request| collections::length(tx, request, SortedSet)),
     SECTION.read("zcount", 4, |tx, request| ranges::count(tx, request, By::Score)),
+    SECTION.read("zdiff", -3, |tx, request| show(tx, request, Difference)).key_count_at(1),
+    SECTION
+        .write("zdiffstore", -4, |tx, request| store(tx, request, Difference))
+        .keys(KeyArguments::FirstAndCounted),
     SECTION.write("zincrby", 4, zincrby),
+    SECTION.read("zinter", -3, |tx, request| show(tx, request, Intersection)).key_count_at(1),
+    SECTION.read("zintercard", -3, zintercard).key_count_at(1),
+    SECTION
+        .write("zinterstore", -4, |tx, request| store(tx, request, Intersection))
+        .keys(KeyArguments::FirstAndCounted),
     SECTION.read("zlexcount", 4, |tx, request| ranges::count(tx, request, By::Name)),
     SECTION
         .write("zmpop", -4, |tx, request| Pop::many(request, SortedSet)?.run(tx))
@@ -61,6 +72,10 @@ pub(super) const COMMANDS: &[Command] = &[
         .read("zscan", -3, |tx, request| page_of_elements(tx, request, SortedSet))
         .differs(PAGES),
     SECTION.read("zscore", 3, |tx, request| collections::get(tx, request, SortedSet)),
+    SECTION.read("zunion", -3, |tx, request| show(tx, request, Union)).key_count_at(1),
+    SECTION
+        .write("zunionstore", -4, |tx, request| store(tx, request, Union))
+        .keys(KeyArguments::FirstAndCounted),
 ];
 
 /// The arguments of `ZADD`.

@@ -28,6 +28,7 @@ pub(super) const COMMANDS: &[Command] = &[
     SECTION.write("incr", 2, incr),
     SECTION.write("incrby", 3, incrby),
     SECTION.write("incrbyfloat", 3, incrbyfloat).differs(DECIMALS),
+    SECTION.read("lcs", -3, super::lcs::lcs).keys(KeyArguments::FirstTwo),
     SECTION.read("mget", -2, mget).keys(KeyArguments::All),
     SECTION.write("mset", -3, mset).keys(KeyArguments::EveryOther),
     SECTION.write("msetnx", -3, msetnx).keys(KeyArguments::EveryOther),

@@ -55,6 +55,10 @@ impl Memory {
 }
 
 impl KeyStore for Memory {
+    fn database(&self) -> usize {
+        0
+    }
+
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
         Ok(self.rows.get(key).cloned())
     }

@@ -96,3 +96,13 @@ fn shown(requests: &[RequestWords]) -> String {
     let lines = requests.iter().map(|it| it.iter().map(quoted).collect::<Vec<_>>().join(" "));
     lines.collect::<Vec<_>>().join("\n")
 }
+
+#[test]
+fn lcs_refuses_long_strings_as_redis_does() {
+    let cluster = start_alone(&|_| {});
+    let (_redis, _, real) = start_redis(cluster.folder(), &[]);
+    for mut client in [RespClient::to(cluster.at("a")), real] {
+        let replies = client.ask("SETRANGE long 11585 a; LCS long long");
+        assert!(replies.starts_with("11586; ERR") && replies.contains("for LCS"), "{replies}");
+    }
+}

@@ -2,7 +2,7 @@
 
 use tombolo_resp::Reply;
 
-use super::{start_alone, start_redis};
+use super::{define_with_home, start, start_alone, start_redis};
 use crate::support::RespClient;
 
 const LACKING: &str = "is not supported in scripts; nothing was written by this script";
@@ -143,4 +143,16 @@ fn the_commands_around_such_a_script_keep_their_writes() {
         client.ask(&format!("MULTI; INCR n; {publishing}; EXEC; GET n")),
         format!("OK; QUEUED; QUEUED; [6 {refusal}]; 6")
     );
+}
+
+#[test]
+fn a_transaction_counts_and_forwards_a_repeated_script_once() {
+    let cluster = start();
+    define_with_home(&cluster, 0, "async");
+    let mut client = RespClient::to(cluster.at("b"));
+    let source = format!("return(redis.call('INCR','n'))--{}", "x".repeat(200_000));
+    let digest = client.ask(&format!("SCRIPT LOAD {source}"));
+    let calls = format!("EVALSHA {digest} 0; ").repeat(100);
+    let replies = client.ask(&format!("MULTI; {calls}EXEC"));
+    assert!(replies.ends_with(" 99 100]"), "{replies}");
 }
