@@ -142,11 +142,10 @@ impl RedisState {
     /// True if a list is faster to apply than a clearing, or must record resets.
     fn prefers_list(&self, spared: &Spared, limits: &ItemLimits) -> bool {
         let cells = &self.elements.cells;
-        if let Spared::Outside(_) = spared {
-            // A command takes this form because the list might not fit its change.
-            return false;
-        }
-        if self.removed_count(spared) * REBUILT_PER_REMOVED < self.spared_count(spared) {
+        // A command names a range because the list might not fit its change.
+        let is_range = matches!(spared, Spared::Outside(_));
+        if !is_range && self.removed_count(spared) * REBUILT_PER_REMOVED < self.spared_count(spared)
+        {
             return true;
         }
         cells.present_bytes(Presence::Added) <= limits.item_bytes_max
