@@ -32,6 +32,7 @@ mod restricted;
 mod scan;
 mod session;
 mod transaction;
+mod transitions;
 mod view;
 mod whole;
 mod write;

@@ -4,19 +4,22 @@
 //! happened, and they can run again elsewhere.
 
 use core::cell::OnceCell;
+use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_actors::host;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::Operation;
-use tombolo_keyspace::{Abort, Acquisition, BudgetLimits, Script, Transaction};
+use tombolo_keyspace::{Abort, Acquisition, BudgetLimits, Script, Transaction, WantedEvents};
 use tombolo_replication::Key;
 use tombolo_resp::Reply;
 
 use crate::allowance::{Allowance, ScriptLimits};
 use crate::channel::ChannelMessage;
+use crate::events::CommandEvents;
 use crate::executor::PipelineJob;
 use crate::memory::SHORT_REPLIES_BYTES;
+use crate::pipeline::Pipeline;
 use crate::store::{AttemptStore, RowSource};
 use crate::unit::Unit;
 
@@ -43,6 +46,10 @@ pub(crate) struct UnitEffects {
     pub(crate) seen: VersionVector,
     pub(crate) writes: Vec<(Key, Operation)>,
     pub(crate) messages: Vec<ChannelMessage>,
+    /// The events of each attempt, unless the leader has taken them.
+    pub(crate) events: Vec<Arc<CommandEvents>>,
+    /// True if it is known that all commands were writes, also within scripts.
+    pub(crate) only_writes: bool,
 }
 
 impl UnitEffects {
@@ -96,6 +103,9 @@ impl PipelineJob {
         if is_metered {
             transaction.set_meter(self.memory.clone());
         }
+        let listener = self.executor.listener.get();
+        let wanted = listener.map_or(WantedEvents::None, |listener| listener.wanted());
+        transaction.record_events(wanted);
 
         let mut replies = Vec::with_capacity(units.len());
         let mut reply_bytes = 0;
@@ -111,13 +121,22 @@ impl PipelineJob {
         }
         self.memory.cover_replies(reply_bytes)?;
         let acquisitions = transaction.take_acquisitions();
+        let log = transaction.take_events();
+        let only_writes = !log.has_read;
         let writes = transaction.finish();
+        let mut events = Vec::new();
+        if wanted != WantedEvents::None && !(writes.is_empty() && log.events.is_empty()) {
+            let Pipeline { table, author, .. } = self.pipeline;
+            events.push(Arc::new(CommandEvents { table, author, now_ms, log }));
+        }
         Ok(UnitEffects {
             replies,
             acquisitions,
             writes,
             seen: store.seen,
             messages: store.messages,
+            events,
+            only_writes,
         })
     }
 }
@@ -146,6 +165,7 @@ pub(crate) fn together_or_singly(
         all.acquisitions.extend(effects.acquisitions);
         all.seen.join(&effects.seen);
         all.messages.extend(effects.messages);
+        all.events.extend(effects.events);
         // No attempt has reserved the sum of these replies.
         if needs_steps || reply_bytes >= SHORT_REPLIES_BYTES || began.elapsed() > time {
             break;

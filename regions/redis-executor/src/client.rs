@@ -23,6 +23,7 @@ pub use self::watch::WatchedKeys;
 use crate::channel::ChannelMessage;
 use crate::combining::Combiner;
 use crate::error::error_reply;
+use crate::events::PipelineAuthor;
 use crate::executor::Executor;
 use crate::memory::UnitMemory;
 use crate::pipeline::Pipeline;
@@ -42,6 +43,11 @@ pub trait Frontend {
 
     /// Records pops and locks that other regions may have granted too.
     fn record_acquisitions(&self, _table: TableId, _acquisitions: Vec<Acquisition>) {}
+
+    /// Waits until the listeners have the events of the writes so far.
+    fn await_events(&self) -> impl Future<Output = ()> {
+        core::future::ready(())
+    }
 
     /// Records that a number of units have failed.
     fn record_failure(&self, code: ErrorCode, units: usize);
@@ -64,6 +70,10 @@ pub struct RedisClient<F> {
     pub history: ConnectionHistory,
     /// Its watched keys.
     pub watched: WatchedKeys,
+    /// The author of its pipelines.
+    pub author: PipelineAuthor,
+    /// It becomes true once a command may have read a key, also within a script.
+    pub has_read: bool,
 }
 
 impl<F: Frontend> RedisClient<F> {
@@ -80,6 +90,8 @@ impl<F: Frontend> RedisClient<F> {
             context,
             history: ConnectionHistory::default(),
             watched: WatchedKeys::default(),
+            author: PipelineAuthor::Anyone,
+            has_read: false,
         }
     }
 
@@ -118,10 +130,12 @@ impl<F: Frontend> RedisClient<F> {
         replies
     }
 
-    async fn try_execute(&mut self, pipeline: Pipeline) -> Result<Vec<Reply>, Reply> {
+    async fn try_execute(&mut self, mut pipeline: Pipeline) -> Result<Vec<Reply>, Reply> {
+        pipeline.author = self.author;
         let table = if pipeline.uses_keys() { self.prepare_table(&pipeline).await? } else { None };
         let region = &self.executor.region;
         let units = pipeline.units().len();
+        let writes = pipeline.writes();
         if let Some(table) = &table {
             self.context.session = self.history.take_session(table, region);
         }
@@ -142,6 +156,10 @@ impl<F: Frontend> RedisClient<F> {
             && !effects.acquisitions.is_empty()
         {
             self.frontend.record_acquisitions(table.id, effects.acquisitions);
+        }
+        self.has_read |= !effects.only_writes;
+        if writes {
+            self.frontend.await_events().await;
         }
         if !effects.messages.is_empty() {
             let after = self.history.writes(&region.view());

@@ -16,6 +16,7 @@ use tombolo_replication::access::Principal;
 use tombolo_replication::request::Failure;
 
 use crate::attempt::{Attempt, UnitEffects};
+use crate::events::PipelineAuthor;
 use crate::executor::PipelineJob;
 use crate::lock;
 use crate::pipeline::Pipeline;
@@ -153,10 +154,13 @@ impl Combiner {
 }
 
 /// Returns `None` if the pipeline could delay others: it may have to wait for a turn, a home, a database or its session.
-/// Scripts, versions and messages also need an attempt of their own.
+/// Scripts, versions, messages and named authors also need an attempt of their own.
 fn prefetch_if_combinable(job: &PipelineJob, context: &ClientContext) -> Option<Prefetched> {
     let is_plain = |unit: &Unit| !unit.has_script() && !unit.names_versions() && !unit.publishes();
     if !job.pipeline.units().iter().all(is_plain) || !job.pipeline.is_small() {
+        return None;
+    }
+    if job.pipeline.author != PipelineAuthor::Anyone {
         return None;
     }
     let region = &job.executor.region;

@@ -4,7 +4,7 @@
 //! is too long for either place goes to the [background](crate::background).
 
 use core::sync::atomic::AtomicBool;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use tombolo_actors::host::permits::ReadPermits;
 use tombolo_actors::memory::{HeldItemsLimits, NoMemory};
@@ -22,6 +22,7 @@ use crate::channel::Subscribers;
 use crate::combining::{Combined, Combiner};
 use crate::cursors::{CursorNames, Cursors};
 use crate::error::error_reply;
+use crate::events::CommandListener;
 use crate::memory::{Interruption, UnitMemory};
 use crate::observer::ExecutionObserver;
 use crate::pipeline::Pipeline;
@@ -43,6 +44,7 @@ pub struct Executor {
     pub(crate) observer: Box<dyn ExecutionObserver>,
     /// True once protocol 5 is recorded. It spares each command a look at the catalog.
     pub(crate) is_upgraded: AtomicBool,
+    pub(crate) listener: OnceLock<Arc<dyn CommandListener>>,
     pub(crate) cursors: Cursors,
     pub(crate) cursor_names: CursorNames,
     pub(crate) turns: BackgroundTurns,
@@ -76,11 +78,17 @@ impl Executor {
             subscribers,
             observer,
             is_upgraded: AtomicBool::new(false),
+            listener: OnceLock::new(),
             cursors,
             cursor_names,
             turns,
             held_items_limits,
         })
+    }
+
+    /// Sets the listener for the events of commands. Only the first call has an effect.
+    pub fn set_listener(&self, listener: Arc<dyn CommandListener>) {
+        self.listener.get_or_init(|| listener);
     }
 
     /// Returns the permits that a command needs to run on a blocking thread.
@@ -123,6 +131,11 @@ impl Executor {
             }
             Box::pin(memory.wait(self.region.memory())).await.map_err(SubmitError::from)?;
         };
+        if let Some(listener) = self.listener.get() {
+            for events in effects.events.drain(..) {
+                listener.without_change(events);
+            }
+        }
         // A repaired key can name changes that the log has not brought. The session need not wait for those.
         effects.seen.meet(self.region.view().vector());
         context.session.record_read(&effects.seen);

@@ -10,6 +10,7 @@ use tombolo_replication::leader::TurnLimits;
 use tombolo_replication::{Change, Key};
 use tombolo_resp::{Bytes, Protocol};
 
+use crate::events::PipelineAuthor;
 use crate::unit::{Invocation, Unit};
 
 /// Consecutive units of one connection on one database. Clones share the units.
@@ -24,6 +25,7 @@ pub struct Pipeline {
     pub(crate) needs_home: bool,
     /// True if its client is in another region.
     pub(crate) is_forwarded: bool,
+    pub(crate) author: PipelineAuthor,
     units: Arc<Vec<Unit>>,
     unanswered: Range<usize>,
 }
@@ -46,6 +48,7 @@ impl Pipeline {
             protocol,
             needs_home: false,
             is_forwarded: false,
+            author: PipelineAuthor::Anyone,
             units: Arc::new(units),
             unanswered,
         }

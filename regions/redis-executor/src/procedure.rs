@@ -4,7 +4,8 @@
 //! the [`Attempt`] once that change is durable.
 
 use tombolo_actors::{
-    LeaderTable, Needed, Prefetched, Procedure, ProcedureWrite, RequestError, SubmitError,
+    ChangeNote, LeaderTable, Needed, Prefetched, Procedure, ProcedureWrite, RequestError,
+    SubmitError,
 };
 use tombolo_datatypes::{Operation, OperationError, Work};
 use tombolo_keyspace::Abort;
@@ -169,7 +170,15 @@ fn write(
     mut effects: UnitEffects,
     work_max: Option<Work>,
 ) -> Result<UnitEffects, Abort> {
-    let error = match table.write(core::mem::take(&mut effects.writes), work_max) {
+    let writes = core::mem::take(&mut effects.writes);
+    let note = effects.events.pop().map(|events| events as ChangeNote);
+    if writes.is_empty() {
+        if let Some(note) = note {
+            table.report_note(note);
+        }
+        return Ok(effects);
+    }
+    let error = match table.with_note(note, |table| table.write(writes, work_max)) {
         Ok(ProcedureWrite::Done) => return Ok(effects),
         Ok(ProcedureWrite::GaveWay) => return Err(Abort::Exhausted),
         Err(error) => error,

@@ -2,6 +2,7 @@
 
 use tombolo_causality::RegionId;
 
+use super::KeyspaceEvents;
 use super::PeerAddress;
 use super::field::Field;
 use super::raw::RawSetting;
@@ -20,7 +21,8 @@ section! {
             Allowed::Form("a list of up to 64 patterns as for KEYS, such as cache:*");
         /// The keyspace notifications that this region sends after its start, as in Redis's
         /// `notify-keyspace-events`.
-        "notify_keyspace_events" notify_keyspace_events: String [None] = String::new(),
+        "notify_keyspace_events" notify_keyspace_events: KeyspaceEvents [None] =
+            KeyspaceEvents::default(),
             Allowed::Form("Redis's letters, such as Ex, or an empty string for none");
         /// The address that this region names to Sentinel clients. The default is the one that the client has
         /// reached. Set it behind NAT, a load balancer or a mapped port.

@@ -43,8 +43,9 @@ pub use log::{
 };
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
 pub use overlay::{
-    ChangedItems, CommitGroup, ItemLookup, Load, LoadError, Loaded, Needed, Overlay, PinnedBytes,
-    RetiredLayer,
+    AtomicTransitions, ChangeNote, ChangedItems, CommitGroup, GroupTransitions, ItemLookup, Load,
+    LoadError, Loaded, Needed, Overlay, PinnedBytes, RetiredLayer, Transition, TransitionListener,
+    TransitionSlot,
 };
 pub use records::amnesia::Amnesia;
 pub use records::identity::Identity;
@@ -65,6 +66,6 @@ pub use transfer::importer::{Imported, StateImportError, StateImporter};
 pub use transfer::spool::{Spool, SpoolError};
 pub use view::read_alarm::ReadAlarm;
 pub use view::{
-    ContestedItem, Fetch, IndexProgress, IndexRow, LISTED_ITEM_BYTES, LargestItems, ListingLimits,
-    OfferAnswered, Prefetched, RequestPage, StatePage, View,
+    ContestedItem, DeadlineEntry, DeadlinePage, Fetch, IndexProgress, IndexRow, LISTED_ITEM_BYTES,
+    LargestItems, ListingLimits, OfferAnswered, Prefetched, RequestPage, StatePage, View,
 };

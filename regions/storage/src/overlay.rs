@@ -19,6 +19,7 @@ mod sealing;
 mod staging;
 mod tentative;
 mod transfer;
+mod transitions;
 mod write_cache;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -46,6 +47,10 @@ use self::sealing::PendingLayer;
 pub use self::sealing::RetiredLayer;
 use self::tentative::TentativeItems;
 pub(crate) use self::transfer::JoinRecord;
+use self::transitions::TransitionRecorder;
+pub use self::transitions::{
+    AtomicTransitions, ChangeNote, GroupTransitions, Transition, TransitionListener, TransitionSlot,
+};
 use self::write_cache::WriteCache;
 use crate::collections::Retention;
 use crate::journal::JournalPosition;
@@ -69,6 +74,8 @@ pub struct CommitGroup {
     pub void_writes: u64,
     /// The watched items that the group changes.
     pub changed: ChangedItems,
+    /// Its writes, for the [listener](Overlay::report_transitions).
+    pub transitions: GroupTransitions,
     before: Arc<RegionPosition>,
     position: Arc<RegionPosition>,
     catalog: Arc<Catalog>,
@@ -153,6 +160,7 @@ pub struct Overlay {
     unannounced: BTreeSet<ItemKey>,
     ledger_clock: LedgerClock,
     recordings: Recordings,
+    transitions: TransitionRecorder,
     tentative_bytes_max: usize,
 }
 
@@ -195,6 +203,7 @@ impl Overlay {
             ledger_clock: LedgerClock::resume(&*snapshot, requests),
             view: Arc::new(ArcSwap::from_pointee(view)),
             recordings: Recordings::default(),
+            transitions: TransitionRecorder::default(),
             tentative_bytes_max: Self::TENTATIVE_BYTES_MAX,
             readers: Readers::default(),
             oldest_read: 1,
@@ -387,6 +396,7 @@ impl Overlay {
             changes,
             void_writes: core::mem::take(&mut self.staged_void),
             changed: core::mem::take(&mut self.changed),
+            transitions: core::mem::take(&mut self.transitions.group),
             before,
             position,
             catalog,

@@ -5,6 +5,7 @@
 
 mod contested;
 mod counting;
+mod deadlines;
 mod fetch;
 mod heads;
 mod index;
@@ -24,6 +25,7 @@ use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Catalog, Digest, Digester, Exceptions, ItemKey, Key, TableId};
 
 pub use self::contested::ContestedItem;
+pub use self::deadlines::{DeadlineEntry, DeadlinePage};
 pub use self::fetch::Fetch;
 pub use self::heads::{LISTED_ITEM_BYTES, LargestItems};
 pub use self::index::{IndexProgress, IndexRow};

@@ -3,6 +3,7 @@
 //! So a message goes to the outbox of each subscriber, and to the other regions. It may wait there until the region
 //! shows the publisher's writes.
 
+pub(crate) mod notifications;
 mod outbox;
 mod remote;
 mod waiting;
@@ -15,7 +16,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_api::mount::Resource;
 use tombolo_causality::VersionVector;
 use tombolo_keyspace::matches;
-use tombolo_redis_executor::channel::{ChannelKind, ChannelMessage, Subscribers};
+use tombolo_redis_executor::channel::{ChannelKind, ChannelMessage, Subscribers, check_grant};
+use tombolo_replication::access::{Principal, Scope};
 use tombolo_resp::{Bytes, Reply};
 
 use self::outbox::OutboxMessage;
@@ -68,6 +70,9 @@ impl<T> SubscriptionSets<T> {
         }
     }
 }
+
+/// Returns true if a subscriber may get a message.
+type GrantCheck<'a> = &'a dyn Fn(&Principal) -> bool;
 
 type Outboxes = SubscriptionSets<BTreeMap<Bytes, Vec<Arc<SubscriberOutbox>>>>;
 
@@ -253,6 +258,24 @@ impl ServerState {
 
     /// Gives a message to the subscribers of this region.
     pub(crate) fn deliver_here(&self, kind: ChannelKind, channel: &Bytes, content: &Bytes) {
+        let is_granted =
+            |principal: &Principal| check_grant(&principal.grant, Scope::Read, channel).is_ok();
+        let check: GrantCheck = &is_granted;
+        self.deliver_checked(
+            kind,
+            channel,
+            content,
+            notifications::is_reserved(channel).then_some(check),
+        );
+    }
+
+    fn deliver_checked(
+        &self,
+        kind: ChannelKind,
+        channel: &Bytes,
+        content: &Bytes,
+        check: Option<GrantCheck>,
+    ) {
         let subscriptions = lock(&self.channels.subscriptions);
         for (pattern, outboxes) in receivers(&subscriptions, kind, channel) {
             let mut parts = match pattern {
@@ -265,7 +288,9 @@ impl ServerState {
             let message =
                 OutboxMessage::new(Reply::Push(parts), outboxes.len(), &self.message_memory);
             for outbox in outboxes {
-                outbox.push(&message);
+                if check.is_none_or(|check| lock(&outbox.principal).as_deref().is_none_or(check)) {
+                    outbox.push(&message);
+                }
             }
         }
     }

@@ -19,6 +19,7 @@ mod pipeline;
 mod scripts;
 mod stream_reads;
 mod subscriptions;
+mod tracking;
 mod waits;
 
 use core::future::{pending, poll_fn};
@@ -38,6 +39,7 @@ use self::memory::{ConnectionMemory, InputState};
 use self::multi::Multi;
 use self::pipeline::PendingCommands;
 use self::subscriptions::Subscriptions;
+use self::tracking::ClientTracking;
 use crate::ServerState;
 use crate::clients::{ClientEntry, ClientSocket};
 use crate::frontend::ConnectionFrontend;
@@ -76,6 +78,7 @@ struct RedisConnection<'a> {
     pending: PendingCommands,
     multi: Option<Multi>,
     subscriptions: Subscriptions,
+    tracking: Option<ClientTracking>,
 }
 
 /// The connection must close.
@@ -115,12 +118,14 @@ pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: A
         request_bytes: 0,
         pending: PendingCommands::default(),
         multi: None,
+        tracking: None,
         subscriptions: Subscriptions::new(&server, &registration.entry.outbox),
         server: Arc::clone(&server),
     };
     while connection.turn().await.is_ok() {}
     connection.share_facts();
     drop(connection.subscriptions);
+    drop(connection.tracking);
     drop(registration);
     if let Ok(Err(error)) = timeout(LINGER, poll_fn(|cx| connection.stream.poll_close(cx))).await {
         tracing::debug!(%error, "a Redis connection broke");
@@ -130,6 +135,10 @@ pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: A
 impl RedisConnection<'_> {
     /// Executes the requests that have arrived, and waits for more.
     async fn turn(&mut self) -> Result<(), Closed> {
+        if self.tracking.is_some() {
+            // A client sends `PING` to learn that it has all earlier invalidations.
+            self.send_messages()?;
+        }
         for _ in 0..TURN_REQUESTS {
             if self.entry.is_killed() {
                 return Err(Closed);

@@ -42,6 +42,10 @@ impl Frontend for ConnectionFrontend<'_> {
         self.server.contests.record(table, acquisitions);
     }
 
+    async fn await_events(&self) {
+        self.server.events.await_delivery().await;
+    }
+
     fn record_failure(&self, code: ErrorCode, units: usize) {
         self.admission.record_shortage(code.name(), units);
     }

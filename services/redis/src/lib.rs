@@ -3,6 +3,7 @@
 //! ```text
 //! socket ─▶ connection ─┬─ commands on data ─▶ tombolo-redis-executor ─▶ a view, the leader or the home
 //!                       ├─ blocking pops ◀─ blocked
+//!                       ├─ invalidations ◀─ tracking ◀─ events ◀─ the leader
 //!                       └─ subscriptions ◀─ channels ◀─▶ other regions
 //! ```
 //!
@@ -15,6 +16,7 @@ mod clients;
 mod connection;
 mod contests;
 mod error;
+mod events;
 mod frontend;
 mod metrics;
 mod peers;
@@ -22,6 +24,7 @@ mod script_cache;
 mod sentinel;
 mod statistics;
 mod stream;
+mod tracking;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -41,12 +44,14 @@ use self::blocked::BlockedClients;
 use self::channels::{Channels, MessageMemory};
 use self::clients::ClientRegistry;
 use self::contests::Contests;
+use self::events::{Events, memory_share, notify_listeners};
 use self::frontend::{BackgroundCounter, run_lua};
 use self::metrics::RedisMetrics;
 use self::peers::PeerListeners;
 use self::script_cache::ScriptCache;
 use self::sentinel::Sentinel;
 use self::statistics::Statistics;
+use self::tracking::{TRACKING_BYTES_MAX, TrackingTable};
 
 /// The Redis server of one region.
 #[derive(Debug)]
@@ -66,6 +71,8 @@ struct ServerState {
     peers: PeerListeners,
     sentinel: Sentinel,
     statistics: Statistics,
+    events: Arc<Events>,
+    tracking: Mutex<TrackingTable>,
     blocked: BlockedClients,
     scripts: ScriptCache,
     contests: Arc<Contests>,
@@ -81,6 +88,8 @@ impl Redis {
         let channels = Arc::new(Channels::default());
         let observer = Box::new(BackgroundCounter(metrics.background_runs.clone()));
         let executor = Executor::new(region.clone(), run_lua, channels.clone(), observer);
+        let events = Events::new(region, metrics.events_dropped.clone());
+        executor.set_listener(events.clone());
         let server = Arc::new(ServerState {
             region: region.clone(),
             message_memory: MessageMemory::new(region.memory()),
@@ -90,6 +99,8 @@ impl Redis {
             peers: PeerListeners::new(region.memory()),
             sentinel: Sentinel::default(),
             statistics: Statistics::default(),
+            events,
+            tracking: Mutex::new(TrackingTable::new(memory_share(region, TRACKING_BYTES_MAX))),
             blocked: BlockedClients::new(),
             scripts: ScriptCache::new(region.memory()),
             contests: Contests::new(region),
@@ -102,6 +113,7 @@ impl Redis {
             spawn_local(Arc::clone(&server).receive_publications()),
             spawn_local(Arc::clone(&server).release_messages()),
             spawn_local(Arc::clone(&server).wake_blocked()),
+            spawn_local(notify_listeners(Arc::clone(&server))),
         ];
         if region.settings().listen.redis.is_some() {
             tasks.push(spawn_local(Arc::clone(&server).receive_reports()));

@@ -27,6 +27,10 @@ metrics! {
         IntGauge "tombolo_redis_waiting_messages" => messages_waiting;
         /// Published messages that were dropped because too many waited, or their writes came too late.
         IntCounter "tombolo_redis_dropped_messages_total" => messages_dropped;
+        /// Writes and batches of expired keys that got no keyspace notifications, because those fell behind or a state transfer ran.
+        IntCounter "tombolo_redis_dropped_events_total" => events_dropped;
+        /// Invalidations that were sent to Redis clients with `CLIENT TRACKING`.
+        IntCounter "tombolo_redis_invalidations_total" => invalidations;
         /// Redis connections that the region closed, by cause: invalid, slow or memory.
         IntCounter "tombolo_redis_closed_total" =>
             closed_invalid { cause = "invalid" },

@@ -71,7 +71,7 @@ pub use types::document::{
     DocumentDelta, DocumentState, FieldKind, FieldWrite, Losses, Step, VisibleField,
 };
 pub use types::flag::{FlagDelta, FlagState};
-pub use types::redis::{self, RedisDelta, RedisState, Reset};
+pub use types::redis::{self, KeyEffect, RedisDelta, RedisState, Reset};
 pub use types::register::{RegisterDelta, RegisterState, Write};
 pub use types::revisions::{
     Attachment, Blob, Checkpoint, DraftAttachment, Leaf, Revise, Revision, RevisionBody,

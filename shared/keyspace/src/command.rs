@@ -146,6 +146,11 @@ impl Command {
         wait(request).ok()
     }
 
+    /// Returns true if it runs a script.
+    pub fn is_script(&self) -> bool {
+        self.name.starts_with("eval")
+    }
+
     /// Returns true if it visits the keys of the whole database.
     pub fn scans(&self) -> bool {
         self.access != KeyAccess::None && self.key_arguments == KeyArguments::None

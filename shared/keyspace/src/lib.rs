@@ -26,7 +26,7 @@ pub use blocking::{Awaited, Blocking};
 pub use budget::{BudgetLimits, MemoryMeter};
 pub use command::{Command, KeyAccess, check_arity};
 pub use commands::KeyCopy;
-pub use events::{EventClass, KeyEvent};
+pub use events::{EventClass, EventLog, KeyEvent, WantedEvents};
 pub use fault::Abort;
 pub use glob::matches;
 pub use script::{Eval, Script};

@@ -17,7 +17,7 @@ use tombolo_resp::{Bytes, Reply};
 use crate::acquisitions::Acquisition;
 use crate::arguments::Request;
 use crate::budget::{MemoryMeter, TransactionBudget};
-use crate::events::KeyEvent;
+use crate::events::EventLog;
 use crate::existing_key::ExistingKey;
 use crate::fault::{CommandFault, Outcome, ensure};
 use crate::open_key::OpenKey;
@@ -45,8 +45,7 @@ pub struct Transaction<'a> {
     pub(crate) now_ms: u64,
     pub(crate) random: Random,
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
-    /// The events of the commands, while somebody listens.
-    pub(crate) events: Option<Vec<KeyEvent>>,
+    pub(crate) log: EventLog,
     /// The keys that were closed. One that is opened again stays open.
     closed: BTreeSet<Key>,
     /// The memory of the states that were first opened since the last closing.
@@ -92,7 +91,7 @@ impl<'a> Transaction<'a> {
             now_ms,
             random: Random(seed),
             drafts: BTreeMap::new(),
-            events: None,
+            log: EventLog::default(),
             heads: BTreeMap::new(),
             acquisitions: Vec::new(),
             unstorable: None,
@@ -173,7 +172,9 @@ impl<'a> Transaction<'a> {
     /// Runs a request of the right arity. The caller pays for the reply.
     pub(crate) fn run(&mut self, command: &Command, request: &Request) -> Result<Reply, Abort> {
         self.budget.built_bytes = 0;
-        match self.admit(command, request).and_then(|()| (command.run)(self, request)) {
+        self.begin_events(command);
+        let outcome = self.admit(command, request).and_then(|()| (command.run)(self, request));
+        match outcome.and_then(|reply| self.end_events(command, request).map(|()| reply)) {
             Ok(reply) => Ok(reply),
             Err(CommandFault::Error(line)) => Ok(Reply::Error(line)),
             Err(CommandFault::Abort(abort)) => Err(abort),
@@ -295,6 +296,7 @@ impl<'a> Transaction<'a> {
                 entry.insert(Box::new(Draft::new(state, self.now_ms)))
             }
         };
+        self.log.open(key, draft.kind().is_some());
         let kind = draft.kind().unwrap_or(Kind::String);
         Ok(OpenKey {
             draft,

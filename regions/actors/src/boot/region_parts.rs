@@ -11,7 +11,7 @@ use tombolo_replication::leader::ExpiredConflicts;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::JournalReader;
-use tombolo_storage::{DiskSpace, FeedReader, Identity, View};
+use tombolo_storage::{DiskSpace, FeedReader, Identity, TransitionSlot, View};
 
 use super::threads::Threads;
 use crate::access::audit::Audit;
@@ -80,6 +80,7 @@ pub(crate) struct RegionParts {
     /// It changes with each round of the expiry task.
     pub(crate) expired_conflicts: watch::Receiver<Arc<ExpiredConflicts>>,
     pub(crate) text_status: Arc<TextStatus>,
+    pub(crate) transition_slot: Arc<TransitionSlot>,
     pub(crate) home_clock: Arc<HomeClock>,
     pub(crate) texts: Texts,
     pub(crate) threads: Threads,

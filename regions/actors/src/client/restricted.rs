@@ -1,11 +1,12 @@
 //! The holder of a [`Region`] can read every item, for example by `region.view()`. So Redis, `/couch` and `/yjs` hold
 //! a [`RestrictedRegion`], which reaches items only through a [`Client`] or a [`CheckedView`].
 //!
-//! Work for no single client has three narrow forms:
+//! Work for no single client has four narrow forms:
 //!
 //! - A [`GrantedKey`](super::GrantedKey) reads one item that some client may read.
 //! - [`ChangedKeys`] tells which prefixes have changed, and shows no key or value.
 //! - [`LocalDocuments`] reaches the checkpoints of CouchDB's clients, and no other item.
+//! - [Transitions](super::transitions) show the keys of writes and deadlines, and no value.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -31,7 +32,7 @@ use crate::status::text_status::TextWatch;
 
 /// A region without its unchecked reads. Cloning shares it.
 #[derive(Clone, Debug)]
-pub struct RestrictedRegion(Region);
+pub struct RestrictedRegion(pub(super) Region);
 
 /// The keys that consecutive changes have touched.
 #[derive(Debug)]

@@ -137,6 +137,7 @@ impl LeaderActor {
         if let Some(observer) = self.observer_slot.get() {
             observer.committed(&closed.group.payload);
         }
+        self.overlay.report_transitions(closed.group.transitions);
         for waiter in closed.waiters {
             waiter.notify(Ok(now), &self.metrics);
         }

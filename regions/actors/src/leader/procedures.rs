@@ -16,7 +16,7 @@ use tombolo_replication::leader::{ItemCommand, PerItem, Preparer, WriteCommand, 
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 use tombolo_storage::{
-    Found, ItemLookup, KeyRange, Needed, Overlay, Prefetched, StorageError, View,
+    ChangeNote, Found, ItemLookup, KeyRange, Needed, Overlay, Prefetched, StorageError, View,
 };
 
 use super::commands::States;
@@ -315,6 +315,23 @@ impl LeaderTable<'_> {
     pub fn may_have_changed(&self, prefix: &str, view: &ViewMark) -> Result<bool, RequestError> {
         let range = KeyRange::all().with_prefix(prefix);
         Ok(self.leader.overlay.may_have_changed(&self.scope.table.id, &range, &view.0)?)
+    }
+
+    /// Runs `write`, and gives its change a note for the region's listener.
+    pub fn with_note<T>(
+        &mut self,
+        note: Option<ChangeNote>,
+        write: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        self.leader.overlay.set_note(note);
+        let written = write(self);
+        self.leader.overlay.set_note(None);
+        written
+    }
+
+    /// Hands the region's listener a note without a change, after those of the earlier changes.
+    pub fn report_note(&mut self, note: ChangeNote) {
+        self.leader.overlay.report_note(note);
     }
 
     /// Writes distinct items as one change, or not at all. It does not delete expired items first.

@@ -10,7 +10,7 @@ use tombolo_storage::View;
 
 use super::Region;
 use crate::error::SubmitError;
-use crate::leader::{Finished, Procedure, ProcedureScope, RunProcedure, Ticket};
+use crate::leader::{AwaitDurable, Finished, Procedure, ProcedureScope, RunProcedure, Ticket};
 use crate::peers::forwarding::ForwardHandler;
 
 impl Region {
@@ -47,6 +47,11 @@ impl Region {
             Some(self.0.replicas.committed_seq(&view, copies))
         });
         CommitPoint { epoch, seq: seq.unwrap_or(0) }
+    }
+
+    /// Waits until the writes that the leader has taken so far are visible.
+    pub(crate) async fn await_durable(&self) -> Result<(), SubmitError> {
+        self.enqueue(|_, reply| AwaitDurable { reply })?.await.unwrap_or(Err(SubmitError::Stopping))
     }
 
     /// Runs `procedure` in the leader. Returns once all that it has read and written is durable here.

@@ -79,10 +79,12 @@ impl Overlay {
         self.active_journaled_bytes += sealed.bytes.len();
         let mut changes_items = false;
         for (item, state) in states {
+            self.record_transition(&item, &state)?;
             self.recordings.record_write(&item, &sealed.change);
             self.stage_state(&item, state);
             changes_items = true;
         }
+        self.transitions.end_step(sealed.change.stamp.millis());
         if !changes_items {
             // Count the change anyway: the state's position must still advance past it.
             self.active.add_weight(sealed.bytes.len());

@@ -170,14 +170,21 @@ impl Overlay {
         for item in self.tentative.decided(table.id, &fate) {
             let Some(state) = self.latest(&item)? else { continue };
             let writes = state.undo_log().into_iter().flat_map(|undo| &undo.writes);
+            let mut is_undone = false;
             for write in
                 writes.filter(|it| matches!(fate(it.written), Fate::Void | Fate::Forgotten))
             {
                 self.active.requests().undo(write.written);
+                is_undone = true;
             }
             let (state, void) =
                 resolve(table.shape.resolver.resolver(), &state, &fate, self.catalog.horizon());
-            self.stage_state(&item, Arc::new(state));
+            let state = Arc::new(state);
+            if is_undone {
+                self.record_transition(&item, &state)?;
+                self.transitions.end_step(0);
+            }
+            self.stage_state(&item, state);
             for write in void {
                 self.stage_void(VoidWrite { item: item.clone(), write });
             }

@@ -52,6 +52,8 @@ impl Overlay {
             JoinRecord::Diff { after, diff } => self.frame.add_item_diff(after, diff)?,
         }
         self.active_journaled_bytes += self.frame.bytes() - bytes_before;
+        self.record_transition(item, &state)?;
+        self.transitions.end_step(0);
         self.joined.join(state.context());
         self.recordings.interrupt(|recorded| recorded == item);
         self.stage_state(item, state);
@@ -102,6 +104,7 @@ impl Overlay {
     ) -> Result<(), StorageError> {
         // The state transfer may have brought deletions that no update shows.
         self.recordings.interrupt(|_| true);
+        self.transitions.group.is_incomplete = true;
         let adopted = RegionPosition { streams: streams.clone(), stamp_floor };
         let record = encode_position(&adopted)?;
         let ours = &self.position.streams;

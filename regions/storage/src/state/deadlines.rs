@@ -38,6 +38,11 @@ pub(super) fn split(entry: &[u8]) -> Result<(u64, &[u8]), StorageError> {
     Ok((u64::from_be_bytes(*deadline), key))
 }
 
+/// Works like [`split`], but copies the key.
+pub(super) fn parts(entry: &[u8]) -> Result<(u64, Box<[u8]>), StorageError> {
+    split(entry).map(|(deadline_ms, key)| (deadline_ms, key.into()))
+}
+
 /// Returns the earliest deadline of any row that is at least `from_ms`.
 pub(super) fn earliest(
     transaction: &ReadTransaction,

@@ -286,6 +286,20 @@ impl StateSource for StateSnapshot {
         Ok(Box::new(self.read_void_writes(table)?))
     }
 
+    fn deadlines(
+        &self,
+        at_ms: u64,
+        key: &[u8],
+    ) -> Result<Scan<'_, (u64, Box<[u8]>)>, StorageError> {
+        let start = deadlines::deadline_entry(at_ms, key);
+        let range = catch_damage(|| {
+            let list = open_if_present(&self.transaction, deadlines::DEADLINES)?;
+            Ok(list.map(|list| list.range::<&[u8]>(&*start..)).transpose()?)
+        })?;
+        let entries = range.map(|range| range.map(|entry| deadlines::parts(entry?.0.value())));
+        Ok(Box::new(guard_scan(entries)))
+    }
+
     fn deadline_after(&self, time_ms: u64) -> Result<Option<u64>, StorageError> {
         catch_damage(|| deadlines::earliest(&self.transaction, time_ms.saturating_add(1)))
     }

@@ -113,6 +113,10 @@ pub(crate) trait StateSource: Send + Sync + Debug {
     /// Iterates over the void writes of `table`, by epoch and sequence.
     fn void_writes<'a>(&'a self, table: &'a TableId) -> Result<Scan<'a, VoidWrite>, StorageError>;
 
+    /// Iterates in order over the deadlines of the rows, each with its stored key, starting at these.
+    fn deadlines(&self, at_ms: u64, key: &[u8])
+    -> Result<Scan<'_, (u64, Box<[u8]>)>, StorageError>;
+
     /// Returns the earliest deadline of any row that is later than `time_ms`.
     fn deadline_after(&self, time_ms: u64) -> Result<Option<u64>, StorageError>;
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 use tombolo_actors::memory::{MemoryBudget, Purpose, Reservation, SMALL_BYTES};
+use tombolo_replication::access::Principal;
 use tombolo_resp::Reply;
 
 use crate::lock;
@@ -38,6 +39,8 @@ pub(crate) struct OutboxMessage {
 pub(crate) struct SubscriberOutbox {
     queue: Mutex<UnreadMessages>,
     pub(crate) changed: Notify,
+    /// The last principal of its connection, unless tokens are off.
+    pub(crate) principal: Mutex<Option<Arc<Principal>>>,
 }
 
 #[derive(Debug, Default)]
@@ -64,8 +67,12 @@ impl MessageMemory {
         }
     }
 
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
     fn is_scarce(&self) -> bool {
-        self.bytes.load(Ordering::Relaxed) > self.bytes_max
+        self.bytes() > self.bytes_max
     }
 }
 

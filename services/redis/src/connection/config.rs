@@ -6,6 +6,7 @@ use tombolo_keyspace::matches;
 use tombolo_redis_executor::{DATABASES, error_reply};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
+use tombolo_settings::KeyspaceEvents;
 
 use super::RedisConnection;
 use super::commands::{CommandResult, subcommand, unknown_subcommand};
@@ -27,6 +28,16 @@ const fn fixed(name: &'static str, get: Getter) -> ConfigParameter {
 }
 
 static PARAMETERS: &[ConfigParameter] = &[
+    ConfigParameter {
+        name: "notify-keyspace-events",
+        get: |connection| connection.server.events.setting().to_string(),
+        set: Some(set_keyspace_events),
+    },
+    ConfigParameter {
+        name: "tracking-table-max-keys",
+        get: |connection| connection.server.with_tracking(|table| table.keys_max()).to_string(),
+        set: Some(|connection, value| connection.set_tracked_keys_max(value)),
+    },
     fixed("save", |_| String::new()),
     fixed("appendonly", |_| "yes".to_owned()),
     fixed("appendfsync", |_| "always".to_owned()),
@@ -43,6 +54,22 @@ static PARAMETERS: &[ConfigParameter] = &[
     }),
     fixed("proto-max-bulk-len", |connection| connection.limits().argument_bytes_max.to_string()),
 ];
+
+/// Applications add the letters that they need at their start. Only an operator can take away those of another.
+fn set_keyspace_events(connection: &RedisConnection<'_>, value: &[u8]) -> Result<(), Reply> {
+    let setting = String::from_utf8_lossy(value).parse::<KeyspaceEvents>().map_err(|error| {
+        Reply::error(format!("ERR CONFIG SET failed: 'notify-keyspace-events': {error}"))
+    })?;
+    let grant = connection.client.context.grant();
+    let events = &connection.server.events;
+    if grant.check_unconfined(Scope::Operate).is_ok() {
+        events.set(|_| setting);
+    } else {
+        grant.check_scope(Scope::Write).map_err(error_reply)?;
+        events.set(|present| present.union(setting));
+    }
+    Ok(())
+}
 
 impl RedisConnection<'_> {
     pub(super) fn config(&mut self, arguments: &[Bytes]) -> CommandResult {

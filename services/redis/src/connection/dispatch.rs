@@ -17,6 +17,8 @@ use crate::clients::Blockage;
 use crate::error::{excerpt, refused};
 use crate::lock;
 
+const CACHING: &str = "client|caching";
+
 /// A request that the connection may make.
 pub(super) enum AdmittedRequest {
     Data(Invocation),
@@ -45,11 +47,17 @@ impl RedisConnection<'_> {
             Ok(Some(AdmittedRequest::Data(invocation)))
                 if is_pipelined(&invocation, self.client.database) =>
             {
-                self.pending.add(self.command, Unit::One(invocation));
+                self.add_unit(Unit::One(invocation));
+            }
+            // It comes before each cached read, so it must not split the pipeline.
+            Ok(Some(request)) if self.command == CACHING => {
+                let answer = self.set_caching(&request.words()[2..]);
+                self.pending.add_reply(answer.unwrap_or_else(|error| error));
             }
             Ok(Some(request)) => Box::pin(self.run_alone(request)).await?,
         }
         self.request_bytes = 0;
+        self.end_caching();
         Ok(())
     }
 
@@ -93,7 +101,10 @@ impl RedisConnection<'_> {
             self.check_pubsub(&words[1..])?;
         }
         // No rate limit refuses these commands, because the rest of a pipeline would run wrongly without them.
-        if !matches!(name, "multi" | "exec" | "discard" | "watch" | "unwatch" | "select") {
+        if !matches!(
+            self.command,
+            "multi" | "exec" | "discard" | "watch" | "unwatch" | "select" | CACHING
+        ) {
             self.admission.admit().map_err(|refusal| refused(&refusal))?;
         }
         Ok(request)
@@ -160,7 +171,7 @@ impl RedisConnection<'_> {
             CommandAction::Unsubscribe(by) => return self.unsubscribe(by, arguments).await,
         };
         self.finish(began, answer.unwrap_or_else(|error| error));
-        Ok(())
+        self.end_reads().await
     }
 
     /// Answers a command that has run alone.

@@ -2,13 +2,16 @@
 //!
 //! They check every grant and home first. After the first deletion, any error is `UNCONFIRMED`.
 
-use tombolo_redis_executor::{DeletionProgress, Invocation, Unit, error_reply, table_of};
+use tombolo_redis_executor::{
+    DeletionProgress, Invocation, PipelineAuthor, Unit, error_reply, table_of,
+};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use super::RedisConnection;
 use super::commands::CommandResult;
 use crate::error::syntax;
+use crate::tracking::TrackingTable;
 
 /// The cursor that begins and ends a scan.
 const NO_CURSOR: &[u8] = b"0";
@@ -35,11 +38,17 @@ impl RedisConnection<'_> {
             self.scan(database, NO_CURSOR, b"1").await?;
         }
         let mut progress = DeletionProgress::default();
+        let author = core::mem::replace(&mut self.client.author, PipelineAuthor::Flush);
+        let mut answer = Ok(Reply::OK);
         for database in databases {
-            let deleted = self.delete_keys(database, &mut progress).await;
-            deleted.map_err(|error| progress.stopped_by(error))?;
+            if let Err(error) = self.delete_keys(database, &mut progress).await {
+                answer = Err(progress.stopped_by(error));
+                break;
+            }
         }
-        Ok(Reply::OK)
+        self.client.author = author;
+        self.server.with_tracking(TrackingTable::invalidate_all);
+        answer
     }
 
     async fn delete_keys(

@@ -37,8 +37,11 @@ impl RedisConnection<'_> {
         let ([token] | [_, token]) = arguments else { return Err(syntax()) };
         if self.server.region.settings().security.tokens {
             let principal = self.admission.authenticate(&String::from_utf8_lossy(token)).await;
-            self.client.context.principal = Some(principal.map_err(|refusal| refused(&refusal))?);
+            let principal = principal.map_err(|refusal| refused(&refusal))?;
+            self.client.context.principal = Some(principal.clone());
             lock(&self.entry.facts).principal.clone_from(&self.client.context.principal);
+            *lock(&self.entry.outbox.principal) = Some(principal.clone());
+            self.server.with_tracking(|table| table.set_principal(self.entry.id, principal));
             self.drop_forbidden_subscriptions();
         }
         Ok(Reply::OK)
@@ -77,7 +80,10 @@ impl RedisConnection<'_> {
         if let Some(name) = name {
             self.set_name(name)?;
         }
+        // Queued invalidations have the form of the earlier protocol.
+        self.send_all_messages();
         self.client.protocol = protocol;
+        self.share_facts();
         let facts = [
             ("server", Reply::bulk("redis")),
             ("version", Reply::bulk(VERSION)),
@@ -108,6 +114,7 @@ impl RedisConnection<'_> {
         self.reply_mode = ReplyMode::On;
         self.client.database = 0;
         self.client.protocol = Protocol::Resp2;
+        self.stop_tracking();
         self.subscriptions.clear();
         self.unwatch()?;
         Ok(Reply::Status("RESET".into()))

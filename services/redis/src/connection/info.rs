@@ -85,6 +85,7 @@ fn clients(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
     fields.add("connected_clients", server.clients.count());
     fields.add("maxclients", server.region.settings().http.connections_max);
     fields.add("blocked_clients", server.metrics.blocked.get());
+    fields.add("tracking_clients", server.with_tracking(|table| table.counts()).clients);
 }
 
 fn memory(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
@@ -115,6 +116,10 @@ fn stats(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
     fields.add("total_net_output_bytes", traffic.sent_bytes);
     fields.add("pubsub_channels", server.channels.count(SubscribeBy::Name));
     fields.add("pubsub_patterns", server.channels.count(SubscribeBy::Pattern));
+    let tracked = server.with_tracking(|table| table.counts());
+    fields.add("tracking_total_keys", tracked.keys);
+    fields.add("tracking_total_items", tracked.items);
+    fields.add("tracking_total_prefixes", tracked.prefixes);
     fields.add("pubsubshard_channels", server.channels.count(SubscribeBy::Shard));
 }
 

@@ -6,7 +6,7 @@ use tombolo_replication::Gate;
 use tombolo_resp::{Bytes, Parser, Reply};
 
 use super::RedisConnection;
-use super::commands::{CommandAction, CommandResult, PlainHandler};
+use super::commands::{CommandAction, CommandResult, PlainHandler, full_name};
 use super::dispatch::AdmittedRequest;
 use super::handshake::parse_database;
 use super::scripts::QueuedScripts;
@@ -104,6 +104,11 @@ impl Multi {
         Ok(())
     }
 
+    /// True if it has queued this subcommand of `CLIENT`.
+    fn has(&self, subcommand: &str) -> bool {
+        self.others.iter().any(|queued| full_name("client", &queued.words) == subcommand)
+    }
+
     fn forget_if_failed(&mut self) {
         if let Some(failure) = self.failure.take() {
             self.fail(failure);
@@ -139,7 +144,7 @@ impl RedisConnection<'_> {
         match request {
             AdmittedRequest::Other(CommandAction::Exec, _) if fits_pipeline => {
                 let invocations = core::mem::take(&mut multi.invocations);
-                self.pending.add(self.command, Unit::Multi { watched: Vec::new(), invocations });
+                self.add_unit(Unit::Multi { watched: Vec::new(), invocations });
                 self.multi = None;
             }
             AdmittedRequest::Other(action, _) if is_never_queued(action) => {
@@ -164,6 +169,15 @@ impl RedisConnection<'_> {
             return Err(multi.failure.unwrap_or_else(|| Reply::error(DISCARDED)));
         }
         let database = multi.database.unwrap_or(self.client.database);
+        // `CLIENT` runs after the reads, so a queued one cannot choose among them.
+        let has_untracked_reads = multi.has("client|tracking") && !multi.invocations.is_empty();
+        match &mut self.tracking {
+            Some(tracking) if multi.has("client|caching") => {
+                tracking.begin_all_reads(&multi.invocations)
+            }
+            Some(tracking) => tracking.begin_reads(&multi.invocations),
+            None => {}
+        }
         let mut data_replies = self.client.exec(database, multi.invocations).await?.into_iter();
         let mut replies = Vec::new();
         let mut room = self.limits().request_bytes_max;
@@ -179,6 +193,9 @@ impl RedisConnection<'_> {
             replies.push(reply);
         }
         replies.extend(data_replies);
+        if has_untracked_reads {
+            self.server.with_tracking(|table| table.invalidate_client(self.entry.id));
+        }
         Ok(Reply::Array(replies))
     }
 

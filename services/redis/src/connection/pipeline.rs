@@ -25,7 +25,7 @@ pub(super) struct PendingCommands {
 }
 
 impl PendingCommands {
-    pub(super) fn add(&mut self, command: &'static str, unit: Unit) {
+    fn add(&mut self, command: &'static str, unit: Unit) {
         for invocation in unit.invocations() {
             self.bytes += Parser::bytes_of(&invocation.request);
         }
@@ -44,6 +44,13 @@ impl PendingCommands {
 }
 
 impl RedisConnection<'_> {
+    pub(super) fn add_unit(&mut self, unit: Unit) {
+        if let Some(tracking) = &mut self.tracking {
+            tracking.begin_reads(unit.invocations());
+        }
+        self.pending.add(self.command, unit);
+    }
+
     /// Executes the pipeline, and waits until the client has room for more replies.
     pub(super) async fn execute_pending(&mut self) -> Result<(), Closed> {
         self.send_known_replies();
@@ -67,6 +74,7 @@ impl RedisConnection<'_> {
                 }
             }
             self.pending.bytes = 0;
+            self.end_reads().await?;
         }
         self.wait_for_room().await
     }

@@ -8,12 +8,14 @@ use std::sync::Arc;
 
 use tombolo_keyspace::matches;
 use tombolo_redis_executor::channel::{check_grant, check_lengths};
+use tombolo_redis_executor::error_reply;
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 
 use super::commands::{CommandResult, subcommand, unknown_subcommand};
 use super::{Closed, RedisConnection};
-use crate::channels::{SubscribeBy, SubscriberOutbox, SubscriptionSets};
+use crate::channels::{SubscribeBy, SubscriberOutbox, SubscriptionSets, notifications};
+use crate::events::Audience;
 use crate::{ServerState, sentinel};
 
 /// The memory of a subscription beside its name.
@@ -69,6 +71,9 @@ impl Subscriptions {
             self.server.peers.add_subscribers(by, name, 1);
             self.bytes += SUBSCRIPTION_BYTES + name.len();
             self.server.metrics.subscriptions.inc();
+            if by.may_get_events(name) {
+                self.server.events.add_listener(Audience::Subscription);
+            }
         }
         Ok(())
     }
@@ -79,6 +84,9 @@ impl Subscriptions {
             self.server.peers.add_subscribers(by, name, -1);
             self.bytes -= SUBSCRIPTION_BYTES + name.len();
             self.server.metrics.subscriptions.dec();
+            if by.may_get_events(name) {
+                self.server.events.remove_listener(Audience::Subscription);
+            }
         }
     }
 
@@ -115,6 +123,12 @@ impl RedisConnection<'_> {
         Ok(())
     }
 
+    pub(super) fn send_all_messages(&mut self) {
+        for message in self.subscriptions.outbox.take() {
+            self.stream.push(Cow::Borrowed(&message.reply), self.client.protocol);
+        }
+    }
+
     pub(super) async fn subscribe(
         &mut self,
         by: SubscribeBy,
@@ -122,7 +136,7 @@ impl RedisConnection<'_> {
     ) -> Result<(), Closed> {
         for name in names {
             let added =
-                self.check_channel(by, name).and_then(|()| self.subscriptions.add(by, name));
+                self.check_subscription(by, name).and_then(|()| self.subscriptions.add(by, name));
             let reply = match added {
                 Ok(()) => self.subscriptions.confirmation(by, "subscribe", Some(name)),
                 Err(error) => error,
@@ -156,7 +170,7 @@ impl RedisConnection<'_> {
     pub(super) fn drop_forbidden_subscriptions(&mut self) {
         for by in SubscribeBy::ALL {
             for name in self.subscriptions.all(by) {
-                if self.check_channel(by, &name).is_err() {
+                if self.check_subscription(by, &name).is_err() {
                     self.end_subscription(by, &name);
                 }
             }
@@ -166,9 +180,8 @@ impl RedisConnection<'_> {
     fn end_subscription(&mut self, by: SubscribeBy, name: &Bytes) {
         self.subscriptions.remove(by, name);
         // After the confirmation, a client would take a message for a reply.
-        for message in self.subscriptions.outbox.take() {
-            self.stream.push(Cow::Borrowed(&message.reply), self.client.protocol);
-        }
+        self.share_facts();
+        self.send_all_messages();
         self.send(self.subscriptions.confirmation(by, "unsubscribe", Some(name)));
     }
 
@@ -219,14 +232,22 @@ impl RedisConnection<'_> {
         }
     }
 
+    fn check_subscription(&self, by: SubscribeBy, name: &[u8]) -> Result<(), Reply> {
+        if !notifications::is_reserved(name) {
+            return self.check_channel(by, name);
+        }
+        if by != SubscribeBy::Name || !notifications::is_of_one_key(name) {
+            check_lengths(name, &[])?;
+        }
+        self.client.context.grant().check_scope(Scope::Read).map_err(error_reply)
+    }
+
     fn check_channel(&self, by: SubscribeBy, name: &[u8]) -> Result<(), Reply> {
         check_lengths(name, &[])?;
         if sentinel::is_event(name) {
             return Ok(());
         }
         // A pattern must be granted whatever it matches, so only its literal start counts.
-        let is_wildcard = |byte: &u8| by == SubscribeBy::Pattern && b"*?[\\".contains(byte);
-        let literal = name.split(is_wildcard).next().unwrap_or(name);
-        check_grant(self.client.context.grant(), Scope::Read, literal)
+        check_grant(self.client.context.grant(), Scope::Read, by.literal(name))
     }
 }

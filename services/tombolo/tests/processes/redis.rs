@@ -6,6 +6,7 @@ mod clients;
 mod connections;
 mod copy;
 mod differential;
+mod events;
 mod failover;
 mod homes;
 mod import;
@@ -18,6 +19,7 @@ mod restore;
 mod scripts;
 mod sentinel;
 mod streams;
+mod tracking;
 
 use std::net::SocketAddr;
 use std::path::Path;

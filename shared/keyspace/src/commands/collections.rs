@@ -58,6 +58,14 @@ pub(super) fn remove(tx: &mut Transaction, request: &Request, kind: Kind) -> Out
     for name in names {
         removed += i64::from(collection.remove(name)?);
     }
+    if removed > 0 {
+        let event = match kind {
+            Kind::Hash => "hdel",
+            Kind::Set => "srem",
+            _ => "zrem",
+        };
+        tx.notify(kind.into(), event, key)?;
+    }
     Ok(Reply::Integer(removed))
 }
 

@@ -61,6 +61,7 @@ pub(super) fn copy(tx: &mut Transaction, request: &Request) -> Outcome {
         return Ok(Reply::Integer(0));
     }
     copy_value(tx, source, destination)?;
+    tx.notify_new(destination)?;
     tx.notify(EventClass::Generic, "copy_to", destination)?;
     Ok(Reply::Integer(1))
 }

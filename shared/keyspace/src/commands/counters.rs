@@ -34,18 +34,19 @@ impl CounterPlace<'_> {
 }
 
 pub(super) fn add(tx: &mut Transaction, key: &[u8], place: CounterPlace, amount: i64) -> Outcome {
-    let no_integer = match place {
-        CounterPlace::String => NO_INTEGER,
-        CounterPlace::Field(_) => "ERR hash value is not an integer",
+    let (event, no_integer) = match place {
+        CounterPlace::String => ("incrby", NO_INTEGER),
+        CounterPlace::Field(_) => ("hincrby", "ERR hash value is not an integer"),
     };
-    let mut key = tx.open(key, place.kind())?;
+    let mut counter = tx.open(key, place.kind())?;
     let name = place.name();
-    let old = match key.value(&name)? {
+    let old = match counter.value(&name)? {
         Some(text) => parse_integer(&text).ok_or(no_integer)?,
         None => 0,
     };
     let sum = old.checked_add(amount).ok_or("ERR increment or decrement would overflow")?;
-    key.increment(name, sum.to_string().as_bytes().into())?;
+    counter.increment(name, sum.to_string().as_bytes().into())?;
+    tx.notify(place.kind().into(), event, key)?;
     Ok(Reply::Integer(sum))
 }
 
@@ -55,18 +56,19 @@ pub(super) fn add_float(
     place: CounterPlace,
     amount: &[u8],
 ) -> Outcome {
-    let no_float = match place {
-        CounterPlace::String => NO_FLOAT,
-        CounterPlace::Field(_) => "ERR hash value is not a float",
+    let (event, no_float) = match place {
+        CounterPlace::String => ("incrbyfloat", NO_FLOAT),
+        CounterPlace::Field(_) => ("hincrbyfloat", "ERR hash value is not a float"),
     };
-    let mut key = tx.open(key, place.kind())?;
+    let mut counter = tx.open(key, place.kind())?;
     let name = place.name();
-    let old = key.value(&name)?;
+    let old = counter.value(&name)?;
     let old = old.as_deref().unwrap_or(b"0");
-    key.budget.visit(old)?;
+    counter.budget.visit(old)?;
     let rounded = parse_double(old).ok_or(no_float)? + double(amount)?;
     ensure(rounded.is_finite(), "ERR increment would produce NaN or Infinity")?;
     let sum = add_decimals(old, amount).unwrap_or_else(|| rounded.to_string().as_bytes().into());
-    key.increment(name, sum.clone())?;
+    counter.increment(name, sum.clone())?;
+    tx.notify(place.kind().into(), event, key)?;
     Ok(Reply::Bulk(sum))
 }

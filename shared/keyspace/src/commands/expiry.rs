@@ -6,7 +6,7 @@ use super::conditions::UpdateConditions;
 use crate::arguments::{Request, arguments, arguments_and_rest, command_name, flags, integer, is};
 use crate::command::CommandSection;
 use crate::fault::{Outcome, invalid_deadline};
-use crate::{Command, Transaction};
+use crate::{Command, EventClass, Transaction};
 
 const SECTION: CommandSection = CommandSection("Expiry");
 
@@ -98,25 +98,39 @@ fn expire(tx: &mut Transaction, request: &Request, form: TimeForm) -> Outcome {
     let Some(new) = form.deadline(integer(amount)?, tx.now_ms) else {
         return Err(invalid_deadline(command_name(request)));
     };
-    let mut key = tx.any(key)?;
-    let is_allowed = match key.deadline() {
+    let stored = tx.any(key)?;
+    let is_allowed = match stored.deadline() {
         Some(old) => conditions.allow_replacing(old, new),
         // A key without a deadline lives for ever, so no deadline is greater.
         None => !conditions.if_present && !conditions.if_greater,
     };
-    if key.is_empty() || !is_allowed {
+    if stored.is_empty() || !is_allowed {
         return Ok(Reply::Integer(0));
     }
-    key.expire(Some(new));
+    set_deadline(tx, key, Some(new))?;
     Ok(Reply::Integer(1))
 }
 
 fn persist(tx: &mut Transaction, request: &Request) -> Outcome {
     let [key] = arguments(request)?;
-    let mut key = tx.any(key)?;
-    let had_deadline = key.deadline().is_some();
-    key.expire(None);
-    Ok(Reply::Integer(had_deadline.into()))
+    Ok(Reply::Integer(set_deadline(tx, key, None)?.into()))
+}
+
+/// Sets or removes a key's deadline. Returns true if it had one.
+pub(super) fn set_deadline(
+    tx: &mut Transaction,
+    key: &[u8],
+    deadline: Option<u64>,
+) -> Outcome<bool> {
+    let mut stored = tx.any(key)?;
+    let had_deadline = stored.deadline().is_some();
+    stored.expire(deadline);
+    if deadline.is_some() {
+        tx.notify_stored(EventClass::Generic, "expire", key)?;
+    } else if had_deadline {
+        tx.notify(EventClass::Generic, "persist", key)?;
+    }
+    Ok(had_deadline)
 }
 
 fn show_deadline(tx: &mut Transaction, request: &Request, form: TimeForm) -> Outcome {

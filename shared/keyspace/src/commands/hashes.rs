@@ -9,7 +9,7 @@ use super::element_scans::{PAGES, page_of_elements};
 use crate::arguments::{Request, arguments, arguments_and_rest, double, integer, pairs};
 use crate::command::CommandSection;
 use crate::fault::{Outcome, ensure};
-use crate::{Command, Transaction};
+use crate::{Command, EventClass, Transaction};
 
 const SECTION: CommandSection = CommandSection("Hashes");
 const SORTED: &str =
@@ -83,6 +83,7 @@ fn hset(tx: &mut Transaction, request: &Request) -> Outcome {
     for [field, value] in fields {
         added += i64::from(hash.insert(field.clone(), value.clone())?);
     }
+    tx.notify(EventClass::Hash, "hset", key)?;
     Ok(Reply::Integer(added))
 }
 
@@ -98,5 +99,6 @@ fn hsetnx(tx: &mut Transaction, request: &Request) -> Outcome {
         return Ok(Reply::Integer(0));
     }
     hash.insert(field.clone(), value.clone())?;
+    tx.notify(EventClass::Hash, "hset", key)?;
     Ok(Reply::Integer(1))
 }

@@ -6,7 +6,7 @@ use super::{copy, scans};
 use crate::arguments::{Request, all_arguments, arguments};
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{NO_KEY, Outcome, ensure};
-use crate::{Command, Transaction};
+use crate::{Command, EventClass, Transaction};
 
 const SECTION: CommandSection = CommandSection("Keys");
 const COPIES: &str = "It copies the value, which must fit one write.";
@@ -45,6 +45,7 @@ fn del(tx: &mut Transaction, request: &Request) -> Outcome {
     let mut deleted = 0;
     for key in all_arguments(request) {
         if tx.any(key)?.delete()? {
+            tx.notify(EventClass::Generic, "del", key)?;
             deleted += 1;
         }
     }
@@ -90,6 +91,9 @@ fn rename(tx: &mut Transaction, request: &Request) -> Outcome {
     }
     copy_value(tx, key, new_key)?;
     tx.any(key)?.draft.delete();
+    tx.notify_new(new_key)?;
+    tx.notify(EventClass::Generic, "rename_from", key)?;
+    tx.notify(EventClass::Generic, "rename_to", new_key)?;
     Ok(Reply::OK)
 }
 

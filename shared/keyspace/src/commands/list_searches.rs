@@ -4,7 +4,6 @@ use tombolo_datatypes::redis::Kind::List;
 use tombolo_datatypes::redis::position_between;
 use tombolo_resp::{Bytes, Reply};
 
-use crate::Transaction;
 use crate::arguments::ListEnd::{self, Back, Front};
 use crate::arguments::{
     Request, arguments, arguments_and_rest, at_least, integer, is, magnitude, signed_count,
@@ -12,6 +11,7 @@ use crate::arguments::{
 };
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::open_key::OpenKey;
+use crate::{EventClass, Transaction};
 
 /// The reply of `LINSERT` for a list without the pivot.
 const NO_PIVOT: i64 = -1;
@@ -67,7 +67,9 @@ pub(super) fn linsert(tx: &mut Transaction, request: &Request) -> Outcome {
     let after = position_at(rank);
     let position = position_between(before.as_deref(), after.as_deref(), list.random.next());
     list.insert(position, value.clone())?;
-    Ok(Reply::count(list.len()))
+    let len = list.len();
+    tx.notify(EventClass::List, "linsert", key)?;
+    Ok(Reply::count(len))
 }
 
 pub(super) fn lrem(tx: &mut Transaction, request: &Request) -> Outcome {
@@ -84,6 +86,9 @@ pub(super) fn lrem(tx: &mut Transaction, request: &Request) -> Outcome {
     list.reserve(found.len())?;
     let elements: Vec<_> = found.into_iter().filter_map(|rank| list.at(rank)).collect();
     list.remove_all(&elements)?;
+    if !elements.is_empty() {
+        tx.notify(EventClass::List, "lrem", key)?;
+    }
     Ok(Reply::count(elements.len()))
 }
 

@@ -15,7 +15,7 @@ use crate::arguments::{
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{NO_KEY, Outcome, ensure};
 use crate::open_key::OpenKey;
-use crate::{Blocking, Command, Transaction};
+use crate::{Blocking, Command, EventClass, Transaction};
 
 const SECTION: CommandSection = CommandSection("Lists");
 
@@ -59,8 +59,9 @@ fn outermost(list: &mut OpenKey, end: ListEnd) -> Option<Element> {
 }
 
 /// Adds each value at one end, and replies with the new length.
-fn push_values(list: &mut OpenKey, values: &[Bytes], to: ListEnd) -> Outcome {
-    let mut edge = outermost(list, to).map(|element| element.name);
+fn push_values(tx: &mut Transaction, key: &[u8], values: &[Bytes], to: ListEnd) -> Outcome {
+    let mut list = tx.open(key, List)?;
+    let mut edge = outermost(&mut list, to).map(|element| element.name);
     for value in values {
         let position = match to {
             Front => position_between(None, edge.as_deref(), list.random.next()),
@@ -69,21 +70,22 @@ fn push_values(list: &mut OpenKey, values: &[Bytes], to: ListEnd) -> Outcome {
         list.insert(position.clone(), value.clone())?;
         edge = Some(position);
     }
-    Ok(Reply::count(list.len()))
+    let len = list.len();
+    tx.notify(EventClass::List, if to == Front { "lpush" } else { "rpush" }, key)?;
+    Ok(Reply::count(len))
 }
 
 fn push(tx: &mut Transaction, request: &Request, to: ListEnd) -> Outcome {
     let ([key], values) = arguments_and_rest(request)?;
-    push_values(&mut tx.open(key, List)?, values, to)
+    push_values(tx, key, values, to)
 }
 
 fn push_to_existing(tx: &mut Transaction, request: &Request, to: ListEnd) -> Outcome {
     let ([key], values) = arguments_and_rest(request)?;
-    let mut list = tx.open(key, List)?;
-    if list.is_empty() {
+    if tx.open(key, List)?.is_empty() {
         return Ok(Reply::Integer(0));
     }
-    push_values(&mut list, values, to)
+    push_values(tx, key, values, to)
 }
 
 fn pop(tx: &mut Transaction, request: &Request, from: ListEnd) -> Outcome {
@@ -94,10 +96,16 @@ fn pop(tx: &mut Transaction, request: &Request, from: ListEnd) -> Outcome {
     let count = pop_count(rest)?;
     tx.record_pop(key, List)?;
     let mut list = tx.open(key, List)?;
+    if count.is_some() && list.is_empty() {
+        return Ok(Reply::NullArray);
+    }
+    let mut popped = list.pop(count.unwrap_or(1), from)?;
+    if !popped.is_empty() {
+        tx.notify_pop(List, from, key)?;
+    }
     Ok(match count {
-        Some(_) if list.is_empty() => Reply::NullArray,
-        Some(count) => Reply::Array(values(list.pop(count, from)?)),
-        None => list.pop(1, from)?.pop().map(|element| element.value).into(),
+        Some(_) => Reply::Array(values(popped)),
+        None => popped.pop().map(|element| element.value).into(),
     })
 }
 
@@ -139,8 +147,9 @@ fn move_element(tx: &mut Transaction, request: &Request) -> Outcome {
     };
     tx.record_acquisition(AcquisitionKind::Pop, source);
     // The push comes first, so a list that rotates its only element keeps its deadline.
-    push_values(&mut tx.open(destination, List)?, core::slice::from_ref(&element.value), to)?;
+    push_values(tx, destination, core::slice::from_ref(&element.value), to)?;
     tx.any(source)?.remove(&element.name)?;
+    tx.notify_pop(List, from, source)?;
     Ok(Reply::Bulk(element.value))
 }
 
@@ -166,6 +175,7 @@ fn lset(tx: &mut Transaction, request: &Request) -> Outcome {
     ensure(!list.is_empty(), NO_KEY)?;
     let element = element_at(&mut list, integer(index)?).ok_or("ERR index out of range")?;
     list.insert(element.name, value.clone())?;
+    tx.notify(EventClass::List, "lset", key)?;
     Ok(Reply::OK)
 }
 
@@ -184,6 +194,9 @@ fn ltrim(tx: &mut Transaction, request: &Request) -> Outcome {
     let stop = integer(stop)?;
     let mut list = tx.open(key, List)?;
     let kept = ranks(start, stop, list.len());
-    list.retain(&[kept])?;
+    if !list.is_empty() {
+        list.retain(&[kept])?;
+        tx.notify(EventClass::List, "ltrim", key)?;
+    }
     Ok(Reply::OK)
 }

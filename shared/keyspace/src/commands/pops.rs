@@ -69,6 +69,7 @@ impl<'a> Pop<'a> {
             if popped.is_empty() {
                 continue;
             }
+            tx.notify_pop(self.kind, self.from, key)?;
             let mut reply = match (self.kind, self.count) {
                 (Kind::List, None) => values(popped),
                 (Kind::List, Some(_)) => vec![Reply::Array(values(popped))],

@@ -10,10 +10,10 @@ use tombolo_datatypes::redis::{Draft, Element};
 use tombolo_resp::{Bytes, Reply};
 
 use super::collections::{entries, names};
-use crate::Transaction;
 use crate::arguments::{ListEnd, Request, arguments, arguments_and_rest, integer, ranks, word};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::open_key::OpenKey;
+use crate::{EventClass, Transaction};
 
 const READ_OPTIONS: &[&str] = &["withscores", "limit", "rev", "byscore", "bylex"];
 const STORE_OPTIONS: &[&str] = &["limit", "rev", "byscore", "bylex"];
@@ -172,7 +172,9 @@ fn read_with(tx: &mut Transaction, request: &Request, fixed: RangeOptions) -> Ou
 pub(super) fn zrangestore(tx: &mut Transaction, request: &Request) -> Outcome {
     let ([destination, key_and_bounds @ ..], options) = arguments_and_rest::<4>(request)?;
     let members = RangeOptions::NONE.parse(options, STORE_OPTIONS)?.select(tx, key_and_bounds)?;
-    tx.replace(destination, SortedSet, members)
+    let reply = tx.replace(destination, SortedSet, members)?;
+    tx.notify_stored(EventClass::SortedSet, "zrangestore", destination)?;
+    Ok(reply)
 }
 
 pub(super) fn count(tx: &mut Transaction, request: &Request, by: By) -> Outcome {
@@ -181,7 +183,16 @@ pub(super) fn count(tx: &mut Transaction, request: &Request, by: By) -> Outcome 
 }
 
 pub(super) fn remove(tx: &mut Transaction, request: &Request, by: By) -> Outcome {
-    let (mut set, ranks) = locate(tx, arguments(request)?, by, ListEnd::Front)?;
+    let key_and_bounds @ [key, ..] = arguments::<3>(request)?;
+    let (mut set, ranks) = locate(tx, key_and_bounds, by, ListEnd::Front)?;
     set.retain(&[0..ranks.start, ranks.end..set.len()])?;
+    if !ranks.is_empty() {
+        let event = match by {
+            By::Rank => "zremrangebyrank",
+            By::Score => "zremrangebyscore",
+            By::Name => "zremrangebylex",
+        };
+        tx.notify(EventClass::SortedSet, event, key)?;
+    }
     Ok(Reply::count(ranks.len()))
 }

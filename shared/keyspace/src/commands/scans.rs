@@ -186,6 +186,7 @@ pub(super) fn flushdb(tx: &mut Transaction, request: &Request) -> Outcome {
         deleted.push(key.clone());
         Ok(())
     })?;
+    tx.log.has_flushed = true;
     for key in deleted {
         tx.save(&key);
         tx.drafts.entry(key).or_default().clear();

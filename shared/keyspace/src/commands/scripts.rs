@@ -62,6 +62,7 @@ fn run_script(tx: &mut Transaction, request: &Request, access: KeyAccess) -> Out
         .ok_or("ERR Number of keys can't be greater than number of args")?;
     let script = ScriptState::default();
     let published = tx.store.published();
+    let raised = tx.log.events.len();
     tx.set_savepoint();
     let reply = (tx.eval)(Script {
         source,
@@ -84,6 +85,7 @@ fn run_script(tx: &mut Transaction, request: &Request, access: KeyAccess) -> Out
         },
     };
     tx.store.keep_published(published);
+    tx.log.events.truncate(raised);
     tx.roll_back();
     Err(CommandFault::Error(line))
 }

@@ -14,7 +14,7 @@ use crate::arguments::{
 };
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{Outcome, SYNTAX, ensure};
-use crate::{Command, Transaction};
+use crate::{Command, EventClass, Transaction};
 
 const SECTION: CommandSection = CommandSection("Sets");
 
@@ -28,14 +28,14 @@ pub(super) const COMMANDS: &[Command] = &[
     SECTION.read("scard", 2, |tx, request| collections::length(tx, request, Set)),
     SECTION.read("sdiff", -2, |tx, request| show(tx, request, difference)).keys(KeyArguments::All),
     SECTION
-        .write("sdiffstore", -3, |tx, request| store(tx, request, difference))
+        .write("sdiffstore", -3, |tx, request| store(tx, request, difference, "sdiffstore"))
         .keys(KeyArguments::All),
     SECTION
         .read("sinter", -2, |tx, request| show(tx, request, intersection))
         .keys(KeyArguments::All),
     SECTION.read("sintercard", -3, sintercard).key_count_at(1),
     SECTION
-        .write("sinterstore", -3, |tx, request| store(tx, request, intersection))
+        .write("sinterstore", -3, |tx, request| store(tx, request, intersection, "sinterstore"))
         .keys(KeyArguments::All),
     SECTION.read("sismember", 3, |tx, request| collections::get(tx, request, Set)),
     SECTION
@@ -49,7 +49,7 @@ pub(super) const COMMANDS: &[Command] = &[
     SECTION.read("sscan", -3, |tx, request| page_of_elements(tx, request, Set)).differs(PAGES),
     SECTION.read("sunion", -2, |tx, request| show(tx, request, union)).keys(KeyArguments::All),
     SECTION
-        .write("sunionstore", -3, |tx, request| store(tx, request, union))
+        .write("sunionstore", -3, |tx, request| store(tx, request, union, "sunionstore"))
         .keys(KeyArguments::All),
 ];
 
@@ -62,6 +62,9 @@ fn sadd(tx: &mut Transaction, request: &Request) -> Outcome {
     let mut added = 0;
     for member in members {
         added += i64::from(set.insert(member.clone(), Bytes::default())?);
+    }
+    if added > 0 {
+        tx.notify(EventClass::Set, "sadd", key)?;
     }
     Ok(Reply::Integer(added))
 }
@@ -79,6 +82,9 @@ fn spop(tx: &mut Transaction, request: &Request) -> Outcome {
     let mut set = tx.open(key, Set)?;
     let picked = sample(&mut set, count.unwrap_or(1))?;
     set.remove_all(&picked)?;
+    if !picked.is_empty() {
+        tx.notify(EventClass::Set, "spop", key)?;
+    }
     let mut members = names(picked);
     Ok(match count {
         Some(_) => Reply::Set(members),
@@ -94,8 +100,12 @@ fn smove(tx: &mut Transaction, request: &Request) -> Outcome {
         // A destination of the wrong kind is an error even if nothing moves.
         let mut destination = tx.open(destination_key, Set)?;
         if is_member {
-            destination.insert(member.clone(), Bytes::default())?;
+            let is_added = destination.insert(member.clone(), Bytes::default())?;
             tx.any(source_key)?.remove(member)?;
+            tx.notify(EventClass::Set, "srem", source_key)?;
+            if is_added {
+                tx.notify(EventClass::Set, "sadd", destination_key)?;
+            }
         }
     }
     Ok(Reply::Integer(is_member.into()))
@@ -106,10 +116,17 @@ fn show(tx: &mut Transaction, request: &Request, combine: Combine) -> Outcome {
     Ok(Reply::Set(names(members)))
 }
 
-fn store(tx: &mut Transaction, request: &Request, combine: Combine) -> Outcome {
+fn store(
+    tx: &mut Transaction,
+    request: &Request,
+    combine: Combine,
+    event: &'static str,
+) -> Outcome {
     let ([destination], keys) = arguments_and_rest(request)?;
     let members = combine(tx, keys)?;
-    tx.replace(destination, Set, members)
+    let reply = tx.replace(destination, Set, members)?;
+    tx.notify_stored(EventClass::Set, event, destination)?;
+    Ok(reply)
 }
 
 fn sintercard(tx: &mut Transaction, request: &Request) -> Outcome {

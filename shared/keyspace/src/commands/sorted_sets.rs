@@ -15,7 +15,7 @@ use crate::arguments::ListEnd::{self, Back, Front};
 use crate::arguments::{Request, arguments, arguments_and_rest, double, flags, pop_count};
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{Outcome, SYNTAX, ensure};
-use crate::{Command, Transaction};
+use crate::{Command, EventClass, Transaction};
 
 const SECTION: CommandSection = CommandSection("Sorted sets");
 
@@ -120,6 +120,7 @@ impl<'a> ScoreUpdate<'a> {
         }
         let mut set = tx.open(self.key, SortedSet)?;
         let mut count = 0;
+        let mut has_changed = false;
         for [score, member] in self.scores_and_members {
             let old = set.get(member).map(|stored| score_of(&stored));
             // Adding zero turns -0 into 0.
@@ -128,9 +129,13 @@ impl<'a> ScoreUpdate<'a> {
                 continue;
             }
             let is_added = set.insert(member.clone(), score_bytes(new))?;
+            has_changed |= old != Some(new);
             if is_added || (self.counts_changes && old != Some(new)) {
                 count += 1;
             }
+        }
+        if has_changed {
+            tx.notify(EventClass::SortedSet, "zadd", self.key)?;
         }
         Ok(Reply::Integer(count))
     }
@@ -148,6 +153,9 @@ impl<'a> ScoreUpdate<'a> {
         }
         ensure(!new.is_nan(), "ERR resulting score is not a number (NaN)")?;
         set.increment(member.clone(), score_bytes(new))?;
+        if old != Some(new) {
+            tx.notify(EventClass::SortedSet, "zincr", self.key)?;
+        }
         Ok(Reply::Double(new))
     }
 }
@@ -176,6 +184,9 @@ fn pop(tx: &mut Transaction, request: &Request, from: ListEnd) -> Outcome {
     let count = pop_count(rest)?;
     tx.record_pop(key, SortedSet)?;
     let popped = tx.open(key, SortedSet)?.pop(count.unwrap_or(1), from)?;
+    if !popped.is_empty() {
+        tx.notify_pop(SortedSet, from, key)?;
+    }
     let replies = entries(popped, SortedSet);
     Ok(if count.is_some() { Reply::Pairs(replies) } else { Reply::Array(replies) })
 }

@@ -4,7 +4,7 @@ use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Reply};
 
 use super::counters::{self, CounterPlace, DECIMALS};
-use super::expiry::TimeForm;
+use super::expiry::{TimeForm, set_deadline};
 use super::set_options::{ExpiryOption, SetCondition, SetOptions};
 use crate::acquisitions::AcquisitionKind;
 use crate::arguments::{
@@ -12,7 +12,7 @@ use crate::arguments::{
 };
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{Outcome, ensure};
-use crate::{Command, Transaction};
+use crate::{Command, EventClass, Transaction};
 
 const SECTION: CommandSection = CommandSection("Strings");
 
@@ -44,7 +44,7 @@ pub(super) const COMMANDS: &[Command] = &[
 fn set(tx: &mut Transaction, request: &Request) -> Outcome {
     let ([key, value], options) = arguments_and_rest(request)?;
     let options = SetOptions::parse(options, &["nx", "xx", "get", "keepttl"])?;
-    let mut deadline = match options.expiry {
+    let deadline = match options.expiry {
         Some(expiry) => expiry.deadline(request, tx.now_ms)?,
         None => None,
     };
@@ -52,19 +52,19 @@ fn set(tx: &mut Transaction, request: &Request) -> Outcome {
         tx.record_acquisition(AcquisitionKind::Lock, key);
     }
     let old = if options.returns_old { read_string(tx, key)? } else { None };
-    let mut key = tx.any(key)?;
+    let mut string = tx.any(key)?;
     let is_allowed = match options.condition {
-        Some(SetCondition::IfAbsent) => key.is_empty(),
-        Some(SetCondition::IfPresent) => !key.is_empty(),
+        Some(SetCondition::IfAbsent) => string.is_empty(),
+        Some(SetCondition::IfPresent) => !string.is_empty(),
         None => true,
     };
     if !is_allowed {
         return Ok(old.into());
     }
-    if let Some(ExpiryOption::Keep) = options.expiry {
-        deadline = key.deadline();
-    }
-    key.set(value.clone(), deadline)?;
+    let keeps_deadline = matches!(options.expiry, Some(ExpiryOption::Keep));
+    let stored_deadline = if keeps_deadline { string.deadline() } else { deadline };
+    string.set(value.clone(), stored_deadline)?;
+    tx.notify_set(key, deadline)?;
     Ok(if options.returns_old { old.into() } else { Reply::OK })
 }
 
@@ -72,12 +72,14 @@ fn set_expiring(tx: &mut Transaction, request: &Request, form: TimeForm) -> Outc
     let [key, amount, value] = arguments(request)?;
     let deadline = ExpiryOption::Time(form, amount).deadline(request, tx.now_ms)?;
     tx.any(key)?.set(value.clone(), deadline)?;
+    tx.notify_set(key, deadline)?;
     Ok(Reply::OK)
 }
 
 fn mset(tx: &mut Transaction, request: &Request) -> Outcome {
     for [key, value] in pairs(request, all_arguments(request))? {
         tx.any(key)?.set(value.clone(), None)?;
+        tx.notify_set(key, None)?;
     }
     Ok(Reply::OK)
 }
@@ -115,9 +117,10 @@ fn mget(tx: &mut Transaction, request: &Request) -> Outcome {
 
 fn getset(tx: &mut Transaction, request: &Request) -> Outcome {
     let [key, value] = arguments(request)?;
-    let mut key = tx.open(key, Kind::String)?;
-    let old = key.string()?;
-    key.set(value.clone(), None)?;
+    let mut string = tx.open(key, Kind::String)?;
+    let old = string.string()?;
+    string.set(value.clone(), None)?;
+    tx.notify_set(key, None)?;
     Ok(old.into())
 }
 
@@ -126,16 +129,20 @@ fn getdel(tx: &mut Transaction, request: &Request) -> Outcome {
     let mut string = tx.open(key, Kind::String)?;
     let old = string.string()?;
     string.draft.delete();
+    if old.is_some() {
+        tx.notify(EventClass::Generic, "del", key)?;
+    }
     Ok(old.into())
 }
 
 fn getex(tx: &mut Transaction, request: &Request) -> Outcome {
     let ([key], options) = arguments_and_rest(request)?;
     let options = SetOptions::parse(options, &["persist"])?;
-    let mut key = tx.open(key, Kind::String)?;
-    let Some(value) = key.string()? else { return Ok(Reply::Null) };
+    let mut string = tx.open(key, Kind::String)?;
+    let Some(value) = string.string()? else { return Ok(Reply::Null) };
     if let Some(expiry) = options.expiry {
-        key.expire(expiry.deadline(request, key.now_ms)?);
+        let deadline = expiry.deadline(request, string.now_ms)?;
+        set_deadline(tx, key, deadline)?;
     }
     Ok(Reply::Bulk(value))
 }
@@ -207,15 +214,16 @@ fn setrange(tx: &mut Transaction, request: &Request) -> Outcome {
 
 /// Writes `part` at an offset, or else at the end.
 fn overwrite(tx: &mut Transaction, key: &[u8], offset: Option<usize>, part: &[u8]) -> Outcome {
-    let mut key = tx.open(key, Kind::String)?;
-    let old = key.string()?.unwrap_or_default();
+    let mut string = tx.open(key, Kind::String)?;
+    let old = string.string()?.unwrap_or_default();
     let start = offset.unwrap_or(old.len());
     let len = start.saturating_add(part.len()).max(old.len());
-    key.budget.check_value(len)?;
-    key.budget.spend_written(len)?;
+    string.budget.check_value(len)?;
+    string.budget.spend_written(len)?;
     let mut value = vec![0; len];
     value[..old.len()].copy_from_slice(&old);
     value[start..][..part.len()].copy_from_slice(part);
-    key.draft.set(value.into(), key.draft.deadline());
+    string.draft.set(value.into(), string.draft.deadline());
+    tx.notify(EventClass::String, if offset.is_some() { "setrange" } else { "append" }, key)?;
     Ok(Reply::count(len))
 }

@@ -5,6 +5,7 @@ use tombolo_replication::TableId;
 use tombolo_replication::leader::ItemCommand;
 use tombolo_replication::request::Ttl;
 
+use crate::DeadlineEntry;
 use crate::test_store::{NEVER_SEALS, TestStore, item};
 
 /// Writes an item that expires `ttl_ms` after the announced time.
@@ -103,4 +104,30 @@ fn an_item_beyond_the_horizon_waits_for_the_next_one() {
     region.advance_horizon();
     region.commit_and_install();
     assert_eq!(stored(&region), [0, 0, 0]);
+}
+
+#[test]
+fn pages_list_the_current_deadlines_of_the_state_and_the_layers() {
+    let (mut region, table) = with_table();
+    for (key, ttl_ms) in [("stored", 300), ("renewed", 100), ("persisted", 200), ("late", 900)] {
+        put(&mut region, table, key, ttl_ms);
+    }
+    region.commit_and_install();
+    put(&mut region, table, "renewed", 300);
+    region.put_json(&item(table, "persisted"), "1");
+    region.commit();
+    let end = DeadlineEntry::start_of(900);
+    for bytes_max in [0, 1 << 20] {
+        let mut start = DeadlineEntry::start_of(1);
+        let mut listed = Vec::new();
+        while start < end {
+            let page = region.view().deadlines(&[table], start..end.clone(), bytes_max).unwrap();
+            listed.extend(page.entries);
+            start = page.end;
+        }
+        assert_eq!(
+            listed,
+            ["renewed", "stored"].map(|key| DeadlineEntry::new(300, &item(table, key)))
+        );
+    }
 }

@@ -336,6 +336,16 @@ impl StateSource for RemoteSnapshot {
         Ok(self.entries(range, |_, write| tentative::decode(write)))
     }
 
+    fn deadlines(
+        &self,
+        at_ms: u64,
+        key: &[u8],
+    ) -> Result<Scan<'_, (u64, Box<[u8]>)>, StorageError> {
+        let start = deadlines::deadline_entry(at_ms, key);
+        let range = rest_of(KeySection::Deadlines, Bound::Included(&start));
+        Ok(self.entries(range, |entry, _| deadlines::parts(entry)))
+    }
+
     fn deadline_after(&self, time_ms: u64) -> Result<Option<u64>, StorageError> {
         match self.earliest_deadline {
             Some(earliest_ms) if earliest_ms <= time_ms => {

@@ -10,6 +10,7 @@ use tombolo_simulation::Random;
 
 use self::replies::normalize;
 use self::requests::{RequestWords, pick, request};
+use super::events::events_so_far;
 use super::{start_alone, start_redis};
 use crate::support::{RespClient, TestSeed};
 
@@ -50,6 +51,31 @@ fn a_region_answers_random_commands_as_redis_does() {
         }
     }
     assert_eq!(unsent, BTreeSet::new());
+}
+
+#[test]
+fn a_region_raises_the_keyspace_events_of_redis() {
+    let seed = TestSeed::of("a_region_raises_the_keyspace_events_of_redis", 71);
+    let cluster = start_alone(&|_| {});
+    let (_redis, address, _) = start_redis(cluster.folder(), &[]);
+    let mut servers = [cluster.at("a").redis(), address].map(|address| {
+        let [client, mut subscriber] = [address; 2].map(|to| RespClient::connect(to).unwrap());
+        // Redis raises `expired` at a time of its choice.
+        subscriber.ask("CONFIG SET notify-keyspace-events Eg$lshztn; PSUBSCRIBE __key*");
+        (client, subscriber)
+    });
+    let mut random = Random::new(seed.get());
+    let mut count = 0;
+    for _ in 0..ROUNDS / 2 {
+        let (names, requests) = pipeline(&mut random);
+        let [own, real] = servers.each_mut().map(|(client, subscriber)| {
+            exchange(client, &names, &requests);
+            events_so_far(client, subscriber)
+        });
+        assert_eq!(own, real, "Redis is on the right, after\n{}", shown(&requests));
+        count += own.len();
+    }
+    assert!(count > ROUNDS, "{count} events");
 }
 
 /// Returns the names of some commands, and the requests that run them: plainly, in `MULTI` or in scripts.

@@ -133,3 +133,41 @@ fn a_rate_limit_refuses_no_command_that_later_ones_depend_on() {
     let replies = RespClient::to(a).ask(&(login + "SELECT 1; WATCH k; MULTI; EXEC"));
     assert!(replies.contains("TRYAGAIN") && replies.ends_with("; OK; OK; OK; []"), "{replies}");
 }
+
+#[test]
+fn events_and_invalidations_name_only_granted_keys() {
+    let cluster = start_alone(&listen_for_redis);
+    let a = cluster.at("a");
+    let token = issue(
+        a,
+        &json!({"name": "ann", "scopes": ["read", "write"], "tables": ["redis-0"], "key_prefix": "ann:"}),
+    );
+    let reader = issue(a, &json!({"name": "reader", "scopes": ["read"]}));
+    let [mut ann, mut cache, mut other] = [a; 3].map(RespClient::to);
+    let set = "CONFIG SET notify-keyspace-events";
+    assert_eq!(
+        other.ask(&format!("AUTH {reader}; {set} E$")),
+        "OK; NOPERM the token lacks the scope write"
+    );
+    assert_eq!(
+        ann.ask(&format!(
+            "AUTH {token}; {set} E$; {set} Ex; CONFIG GET notify*; PSUBSCRIBE __key*"
+        )),
+        "OK; OK; OK; [notify-keyspace-events $xE]; [psubscribe __key* 1]"
+    );
+    assert!(
+        cache
+            .ask(&format!("HELLO 3 AUTH default {token}; CLIENT TRACKING ON BCAST"))
+            .ends_with("OK")
+    );
+
+    other.ask(&format!("AUTH {}; PUBLISH __keys secret", create(a, "all")));
+    assert_eq!(
+        other.ask("SELECT 1; SET ann:1 v; SELECT 0; MSET bob:0 v ann:0 v"),
+        "OK; OK; OK; OK"
+    );
+    assert_eq!(ann.next_text(), "[pmessage __key* __keyevent@0__:set ann:0]");
+    assert_eq!(cache.next_text(), "[invalidate [ann:0]]");
+    assert_eq!(cache.ask(&format!("AUTH {reader}")), "OK");
+    assert_eq!(cache.next_text(), "[invalidate nil]");
+}
