@@ -32,6 +32,7 @@ impl Target {
                 "frame-",
                 "change-",
                 "probe",
+                "redis-listener-",
                 "borrow",
                 "item-",
                 "token-pull",
