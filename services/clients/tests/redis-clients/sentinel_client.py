@@ -2,12 +2,16 @@
 
 import sys
 
-from redis.backoff import ConstantBackoff
-from redis.retry import Retry
+import redis
 from redis.sentinel import Sentinel
 
 regions = Sentinel([("127.0.0.1", int(port)) for port in sys.argv[1:]], socket_timeout=30)
-client = regions.master_for("mymaster", retry=Retry(ConstantBackoff(0.1), 10))
+client = regions.master_for("mymaster")
 for line in sys.stdin:
-    client.sadd("writers", f"redis-py {line.strip()}")
+    member = f"redis-py {line.strip()}"
+    try:
+        client.sadd("writers", member)
+    except redis.ConnectionError:
+        # One command may meet the broken connection.
+        client.sadd("writers", member)
     print(client.info()["tombolo_region"], flush=True)
