@@ -18,7 +18,7 @@ pub(super) const DISCARDED: &str = "EXECABORT Transaction discarded because of p
 #[derive(Default)]
 pub(super) struct Multi {
     invocations: Vec<Invocation>,
-    scripts: RepeatedScripts,
+    repeated_scripts: RepeatedScripts,
     others: Vec<QueuedCommand>,
     /// The database after the queued commands.
     selected: usize,
@@ -43,7 +43,7 @@ impl Multi {
     /// Takes back the bytes of an earlier script that `request` shares, before the request adds them again.
     fn discount(&mut self, request: &AdmittedRequest, gate: Gate) {
         if let AdmittedRequest::Data(invocation) = request
-            && self.scripts.number_of(invocation, gate).is_some()
+            && self.repeated_scripts.number_of(invocation, gate).is_some()
         {
             self.bytes -= invocation.request[1].len();
         }
