@@ -26,6 +26,7 @@ mod pipeline;
 mod read;
 mod reads;
 mod recall;
+mod redis_cache;
 mod rehearsal;
 mod response;
 mod restricted;
@@ -197,6 +198,7 @@ impl<'a> Client<'a> {
         let Some(state) = read_item(&view, &id).await? else {
             return Ok(Found { item: Item::absent(id), applied });
         };
+        self.region.touch(table, key);
         // The session records deletions too, so that the item cannot reappear.
         self.context.session.record_read(state.context());
         let view_expiry_ms = self.context.view_expiry_ms;

@@ -88,6 +88,7 @@ use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::{Authored, ObserverSlot};
+use crate::status::redis_usage::UsageRecorder;
 use crate::status::text_status::TextStatus;
 
 #[derive(Clone, Copy, Debug)]
@@ -171,6 +172,7 @@ pub(crate) struct LeaderActor {
     membership_status: Arc<MembershipStatus>,
     escrow: Arc<EscrowStatus>,
     text_status: Arc<TextStatus>,
+    redis_usage: UsageRecorder,
     home_clock: Arc<HomeClock>,
 }
 
@@ -201,6 +203,7 @@ pub(crate) struct LeaderParts {
     pub(crate) membership_status: Arc<MembershipStatus>,
     pub(crate) escrow: Arc<EscrowStatus>,
     pub(crate) text_status: Arc<TextStatus>,
+    pub(crate) redis_usage: UsageRecorder,
     pub(crate) home_clock: Arc<HomeClock>,
 }
 
@@ -236,6 +239,7 @@ impl LeaderActor {
             membership_status: parts.membership_status,
             escrow: parts.escrow,
             text_status: parts.text_status,
+            redis_usage: parts.redis_usage,
             home_clock: parts.home_clock,
         };
         if let Some(sealed) = parts.sealed {

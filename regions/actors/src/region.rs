@@ -15,6 +15,7 @@ mod nodes;
 mod peer_relay;
 mod procedures;
 mod pruner;
+mod redis_cache;
 mod staleness;
 mod sweep;
 mod texts;
@@ -64,6 +65,7 @@ pub use self::feed::ConsumerPermit;
 pub use self::links::{PauseError, ResyncError};
 pub use self::members::MembershipReport;
 pub use self::nodes::{NodeMetrics, Nodes};
+pub use self::redis_cache::{CacheRoom, RedisTableSize};
 pub use self::waits::{Routed, WaitPermit};
 
 /// A running region. Cloning shares it.
@@ -113,7 +115,7 @@ impl Region {
     ) -> LocalBoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async {
             let parts = boot::start(storage, settings, tls, engine).await?;
-            let region = Self(Arc::new(parts)).with_escrow().with_pruner();
+            let region = Self(Arc::new(parts)).with_escrow().with_pruner().with_evictor();
             region.date_feed().await;
             Ok(region)
         })

@@ -8,5 +8,6 @@ pub(crate) mod membership_status;
 pub(crate) mod membership_view;
 pub mod metrics;
 pub(crate) mod observer;
+pub(crate) mod redis_usage;
 pub(crate) mod text_status;
 pub(crate) mod transfer_status;

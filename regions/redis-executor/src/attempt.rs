@@ -10,7 +10,9 @@ use tokio::time::Instant;
 use tombolo_actors::host;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::Operation;
-use tombolo_keyspace::{Abort, Acquisition, BudgetLimits, Script, Transaction, WantedEvents};
+use tombolo_keyspace::{
+    Abort, Acquisition, BudgetLimits, KeyLookups, Script, Transaction, WantedEvents,
+};
 use tombolo_replication::Key;
 use tombolo_resp::Reply;
 
@@ -42,6 +44,7 @@ pub(crate) enum Attempt {
 pub(crate) struct UnitEffects {
     pub(crate) replies: Vec<Reply>,
     pub(crate) acquisitions: Vec<Acquisition>,
+    pub(crate) lookups: KeyLookups,
     /// The changes to the keys that were read. The connection's later reads must not fall behind them.
     pub(crate) seen: VersionVector,
     pub(crate) writes: Vec<(Key, Operation)>,
@@ -119,6 +122,7 @@ impl PipelineJob {
                 break;
             }
         }
+        let lookups = transaction.lookups();
         self.memory.cover_replies(reply_bytes)?;
         let acquisitions = transaction.take_acquisitions();
         let log = transaction.take_events();
@@ -131,6 +135,7 @@ impl PipelineJob {
         }
         Ok(UnitEffects {
             replies,
+            lookups,
             acquisitions,
             writes,
             seen: store.seen,
@@ -163,6 +168,7 @@ pub(crate) fn together_or_singly(
         let needs_steps = effects.replies.iter().any(|reply| unit.needs_steps_after(reply));
         all.replies.extend(effects.replies);
         all.acquisitions.extend(effects.acquisitions);
+        all.lookups.add(effects.lookups);
         all.seen.join(&effects.seen);
         all.messages.extend(effects.messages);
         all.events.extend(effects.events);

@@ -136,6 +136,7 @@ impl Executor {
                 listener.without_change(events);
             }
         }
+        self.count_lookups(effects.lookups);
         // A repaired key can name changes that the log has not brought. The session need not wait for those.
         effects.seen.meet(self.region.view().vector());
         context.session.record_read(&effects.seen);
@@ -153,13 +154,18 @@ impl PipelineJob {
         if !self.pipeline.uses_keys() {
             self.read_view(region.view(), region.expiry_ms()).await
         } else if self.pipeline.writes() {
-            self.write(context, combiner).await
+            match region.cache_step_bytes(self.pipeline.table) {
+                Some((table, step_bytes)) => {
+                    Box::pin(self.write_to_cache(context, combiner, table, step_bytes)).await
+                }
+                None => self.write(context, combiner).await,
+            }
         } else {
             self.read(context).await
         }
     }
 
-    async fn write(
+    pub(crate) async fn write(
         &self,
         context: &mut ClientContext,
         combiner: Option<&Combiner>,

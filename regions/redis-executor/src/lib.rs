@@ -16,6 +16,7 @@
 mod allowance;
 mod attempt;
 mod background;
+mod cache;
 pub mod channel;
 mod client;
 mod combining;

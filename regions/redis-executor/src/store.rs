@@ -165,6 +165,10 @@ impl KeyStore for AttemptStore<'_, '_> {
         Ok(state)
     }
 
+    fn touch(&mut self, key: &Key, now_ms: u64) {
+        self.job.executor.region.touch(self.job.pipeline.table, key, now_ms);
+    }
+
     fn close(&mut self, key: &Key) {
         self.open_keys.close(key);
     }

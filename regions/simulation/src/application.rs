@@ -63,6 +63,9 @@ impl Application<'_> {
         if plan.prunes_conflicts {
             return try_join(self.leave_conflicts(), self.refill_baskets()).await.map(drop);
         }
+        if plan.has_caches {
+            return self.overfill_caches().await;
+        }
         if plan.has_only_redis {
             return self.run_redis_clients().await;
         }

@@ -197,6 +197,7 @@ counted! {
         RedisStreamCompared => "Redis stream compared with its commands",
         DeliveredToGroup => "Redis stream entry delivered to a group",
         LockedThroughPeer => "Redis lock granted to a forwarded command",
+        RedisEvicted => "Redis cache evicted down to its bound",
         RedisCombined => "writes of Redis connections combined",
         RedisRanLong => "long Redis command run in the background",
         RedisOvertaken => "long Redis command overtaken",

@@ -83,6 +83,8 @@ pub struct WorldPlan {
     pub(crate) loses_home: bool,
     /// True if clients whose conflicts are pruned take the application's place.
     pub(crate) prunes_conflicts: bool,
+    /// True if the clients of caches take the application's place.
+    pub(crate) has_caches: bool,
     /// True if Redis clients take the application's place.
     pub(crate) has_only_redis: bool,
     /// True if some regions keep their storage in databases.
@@ -189,6 +191,7 @@ impl WorldPlan {
             outage: None,
             loses_home: false,
             prunes_conflicts: false,
+            has_caches: false,
             has_only_redis: false,
             has_databases: false,
             has_tiny_thresholds: false,

@@ -14,6 +14,7 @@ mod lookups;
 mod pins;
 mod readers;
 mod recordings;
+mod redis_sizes;
 mod requests;
 mod sealing;
 mod staging;
@@ -42,6 +43,7 @@ use self::pins::Pins;
 use self::readers::Readers;
 pub(crate) use self::recordings::Recording;
 use self::recordings::Recordings;
+pub use self::redis_sizes::{ResizeCause, ResizedKey};
 use self::requests::LedgerClock;
 use self::sealing::PendingLayer;
 pub use self::sealing::RetiredLayer;
@@ -70,6 +72,8 @@ pub struct CommitGroup {
     pub payload: Vec<u8>,
     /// The number of changes in the group.
     pub changes: usize,
+    /// The Redis keys that the group changes.
+    pub resized: Vec<ResizedKey>,
     /// The number of writes that the group voids.
     pub void_writes: u64,
     /// The watched items that the group changes.
@@ -97,7 +101,7 @@ impl CommitGroup {
     }
 
     /// Returns the catalog after this group.
-    pub(crate) fn catalog(&self) -> &Catalog {
+    pub fn catalog(&self) -> &Arc<Catalog> {
         &self.catalog
     }
 }
@@ -154,6 +158,7 @@ pub struct Overlay {
     needs_collection: bool,
     /// The number of writes that the open group voids.
     staged_void: u64,
+    resized: Option<Vec<ResizedKey>>,
     /// The watched items that the open group changes.
     changed: ChangedItems,
     /// The items that have changed without a change, and are not yet announced.
@@ -198,6 +203,7 @@ impl Overlay {
             largest_item_bytes: 0,
             needs_collection: false,
             staged_void: 0,
+            resized: None,
             changed: ChangedItems::default(),
             unannounced: BTreeSet::new(),
             ledger_clock: LedgerClock::resume(&*snapshot, requests),
@@ -393,6 +399,7 @@ impl Overlay {
         Ok(Some(CommitGroup {
             commit,
             payload,
+            resized: self.resized.as_mut().map(core::mem::take).unwrap_or_default(),
             changes,
             void_writes: core::mem::take(&mut self.staged_void),
             changed: core::mem::take(&mut self.changed),
@@ -433,11 +440,6 @@ impl Overlay {
             });
         }
         self.next_layer()
-    }
-
-    fn layers(&self) -> Vec<Arc<Layer>> {
-        let sealed = self.pending.iter().rev().map(|s| Arc::clone(&s.layer));
-        core::iter::once(Arc::clone(&self.active)).chain(sealed).collect()
     }
 }
 

@@ -13,6 +13,7 @@ mod listing;
 mod peer_requests;
 mod prefetch;
 pub(crate) mod read_alarm;
+mod redis_sizes;
 mod requests;
 
 use std::collections::BTreeSet;

@@ -38,6 +38,7 @@ pub use crate::problem::Shortage;
 use crate::problem::{Problem, Subject};
 use crate::request::guard;
 pub use crate::telemetry::capacity::{Fills, Resource};
+pub use crate::telemetry::memory::resident_bytes;
 
 /// The server of one protocol. All HTTP workers share it.
 pub trait Mount: Debug + Send + Sync {

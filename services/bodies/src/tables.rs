@@ -29,6 +29,9 @@ pub struct TableBody {
     /// True if a text table keeps deleted content.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub keep_history: bool,
+    /// The size beyond which a redis table evicts keys, if it is a cache.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bytes_max: Option<u64>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub indexes: BTreeMap<String, IndexBody>,
     pub consistency: String,

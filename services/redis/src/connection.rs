@@ -20,6 +20,7 @@ mod scripts;
 mod stream_reads;
 mod subscriptions;
 mod tracking;
+mod usage;
 mod waits;
 
 use core::future::{pending, poll_fn};
@@ -75,6 +76,8 @@ struct RedisConnection<'a> {
     client: RedisClient<ConnectionFrontend<'a>>,
     /// The memory of the request that is being dispatched.
     request_bytes: usize,
+    /// While `INFO` runs: the sizes under the token's key prefix.
+    sizes_under_prefix: Vec<tombolo_actors::RedisTableSize>,
     pending: PendingCommands,
     multi: Option<Multi>,
     subscriptions: Subscriptions,
@@ -116,6 +119,7 @@ pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: A
         login_deadline: Instant::now() + server.region.settings().http.keep_alive,
         client,
         request_bytes: 0,
+        sizes_under_prefix: Vec::new(),
         pending: PendingCommands::default(),
         multi: None,
         tracking: None,

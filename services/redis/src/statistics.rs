@@ -132,10 +132,15 @@ impl Statistics {
 impl ServerState {
     /// Returns the counters that only grow, by their names in `INFO`.
     fn totals(&self) -> Vec<(&'static str, u64)> {
+        let of_keys = self.region.key_metrics();
         vec![
             ("total_connections_received", self.clients.accepted() as u64),
             ("total_commands_processed", self.metrics.commands.get()),
             ("total_error_replies", self.metrics.errors.get()),
+            ("keyspace_hits", of_keys.redis_hits.get()),
+            ("keyspace_misses", of_keys.redis_misses.get()),
+            ("expired_keys", of_keys.redis_expired.get()),
+            ("evicted_keys", of_keys.redis_evicted.get()),
             ("evicted_clients", self.metrics.closed_memory.get()),
         ]
     }

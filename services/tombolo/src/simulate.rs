@@ -68,6 +68,7 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
         } else if arguments.application {
             WorldPlan::occasional_loss(seed)
                 .or_else(|| WorldPlan::occasional_pruning(seed))
+                .or_else(|| WorldPlan::occasional_caches(seed))
                 .unwrap_or_else(|| WorldPlan::application(seed))
         } else if arguments.stock {
             WorldPlan::stock(seed)

@@ -20,6 +20,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod usage;
 
 pub use acquisitions::{Acquisition, AcquisitionKind};
 pub use blocking::{Awaited, Blocking};
@@ -34,3 +35,4 @@ pub use store::{
     ChannelKind, DATABASES, ElementCursors, KeyStore, Rivals, item_key, long_key_error,
 };
 pub use transaction::Transaction;
+pub use usage::KeyLookups;

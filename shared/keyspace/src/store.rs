@@ -33,6 +33,9 @@ pub trait KeyStore {
     /// Learns that the transaction no longer holds a row from [`Self::get`].
     fn close(&mut self, _: &Key) {}
 
+    /// Learns that a command has used a key that exists.
+    fn touch(&mut self, _: &Key, _now_ms: u64) {}
+
     /// Returns the head of a row, for which no large key is loaded.
     fn head(&mut self, key: &Key) -> Result<Option<ItemHead>, Abort>;
 

@@ -22,6 +22,7 @@ use crate::existing_key::ExistingKey;
 use crate::fault::{CommandFault, Outcome, ensure};
 use crate::open_key::OpenKey;
 use crate::random::Random;
+use crate::usage::LookupCounter;
 use crate::{
     Abort, BudgetLimits, Command, ElementCursors, Eval, KeyAccess, KeyStore, check_arity, item_key,
     long_key_error,
@@ -43,6 +44,7 @@ pub struct Transaction<'a> {
     pub(crate) element_cursors: Option<&'a dyn ElementCursors>,
     pub(crate) budget: TransactionBudget,
     pub(crate) now_ms: u64,
+    pub(crate) lookups: LookupCounter,
     pub(crate) random: Random,
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
     pub(crate) log: EventLog,
@@ -84,6 +86,7 @@ impl<'a> Transaction<'a> {
             store,
             eval,
             element_cursors: None,
+            lookups: LookupCounter::default(),
             budget: TransactionBudget::new(limits),
             closed: BTreeSet::new(),
             closable_bytes: 0,
@@ -183,6 +186,7 @@ impl<'a> Transaction<'a> {
 
     /// Checks all lengths before the first write.
     fn admit(&mut self, command: &Command, request: &Request) -> Outcome<()> {
+        self.lookups.begin(command, request);
         let mut longest = 0;
         for argument in request {
             self.budget.visit(argument)?;
@@ -251,6 +255,12 @@ impl<'a> Transaction<'a> {
 
     /// Looks at a key without opening it.
     pub(crate) fn existing(&mut self, key: &[u8]) -> Outcome<Option<ExistingKey>> {
+        let existing = self.look_at(key)?;
+        self.lookups.count(existing.is_some());
+        Ok(existing)
+    }
+
+    fn look_at(&mut self, key: &[u8]) -> Outcome<Option<ExistingKey>> {
         if self.is_unstorable(key) {
             return Ok(None);
         }
@@ -272,6 +282,7 @@ impl<'a> Transaction<'a> {
     /// Opens a key of any kind.
     pub(crate) fn any(&mut self, key: &[u8]) -> Outcome<OpenKey<'_>> {
         if self.is_unstorable(key) {
+            self.lookups.count(false);
             let Self { unstorable, budget, random, now_ms, .. } = self;
             let draft = unstorable.get_or_insert_default();
             return Ok(OpenKey { draft, kind: Kind::String, budget, random, now_ms: *now_ms });
@@ -293,11 +304,16 @@ impl<'a> Transaction<'a> {
                     self.closable_bytes += bytes;
                     self.closable_counted_bytes += counted_bytes;
                 }
-                entry.insert(Box::new(Draft::new(state, self.now_ms)))
+                let draft = Box::new(Draft::new(state, self.now_ms));
+                if self.lookups.touches && draft.kind().is_some() {
+                    self.store.touch(entry.key(), self.now_ms);
+                }
+                entry.insert(draft)
             }
         };
         self.log.open(key, draft.kind().is_some());
         let kind = draft.kind().unwrap_or(Kind::String);
+        self.lookups.count(draft.kind().is_some());
         Ok(OpenKey {
             draft,
             kind,

@@ -1,8 +1,9 @@
 //! This module encodes table definitions for changes and catalogs. Options are written by name.
 //!
 //! Version 2 appends the strategy and reign. A multi-leader table that never had a home stays in version 1.
-//! Versions 3 to 6 each append an extension, and are written only if that is not empty.
+//! Versions 3 to 7 each append an extension, and are written only if that is not empty.
 
+mod bound;
 mod extension;
 mod history;
 mod retention;
@@ -15,6 +16,7 @@ use tombolo_replication::{
 };
 use tombolo_resolvers::ResolverKind;
 
+use self::bound::ExtensionV7;
 use self::extension::ExtensionV3;
 use self::history::ExtensionV6;
 use self::retention::ExtensionV5;
@@ -31,6 +33,7 @@ const WITH_EXTENSION: u8 = 3;
 const WITH_SCHEMA: u8 = 4;
 const WITH_RETENTION: u8 = 5;
 const WITH_HISTORY: u8 = 6;
+const WITH_BOUND: u8 = 7;
 
 /// Encodes a definition without its id and its last change.
 pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
@@ -55,7 +58,8 @@ pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, Encode
         WITH_EXTENSION => append(WHAT, out, &(version, v2, v3)),
         WITH_SCHEMA => append(WHAT, out, &(version, v2, v3, v4)),
         WITH_RETENTION => append(WHAT, out, &(version, v2, v3, v4, v5)),
-        _ => append(WHAT, out, &(version, v2, v3, v4, v5, v6)),
+        WITH_HISTORY => append(WHAT, out, &(version, v2, v3, v4, v5, v6)),
+        _ => append(WHAT, out, &(version, v2, v3, v4, v5, v6, ExtensionV7::of(definition))),
     }
 }
 
@@ -67,6 +71,9 @@ fn version_of(
     v5: &ExtensionV5,
     v6: ExtensionV6,
 ) -> Option<u8> {
+    if ExtensionV7::of(table) != ExtensionV7::default() {
+        return Some(WITH_BOUND);
+    }
     if v6 != ExtensionV6::default() {
         return Some(WITH_HISTORY);
     }
@@ -89,8 +96,16 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     let version = rest.first().copied();
     let mut v5 = ExtensionV5::default();
     let mut v6 = ExtensionV6::default();
+    let mut v7 = ExtensionV7::default();
     let ((strategy, reign), v3, v4) = match version {
         None => Default::default(),
+        Some(WITH_BOUND) => {
+            let (v2, v3, v4, retention, history, bound) = decode_exact(WHAT, &rest[1..])?;
+            v5 = retention;
+            v6 = history;
+            v7 = bound;
+            (strategy::decode(v2)?, v3, v4)
+        }
         Some(WITH_HISTORY) => {
             let (v2, v3, v4, retention, history) = decode_exact(WHAT, &rest[1..])?;
             v5 = retention;
@@ -138,10 +153,12 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     v4.apply(&mut table)?;
     v5.apply(&mut table);
     v6.apply(&mut table);
+    v7.apply(&mut table);
     check(&table)?;
     // Equal tables have equal bytes, so the table must hold exactly these extensions.
     require(WHAT, ExtensionV3::of(&table)? == v3 && ExtensionV4::of(&table) == v4)?;
     require(WHAT, ExtensionV5::of(&table) == v5 && ExtensionV6::of(&table) == v6)?;
+    require(WHAT, ExtensionV7::of(&table) == v7)?;
     require(WHAT, version_of(&table, &v3, &v4, &v5, v6) == version)?;
     Ok(table)
 }

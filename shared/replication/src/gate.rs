@@ -109,6 +109,7 @@ impl Schema {
         needs(4, *self != Self::default())
             .max(needs(5, self.conflict_retention_s.is_some()))
             .max(needs(5, self.keep_history))
+            .max(needs(Delta::EVICTION_PROTOCOL_MIN, self.bytes_max.is_some()))
             .max(needs(5, indexed.any(Pointer::has_wildcard)))
     }
 }
@@ -193,6 +194,7 @@ pub(crate) fn delta_protocol_min(delta: &Delta) -> u8 {
         .max(needs(ItemLimits::CLEARING_PROTOCOL_MIN, delta.clears_leaves()))
         .max(needs(Delta::STREAM_PROTOCOL_MIN, delta.writes_stream()))
         .max(needs(Block::PROTOCOL_MIN, delta.touches_blocks()))
+        .max(needs(Delta::EVICTION_PROTOCOL_MIN, delta.is_eviction()))
 }
 
 impl Body {

@@ -10,6 +10,7 @@
 //! Both limits make an entry less precise, and neither removes it: an [`IndexSearch`] checks the item itself.
 
 mod combinations;
+mod last_write;
 mod search;
 
 use core::fmt;
@@ -68,6 +69,7 @@ impl Index {
     pub fn all(table: &TableDefinition) -> Vec<Self> {
         let definitions = table.shape.schema.indexes.values();
         let mut all: Vec<_> = definitions.map(|definition| Self::new(table, definition)).collect();
+        all.extend(Self::by_last_write(table));
         all.sort_unstable_by_key(Self::id);
         all.dedup_by_key(|index| index.id);
         all
@@ -96,6 +98,13 @@ impl Index {
 
     /// Returns the entries of the item `key`, sorted and distinct. Expiry does not affect them.
     pub fn entries(&self, key: &[u8], state: &ItemState) -> Vec<Box<[u8]>> {
+        if self.fields.is_empty() {
+            return state
+                .last_write_ms()
+                .map(|ms| Self::last_write_entry(ms, key))
+                .into_iter()
+                .collect();
+        }
         // A container with more elements gives the same entry.
         let values = self.read(state, ITEM_ENTRIES_MAX + 1);
         if has_too_many(&values, key) {

@@ -22,6 +22,7 @@ mod conflicts;
 mod consistency;
 mod digest;
 pub mod escrow;
+pub mod eviction;
 mod exceptions;
 pub mod feed;
 #[cfg(test)]

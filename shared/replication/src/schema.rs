@@ -1,5 +1,5 @@
 //! A schema holds the optional parts of a table's definition: declared fields, a lifetime, indexes, a
-//! function, the retention of conflicts and the history of texts.
+//! function, the retention of conflicts, the history of texts and the bound of a cache.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +31,8 @@ pub struct Schema {
     pub conflict_retention_s: Option<u64>,
     /// True if a `text` table keeps deleted content, so that Yjs snapshots open.
     pub keep_history: bool,
+    /// The size beyond which a `redis` table evicts keys.
+    pub bytes_max: Option<u64>,
 }
 
 /// An index orders a table's items by some of their fields.
@@ -52,6 +54,12 @@ pub enum SchemaError {
         Schema::CONFLICT_RETENTION_S_MAX
     )]
     ConflictRetention,
+    /// The bound is out of range.
+    #[error("`bytes_max` must be null, or an integer from 1 to {}", Schema::BOUND_BYTES_MAX)]
+    Bound,
+    /// The table has a bound, and its data type cannot evict.
+    #[error("a `{0}` table cannot have `bytes_max`; only a `redis` table can")]
+    NoEviction(DataType),
     /// The table keeps its items for ever.
     #[error("items of a `{kind}` table cannot expire; remove `ttl_ms`")]
     NoExpiry {
@@ -107,6 +115,9 @@ impl Schema {
     /// The longest retention of conflicts: ten years.
     pub const CONFLICT_RETENTION_S_MAX: u64 = 10 * 366 * 86_400;
 
+    /// The largest `bytes_max`. Every client of JSON reads it exactly.
+    pub const BOUND_BYTES_MAX: u64 = 1 << 50;
+
     /// Checks its limits, and that it fits the resolver of `shape`.
     pub fn check(&self, shape: &TableShape) -> Result<(), SchemaError> {
         if self.ttl_ms.is_some_and(|ms| !(1..=Ttl::MS_MAX).contains(&ms)) {
@@ -130,6 +141,12 @@ impl Schema {
         }
         if self.keep_history && !shape.data_type.can_keep_history() {
             return Err(SchemaError::NoHistory(shape.data_type));
+        }
+        if self.bytes_max.is_some_and(|bytes| !(1..=Self::BOUND_BYTES_MAX).contains(&bytes)) {
+            return Err(SchemaError::Bound);
+        }
+        if self.bytes_max.is_some() && !shape.data_type.can_evict() {
+            return Err(SchemaError::NoEviction(shape.data_type));
         }
         if self.indexes.len() > INDEXES_MAX {
             return Err(SchemaError::TooManyIndexes);

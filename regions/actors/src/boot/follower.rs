@@ -84,6 +84,7 @@ pub(crate) fn parts(
         escrow: Arc::default(),
         text_status: Arc::default(),
         transition_slot: Arc::default(),
+        redis_usage: Arc::default(),
         home_clock: links.home_clock(settings.leader.clock_skew_max),
         awaits_states: false,
     };
@@ -100,6 +101,7 @@ pub(crate) fn parts(
         expired_conflicts: watch::channel(Arc::default()).1,
         text_status: wiring.text_status,
         transition_slot: wiring.transition_slot,
+        redis_usage: wiring.redis_usage,
         home_clock: wiring.home_clock,
         texts: Texts::new(shares.cache_bytes, settings.memory_bytes_max(), wiring.memory),
         folding: Folding::new(engine, shares.cache_bytes),

@@ -36,6 +36,7 @@ use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::ObserverSlot;
+use crate::status::redis_usage::RedisUsage;
 use crate::status::text_status::TextStatus;
 use crate::status::transfer_status::TransferStatus;
 use crate::texts::Texts;
@@ -81,6 +82,7 @@ pub(crate) struct RegionParts {
     pub(crate) expired_conflicts: watch::Receiver<Arc<ExpiredConflicts>>,
     pub(crate) text_status: Arc<TextStatus>,
     pub(crate) transition_slot: Arc<TransitionSlot>,
+    pub(crate) redis_usage: Arc<RedisUsage>,
     pub(crate) home_clock: Arc<HomeClock>,
     pub(crate) texts: Texts,
     pub(crate) threads: Threads,

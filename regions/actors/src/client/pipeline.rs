@@ -111,12 +111,20 @@ impl ClientCall<'_> {
         if self.guarantees.is_global && strategy.home().is_none() {
             return Err(RequestError::Unsupported(ONLY_SINGLE));
         }
+        // A batch takes its room slice by slice.
+        let mut rooms = Vec::new();
+        if self.region.has_caches() && message.building() != Building::InSlices {
+            rooms = Box::pin(self.region.cache_rooms(message.items())).await;
+        }
         let sent = if strategy == Strategy::MultiLeader && self.write_concern(strategy) <= 1 {
             self.reserve_change(message).await?;
             message.submit(self, &[]).await.map(Routing::Here)
         } else {
             Box::pin(self.coordinate(strategy, message)).await
         };
+        for room in rooms {
+            Box::pin(room.settle()).await;
+        }
         match sent {
             Err(RequestError::Submit(SubmitError::NotHome)) => Ok(Routing::Rerouted),
             sent => sent,

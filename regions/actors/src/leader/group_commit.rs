@@ -125,7 +125,9 @@ impl LeaderActor {
     /// Makes a durable group visible and notifies its waiters.
     fn publish(&mut self, closed: PendingGroup, end: JournalPosition, ctx: &mut Context<Self>) {
         let now = instant();
-        let sealed = self.overlay.publish(&closed.group, end);
+        let publish = || self.overlay.publish(&closed.group, end);
+        let sealed =
+            self.redis_usage.record(closed.group.catalog(), &closed.group.resized, publish);
         self.record_sizes();
         if let writes @ 1.. = closed.group.void_writes {
             self.metrics.void_writes.inc_by(writes);

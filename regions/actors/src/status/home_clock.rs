@@ -19,6 +19,10 @@ impl HomeClock {
         Arc::new(Self { read: Box::new(read), unpublished_ms: Mutex::default() })
     }
 
+    pub(crate) fn now_ms(&self) -> u64 {
+        (self.read)()
+    }
+
     /// Returns the time of a decision, and holds the time of views there until [`Self::release`].
     pub(crate) fn hold(&self) -> u64 {
         // Under the lock, no reader can get a later time before this one is listed.

@@ -109,6 +109,19 @@ metrics! {
         IntCounter "tombolo_states_refused_total" => states_refused;
     }
 
+    section "Redis clients" {
+        /// Keys that Redis commands have read in this region, by result: hit or miss.
+        IntCounter "tombolo_redis_lookups_total" =>
+            redis_hits { result = "hit" },
+            redis_misses { result = "miss" };
+        /// Redis keys that the evictions of any region have removed here.
+        IntCounter "tombolo_redis_evicted_keys_total" => redis_evicted;
+        /// Redis keys whose TTL has ended.
+        IntCounter "tombolo_redis_expired_keys_total" => redis_expired;
+        /// Times that writes to a cache waited for room.
+        IntCounter "tombolo_redis_eviction_waits_total" => redis_eviction_waits;
+    }
+
     section "The change feed" {
         /// Entries that the change feed has sent, in pages and streams.
         IntCounter "tombolo_feed_entries_total" => feed_entries;

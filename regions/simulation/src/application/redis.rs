@@ -6,6 +6,7 @@
 
 mod appends;
 mod blocks;
+mod cache;
 mod removals;
 mod streams;
 

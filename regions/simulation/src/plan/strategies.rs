@@ -100,6 +100,16 @@ impl WorldPlan {
         plan
     }
 
+    /// Plans the caches that take the place of [`Self::application`] for one seed in ten.
+    pub fn occasional_caches(seed: u64) -> Option<Self> {
+        (seed % 10 == 4).then(|| Self::with_caches(seed))
+    }
+
+    /// Plans a world whose Redis clients overfill caches.
+    pub fn with_caches(seed: u64) -> Self {
+        Self { has_caches: true, ..Self::application(seed) }
+    }
+
     /// Plans a world whose operator adds a region that never starts. The tables must serve as before.
     pub fn with_absent_region(seed: u64) -> Self {
         Self { absent_region: Some("absent"), ..Self::three_or_five(seed) }

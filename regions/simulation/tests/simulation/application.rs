@@ -47,3 +47,14 @@ fn conflicts_of_idle_items_end_and_take_no_value_with_them() {
         assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
     }
 }
+
+#[test]
+fn caches_end_within_their_bounds_and_know_their_sizes() {
+    let mut plan = WorldPlan::with_caches(1);
+    (plan.regions, plan.run_ms) = (3, 12_000);
+    let outcome = run(&plan);
+    assert_eq!(outcome.violation, None);
+    assert!(
+        outcome.coverage.paths().any(|(path, count)| path == PathKind::RedisEvicted && count > 0)
+    );
+}

@@ -21,8 +21,8 @@ pub(crate) enum IndexEdit {
 
 impl Indexes {
     pub(crate) fn of(catalog: &Catalog) -> Self {
-        let indexed = catalog.iter().filter(|table| !table.shape.schema.indexes.is_empty());
-        Self(indexed.map(|table| (table_bytes(&table.id), Index::all(table))).collect())
+        let all = catalog.iter().map(|table| (table_bytes(&table.id), Index::all(table)));
+        Self(all.filter(|(_, indexes)| !indexes.is_empty()).collect())
     }
 
     /// Iterates over the indexes, each with its table's prefix.

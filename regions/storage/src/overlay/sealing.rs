@@ -172,6 +172,11 @@ impl Overlay {
         self.has_room() && sealed_bytes < share
     }
 
+    pub(super) fn layers(&self) -> Vec<Arc<Layer>> {
+        let sealed = self.pending.iter().rev().map(|s| Arc::clone(&s.layer));
+        core::iter::once(Arc::clone(&self.active)).chain(sealed).collect()
+    }
+
     pub(super) fn has_room(&self) -> bool {
         self.pending.len() < self.options.sealed_layers_max
     }

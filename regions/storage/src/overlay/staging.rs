@@ -81,6 +81,7 @@ impl Overlay {
         for (item, state) in states {
             self.record_transition(&item, &state)?;
             self.recordings.record_write(&item, &sealed.change);
+            self.note_size(&item, &state, Some(&sealed.change))?;
             self.stage_state(&item, state);
             changes_items = true;
         }

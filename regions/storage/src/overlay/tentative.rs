@@ -179,6 +179,7 @@ impl Overlay {
             }
             let (state, void) =
                 resolve(table.shape.resolver.resolver(), &state, &fate, self.catalog.horizon());
+            self.note_size(&item, &state, None)?;
             let state = Arc::new(state);
             if is_undone {
                 self.record_transition(&item, &state)?;

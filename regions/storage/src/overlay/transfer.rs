@@ -56,6 +56,7 @@ impl Overlay {
         self.transitions.end_step(0);
         self.joined.join(state.context());
         self.recordings.interrupt(|recorded| recorded == item);
+        self.note_size(item, &state, None)?;
         self.stage_state(item, state);
         Ok(())
     }

@@ -54,7 +54,7 @@ impl View {
         indexes.map(|index| self.progress(index.id())).filter(|progress| !progress.is_ready)
     }
 
-    fn progress(&self, index: IndexId) -> IndexProgress {
+    pub(super) fn progress(&self, index: IndexId) -> IndexProgress {
         if self.layers.iter().any(|layer| layer.is_unbuilt(index)) {
             return IndexProgress::default();
         }

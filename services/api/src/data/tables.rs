@@ -53,6 +53,7 @@ fn table_body(table: &TableDefinition, regions: &[&str]) -> TableBody {
         ttl_ms: schema.ttl_ms,
         conflict_retention_s: schema.conflict_retention_s,
         keep_history: schema.keep_history,
+        bytes_max: schema.bytes_max,
         indexes: indexes.collect(),
         consistency: table.shape.consistency.name().to_owned(),
     }

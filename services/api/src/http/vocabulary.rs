@@ -92,7 +92,7 @@ pub(crate) const PROTOCOL_4_PARAMETERS: [&str; 4] = ["ttl_ms", "reverse", "keys_
 /// The parameters that select a call's data.
 pub(crate) const SELECTORS: [&str; 7] = ["key", "table", "state", "prefix", "from", "to", "equal"];
 
-pub(crate) const DEFINITION_MEMBERS: [&str; 11] = [
+pub(crate) const DEFINITION_MEMBERS: [&str; 12] = [
     "type",
     "resolver",
     "function",
@@ -104,13 +104,14 @@ pub(crate) const DEFINITION_MEMBERS: [&str; 11] = [
     "indexes",
     "conflict_retention_s",
     "keep_history",
+    "bytes_max",
 ];
 
 /// The immutable members of a table's definition. Only the move to `custom` changes `resolver`.
 pub(crate) const FIXED_MEMBERS: [&str; 4] = ["type", "resolver", "regions", "fields"];
 
 /// The members of a table's PATCH.
-pub(crate) const ALTERATION_MEMBERS: [&str; 9] = [
+pub(crate) const ALTERATION_MEMBERS: [&str; 10] = [
     "strategy",
     "resolver",
     "function",
@@ -120,6 +121,7 @@ pub(crate) const ALTERATION_MEMBERS: [&str; 9] = [
     "indexes",
     "conflict_retention_s",
     "keep_history",
+    "bytes_max",
 ];
 
 /// The operations that a PATCH can name, of all data types.

@@ -76,6 +76,9 @@ struct TableDefinition {
     /// True if a text table keeps deleted content, so that Yjs snapshots open.
     #[schema(required = false)]
     keep_history: bool,
+    /// The size beyond which a redis table evicts its least recently used keys; null for none.
+    #[schema(required = false, minimum = 1)]
+    bytes_max: Option<u64>,
     /// The indexes of a register, document or revisions table, by name.
     #[schema(required = false)]
     indexes: BTreeMap<String, IndexBody>,
@@ -105,6 +108,9 @@ struct TableAlteration {
     /// True if a text table keeps deleted content from now on. Content that is gone does not return.
     #[schema(required = false)]
     keep_history: bool,
+    /// The size beyond which a redis table evicts its least recently used keys; null for none.
+    #[schema(required = false, minimum = 1)]
+    bytes_max: Option<u64>,
     /// The indexes to add or replace, by name; null drops one. The others stay.
     #[schema(required = false, value_type = Object)]
     indexes: Json,

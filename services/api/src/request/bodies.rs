@@ -85,6 +85,9 @@ pub fn write_definition(shape: &TableShape) -> serde_json::Result<String> {
     if let Some(seconds) = schema.conflict_retention_s {
         body["conflict_retention_s"] = seconds.into();
     }
+    if let Some(bytes) = schema.bytes_max {
+        body["bytes_max"] = bytes.into();
+    }
     if schema.keep_history {
         body["keep_history"] = true.into();
     }

@@ -112,6 +112,8 @@ export interface Alteration {
     conflict_retention_s?: number | null;
     /** True if a text table keeps deleted content, so that Yjs snapshots open. */
     keep_history?: boolean;
+    /** The size beyond which a redis table evicts keys. `null` removes the bound. */
+    bytes_max?: number | null;
 }
 
 export interface Definition extends Alteration {

@@ -42,8 +42,8 @@ static PARAMETERS: &[ConfigParameter] = &[
     fixed("appendonly", |_| "yes".to_owned()),
     fixed("appendfsync", |_| "always".to_owned()),
     fixed("databases", |_| DATABASES.to_string()),
-    fixed("maxmemory", |_| "0".to_owned()),
-    fixed("maxmemory-policy", |_| "noeviction".to_owned()),
+    fixed("maxmemory", |connection| connection.maxmemory().to_string()),
+    fixed("maxmemory-policy", |connection| connection.maxmemory_policy().to_owned()),
     fixed("cluster-enabled", |_| "no".to_owned()),
     fixed("min-replicas-to-write", |_| "0".to_owned()),
     fixed("timeout", |_| "0".to_owned()),
@@ -124,6 +124,12 @@ impl RedisConnection<'_> {
             if let Some(set) = parameter.set {
                 changes.push((set, value));
             } else if !value.eq_ignore_ascii_case(present.as_bytes()) {
+                if name.starts_with("maxmemory") {
+                    let table = tombolo_redis_executor::table_of(self.client.database);
+                    return refusal(&format!(
+                        "follows the table; run `tombolo tables alter {table} --bytes-max SIZE`"
+                    ));
+                }
                 return refusal(&format!("is '{present}', and a Redis client cannot change it"));
             }
         }

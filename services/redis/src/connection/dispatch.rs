@@ -149,6 +149,9 @@ impl RedisConnection<'_> {
         };
         let arguments = &request[1..];
         let answer = match action {
+            CommandAction::Plain(_) if request[0].eq_ignore_ascii_case(b"info") => {
+                self.info_after_count(arguments).await
+            }
             CommandAction::Plain(handler) => handler(self, arguments),
             CommandAction::Auth => self.auth(arguments).await,
             CommandAction::Hello => self.hello(arguments).await,

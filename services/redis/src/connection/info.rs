@@ -32,6 +32,7 @@ const SECTIONS: &[InfoSection] = &[
     (COMMANDSTATS, commandstats),
     ("Errorstats", errorstats),
     ("Cluster", |_, fields| fields.add("cluster_enabled", 0)),
+    ("Keyspace", super::usage::keyspace),
 ];
 
 /// The lines of one section.
@@ -89,8 +90,7 @@ fn clients(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
 }
 
 fn memory(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
-    fields.add("maxmemory", 0);
-    fields.add("maxmemory_policy", "noeviction");
+    super::usage::memory(connection, fields);
     fields.add("used_memory_scripts", connection.server.scripts.bytes());
     fields.add("number_of_cached_scripts", connection.server.scripts.count());
 }

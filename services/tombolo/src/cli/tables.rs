@@ -100,6 +100,9 @@ pub(crate) struct SchemaArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true")]
     pub(crate) keep_history: Option<bool>,
+    /// Make a redis table a cache, which evicts its least recently used keys beyond this size, such as 256MiB or 2GB.
+    #[arg(long, value_name = "SIZE|none")]
+    pub(crate) bytes_max: Option<SizeBound>,
     /// Add an index over these JSON pointers, separated by commas or as a JSON array. Repeat it for more.
     /// `/lines/*/sku` leads through an array.
     #[arg(long = "index", value_name = "NAME=/A,/B", value_parser = index)]
@@ -122,6 +125,37 @@ impl core::str::FromStr for ConflictRetention {
     }
 }
 
+/// The bound of a cache in bytes, or `None` for no bound.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SizeBound(pub(crate) Option<u64>);
+
+impl core::str::FromStr for SizeBound {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        const EXPECTED: &str =
+            "expected a positive whole number, alone or with kB, MB, GB, KiB, MiB or GiB, or none";
+        if text == "none" {
+            return Ok(Self(None));
+        }
+        let digits = text.trim_end_matches(char::is_alphabetic);
+        let unit = match text[digits.len()..].to_lowercase().as_str() {
+            "" | "b" => 1,
+            "kb" => 1_000,
+            "mb" => 1_000_000,
+            "gb" => 1_000_000_000,
+            "kib" => 1 << 10,
+            "mib" => 1 << 20,
+            "gib" => 1 << 30,
+            _ => return Err(EXPECTED),
+        };
+        match digits.parse::<u64>().ok().and_then(|count| count.checked_mul(unit)) {
+            Some(bytes @ 1..) => Ok(Self(Some(bytes))),
+            _ => Err(EXPECTED),
+        }
+    }
+}
+
 fn index(text: &str) -> Result<(String, Vec<String>), String> {
     let (name, fields) =
         text.split_once('=').ok_or("expected NAME=FIELDS, such as by_email=/email")?;
@@ -136,6 +170,18 @@ fn index(text: &str) -> Result<(String, Vec<String>), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_bound_has_bytes_with_a_unit_or_is_none() {
+        for (text, bytes) in
+            [("70", Some(70)), ("2MB", Some(2_000_000)), ("3kib", Some(3_072)), ("none", None)]
+        {
+            assert_eq!(text.parse(), Ok(SizeBound(bytes)));
+        }
+        for text in ["0", "MB", "1.5GB", "-1", "1é", "99999999999999GiB"] {
+            assert!(text.parse::<SizeBound>().is_err(), "{text}");
+        }
+    }
 
     #[test]
     fn a_retention_has_whole_seconds_or_is_the_default() {

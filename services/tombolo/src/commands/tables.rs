@@ -110,7 +110,7 @@ fn alteration(alter: &Alter) -> Result<Value, CliError> {
     }
     if body.is_empty() {
         let detail = "nothing to alter; pass --consistency, --function, --ttl, --index, --drop-index, \
-            --conflict-retention, --keep-history, --strategy or a strategy option";
+            --conflict-retention, --keep-history, --bytes-max, --strategy or a strategy option";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
     Ok(body.into())
@@ -149,13 +149,15 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
         "TTL",
         "CONFLICT RETENTION",
         "HISTORY",
+        "BYTES MAX",
         "REGIONS",
     ];
     let mut grid = Grid::new(names)
         .optional("FUNCTION")
         .optional("TTL")
         .optional("CONFLICT RETENTION")
-        .optional("HISTORY");
+        .optional("HISTORY")
+        .optional("BYTES MAX");
     for table in tables {
         let TableBody { name, r#type, resolver, consistency, .. } = table;
         let function = table.function.clone().unwrap_or_default();
@@ -166,6 +168,7 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
         let retention =
             retention_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
         let history = if table.keep_history { "kept" } else { "" }.to_owned();
+        let bound = table.bytes_max.map(|bytes| bytes.to_string()).unwrap_or_default();
         let cells = [
             name,
             r#type,
@@ -176,6 +179,7 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
             &ttl,
             &retention,
             &history,
+            &bound,
             &regions,
         ];
         grid.row(cells.map(|cell| plain(cell)));

@@ -1,6 +1,7 @@
 //! Tests the listener for Redis clients.
 
 mod bitmaps;
+mod cache;
 mod channels;
 mod clients;
 mod connections;
@@ -8,6 +9,7 @@ mod copy;
 mod differential;
 mod events;
 mod failover;
+mod hits;
 mod homes;
 mod import;
 mod lag;

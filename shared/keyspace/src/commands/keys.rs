@@ -6,7 +6,7 @@ use super::{copy, scans};
 use crate::arguments::{Request, all_arguments, arguments};
 use crate::command::{CommandSection, KeyArguments};
 use crate::fault::{NO_KEY, Outcome, ensure};
-use crate::{Command, EventClass, Transaction};
+use crate::{Command, EventClass, Transaction, usage};
 
 const SECTION: CommandSection = CommandSection("Keys");
 const COPIES: &str = "It copies the value, which must fit one write.";
@@ -27,6 +27,10 @@ pub(super) const COMMANDS: &[Command] = &[
         .differs("It deletes every key before it replies, even with `ASYNC`."),
     SECTION.read("keys", 2, scans::keys).keys(KeyArguments::None),
     SECTION
+        .read("memory", -2, usage::memory)
+        .keys(KeyArguments::Second)
+        .differs("It has only `USAGE`, which answers the size that `bytes_max` counts."),
+    SECTION
         .read("randomkey", 1, scans::randomkey)
         .keys(KeyArguments::None)
         .differs("It picks among the first 1,000 keys."),
@@ -36,7 +40,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .read("scan", -2, scans::scan)
         .keys(KeyArguments::None)
         .differs("Only the server that returned a cursor knows it, and it forgets old ones."),
-    SECTION.read("touch", -2, exists).keys(KeyArguments::All),
+    SECTION.read("touch", -2, usage::touch).keys(KeyArguments::All),
     SECTION.read("type", 2, type_of),
     SECTION.write("unlink", -2, del).keys(KeyArguments::All).differs(STEPS),
 ];

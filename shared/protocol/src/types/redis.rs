@@ -42,6 +42,7 @@ enum ActionV1<'a> {
     Delete,
     Expire(WireStamp),
     Update,
+    Evict,
 }
 
 /// The action, the kind, the deadline and the latest deletion.
@@ -195,6 +196,7 @@ fn check_key(write: &KeyWrite) -> Result<(), FormatViolation> {
     let fits = match write.action {
         Action::Set(_) => write.kind == Some(Kind::String),
         Action::Delete => true,
+        Action::Evict => write.kind.is_none(),
         Action::Expire(_) | Action::Update => write.kind.is_some(),
     };
     require(WHAT, fits && write.deadline != Some(0))
@@ -207,6 +209,7 @@ fn encode_key(write: &KeyWrite) -> Result<KeyV1<'_>, EncodeError> {
         Action::Delete => ActionV1::Delete,
         Action::Expire(of) => ActionV1::Expire(of.to_wide_bits()),
         Action::Update => ActionV1::Update,
+        Action::Evict => ActionV1::Evict,
     };
     Ok((action, write.kind.map(|kind| kind as u8), write.deadline, write.deleted.to_wide_bits()))
 }
@@ -217,6 +220,7 @@ fn decode_key((action, kind, deadline, deleted): KeyV1<'_>) -> Result<KeyWrite, 
         ActionV1::Delete => Action::Delete,
         ActionV1::Expire(of) => Action::Expire(HybridTimestamp::from_wide_bits(of)),
         ActionV1::Update => Action::Update,
+        ActionV1::Evict => Action::Evict,
     };
     let kind = kind.map(decode_kind).transpose()?;
     let deleted = HybridTimestamp::from_wide_bits(deleted);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use tombolo_datatypes::{ItemState, Work};
 
-use super::{BatchEntries, Leader, TurnLimits, WriteCommand};
+use super::{BatchEntries, ItemCommand, Leader, TurnLimits, WriteCommand};
 use crate::ItemKey;
 
 /// The entries that a slice may have beyond twice those of the one before.
@@ -47,11 +47,12 @@ impl SlicedBatch {
 
     /// Returns the items that the next slice may read.
     pub fn next_items(&self) -> impl Iterator<Item = &ItemKey> {
-        self.tables
-            .iter()
-            .flat_map(BatchEntries::remaining)
-            .take(self.reach)
-            .map(|entry| &entry.item)
+        self.next_entries().map(|entry| &entry.item)
+    }
+
+    /// Returns the entries that the next slice may have.
+    pub fn next_entries(&self) -> impl Iterator<Item = &ItemCommand> {
+        self.tables.iter().flat_map(BatchEntries::remaining).take(self.reach)
     }
 
     /// True if other writes may come between its entries.

@@ -6,6 +6,8 @@ mod blocks;
 mod clearing;
 #[path = "redis/concurrent.rs"]
 mod concurrent;
+#[path = "redis/eviction.rs"]
+mod eviction;
 #[path = "redis/model.rs"]
 mod model;
 #[path = "redis/streams.rs"]
@@ -59,6 +61,9 @@ fn script(choice: u8) -> String {
 }
 
 pub(crate) fn operation(region: &Region, choice: u8) -> Operation {
+    if choice >= 128 && choice % 16 == 7 {
+        return Operation::eviction();
+    }
     drafted(region, &script(choice)).into_operation().unwrap_or(Operation::Check)
 }
 

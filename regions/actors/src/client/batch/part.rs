@@ -194,6 +194,11 @@ impl PartMessage {
                 entries.set_commit_point(call.region.commit_point(table));
             }
             let submitted = Instant::now();
+            let mut cache_rooms = Vec::new();
+            if call.region.has_caches() && rest.is_sliced() {
+                rest.keep_first(call.region.cache_step(rest.next_entries()));
+                cache_rooms = Box::pin(call.region.cache_rooms(rest.next_entries())).await;
+            }
             let ticket = call.context.memory.ticket();
             let AnsweredSlice { batch, outcome } =
                 match call.region.submit_slice(rest, ticket).await {
@@ -205,6 +210,9 @@ impl PartMessage {
                     }
                 };
             rest = batch;
+            for cache_room in cache_rooms {
+                Box::pin(cache_room.settle()).await;
+            }
             match outcome {
                 SliceOutcome::Decided(sub_batches) => {
                     has_begun = true;

@@ -1,4 +1,4 @@
-//! This module parses a table's `fields`, `ttl_ms`, `indexes`, `function`, `conflict_retention_s` and `keep_history`.
+//! This module parses the members of a table's [`Schema`].
 
 use std::collections::BTreeMap;
 
@@ -22,15 +22,36 @@ pub(super) struct SchemaChange {
     /// The indexes to set. `None` drops one.
     indexes: Option<BTreeMap<String, Option<IndexDefinition>>>,
     function: Option<FunctionName>,
-    conflict_retention: Option<ConflictRetention>,
+    conflict_retention: NumberChange,
+    bytes_max: NumberChange,
     keep_history: Option<bool>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum ConflictRetention {
-    Seconds(u64),
-    /// Each region's setting holds.
-    Default,
+/// The change of an optional number.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+enum NumberChange {
+    #[default]
+    Keep,
+    Set(u64),
+    Remove,
+}
+
+impl NumberChange {
+    fn read(member: Option<&Value>, invalid: SchemaError) -> Result<Self, SchemaError> {
+        match member {
+            None => Ok(Self::Keep),
+            Some(Value::Null) => Ok(Self::Remove),
+            Some(number) => number.as_u64().map(Self::Set).ok_or(invalid),
+        }
+    }
+
+    fn apply(self, number: &mut Option<u64>) {
+        match self {
+            Self::Keep => {}
+            Self::Set(new) => *number = Some(new),
+            Self::Remove => *number = None,
+        }
+    }
 }
 
 impl SchemaChange {
@@ -47,20 +68,24 @@ impl SchemaChange {
         let indexes: Option<Result<_, Problem>> = indexes;
         let function = text_of(members, "function")?.map(FunctionName::new).transpose();
         let function = function.map_err(|error| bad(format!("`function`: {error}")))?;
-        let conflict_retention = match members.get("conflict_retention_s") {
-            None => None,
-            Some(Value::Null) => Some(ConflictRetention::Default),
-            Some(seconds) => {
-                let seconds = seconds.as_u64().ok_or(SchemaError::ConflictRetention)?;
-                Some(ConflictRetention::Seconds(seconds))
-            }
-        };
+        let conflict_retention = NumberChange::read(
+            members.get("conflict_retention_s"),
+            SchemaError::ConflictRetention,
+        )?;
+        let bytes_max = NumberChange::read(members.get("bytes_max"), SchemaError::Bound)?;
         let keep_history = match members.get("keep_history") {
             None => None,
             Some(Value::Bool(keeps)) => Some(*keeps),
             Some(_) => return Err(bad("`keep_history` must be true or false")),
         };
-        Ok(Self { ttl, indexes: indexes.transpose()?, function, conflict_retention, keep_history })
+        Ok(Self {
+            ttl,
+            indexes: indexes.transpose()?,
+            function,
+            conflict_retention,
+            bytes_max,
+            keep_history,
+        })
     }
 
     /// Returns the schema of `shape` after this change.
@@ -71,13 +96,8 @@ impl SchemaChange {
             Ttl::After(ms) => schema.ttl_ms = Some(ms),
             Ttl::Never => schema.ttl_ms = None,
         }
-        match self.conflict_retention {
-            None => {}
-            Some(ConflictRetention::Seconds(seconds)) => {
-                schema.conflict_retention_s = Some(seconds);
-            }
-            Some(ConflictRetention::Default) => schema.conflict_retention_s = None,
-        }
+        self.conflict_retention.apply(&mut schema.conflict_retention_s);
+        self.bytes_max.apply(&mut schema.bytes_max);
         schema.keep_history = self.keep_history.unwrap_or(schema.keep_history);
         schema.function = self.function.clone().or(schema.function);
         for (name, index) in self.indexes.iter().flatten() {
@@ -139,6 +159,7 @@ impl From<SchemaError> for Problem {
         match error {
             SchemaError::Ttl
             | SchemaError::ConflictRetention
+            | SchemaError::Bound
             | SchemaError::IndexName { .. }
             | SchemaError::Function => bad(detail),
             SchemaError::NoExpiry { .. } => Problem::coded(ErrorCode::ExpiryUnsupported, detail),
@@ -147,6 +168,7 @@ impl From<SchemaError> for Problem {
             | SchemaError::IndexedFunction
             | SchemaError::IndexedType(_)
             | SchemaError::NoHistory(_)
+            | SchemaError::NoEviction(_)
             | SchemaError::IndexFields { .. }
             | SchemaError::TooLarge { .. } => Self::SchemaMismatch { detail },
         }

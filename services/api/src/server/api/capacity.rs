@@ -39,6 +39,7 @@ impl Api {
         catalog::requests::report(region, requests, &cx.connections, &mut page);
         catalog::data::report_storage(region, &mut page);
         catalog::data::report_feed(region, &mut page);
+        catalog::data::report_redis_sizes(region, &mut page);
         region.metrics().report(&mut page);
         for mount in mounts {
             mount.report_metrics(&mut page);

@@ -107,6 +107,8 @@ class Definition(TypedDict, total=False):
     conflict_retention_s: int | None
     # True if a text table keeps deleted content, so that Yjs snapshots open.
     keep_history: bool
+    # The size beyond which a redis table evicts keys. None removes the bound.
+    bytes_max: int | None
 
 
 class Table(Definition):

@@ -80,6 +80,11 @@ impl Table {
         self.conflict_retention_s.map(|seconds| format::duration_ms(seconds.saturating_mul(1_000)))
     }
 
+    /// The bound of a cache in words.
+    pub(crate) fn bound(&self) -> Option<String> {
+        self.bytes_max.map(format::bytes)
+    }
+
     /// True if an item is changed by an amount instead of being put.
     pub(crate) fn takes_increments(&self) -> bool {
         self.has_operation("increment") && !self.has_fields()

@@ -19,8 +19,16 @@ const LEADER_FOLLOWER: [&str; 5] = ["home", "group", "acks", "followers", "failo
 const QUORUM: [&str; 4] = ["preset", "w", "r", "ordered"];
 
 /// `former_group` names the group that the table had, so that an empty field can leave it.
-const OTHERS: [&str; 7] =
-    ["table", "name", "mode", "fields", "ttl_ms", "conflict_retention_s", "former_group"];
+const OTHERS: [&str; 8] = [
+    "table",
+    "name",
+    "mode",
+    "fields",
+    "ttl_ms",
+    "conflict_retention_s",
+    "bytes_max",
+    "former_group",
+];
 
 /// The filled fields. `table` names a table to change, and `name` a new one.
 pub(super) struct TableForm(BTreeMap<&'static str, String>);
@@ -117,7 +125,11 @@ impl TableForm {
             body["ttl_ms"] = ttl::parse(text)?;
         }
         if let Some(text) = self.0.get("conflict_retention_s") {
-            body["conflict_retention_s"] = parse_retention(text)?;
+            body["conflict_retention_s"] =
+                parse_optional(text, "retention of conflicts", "default")?;
+        }
+        if let Some(text) = self.0.get("bytes_max") {
+            body["bytes_max"] = parse_optional(text, "size of a cache", "none")?;
         }
         if let Some(text) = self.0.get("fields").filter(|text| !text.is_empty()) {
             let refused = |error| Error::Input(format!("The fields are not JSON: {error}."));
@@ -140,7 +152,7 @@ impl TableForm {
             self.filled(&DEFINITION).chain([("strategy", self.get("mode"))]).chain(self.strategy());
         let options = options
             .chain(self.leaves_group().then_some(("group", "")))
-            .chain(self.filled(&["fields"]));
+            .chain(self.filled(&["fields", "bytes_max"]));
         let command = match self.get("conflict_retention_s") {
             "" => command,
             "default" => command.option("--conflict-retention", "default"),
@@ -174,14 +186,14 @@ impl TableForm {
     }
 }
 
-/// Reads the filled field `conflict_retention_s`: seconds, or null for `default`.
-fn parse_retention(text: &str) -> Result<Value, Error> {
+/// Reads a positive number, or null for the word `absent`.
+fn parse_optional(text: &str, what: &str, absent: &str) -> Result<Value, Error> {
     match text.parse::<u64>() {
-        Ok(seconds @ 1..) => Ok(seconds.into()),
-        _ if text == "default" => Ok(Value::Null),
-        _ => Err(Error::Input(
-            "The retention of conflicts must be a positive whole number, or “default”.".to_owned(),
-        )),
+        Ok(number @ 1..) => Ok(number.into()),
+        _ if text == absent => Ok(Value::Null),
+        _ => {
+            Err(Error::Input(format!("The {what} must be a positive whole number, or “{absent}”.")))
+        }
     }
 }
 

@@ -28,12 +28,13 @@ pub(super) fn from_options(
     let retention = options.conflict_retention;
     let retention = retention.map(|time| ("conflict_retention_s".to_owned(), time.0.into()));
     let history = options.keep_history.map(|keeps| ("keep_history".to_owned(), keeps.into()));
+    let bound = options.bytes_max.map(|bound| ("bytes_max".to_owned(), bound.0.into()));
     let indexes = (!indexes.is_empty()).then(|| ("indexes".to_owned(), indexes.into()));
     let function = options.function.as_deref();
     let resolver = options.resolver.as_deref().or(function.map(|_| "custom"));
     let names = [("resolver", resolver), ("function", function)].into_iter();
     let names = names.filter_map(|(member, name)| Some((member.to_owned(), name?.into())));
-    Ok(names.chain(ttl).chain(retention).chain(history).chain(indexes).collect())
+    Ok(names.chain(ttl).chain(retention).chain(history).chain(bound).chain(indexes).collect())
 }
 
 /// Prints the declared fields and the indexes of `table`, each after an empty line, if it has any.

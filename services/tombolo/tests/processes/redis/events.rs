@@ -106,3 +106,14 @@ fn the_setting_holds_after_a_start_and_only_kept_commands_raise_events() {
     client.ask(&format!("CONFIG SET notify-keyspace-events Kx; SELECT 12; SET {long} 1 PX 1"));
     assert_eq!(subscriber.next_text(), format!("[message __keyspace@12__:{long} expired]"));
 }
+
+#[test]
+fn every_region_tells_an_eviction_from_a_deletion() {
+    let cluster = start();
+    cluster.at("a").define_as("redis-0", &serde_json::json!({"type": "redis", "bytes_max": 100}));
+    let mut subscribers = cluster.all().map(|region| subscribe(region, "Ege"));
+    RespClient::to(cluster.at("a")).ask("SET k 1; SET m 1; DEL m");
+    for subscriber in &mut subscribers {
+        expect_events(subscriber, "evicted k, del m");
+    }
+}

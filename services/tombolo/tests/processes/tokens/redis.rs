@@ -29,6 +29,12 @@ fn a_redis_client_has_the_rights_of_its_token_until_that_is_revoked() {
     assert_eq!(other.ask(&format!("AUTH {}; SET bob:k 1", create(a, "all"))), "OK; OK");
     assert!(ann.ask(&format!("HELLO 3 AUTH default {token}")).contains("proto 3"));
     assert_eq!(ann.ask("SET ann:k 1; KEYS *; KEYS b*; PUBLISH ann:c 1"), "OK; [ann:k]; []; 0");
+    assert_eq!(other.ask("SELECT 2; SET ann:k 1; SELECT 0"), "OK; OK; OK");
+    let info = ann.ask("INFO");
+    assert!(
+        info.contains("db0:keys=1,") && info.contains("used_memory:70") && !info.contains("db2:"),
+        "{info}"
+    );
     let script = "EVAL return(redis.call('GET','bob:k')) 0";
     for line in [
         "GET bob:k",

@@ -18,9 +18,12 @@ use crate::{ItemState, Operation, Path};
 
 /// The effect of commands on one key. It is valid only on the state of its [`Draft`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the effects are independent")]
 pub struct Edit {
     /// True if the state has expired, with its conflicts.
     pub(super) has_expired: bool,
+    /// True if it expires by an eviction.
+    pub(super) evicts: bool,
     /// True if the key is deleted or set before the elements change.
     pub(super) clears: bool,
     /// The stored elements that stay, if all others are removed before the elements change.
@@ -72,7 +75,7 @@ pub(super) fn packed<K: Ord, V>(map: BTreeMap<K, V>) -> BTreeMap<K, V> {
 #[derive(Clone, Debug, Default)]
 pub struct Draft {
     /// The state that shows beneath the edit.
-    state: Option<Arc<ItemState>>,
+    pub(super) state: Option<Arc<ItemState>>,
     edit: Edit,
     is_changed: bool,
     len: usize,

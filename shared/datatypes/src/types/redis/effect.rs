@@ -47,7 +47,7 @@ impl KeyEffect {
         Self {
             before: before.and_then(KeyFacts::of),
             after: KeyFacts::of(after),
-            is_evicted: false,
+            is_evicted: after.is_evicted(),
         }
     }
 

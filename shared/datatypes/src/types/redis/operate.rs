@@ -81,6 +81,7 @@ impl RedisState {
         let touched = packed(touched);
         let action = match &edit.string {
             Some(value) => Action::Set(value.clone()),
+            None if edit.evicts => Action::Evict,
             None if edit.clears => Action::Delete,
             None if edit.sets_deadline => {
                 let winner = kept.and_then(|kind| self.winner_as(kind));

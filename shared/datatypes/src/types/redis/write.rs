@@ -60,6 +60,8 @@ pub enum Action {
     Expire(HybridTimestamp),
     /// It changes only elements.
     Update,
+    /// It removes what its author has seen, to make room. It beats no other write.
+    Evict,
 }
 
 /// One change's write to a leaf.

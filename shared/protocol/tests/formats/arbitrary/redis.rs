@@ -22,11 +22,12 @@ fn key() -> BoxedStrategy<KeyWrite> {
             1 => (Action::Delete, None),
             2 => (Action::Delete, Some(kind)),
             3 => (Action::Expire(of), Some(kind)),
+            4 => (Action::Evict, None),
             _ => (Action::Update, Some(kind)),
         };
         KeyWrite { action, kind, deadline, deleted }
     };
-    (0..5, select(BYTES), select(&Kind::ALL[..]), option::of(1..u64::MAX), [stamp(), stamp()])
+    (0..6, select(BYTES), select(&Kind::ALL[..]), option::of(1..u64::MAX), [stamp(), stamp()])
         .prop_map(write)
         .boxed()
 }

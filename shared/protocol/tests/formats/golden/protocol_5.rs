@@ -4,12 +4,14 @@ use core::num::NonZeroU32;
 
 use std::sync::Arc;
 
-use tombolo_causality::VersionVector;
-use tombolo_datatypes::{DataType, Pointer};
+use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
+use tombolo_datatypes::redis::{Action, KeyWrite};
+use tombolo_datatypes::{DataType, Delta, Pointer, RedisDelta};
 use tombolo_protocol::{Frame, Hello, Purpose, Welcome};
 use tombolo_replication::idempotency::{RecordedBody, RecordedResponse};
 use tombolo_replication::{
-    Body, Catalog, Change, IndexDefinition, RunningHash, Schema, Strategy, StreamPosition,
+    Body, Catalog, Change, IndexDefinition, ItemDelta, Key, RunningHash, Schema, Strategy,
+    StreamPosition, TableId,
 };
 use tombolo_resolvers::ResolverKind;
 
@@ -26,6 +28,8 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
         ("change-document-expiry", super::documents::expired()),
         ("change-redefine-wildcard", wildcard()),
         ("change-redefine-history", history()),
+        ("change-redefine-bound", bound()),
+        ("change-redis-eviction", eviction()),
     ]
 }
 
@@ -91,4 +95,30 @@ fn history() -> Change {
     table.created_schema = Some(Arc::default());
     table.created_with = None;
     change(30, Body::Redefine(Box::new(table)))
+}
+
+/// A cache whose bound has doubled.
+fn bound() -> Change {
+    let schema = |bytes| Arc::new(Schema { bytes_max: Some(bytes), ..Schema::default() });
+    let mut table = super::protocol_4::with_schema();
+    table.shape.data_type = DataType::Redis;
+    table.shape.resolver = ResolverKind::Merge;
+    table.shape.strategy = Strategy::MultiLeader;
+    table.shape.schema = schema(2 << 20);
+    table.created_schema = Some(schema(1 << 20));
+    table.created_with = None;
+    change(30, Body::Redefine(Box::new(table)))
+}
+
+fn eviction() -> Change {
+    let write = KeyWrite {
+        action: Action::Evict,
+        kind: None,
+        deadline: None,
+        deleted: HybridTimestamp::ZERO,
+    };
+    let body = RedisDelta { key: Some(Box::new(write)), ..RedisDelta::default() };
+    let delta = Delta::new(vec![Dot::new(us(), 2)], body.into());
+    let item = ItemDelta { table: TableId(Dot::new(us(), 1)), key: Key::new("k").unwrap(), delta };
+    change(30, Body::Items([item].into_iter().collect()))
 }

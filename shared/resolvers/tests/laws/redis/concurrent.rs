@@ -70,6 +70,7 @@ fn operation(region: &Region, script: &str) -> Operation {
         "dismiss" => SettleAction::Dismiss,
         "restore" => SettleAction::Restore,
         "undo" => SettleAction::Undo,
+        "evict" => return Operation::eviction(),
         _ => return drafted(region, script).into_operation().unwrap(),
     };
     let conflicts = ResolverKind::Merge.resolver().all_conflicts(&region.state);
@@ -82,6 +83,15 @@ fn text(value: Option<VisibleValue<'_>>) -> String {
     let Some(value) = value else { return "nil".to_owned() };
     let json = value.to_json().as_str().replace('"', "");
     json.split_once("value:").unwrap().1.strip_suffix('}').unwrap().to_owned()
+}
+
+#[test]
+fn an_eviction_leaves_exactly_the_concurrent_writes() {
+    race("SET a", "SET b", "evict").shows("b");
+    race("SET 5, INCR 1", "INCR 2", "evict").shows("2");
+    race("HSET f 1; EXPIRE 50", "HSET g 2", "evict").shows("{g:2} until 1051");
+    race("SET a", "EXPIRE 50", "evict").shows("nil");
+    race("", "SET a", "SET b").then("evict", "evict").shows("nil");
 }
 
 #[test]

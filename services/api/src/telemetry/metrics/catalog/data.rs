@@ -3,6 +3,24 @@
 use tombolo_actors::Region;
 use tombolo_actors::metrics::Page;
 
+pub(crate) fn report_redis_sizes(region: &Region, page: &mut Page) {
+    let sizes = region.redis_sizes();
+    let out = page.section("Redis clients");
+    out.gauge("tombolo_redis_keys", "Keys in all Redis tables.")
+        .value(&[], sizes.iter().map(|size| size.totals.keys).sum::<u64>());
+    out.gauge("tombolo_redis_data_bytes", "Size of those keys, as bytes_max counts it.")
+        .value(&[], sizes.iter().map(|size| size.totals.bytes).sum::<u64>());
+    #[expect(clippy::cast_precision_loss, reason = "a ratio needs few digits")]
+    let fills = sizes.iter().filter_map(|size| {
+        Some(size.totals.bytes as f64 / size.table.shape.schema.bytes_max? as f64)
+    });
+    out.gauge(
+        "tombolo_redis_cache_fill_ratio",
+        "Share of its bytes_max that the fullest cache uses.",
+    )
+    .float(&[], fills.fold(0.0, f64::max));
+}
+
 pub(crate) fn report_storage(region: &Region, page: &mut Page) {
     let view = region.view();
     let out = page.section("Storage and changes");

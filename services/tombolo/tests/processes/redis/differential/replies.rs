@@ -28,6 +28,7 @@ pub(super) fn normalize(name: &[u8], reply: &mut Reply) {
         }
         // Redis leaves it to the processor to convert 2^63 from a script.
         (_, Reply::Integer(number @ i64::MIN)) => *number = i64::MAX,
+        (b"memory", Reply::Integer(bytes @ 1..)) => *bytes = 1,
         // Lifetimes are multiples of 1,000 seconds.
         (b"ttl", Reply::Integer(left @ 1..)) => *left = (*left + 500) / 1000,
         (b"pttl", Reply::Integer(left @ 1..)) => *left = (*left + 500_000) / 1_000_000,

@@ -103,6 +103,7 @@ const EXACT: &[&str] = &[
     "set,timed,VALUE|getex,timed ex|px LIFE",
     "expire|pexpire timed LIFE nx|xx~",
     "ttl|pttl timed",
+    "memory usage KEY samples,INDEX|x~",
     "set,float|incrbyfloat,float|hset,floats,a|hincrbyfloat,floats,a 1|-0.5|.25|3e2|inf|x",
     "pfadd COUNTED VALUE~ VALUE~",
     "pfcount|pfmerge COUNTED...",

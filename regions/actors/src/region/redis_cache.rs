@@ -1,0 +1,150 @@
+//! A writer can be faster than the evictor. So a write to a cache waits while its region owes too many evictions.
+//!
+//! The wait is bounded, and refuses nothing: a cache that is too large for a while does less harm than an error.
+
+mod counting;
+mod evictor;
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::time::{Instant, timeout_at};
+use tombolo_datatypes::Operation;
+use tombolo_datatypes::redis::KeySize;
+use tombolo_replication::leader::ItemCommand;
+use tombolo_replication::{Key, TableDefinition, TableId};
+
+pub use self::counting::RedisTableSize;
+use super::Region;
+use crate::host::clock::monotonic_ms;
+use crate::status::redis_usage::{RedisUsage, TableUsage};
+
+/// The longest time that a write waits for evictions, before it is made and again before it is answered.
+const EVICTION_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The room of writes that are under way in a cache.
+#[derive(Debug)]
+pub struct CacheRoom {
+    usage: Arc<RedisUsage>,
+    table: TableId,
+    bytes: u64,
+}
+
+impl CacheRoom {
+    /// Ends the writes. If they were large, it waits until the region has evicted for them.
+    pub async fn settle(self) {
+        let usage = Arc::clone(&self.usage);
+        let table = self.table;
+        drop(self);
+        await_room(&usage, table, |table| has_room(table, 0)).await;
+    }
+}
+
+impl Drop for CacheRoom {
+    fn drop(&mut self) {
+        let mut tables = self.usage.lock();
+        let Some(table) = tables.by_id.get_mut(&self.table) else { return };
+        let may_have_waiters = !has_room(table, table.admitted_bytes);
+        table.admitted_bytes = table.admitted_bytes.saturating_sub(self.bytes);
+        drop(tables);
+        if may_have_waiters {
+            self.usage.changed.send_replace(());
+        }
+    }
+}
+
+fn has_room(table: &mut TableUsage, admitted_bytes: u64) -> bool {
+    table.fill().is_none_or(|fill| table.duty.has_room(fill, admitted_bytes, monotonic_ms()))
+}
+
+/// Waits until `enter` succeeds, or the time is up. Returns true if it had to wait.
+async fn await_room(
+    usage: &RedisUsage,
+    table: TableId,
+    mut enter: impl FnMut(&mut TableUsage) -> bool,
+) -> bool {
+    let deadline = Instant::now() + EVICTION_WAIT_MAX;
+    let mut changed = usage.changed.subscribe();
+    let mut has_waited = false;
+    while Instant::now() < deadline && !usage.lock().by_id.get_mut(&table).is_none_or(&mut enter) {
+        has_waited = true;
+        timeout_at(deadline, changed.changed()).await.ok();
+    }
+    has_waited
+}
+
+/// Estimates what a write through REST adds to a cache.
+fn added_bytes(command: &ItemCommand) -> u64 {
+    let Operation::Put(json) = &command.operation else { return 0 };
+    KeySize::bytes_with(command.item.key.as_str().len() + json.as_str().len())
+}
+
+impl Region {
+    /// True if any table has `bytes_max`.
+    pub(crate) fn has_caches(&self) -> bool {
+        self.0.redis_usage.has_bounds()
+    }
+
+    /// Returns the size of the writes that may go to the leader together, if `table` is a cache that this region writes.
+    pub(crate) fn cache_step_bytes(&self, table: &TableId) -> Option<u64> {
+        let tables = self.0.redis_usage.lock();
+        let table = tables.by_id.get(table)?;
+        let fill = table.fill().filter(|_| table.definition.is_writable_by(self.replica()))?;
+        Some(fill.slack() / 2)
+    }
+
+    /// Waits until the cache `table` takes writes of about `bytes`.
+    pub(crate) async fn cache_room(&self, table: TableId, bytes: u64) -> CacheRoom {
+        let usage = &self.0.redis_usage;
+        let mut room = CacheRoom { usage: Arc::clone(usage), table, bytes: 0 };
+        let enter = |table: &mut TableUsage| {
+            let enters = has_room(table, table.admitted_bytes);
+            if enters {
+                table.admitted_bytes += bytes;
+                room.bytes = bytes;
+            }
+            enters
+        };
+        if await_room(usage, table, enter).await {
+            self.metrics().redis_eviction_waits.inc();
+        }
+        room
+    }
+
+    /// Counts the first `commands` that may go to the leader together.
+    pub(crate) fn cache_step<'a>(&self, commands: impl Iterator<Item = &'a ItemCommand>) -> usize {
+        let mut bytes = 0;
+        let fitting = commands.take_while(|command| {
+            self.cache_step_bytes(&command.item.table).is_none_or(|step_bytes| {
+                bytes += added_bytes(command);
+                bytes <= step_bytes
+            })
+        });
+        fitting.count()
+    }
+
+    /// Waits until each cache that `commands` write takes them.
+    pub(crate) async fn cache_rooms<'a>(
+        &self,
+        commands: impl Iterator<Item = &'a ItemCommand>,
+    ) -> Vec<CacheRoom> {
+        let mut added = BTreeMap::<_, u64>::new();
+        for command in commands {
+            *added.entry(command.item.table).or_default() += added_bytes(command);
+        }
+        added.retain(|table, bytes| *bytes > 0 && self.cache_step_bytes(table).is_some());
+        let mut rooms = Vec::new();
+        for (table, bytes) in added {
+            rooms.push(self.cache_room(table, bytes).await);
+        }
+        rooms
+    }
+
+    /// Records a read through REST, which keeps a key in its cache.
+    pub(crate) fn touch(&self, table: &TableDefinition, key: &Key) {
+        if table.shape.data_type.is_redis() {
+            self.0.redis_usage.reads.record(table.name.as_str(), key, self.expiry_ms());
+        }
+    }
+}

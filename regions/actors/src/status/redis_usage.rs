@@ -1,0 +1,123 @@
+//! `INFO` and eviction need the size of each Redis table at any time. The leader updates it with each view.
+//!
+//! It does so under the lock that readers take, so the sizes always belong to the published view.
+
+mod recent_reads;
+mod table;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tombolo_causality::RegionId;
+use tombolo_replication::{Catalog, TableId};
+use tombolo_storage::ResizedKey;
+
+pub(crate) use self::recent_reads::RecentReads;
+pub(crate) use self::table::TableUsage;
+use super::home_clock::HomeClock;
+use super::membership_view::MembershipView;
+use super::metrics::RegionMetrics;
+use crate::host::watch;
+
+/// The use of a region's Redis tables.
+#[derive(Debug)]
+pub(crate) struct RedisUsage {
+    tables: Mutex<UsageByTable>,
+    /// False while no table has a bound, so that writers take no lock.
+    has_bounds: AtomicBool,
+    /// Wakes the evictor and those who wait for it.
+    pub(crate) changed: watch::Sender<()>,
+    pub(crate) reads: RecentReads,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct UsageByTable {
+    catalog: Arc<Catalog>,
+    pub(crate) by_id: BTreeMap<TableId, TableUsage>,
+}
+
+/// The leader's side of [`RedisUsage`].
+#[derive(Debug)]
+pub(crate) struct UsageRecorder {
+    pub(crate) usage: Arc<RedisUsage>,
+    pub(crate) own: RegionId,
+    pub(crate) clock: Arc<HomeClock>,
+    pub(crate) membership: Arc<MembershipView>,
+    pub(crate) metrics: Arc<RegionMetrics>,
+}
+
+impl Default for RedisUsage {
+    fn default() -> Self {
+        Self {
+            tables: Mutex::default(),
+            has_bounds: AtomicBool::new(false),
+            changed: watch::Sender::new(()),
+            reads: RecentReads::default(),
+        }
+    }
+}
+
+impl RedisUsage {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, UsageByTable> {
+        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn has_bounds(&self) -> bool {
+        self.has_bounds.load(Ordering::Relaxed)
+    }
+}
+
+impl UsageRecorder {
+    /// Lists the tables of a starting region, whose keys must be counted.
+    pub(crate) fn begin(&self, catalog: &Arc<Catalog>) {
+        let mut tables = self.usage.lock();
+        self.follow(&mut tables, catalog);
+        tables.by_id.values_mut().for_each(TableUsage::count_again);
+    }
+
+    /// Records a group, whose view `publish` makes visible.
+    pub(crate) fn record<T>(
+        &self,
+        catalog: &Arc<Catalog>,
+        resized: &[ResizedKey],
+        publish: impl FnOnce() -> T,
+    ) -> T {
+        let now_ms = if resized.is_empty() { 0 } else { catalog.expiry_ms(self.clock.now_ms()) };
+        let mut tables = self.usage.lock();
+        let published = publish();
+        let mut wakes = !Arc::ptr_eq(&tables.catalog, catalog);
+        if wakes {
+            self.follow(&mut tables, catalog);
+        }
+        let is_one_change = |one: &ResizedKey, next: &ResizedKey| {
+            one.cause == next.cause && one.item.table == next.item.table
+        };
+        for keys in resized.chunk_by(is_one_change) {
+            if let Some(table) = tables.by_id.get_mut(&keys[0].item.table) {
+                wakes |= table.needs_work();
+                table.advance(now_ms, &self.metrics);
+                table.record(keys, &self.metrics);
+                wakes |= table.needs_work();
+            }
+        }
+        drop(tables);
+        if wakes {
+            self.usage.changed.send_replace(());
+        }
+        published
+    }
+
+    /// Adopts the tables of `catalog`. A new one is empty.
+    fn follow(&self, tables: &mut UsageByTable, catalog: &Arc<Catalog>) {
+        tables.catalog = Arc::clone(catalog);
+        tables.by_id.retain(|id, _| catalog.by_id(id).is_some());
+        let members = self.membership.members().members().len();
+        for definition in catalog.iter().filter(|table| table.shape.data_type.is_redis()) {
+            let new = || TableUsage::new(Arc::clone(definition), self.own);
+            tables.by_id.entry(definition.id).or_insert_with(new).redefine(definition, members);
+        }
+        let has_bounds = tables.by_id.values().any(|table| table.fill().is_some());
+        self.usage.has_bounds.store(has_bounds, Ordering::Relaxed);
+    }
+}
