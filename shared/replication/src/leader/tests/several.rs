@@ -207,6 +207,16 @@ fn a_bit_is_refused_until_all_members_read_blocks() {
 }
 
 #[test]
+fn a_redis_stream_is_refused_until_all_members_read_it() {
+    let mut a = upgraded("a");
+    let t = table(&mut a, "t", DataType::Redis);
+    let mut draft = tombolo_datatypes::redis::Draft::default();
+    draft.insert(tombolo_datatypes::redis::Kind::Stream, [].into(), [].into());
+    let write = several([command(t, "k", draft.into_operation().unwrap())]);
+    assert_eq!(a.decide(1, write, &[None]).unwrap_err().missing_protocol(), Some(5));
+}
+
+#[test]
 fn many_redis_keys_share_a_change_once_all_members_read_it() {
     let mut a = upgraded("a");
     let t = table(&mut a, "t", DataType::Redis);
