@@ -148,7 +148,7 @@ impl Subscribers for Channels {
     }
 
     fn receivers(&self, kind: ChannelKind, channel: &[u8]) -> usize {
-        receivers(&lock(&self.subscriptions), kind, channel)
+        receivers(&lock(&self.subscriptions), kind, channel, |_| true)
             .map(|(_, outboxes)| outboxes.len())
             .sum()
     }
@@ -158,17 +158,21 @@ fn bytes_of(names: &BTreeMap<Bytes, Vec<Arc<SubscriberOutbox>>>) -> usize {
     names.keys().map(|name| name.len()).sum()
 }
 
-/// Returns the subscribers of `channel`, and those of each pattern that matches it.
+/// Returns the subscribers of `channel`, and those of each pattern that matches it. A pattern without a granted
+/// subscriber costs no comparison.
 fn receivers<'a>(
     Outboxes { names, patterns, shards }: &'a Outboxes,
     kind: ChannelKind,
     channel: &[u8],
+    is_granted: impl Fn(&Arc<SubscriberOutbox>) -> bool,
 ) -> impl Iterator<Item = (Option<&'a Bytes>, &'a Vec<Arc<SubscriberOutbox>>)> {
     let (names, patterns) = match kind {
         ChannelKind::Ordinary => (names, Some(patterns)),
         ChannelKind::Shard => (shards, None),
     };
-    let matching = patterns.into_iter().flatten().filter(|(pattern, _)| matches(pattern, channel));
+    let matching = patterns.into_iter().flatten().filter(move |(pattern, outboxes)| {
+        outboxes.iter().any(&is_granted) && matches(pattern, channel)
+    });
     let by_pattern = matching.map(|(pattern, outboxes)| (Some(pattern), outboxes));
     let by_name = names.get(channel).map(|outboxes| (None, outboxes));
     by_name.into_iter().chain(by_pattern)
@@ -277,7 +281,10 @@ impl ServerState {
         check: Option<GrantCheck>,
     ) {
         let subscriptions = lock(&self.channels.subscriptions);
-        for (pattern, outboxes) in receivers(&subscriptions, kind, channel) {
+        let is_granted = |outbox: &Arc<SubscriberOutbox>| {
+            check.is_none_or(|check| lock(&outbox.principal).as_deref().is_none_or(check))
+        };
+        for (pattern, outboxes) in receivers(&subscriptions, kind, channel, is_granted) {
             let mut parts = match pattern {
                 Some(pattern) => vec![Reply::bulk("pmessage"), Reply::Bulk(pattern.clone())],
                 None if kind == ChannelKind::Shard => vec![Reply::bulk("smessage")],
@@ -288,7 +295,7 @@ impl ServerState {
             let message =
                 OutboxMessage::new(Reply::Push(parts), outboxes.len(), &self.message_memory);
             for outbox in outboxes {
-                if check.is_none_or(|check| lock(&outbox.principal).as_deref().is_none_or(check)) {
+                if is_granted(outbox) {
                     outbox.push(&message);
                 }
             }

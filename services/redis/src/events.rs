@@ -82,7 +82,7 @@ impl EventListeners {
 
 /// Returns `bytes_max`, or less in a region with little memory.
 pub(crate) fn memory_share(region: &RestrictedRegion, bytes_max: usize) -> usize {
-    const PARTS: u64 = 64;
+    const PARTS: u64 = 32;
     let share = region.settings().memory_bytes_max().map_or(u64::MAX, |bound| bound / PARTS);
     bytes_max.min(share.try_into().unwrap_or(usize::MAX))
 }

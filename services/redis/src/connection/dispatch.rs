@@ -57,7 +57,9 @@ impl RedisConnection<'_> {
             Ok(Some(request)) => Box::pin(self.run_alone(request)).await?,
         }
         self.request_bytes = 0;
-        self.end_caching();
+        if !self.command.starts_with("client") {
+            self.end_caching();
+        }
         Ok(())
     }
 

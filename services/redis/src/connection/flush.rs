@@ -11,7 +11,6 @@ use tombolo_resp::{Bytes, Reply};
 use super::RedisConnection;
 use super::commands::CommandResult;
 use crate::error::syntax;
-use crate::tracking::TrackingTable;
 
 /// The cursor that begins and ends a scan.
 const NO_CURSOR: &[u8] = b"0";
@@ -40,21 +39,30 @@ impl RedisConnection<'_> {
         let mut progress = DeletionProgress::default();
         let author = core::mem::replace(&mut self.client.author, PipelineAuthor::Flush);
         let mut answer = Ok(Reply::OK);
+        let mut flushed = Vec::new();
         for database in databases {
-            if let Err(error) = self.delete_keys(database, &mut progress).await {
+            if let Err(error) = self.delete_keys(database, &mut progress, &mut flushed).await {
                 answer = Err(progress.stopped_by(error));
                 break;
             }
         }
         self.client.author = author;
-        self.server.with_tracking(TrackingTable::invalidate_all);
+        self.invalidate_flushed(&mut flushed);
         answer
     }
 
+    fn invalidate_flushed(&self, databases: &mut Vec<usize>) {
+        let prefix = &self.client.context.grant().key_prefix;
+        self.server.with_tracking(|table| table.invalidate_flushed(databases, prefix));
+        databases.clear();
+    }
+
+    /// `flushed` collects the databases whose deletions the caches have yet to learn of.
     async fn delete_keys(
         &mut self,
         database: usize,
         progress: &mut DeletionProgress,
+        flushed: &mut Vec<usize>,
     ) -> Result<(), Reply> {
         let mut cursor = Bytes::from(NO_CURSOR);
         loop {
@@ -64,10 +72,12 @@ impl RedisConnection<'_> {
                 _ => Err(invalid_page()),
             });
             let keys: Vec<_> = keys.collect::<Result<_, _>>()?;
+            flushed.push(database);
             Box::pin(self.client.delete_keys(database, &keys, progress)).await?;
             if *next == *NO_CURSOR {
                 return Ok(());
             }
+            self.invalidate_flushed(flushed);
             cursor = next;
         }
     }

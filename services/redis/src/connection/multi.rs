@@ -122,6 +122,7 @@ impl RedisConnection<'_> {
         if let Some(multi) = &mut self.multi {
             multi.fail(Reply::error(DISCARDED));
         }
+        self.end_caching();
         self.pending.add_reply(error);
     }
 

@@ -133,7 +133,6 @@ impl RedisConnection<'_> {
     pub(super) fn end_caching(&mut self) {
         if let Some(tracking) = &mut self.tracking
             && self.multi.is_none()
-            && !self.command.starts_with("client")
         {
             tracking.is_reversed = false;
         }

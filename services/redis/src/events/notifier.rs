@@ -146,22 +146,22 @@ impl<'a> Notifier<'a> {
     }
 
     async fn report_commands(&mut self, commands: &CommandEvents, mut keys: Vec<DatabaseKey>) {
+        let database = (0..DATABASES).find(|database| table_of(*database) == commands.table);
+        let Some(database) = database else { return };
         let author = match commands.author {
             PipelineAuthor::Anyone => None,
             PipelineAuthor::Connection(id) => Some(id),
-            // Its connection invalidates all keys after the last step.
+            // Its connection invalidates all keys after each page.
             PipelineAuthor::Flush => return,
         };
         self.server.with_tracking(|table| {
             if commands.log.has_flushed {
-                table.invalidate_all();
+                table.invalidate_flushed(&[database], "");
             } else if table.counts().clients > 0 {
                 sort_as_written(&mut keys, &commands.log.events);
                 table.invalidate(&keys, author);
             }
         });
-        let database = (0..DATABASES).find(|database| table_of(*database) == commands.table);
-        let Some(database) = database else { return };
         for KeyEvent { class, name, key } in &commands.log.events {
             self.publish(*class, name, &DatabaseKey { database, key: key.clone() }).await;
         }
@@ -208,12 +208,13 @@ impl<'a> Notifier<'a> {
         if self.timers.take_lateness(now_ms) || missed > 0 {
             self.server.with_tracking(TrackingTable::invalidate_all);
         }
-        let is_congested = self.server.message_memory.bytes() > UNREAD_BYTES;
+        self.setting = self.server.events.notifications();
+        let is_sent = self.setting.is_some_and(|setting| setting.has(EventClass::Expired.letter()));
+        let is_congested = is_sent && self.server.message_memory.bytes() > UNREAD_BYTES;
         if is_congested && self.expired_at.elapsed() < EXPIRY_PAUSE {
             return;
         }
         self.expired_at = Instant::now();
-        self.setting = self.server.events.notifications();
         for _ in 0..TURN_KEYS {
             let Some(key) = self.timers.next_expired(&self.tables, now_ms) else { break };
             self.publish(EventClass::Expired, "expired", &key).await;

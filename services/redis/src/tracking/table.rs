@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use lru::LruCache;
-use tombolo_replication::access::Principal;
+use tombolo_redis_executor::table_of;
+use tombolo_replication::access::{Grant, Principal};
 use tombolo_resp::{Bytes, Reply};
 
 use super::{DatabaseKey, TrackingMode, TrackingOptions};
@@ -18,6 +19,9 @@ pub(crate) const TRACKING_BYTES_MAX: usize = 256 << 20;
 
 /// The distinct prefixes of all connections. Every write is compared with them.
 pub(super) const TRACKING_PREFIXES_MAX: usize = 1_024;
+
+/// The keys that one write lists for all clients with prefixes together. The other clients drop all keys.
+pub(super) const BROADCAST_KEYS: usize = 1 << 18;
 
 /// The default of `tracking-table-max-keys`.
 const DEFAULT_KEYS: usize = 1_000_000;
@@ -203,7 +207,13 @@ impl TrackingTable {
                 self.send(client, vec![changed.key.clone()]);
             }
         }
+        self.broadcast(keys, author);
+    }
+
+    fn broadcast(&mut self, keys: &[DatabaseKey], author: Option<usize>) {
         let mut broadcasts = Vec::new();
+        let mut room = BROADCAST_KEYS;
+        let mut unlisted = BTreeSet::new();
         for (prefix, clients) in &self.prefixes {
             let matching: Vec<_> =
                 keys.iter().filter(|changed| changed.key.starts_with(prefix)).collect();
@@ -211,6 +221,11 @@ impl TrackingTable {
                 continue;
             }
             for &client in clients {
+                if matching.len() > room {
+                    unlisted.insert(client);
+                    continue;
+                }
+                room -= matching.len();
                 let told = matching.iter().filter(|changed| self.tells(client, changed, author));
                 broadcasts.push((client, told.map(|changed| changed.key.clone()).collect()));
             }
@@ -218,15 +233,38 @@ impl TrackingTable {
         for (client, keys) in broadcasts {
             self.send(client, keys);
         }
+        for client in unlisted {
+            self.invalidate_client(client);
+        }
     }
 
     pub(crate) fn invalidate_all(&mut self) {
-        self.readers = LruCache::unbounded();
-        self.items = 0;
-        self.name_bytes = 0;
-        self.trackers.values_mut().for_each(|tracker| tracker.keys.clear());
-        let clients: Vec<_> = self.trackers.keys().copied().collect();
-        for client in clients {
+        self.invalidate_granted(|_| true);
+    }
+
+    /// Invalidates all keys of the clients that may read one with `prefix` in `databases`.
+    pub(crate) fn invalidate_flushed(&mut self, databases: &[usize], prefix: &str) {
+        if databases.is_empty() {
+            return;
+        }
+        self.invalidate_granted(|grant| {
+            let overlaps =
+                prefix.starts_with(&grant.key_prefix) || grant.key_prefix.starts_with(prefix);
+            overlaps && databases.iter().any(|database| grant.covers_table(table_of(*database)))
+        });
+    }
+
+    fn invalidate_granted(&mut self, is_affected: impl Fn(&Grant) -> bool) {
+        let mut affected = Vec::new();
+        for (client, tracker) in &mut self.trackers {
+            if tracker.principal.as_ref().is_none_or(|principal| is_affected(&principal.grant)) {
+                affected.push((*client, core::mem::take(&mut tracker.keys)));
+            }
+        }
+        for (client, keys) in affected {
+            for key in keys {
+                self.forget(client, &key);
+            }
             self.invalidate_client(client);
         }
     }

@@ -2,7 +2,7 @@
 
 use tombolo_resp::Bytes;
 
-use super::table::{Invalidation, TRACKING_PREFIXES_MAX, TrackingCounts};
+use super::table::{BROADCAST_KEYS, Invalidation, TRACKING_PREFIXES_MAX, TrackingCounts};
 use super::{DatabaseKey, TrackingOptions, TrackingTable};
 
 const CLIENT: usize = 1;
@@ -87,4 +87,11 @@ fn tracked_prefixes_are_limited_until_a_client_leaves() {
     assert!(table.enable(3, &options("BCAST PREFIX new"), None).is_err());
     table.disable(CLIENT);
     assert!(table.enable(3, &options("BCAST PREFIX new"), None).is_ok());
+}
+
+#[test]
+fn a_broadcast_of_too_many_keys_invalidates_all() {
+    let mut table = table("BCAST", 0);
+    table.invalidate(&vec![DatabaseKey { database: 0, key: bytes("k") }; BROADCAST_KEYS + 1], None);
+    assert_eq!(table.take_invalidations(), [Invalidation { client: CLIENT, keys: None }]);
 }

@@ -48,6 +48,11 @@ fn each_mode_of_tracking_gets_its_keys() {
         assert!(writer.ask(&format!("CLIENT TRACKING {options}")).starts_with("ERR"), "{options}");
     }
 
+    let mut refused = cache(a, "ON OPTOUT");
+    assert!(refused.ask("CLIENT CACHING NO; UNKNOWN; GET y").ends_with("nil"));
+    assert_eq!(writer.ask("SET y 1"), "OK");
+    assert_eq!(invalidated(&mut refused), "[y]");
+
     let mut target = RespClient::to(a);
     let id = target.ask("CLIENT ID");
     target.ask("SUBSCRIBE __redis__:invalidate");

@@ -169,8 +169,8 @@ fn events_and_invalidations_name_only_granted_keys() {
 
     other.ask(&format!("AUTH {}; PUBLISH __keys secret", create(a, "all")));
     assert_eq!(
-        other.ask("SELECT 1; SET ann:1 v; SELECT 0; MSET bob:0 v ann:0 v"),
-        "OK; OK; OK; OK"
+        other.ask("SELECT 1; SET ann:1 v; FLUSHDB; SELECT 0; MSET bob:0 v ann:0 v"),
+        "OK; OK; OK; OK; OK"
     );
     assert_eq!(ann.next_text(), "[pmessage __key* __keyevent@0__:set ann:0]");
     assert_eq!(cache.next_text(), "[invalidate [ann:0]]");
