@@ -195,7 +195,8 @@ impl Overlay {
 
     /// Keeps a void write for the list of stranded writes.
     pub(super) fn stage_void(&mut self, void: VoidWrite) {
-        self.staged_void += 1;
+        // No client has asked for an eviction.
+        self.staged_void += u64::from(!void.write.delta.is_eviction());
         self.add_unannounced(void.item.clone());
         self.active.add_void(self.commit, void);
     }

@@ -120,7 +120,10 @@ impl StrandedSearch {
             let VoidWrite { item, write } = void?;
             let TentativeWrite { written, delta, increment } = &*write;
             let epoch = written.stamp.epoch().reign;
-            if delta.is_pruning() || !ends.iter().any(|end| end.epoch == epoch) {
+            if delta.is_pruning()
+                || delta.is_eviction()
+                || !ends.iter().any(|end| end.epoch == epoch)
+            {
                 continue;
             }
             let write = StrandedWrite {
@@ -166,7 +169,7 @@ impl StrandedSearch {
                 }
                 let Body::Items(items) = change.body else { continue };
                 for (index, item) in (0..).zip(items).filter(|(_, item)| item.table == table) {
-                    if item.delta.is_pruning() {
+                    if item.delta.is_pruning() || item.delta.is_eviction() {
                         continue;
                     }
                     let tentative = change.tentative.as_ref().map(|it| it.item(index));
