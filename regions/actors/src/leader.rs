@@ -27,6 +27,7 @@ mod prefetch;
 mod prepared;
 mod procedures;
 mod pruning;
+mod redis_cache;
 mod remote_changes;
 mod repair;
 mod requests;

@@ -14,6 +14,11 @@ use crate::unit::{Invocation, Unit};
 /// The size that an element adds beside its arguments.
 const ARGUMENT_BYTES: usize = 16;
 
+/// These commands, and those that end in `store`, can write far more than their arguments.
+const COPYING: [&str; 4] = ["copy", "setrange", "bitop", "pfmerge"];
+/// The size that such a command is assumed to add.
+const COPIED_BYTES: u64 = 1 << 20;
+
 impl Executor {
     pub(crate) fn count_lookups(&self, lookups: KeyLookups) {
         let metrics = self.region.metrics();
@@ -55,8 +60,12 @@ impl PipelineJob {
 /// Estimates from its arguments what a unit adds to its table.
 fn added_bytes(unit: &Unit) -> u64 {
     let estimate = |invocation: &Invocation| {
+        let name = invocation.command.name;
+        if COPYING.contains(&name) || name.ends_with("store") {
+            return COPIED_BYTES;
+        }
         // A script's source is not stored.
-        let skipped = if invocation.command.name == "eval" { 2 } else { 1 };
+        let skipped = if name == "eval" { 2 } else { 1 };
         let arguments = invocation.request.iter().skip(skipped);
         KeySize::bytes_with(arguments.map(|argument| ARGUMENT_BYTES + argument.len()).sum())
     };

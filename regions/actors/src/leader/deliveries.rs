@@ -112,6 +112,14 @@ impl LeaderActor {
     fn begin_chunk(&mut self, mut delivery: RemainingDelivery, ctx: &mut Context<Self>) {
         delivery.chunk_len = chunk_len(delivery.changes.as_slice(), self.limits.turns.small);
         delivery.ticket = Ticket::default();
+        let Some(wait) = self.wait_for_evictions(delivery.chunk(), ctx) else {
+            return self.fetch_chunk(delivery, ctx);
+        };
+        self.schedule_flush(ctx);
+        Self::spawn_then(ctx, wait, |leader, _, ctx| leader.fetch_chunk(delivery, ctx));
+    }
+
+    fn fetch_chunk(&mut self, delivery: RemainingDelivery, ctx: &mut Context<Self>) {
         match self.unless_fetching(delivery, ctx) {
             Some(delivery) => self.continue_delivery(delivery, ctx),
             None => self.schedule_flush(ctx),

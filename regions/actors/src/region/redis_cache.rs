@@ -5,11 +5,9 @@
 mod counting;
 mod evictor;
 
-use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tokio::time::{Instant, timeout_at};
 use tombolo_datatypes::Operation;
 use tombolo_datatypes::redis::KeySize;
 use tombolo_replication::leader::ItemCommand;
@@ -17,11 +15,7 @@ use tombolo_replication::{Key, TableDefinition, TableId};
 
 pub use self::counting::RedisTableSize;
 use super::Region;
-use crate::host::clock::monotonic_ms;
 use crate::status::redis_usage::{RedisUsage, TableUsage};
-
-/// The longest time that a write waits for evictions, before it is made and again before it is answered.
-const EVICTION_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The room of writes that are under way in a cache.
 #[derive(Debug)]
@@ -37,7 +31,7 @@ impl CacheRoom {
         let usage = Arc::clone(&self.usage);
         let table = self.table;
         drop(self);
-        await_room(&usage, table, |table| has_room(table, 0)).await;
+        usage.await_room(table, |table| table.has_room(0)).await;
     }
 }
 
@@ -45,33 +39,13 @@ impl Drop for CacheRoom {
     fn drop(&mut self) {
         let mut tables = self.usage.lock();
         let Some(table) = tables.by_id.get_mut(&self.table) else { return };
-        let may_have_waiters = !has_room(table, table.admitted_bytes);
+        let may_have_waiters = !table.has_room(table.admitted_bytes);
         table.admitted_bytes = table.admitted_bytes.saturating_sub(self.bytes);
         drop(tables);
         if may_have_waiters {
             self.usage.changed.send_replace(());
         }
     }
-}
-
-fn has_room(table: &mut TableUsage, admitted_bytes: u64) -> bool {
-    table.fill().is_none_or(|fill| table.duty.has_room(fill, admitted_bytes, monotonic_ms()))
-}
-
-/// Waits until `enter` succeeds, or the time is up. Returns true if it had to wait.
-async fn await_room(
-    usage: &RedisUsage,
-    table: TableId,
-    mut enter: impl FnMut(&mut TableUsage) -> bool,
-) -> bool {
-    let deadline = Instant::now() + EVICTION_WAIT_MAX;
-    let mut changed = usage.changed.subscribe();
-    let mut has_waited = false;
-    while Instant::now() < deadline && !usage.lock().by_id.get_mut(&table).is_none_or(&mut enter) {
-        has_waited = true;
-        timeout_at(deadline, changed.changed()).await.ok();
-    }
-    has_waited
 }
 
 /// Estimates what a write through REST adds to a cache.
@@ -99,14 +73,14 @@ impl Region {
         let usage = &self.0.redis_usage;
         let mut room = CacheRoom { usage: Arc::clone(usage), table, bytes: 0 };
         let enter = |table: &mut TableUsage| {
-            let enters = has_room(table, table.admitted_bytes);
+            let enters = table.has_room(table.admitted_bytes);
             if enters {
                 table.admitted_bytes += bytes;
                 room.bytes = bytes;
             }
             enters
         };
-        if await_room(usage, table, enter).await {
+        if usage.await_room(table, enter).await {
             self.metrics().redis_eviction_waits.inc();
         }
         room

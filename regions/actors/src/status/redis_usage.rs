@@ -5,10 +5,12 @@
 mod recent_reads;
 mod table;
 
+use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use tokio::time::{Instant, timeout_at};
 use tombolo_causality::RegionId;
 use tombolo_replication::{Catalog, TableId};
 use tombolo_storage::ResizedKey;
@@ -19,6 +21,9 @@ use super::home_clock::HomeClock;
 use super::membership_view::MembershipView;
 use super::metrics::RegionMetrics;
 use crate::host::watch;
+
+/// The longest time that a write waits for evictions, before it is made and again before it is answered.
+const EVICTION_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The use of a region's Redis tables.
 #[derive(Debug)]
@@ -61,6 +66,23 @@ impl Default for RedisUsage {
 impl RedisUsage {
     pub(crate) fn lock(&self) -> MutexGuard<'_, UsageByTable> {
         self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits until `enter` succeeds, or the time is up. Returns true if it had to wait.
+    pub(crate) async fn await_room(
+        &self,
+        table: TableId,
+        mut enter: impl FnMut(&mut TableUsage) -> bool,
+    ) -> bool {
+        let deadline = Instant::now() + EVICTION_WAIT_MAX;
+        let mut changed = self.changed.subscribe();
+        let mut has_waited = false;
+        while Instant::now() < deadline && !self.lock().by_id.get_mut(&table).is_none_or(&mut enter)
+        {
+            has_waited = true;
+            timeout_at(deadline, changed.changed()).await.ok();
+        }
+        has_waited
     }
 
     pub(crate) fn has_bounds(&self) -> bool {

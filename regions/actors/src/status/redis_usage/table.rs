@@ -76,6 +76,17 @@ impl TableUsage {
         })
     }
 
+    /// True if another write may begin, while writes of `admitted_bytes` are under way.
+    pub(crate) fn has_room(&mut self, admitted_bytes: u64) -> bool {
+        self.fill().is_none_or(|fill| self.duty.has_room(fill, admitted_bytes, monotonic_ms()))
+    }
+
+    /// False while the table is beyond the slack of all regions, and this region owes evictions for that.
+    pub(crate) fn has_room_for_peers(&mut self) -> bool {
+        let overflows = |fill: CacheFill| fill.excess() > fill.slack() * fill.regions as u64;
+        !self.is_counted() || !self.fill().is_some_and(overflows) || self.has_room(0)
+    }
+
     /// True if the table must be counted, or exceeds its bound.
     pub(crate) fn needs_work(&self) -> bool {
         !self.is_counted() || self.fill().is_some_and(|fill| fill.excess() > 0)
