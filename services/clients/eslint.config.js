@@ -3,7 +3,7 @@ import js from "@eslint/js";
 import typescript from "typescript-eslint";
 
 // These tests have large libraries of their own. The rules that need types apply once those are installed.
-const packages = ["tests/pouchdb/libraries", "tests/yjs/tiptap"];
+const packages = ["tests/pouchdb/libraries", "tests/redis-clients/applications", "tests/yjs/tiptap"];
 const uninstalled = packages.filter((folder) => !existsSync(`${folder}/node_modules`));
 
 export default [

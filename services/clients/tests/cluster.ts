@@ -16,8 +16,8 @@ const PATIENCE_MS = 60_000;
 process.on("SIGTERM", () => process.exit(1));
 
 /** Repeats `check` until it passes. At the deadline it throws the last failure. */
-export async function eventually<T>(check: () => Promise<T> | T): Promise<T> {
-    const deadline = performance.now() + PATIENCE_MS;
+export async function eventually<T>(check: () => Promise<T> | T, patienceMs = PATIENCE_MS): Promise<T> {
+    const deadline = performance.now() + patienceMs;
     for (;;) {
         try {
             return await check();
