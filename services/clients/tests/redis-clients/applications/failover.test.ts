@@ -13,7 +13,9 @@ const BATCH = 100;
 const cluster = await startWithHome();
 
 void test("BullMQ loses none of 10,000 jobs in a failover", async (t) => {
-    const queue = closing(t, new Queue("jobs", { connection: database(cluster, US, HOMED) }));
+    // BullMQ counts an attempt as failed if the command that records its result is refused.
+    const defaultJobOptions = { attempts: 3 };
+    const queue = closing(t, new Queue("jobs", { connection: database(cluster, US, HOMED), defaultJobOptions }));
     const ran: number[] = [];
     const run = async (job: Job<{ number: number }>) => {
         if (ran.push(job.data.number) === JOBS / 4) await kill(cluster.running, EU);
