@@ -42,7 +42,7 @@ section! {
         /// `replication.frame_bytes_max` must hold twice this size and a batch; a smaller one lowers the default.
         "item_bytes_max" item_bytes_max: usize [Bytes] = ItemLimits::ITEM_BYTES_DEFAULT,
             range(1 << 10, 64 << 20);
-        /// The largest Redis list, hash, set or sorted set. 0 means 256 MiB, or `items.item_bytes_max` if that
+        /// The largest Redis list, hash, set, sorted set or stream. 0 means 256 MiB, or `items.item_bytes_max` if that
         /// differs from its default. The collection must also fit the region's memory.
         "redis_bytes_max" redis_bytes_max: usize [Bytes] = 0, range(0, 256 << 20);
         /// The size up to which the deletion of a Redis collection names each element. A larger deletion names

@@ -131,6 +131,8 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     /// True if every edit leaves a write or a decision in the state. A change that leaves neither only compacts or
     /// prunes, and so outdates no version.
     const RECORDS_EVERY_EDIT: bool = false;
+    /// True if its keys may be longer than those of other types.
+    const HAS_LONG_KEYS: bool = false;
     /// True if its paths name fields. Otherwise they are elements.
     const HAS_FIELDS: bool = false;
     /// True if its items have a floor, which the regions keep by dividing the rest into shares.

@@ -74,6 +74,11 @@ impl DataType {
         dispatch!(self, DataType::<T> => T::HAS_FLOOR)
     }
 
+    /// See [`Crdt::HAS_LONG_KEYS`].
+    pub fn has_long_keys(self) -> bool {
+        dispatch!(self, DataType::<T> => T::HAS_LONG_KEYS)
+    }
+
     /// See [`Crdt::IS_SYNCED`].
     pub fn is_synced(self) -> bool {
         dispatch!(self, DataType::<T> => T::IS_SYNCED)

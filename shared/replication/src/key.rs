@@ -47,7 +47,7 @@ impl Key {
 
     /// Validates a key for a table of `data_type`.
     pub fn for_type(text: &str, data_type: DataType) -> Result<Self, KeyError> {
-        if data_type.is_redis() { Self::stored(text) } else { Self::new(text) }
+        if data_type.has_long_keys() { Self::stored(text) } else { Self::new(text) }
     }
 
     fn within(text: &str, max: usize) -> Result<Self, KeyError> {

@@ -52,7 +52,7 @@ impl View {
             }
             if let Some(state) = state.normalized(horizon) {
                 let row = encode_row(&state)?;
-                bytes += row.len();
+                bytes += row.len() + excess_bytes(&key);
                 items.push((key.clone(), Digest::of_row(&row)));
             } else {
                 bytes += SKIPPED_ROW_BYTES;
@@ -80,7 +80,7 @@ impl View {
                 .as_deref()
                 .map_or(Ok(0), |state| self.row_bytes(state, limits.row_bytes_max))?;
             let fits = row_bytes <= limits.row_bytes_max;
-            bytes += if fits { row_bytes } else { 0 };
+            bytes += excess_bytes(&item.key) + if fits { row_bytes } else { 0 };
             let is_full = held.len() >= limits.items_max || bytes > limits.bytes_max;
             if is_full && !held.is_empty() {
                 break;
@@ -101,6 +101,11 @@ impl View {
     }
 }
 
+/// Returns the part of a key that counts for a page. The smallest frame has room for ordinary keys beside the rows.
+fn excess_bytes(key: &Key) -> usize {
+    key.as_str().len().saturating_sub(Key::BYTES_MAX)
+}
+
 /// A page of item states, and a flag that is true on the last page.
 pub type StatePage = (Vec<(Key, Arc<ItemState>)>, bool);
 
@@ -119,7 +124,7 @@ impl View {
         let mut bytes = 0;
         for entry in self.scan(&span.table, &range(span))? {
             let (key, state) = entry?;
-            bytes += self.row_bytes(&state, usize::MAX)?;
+            bytes += self.row_bytes(&state, usize::MAX)? + excess_bytes(&key);
             let is_full = items.len() >= limits.items_max || bytes > limits.bytes_max;
             if is_full && !items.is_empty() {
                 return Ok(Some((items, false)));

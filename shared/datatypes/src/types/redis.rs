@@ -105,6 +105,7 @@ impl Crdt for RedisState {
     const PROTOCOL_MIN: u8 = 4;
     const VALUES: &'static str = "a string";
     const OPERATIONS: &'static [&'static str] = &[];
+    const HAS_LONG_KEYS: bool = true;
     const RECORDS_EVERY_EDIT: bool = true;
     const UNSUPPORTED: &'static [TableFeature] = &[TableFeature::Quorum];
 
