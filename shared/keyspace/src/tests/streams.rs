@@ -60,6 +60,16 @@ fn a_long_backlog_comes_in_parts_and_commands_cost_what_they_touch() {
 }
 
 #[test]
+fn a_backlog_of_large_entries_comes_in_smaller_parts() {
+    let store = &mut filled(0);
+    within(store, MANY_STEPS, &format!("XADD s * f {}; ", "v".repeat(8 << 10)).repeat(200));
+    for last in ["0-128", "0-200"] {
+        let delivered = texts(&within(store, MANY_STEPS, "XREADGROUP GROUP g ann STREAMS s >"));
+        assert_eq!(delivered[delivered.len() - 3], last);
+    }
+}
+
+#[test]
 fn an_idle_consumer_writes_only_once_in_a_while() {
     let store = &mut filled(1);
     commit(store, "XREADGROUP GROUP g ann STREAMS s >");

@@ -1,5 +1,7 @@
 //! `XREAD` and `XREADGROUP` read several streams. A poll that finds no new entry writes nothing.
 
+use core::ops::Range;
+
 use core::iter::zip;
 
 use tombolo_datatypes::redis::stream::{GroupPosition, PendingEntry, StreamId, StreamSection};
@@ -17,6 +19,9 @@ use crate::{Awaited, Blocking, Transaction};
 
 /// The new entries that a group gets without `COUNT`. All of a long backlog would fit no write.
 const STREAM_DELIVERY_ENTRIES_MAX: usize = 10_000;
+
+/// Their size, before the last one.
+const STREAM_DELIVERY_BYTES_MAX: usize = 1 << 20;
 
 /// A consumer that finds its history empty is recorded as seen once in this time.
 const SEEN_EVERY_MS: u64 = 10_000;
@@ -190,7 +195,7 @@ impl<'a> StreamRead<'a> {
         if ranks.is_empty() {
             return Ok(Vec::new());
         }
-        let count = if self.count == 0 { STREAM_DELIVERY_ENTRIES_MAX } else { self.count };
+        let count = if self.count == 0 { default_count(stream, ranks.clone()) } else { self.count };
         let replies = stream.entry_replies(ranks.clone(), ListEnd::Front, count)?;
         let extent = StreamExtent::of(stream);
         let consumer = reader.consumer.clone();
@@ -229,6 +234,17 @@ impl<'a> StreamRead<'a> {
         }
         Ok(replies)
     }
+}
+
+/// Returns how many of the entries with these ranks a group gets without `COUNT`.
+fn default_count(stream: &mut OpenStream, ranks: Range<usize>) -> usize {
+    let mut bytes = 0;
+    let entries = stream.key.draft.range(ranks).take_while(|entry| {
+        let has_room = bytes < STREAM_DELIVERY_BYTES_MAX;
+        bytes += entry.value.len();
+        has_room
+    });
+    entries.take(STREAM_DELIVERY_ENTRIES_MAX).count()
 }
 
 impl GroupReader<'_> {
