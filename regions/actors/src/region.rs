@@ -114,7 +114,7 @@ impl Region {
         engine: Arc<dyn Engine>,
     ) -> LocalBoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async {
-            let parts = boot::start(storage, settings, tls, engine).await?;
+            let parts = Box::pin(boot::start(storage, settings, tls, engine)).await?;
             let region = Self(Arc::new(parts)).with_escrow().with_pruner().with_evictor();
             region.date_feed().await;
             Ok(region)

@@ -32,7 +32,7 @@ impl Key {
     /// The longest key, in bytes.
     pub const BYTES_MAX: usize = 512;
 
-    /// The longest key of a Redis table. An index entry with it must fit the 2,704 bytes of a key in PostgreSQL.
+    /// The longest key of a Redis table. An index entry with it must fit the 2,704 bytes of a key in `PostgreSQL`.
     pub const REDIS_BYTES_MAX: usize = 2 << 10;
 
     /// Validates a key that every table can have.

@@ -154,11 +154,11 @@ impl Reply {
             (Self::Null | Self::NullArray, Protocol::Resp3) => write_line(b'_', "", out),
             (Self::Set(elements), Protocol::Resp3) => aggregate(b'~', elements.len()),
             (Self::Map(elements) | Self::Keyed(elements), Protocol::Resp3) => {
-                aggregate(b'%', elements.len() / 2)
+                aggregate(b'%', elements.len() / 2);
             }
             (Self::Push(elements), Protocol::Resp3) => aggregate(b'>', elements.len()),
             (Self::Pairs(elements), Protocol::Resp3) | (Self::Keyed(elements), Protocol::Resp2) => {
-                aggregate(b'*', elements.len() / 2)
+                aggregate(b'*', elements.len() / 2);
             }
             (
                 Self::Array(elements)

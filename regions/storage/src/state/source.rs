@@ -21,6 +21,9 @@ use crate::keys::byte_range::ByteRange;
 use crate::keys::merge::Source;
 use crate::layer::Layer;
 
+/// The deadline of a row, and its stored key.
+type RowDeadline = (u64, Box<[u8]>);
+
 /// The results of a scan, up to its first error.
 pub(crate) type Scan<'a, T> = Box<dyn Iterator<Item = Result<T, StorageError>> + 'a>;
 
@@ -114,8 +117,7 @@ pub(crate) trait StateSource: Send + Sync + Debug {
     fn void_writes<'a>(&'a self, table: &'a TableId) -> Result<Scan<'a, VoidWrite>, StorageError>;
 
     /// Iterates in order over the deadlines of the rows, each with its stored key, starting at these.
-    fn deadlines(&self, at_ms: u64, key: &[u8])
-    -> Result<Scan<'_, (u64, Box<[u8]>)>, StorageError>;
+    fn deadlines(&self, at_ms: u64, key: &[u8]) -> Result<Scan<'_, RowDeadline>, StorageError>;
 
     /// Returns the earliest deadline of any row that is later than `time_ms`.
     fn deadline_after(&self, time_ms: u64) -> Result<Option<u64>, StorageError>;

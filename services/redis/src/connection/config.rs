@@ -27,6 +27,10 @@ const fn fixed(name: &'static str, get: Getter) -> ConfigParameter {
     ConfigParameter { name, get, set: None }
 }
 
+#[expect(
+    clippy::redundant_closure_for_method_calls,
+    reason = "a method's path would fix the lifetime"
+)]
 static PARAMETERS: &[ConfigParameter] = &[
     ConfigParameter {
         name: "notify-keyspace-events",

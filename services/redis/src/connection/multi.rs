@@ -174,7 +174,7 @@ impl RedisConnection<'_> {
         let has_untracked_reads = multi.has("client|tracking") && !multi.invocations.is_empty();
         match &mut self.tracking {
             Some(tracking) if multi.has("client|caching") => {
-                tracking.begin_all_reads(&multi.invocations)
+                tracking.begin_all_reads(&multi.invocations);
             }
             Some(tracking) => tracking.begin_reads(&multi.invocations),
             None => {}

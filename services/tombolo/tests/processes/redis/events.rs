@@ -75,7 +75,7 @@ fn every_region_announces_an_expiry_once_even_without_a_peer() {
     // The first arrives when it has expired already, and is written again before it is announced.
     client.ask("SET brief 1 PX 1");
     await_reply(&mut client, "EXISTS brief", "0");
-    for command in ["SET brief 2", "SET renewed 1 PX 1000", "PERSIST renewed", "SET k 1 PX 1000"] {
+    for command in ["SET brief 2", "SET renewed 1 PX 4000", "PERSIST renewed", "SET k 1 PX 4000"] {
         client.ask(command);
     }
     for subscriber in &mut subscribers {

@@ -42,7 +42,7 @@ impl<'a> StreamOptions<'a> {
         while let Some(option) = rest.split_off_first() {
             match (word(option, &["maxlen", "minid", "limit", "nomkstream"]), rest) {
                 (Some(name @ ("maxlen" | "minid")), [_, ..]) => {
-                    options.read_threshold(name, &mut rest)?
+                    options.read_threshold(name, &mut rest)?;
                 }
                 (Some("limit"), [limit, after @ ..]) => {
                     options.limit = Some(natural(limit, "ERR The LIMIT argument must be >= 0.")?);

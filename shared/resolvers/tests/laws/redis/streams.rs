@@ -101,9 +101,10 @@ proptest! {
         let mut ids = BTreeSet::new();
         for member in &members {
             let tag = StreamId::tag(*member, members.iter().copied());
-            match last.generate(now_ms, Some(tag)) {
-                Some(id) => prop_assert!(id > last && id.ms >= now_ms && id.seq % 1_000 == tag && ids.insert(id)),
-                None => prop_assert_eq!(last.ms, u64::MAX),
+            if let Some(id) = last.generate(now_ms, Some(tag)) {
+                prop_assert!(id > last && id.ms >= now_ms && id.seq % 1_000 == tag && ids.insert(id));
+            } else {
+                prop_assert_eq!(last.ms, u64::MAX);
             }
         }
     }
