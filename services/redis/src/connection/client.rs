@@ -47,7 +47,7 @@ impl RedisConnection<'_> {
             ("id", []) => Ok(Reply::count(self.entry.id)),
             ("getname", []) => Ok(self.entry.facts().name.into()),
             ("setname", [name]) => self.set_name(name),
-            ("setinfo", [attribute, value]) => self.set_library(attribute, value),
+            ("setinfo", [attribute, value]) => Ok(self.set_library(attribute, value)),
             ("info", []) => Ok(Reply::Verbatim(describe(&self.entry, &self.entry.facts()))),
             ("reply", [mode]) => self.set_reply_mode(mode),
             ("no-evict", [switch]) => no_evict(switch),
@@ -67,16 +67,17 @@ impl RedisConnection<'_> {
         Ok(Reply::OK)
     }
 
-    fn set_library(&self, attribute: &[u8], value: &Bytes) -> CommandResult {
-        let attribute = excerpt(attribute);
+    /// Keeps what `CLIENT LIST` can show. It refuses nothing, because clients send it as they connect.
+    fn set_library(&self, attribute: &[u8], value: &Bytes) -> Reply {
+        let attribute = excerpt(attribute).to_ascii_lowercase();
+        let name = parse_name(&attribute, value).unwrap_or_default();
         let mut facts = lock(&self.entry.facts);
-        let field = match attribute.to_ascii_lowercase().as_str() {
-            "lib-name" => &mut facts.library,
-            "lib-ver" => &mut facts.library_version,
-            _ => return Err(Reply::error(format!("ERR Unrecognized option '{attribute}'"))),
-        };
-        *field = parse_name(&attribute, value)?;
-        Ok(Reply::OK)
+        match attribute.as_str() {
+            "lib-name" => facts.library = name,
+            "lib-ver" => facts.library_version = name,
+            _ => {}
+        }
+        Reply::OK
     }
 
     fn set_reply_mode(&mut self, mode: &[u8]) -> CommandResult {
