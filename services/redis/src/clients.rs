@@ -55,8 +55,8 @@ pub(crate) struct ClientSocket {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientFacts {
     pub(crate) name: Option<Bytes>,
-    pub(crate) library: Option<Bytes>,
-    pub(crate) library_version: Option<Bytes>,
+    pub(crate) lib_name: Option<Bytes>,
+    pub(crate) lib_version: Option<Bytes>,
     pub(crate) principal: Option<Arc<Principal>>,
     pub(crate) protocol: Protocol,
     pub(crate) database: usize,

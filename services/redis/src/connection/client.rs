@@ -73,8 +73,8 @@ impl RedisConnection<'_> {
         let name = parse_name(&attribute, value).unwrap_or_default();
         let mut facts = lock(&self.entry.facts);
         match attribute.as_str() {
-            "lib-name" => facts.library = name,
-            "lib-ver" => facts.library_version = name,
+            "lib-name" => facts.lib_name = name,
+            "lib-ver" => facts.lib_version = name,
             _ => {}
         }
         Reply::OK

@@ -207,8 +207,8 @@ pub(super) fn describe(client: &ClientEntry, facts: &ClientFacts) -> String {
         ("user", facts.user()),
         ("redir", optional(facts.redirect)),
         ("resp", protocol_number(facts.protocol).to_string()),
-        ("lib-name", text(&facts.library)),
-        ("lib-ver", text(&facts.library_version)),
+        ("lib-name", text(&facts.lib_name)),
+        ("lib-ver", text(&facts.lib_version)),
     ];
     fields.map(|(name, value)| format!("{name}={value}")).join(" ") + "\n"
 }
