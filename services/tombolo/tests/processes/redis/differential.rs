@@ -86,11 +86,10 @@ fn pipeline(random: &mut Random) -> (Vec<Vec<u8>>, Vec<RequestWords>) {
         let start = all.len();
         for _ in 0..pick(random, &[1, 1, 4]) {
             let request = request(random);
-            let script = if random.one_in(8) {
-                pick(random, &SCRIPTS).map(Vec::from).into()
-            } else {
-                vec![]
-            };
+            // Redis caches the count, and so refuses `PFCOUNT` in `EVAL_RO`.
+            let scripts = if request[0] == b"pfcount" { &SCRIPTS[..2] } else { &SCRIPTS[..] };
+            let script =
+                if random.one_in(8) { pick(random, scripts).map(Vec::from).into() } else { vec![] };
             all.push((request[0].clone(), [script, request].concat()));
         }
         // In `MULTI`, a blocking command answers at once.
