@@ -52,8 +52,7 @@ fn conflicts_of_idle_items_end_and_take_no_value_with_them() {
 fn caches_end_within_their_bounds_and_know_their_sizes() {
     let mut plan = WorldPlan::with_caches(1);
     plan.regions = 3;
-    plan.run_ms = 12_000;
-    plan.think_ms = 100;
+    plan.run_ms = 40_000;
     let outcome = run(&plan);
     assert_eq!(outcome.violation, None);
     assert!(

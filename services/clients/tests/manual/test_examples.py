@@ -23,7 +23,7 @@ TUTORIAL = ROOT / "docs/build/tutorial.md"
 # The examples for operators need more than a demo.
 PARTS = ("start", "concepts", "build", "use-with", "reference")
 TIMEOUT_S = 120
-PORT = re.compile(r"(localhost:|127\.0\.0\.1:|-p |port=)(74\d\d)")
+PORT = re.compile(r'(localhost:|"localhost", |127\.0\.0\.1:|-p |port=)(74\d\d)')
 
 # This makes a command print what a terminal would show.
 TERMINAL = 'exec 2>&1; curl() { command curl -sS "$@"; }; redis-cli() { command redis-cli --no-raw "$@"; }; '
