@@ -117,7 +117,9 @@ impl EvictionDuty {
         // A lone writer, or the author of a huge write, is about to evict for it.
         let may_go_unpaid = self.written_ms.len() > 1 && growth <= fill.bytes_max / SLACK_DIVISOR;
         if author == self.own {
-            self.debt += growth;
+            // Far above a lowered bound, a write pays twice. Fast writers would otherwise refill all that is evicted.
+            let must_shrink = fill.overflow() > self.owed() + growth;
+            self.debt += if must_shrink { 2 * growth } else { growth };
         } else if may_go_unpaid {
             self.overflow += growth;
         }

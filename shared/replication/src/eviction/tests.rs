@@ -55,6 +55,15 @@ fn writers_wait_for_their_debt_until_eviction_stalls() {
 }
 
 #[test]
+fn a_write_far_above_the_bound_owes_twice_its_size() {
+    for (bytes, due) in [(3_340, 40), (9_000, 80)] {
+        let mut duty = EvictionDuty::new(region("a"));
+        duty.record_write(region("a"), 40, Some(fill(bytes)), 0);
+        assert_eq!(duty.due_bytes(fill(bytes), &members(), 0), due + AHEAD);
+    }
+}
+
+#[test]
 fn the_writes_of_a_healed_cut_are_evicted_at_once_beyond_a_tenth() {
     let mut duty = EvictionDuty::new(region("c"));
     duty.record_write(region("c"), 3_000, Some(fill(3_000)), 0);
