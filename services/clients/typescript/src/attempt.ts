@@ -1,7 +1,7 @@
 // An attempt sends a call to one region, and turns the answer into a result or a failure.
 
-import { Refused, Unreachable, refusal } from "./errors.js";
-import type { Header } from "./session.js";
+import { Refused, Unreachable, asError, refusal } from "./errors.js";
+import { type Header, headerText } from "./session.js";
 import type { ClientOptions, Problem } from "./shapes.js";
 
 /** Node's codes for a failure to connect, and for a refused certificate. A browser gives no code. */
@@ -84,7 +84,7 @@ async function attempt(options: ClientOptions, region: Region, call: Call, sessi
     const { token, timeout_ms = 10_000, fetch: send = fetch } = options;
     const headers = new Headers(call.headers);
     if (session) headers.set("Tombolo-Session", session);
-    if (token) headers.set("Authorization", `Bearer ${typeof token === "string" ? token : await token()}`);
+    if (token) headers.set("Authorization", `Bearer ${headerText(typeof token === "string" ? token : await token())}`);
     call.signal?.throwIfAborted();
     const limit = new AbortController();
     const timer = setTimeout(() => limit.abort(new Error("timed out")), timeout_ms + (call.waitsMs ?? 0));
@@ -161,14 +161,15 @@ function parseProblem(text: string): Problem | undefined {
     }
 }
 
-function asError(thrown: unknown): Error {
-    return thrown instanceof Error ? thrown : new Error(String(thrown));
-}
-
 /** Returns the path of a table, or of a resource below it. */
 export function tablePath(...names: string[]): string {
+    return `/v1/tables/${segments(...names)}`;
+}
+
+/** Joins names to a part of a path. */
+export function segments(...names: string[]): string {
     // `fetch` resolves dots in a path, which would then name another resource.
     const dots = names.find((name) => /^\.{0,2}$/.test(name));
-    if (dots !== undefined) throw new TypeError(`"${dots}" is not the name of a table or an index`);
-    return `/v1/tables/${names.map(encodeURIComponent).join("/")}`;
+    if (dots !== undefined) throw new TypeError(`"${dots}" is not the name of a table, an index or a conflict`);
+    return names.map(encodeURIComponent).join("/");
 }

@@ -1,9 +1,12 @@
-// The client turns each method into one REST call.
+// The client turns each method into REST calls.
 
-import { type Call, tablePath } from "./attempt.js";
+import { type Call, segments, tablePath } from "./attempt.js";
+import { batch } from "./batch.js";
 import { Cluster, PAUSE_MS_MAX, pause } from "./cluster.js";
+import { ensureTable } from "./ensure.js";
 import { Refused, isTransient } from "./errors.js";
 import { events } from "./events.js";
+import { type Query, entriesCall, entryOf, json, queryCall, readCall, tableCall, writeCall } from "./requests.js";
 import type {
     Alteration,
     BatchResult,
@@ -11,9 +14,16 @@ import type {
     Changes,
     ChangesOptions,
     ClientOptions,
-    Consistency,
+    Conflict,
+    ConflictName,
+    Conflicts,
+    ConflictsOptions,
+    Count,
+    CountOptions,
+    Decision,
     Definition,
     FollowOptions,
+    History,
     Index,
     Item,
     ItemWriteOptions,
@@ -22,17 +32,14 @@ import type {
     QueryOptions,
     ReadOptions,
     ScanOptions,
+    SettleOptions,
     Table,
+    Token,
     TransactionResult,
     Write,
     WriteOptions,
     Written,
 } from "./shapes.js";
-
-/** The time for which a region waits by default until all others have confirmed a definition. */
-const DEFINITION_WAIT_MS = 5000;
-
-type Query = Record<string, string | number | boolean | string[] | null | undefined>;
 
 /** A session with a cluster. Concurrent calls may share it. A type argument describes values, and checks nothing. */
 export class Client {
@@ -52,10 +59,12 @@ export class Client {
 
     /** Returns a client with a session of its own. Both share what they learn about failed regions. */
     withSession(session = ""): Client {
-        const urls = this.#cluster.regions.map((region) => region.url);
-        const other = new Client(urls, { ...this.#options, session });
-        other.#cluster.regions = this.#cluster.regions;
-        return other;
+        return this.#with({ session });
+    }
+
+    /** Returns a client that acts for a user, in a session of its own. It never falls back on this client's token. */
+    withToken(token: Token, session = ""): Client {
+        return this.#with({ token, session });
     }
 
     /** Lists the tables. */
@@ -70,17 +79,22 @@ export class Client {
 
     /** Defines a table. Repeating a definition changes nothing. It succeeds once a majority has agreed. */
     async defineTable(name: string, definition: Definition): Promise<Table> {
-        return (await this.#changeTable("PUT", name, json(definition))) as Table;
+        return (await this.#cluster.call(tableCall("PUT", name, definition))) as Table;
     }
 
-    /** Changes a table's strategy, read level, custom resolver, indexes or default lifetime. */
+    /** Defines a table, or makes the safe changes that it lacks. If others remain, it then throws, and names them. */
+    ensureTable(name: string, definition: Definition): Promise<Table> {
+        return ensureTable(this.#cluster, name, definition);
+    }
+
+    /** Adds declared fields, or changes a table's strategy, read level, custom resolver, indexes or lifetime. */
     async alterTable(name: string, changes: Alteration): Promise<Table> {
-        return (await this.#changeTable("PATCH", name, json(changes), changes)) as Table;
+        return (await this.#cluster.call(tableCall("PATCH", name, changes))) as Table;
     }
 
     /** Drops a table and its items. */
     async dropTable(name: string): Promise<void> {
-        await this.#changeTable("DELETE", name);
+        await this.#cluster.call(tableCall("DELETE", name));
     }
 
     /** Lists a table's indexes, with their progress in the region that answers. */
@@ -90,12 +104,7 @@ export class Client {
 
     /** Returns an item, or null if it does not exist. */
     async get<T = Json>(table: string, key: string, options: ReadOptions = {}): Promise<Item<T> | null> {
-        try {
-            return (await this.#read(tablePath(table, "item"), options, { key })) as Item<T>;
-        } catch (error) {
-            if (error instanceof Refused && error.code === "no_such_item") return null;
-            throw error;
-        }
+        return (await orNull(this.#read(tablePath(table, "item"), options, { key }))) as Item<T> | null;
     }
 
     /** Returns the item of each table and key, all from one view. */
@@ -109,9 +118,7 @@ export class Client {
 
     /** Writes a whole value. `{ floor: 0, value: 100 }` creates a bounded counter. */
     async put(table: string, key: string, value: unknown, options: ItemWriteOptions = {}): Promise<Written> {
-        return (await this.#write("PUT", tablePath(table, "item"), json(value), { ...options, key }, [
-            table,
-        ])) as Written;
+        return (await this.#write("PUT", table, key, options, json(value))) as Written;
     }
 
     /** Applies operations of the table's type, such as `{ increment: { "/views": 1 } }`. */
@@ -121,8 +128,7 @@ export class Client {
         operations: object,
         options: ItemWriteOptions = {},
     ): Promise<Written<T>> {
-        const path = tablePath(table, "item");
-        return (await this.#write("PATCH", path, json(operations), { ...options, key }, [table])) as Written<T>;
+        return (await this.#write("PATCH", table, key, options, json(operations))) as Written<T>;
     }
 
     /** Sets the given fields of a document, and keeps the others. `null` removes a field. */
@@ -132,17 +138,22 @@ export class Client {
 
     /** Deletes an item, if it exists. */
     async delete(table: string, key: string, options: ItemWriteOptions = {}): Promise<void> {
-        await this.#write("DELETE", tablePath(table, "item"), undefined, { ...options, key }, [table]);
+        await this.#write("DELETE", table, key, options);
     }
 
     /** Applies all writes or none. A refusal names the entry in `index`. */
     async transact(writes: readonly Write[], options: WriteOptions = {}): Promise<TransactionResult[]> {
-        return (await this.#writeMany("/v1/transactions", writes, options)) as TransactionResult[];
+        const call = entriesCall("/v1/transactions", writes.map(entryOf), options);
+        return (await this.#cluster.call(call)) as TransactionResult[];
     }
 
-    /** Applies each write alone. A failed entry throws nothing: check the `status` of each result. */
-    async batch(writes: readonly Write[], options: WriteOptions = {}): Promise<BatchResult[]> {
-        return (await this.#writeMany("/v1/batch", writes, options)) as BatchResult[];
+    /**
+     * Applies each write alone. A failed entry throws nothing: check the `status` of each result.
+     *
+     * A long batch takes several requests. If it stops between them, it throws `BatchInterrupted`.
+     */
+    batch(writes: readonly Write[], options: WriteOptions = {}): Promise<BatchResult[]> {
+        return batch(this.#cluster, writes, options);
     }
 
     /** Returns one page of a table, in the order of its keys. */
@@ -151,22 +162,35 @@ export class Client {
     }
 
     /** Yields the items of all pages. */
-    scan<T = Json>(table: string, options: ScanOptions = {}): AsyncGenerator<Item<T>, void> {
-        return items((cursor) => this.scanPage<T>(table, { ...options, cursor }), options.cursor);
+    async *scan<T = Json>(table: string, options: ScanOptions = {}): AsyncGenerator<Item<T>, void> {
+        for await (const page of pages((next) => this.scanPage<T>(table, next), options)) yield* page.items;
     }
 
     /** Returns one page of an index. */
     async queryPage<T = Json>(table: string, index: string, options: QueryOptions = {}): Promise<Page<T>> {
-        // Each value travels as JSON, so that the string "7" does not become the number 7.
-        const { equal, from, to, ...rest } = options;
-        const bound = (value?: Json) => (value === undefined ? undefined : json(value));
-        const range = { equal: equal?.map(json), from: bound(from), to: bound(to) };
-        return (await this.#read(tablePath(table, "indexes", index), rest, range)) as Page<T>;
+        return (await this.#cluster.call(queryCall(table, index, options))) as Page<T>;
     }
 
     /** Yields the items of all pages of an index. */
-    query<T = Json>(table: string, index: string, options: QueryOptions = {}): AsyncGenerator<Item<T>, void> {
-        return items((cursor) => this.queryPage<T>(table, index, { ...options, cursor }), options.cursor);
+    async *query<T = Json>(table: string, index: string, options: QueryOptions = {}): AsyncGenerator<Item<T>, void> {
+        for await (const page of pages((next) => this.queryPage<T>(table, index, next), options)) yield* page.items;
+    }
+
+    /** Returns the count of one page. The counts of all pages add up. */
+    async countPage(table: string, { index, ...range }: CountOptions = {}): Promise<Count> {
+        if (index === undefined && range.equal !== undefined) throw new TypeError("equal needs an index");
+        const call =
+            index === undefined
+                ? readCall(tablePath(table, "items"), range, { count: true })
+                : queryCall(table, index, range, { count: true });
+        return (await this.#cluster.call(call)) as Count;
+    }
+
+    /** Counts the items that `scan` would yield, or with `index` those of `query`. */
+    async count(table: string, options: CountOptions = {}): Promise<number> {
+        let count = 0;
+        for await (const page of pages((next) => this.countPage(table, next), options)) count += page.count;
+        return count;
     }
 
     /** Returns one page of the feed after a position. The `next` of `changes("now")` is the present position. */
@@ -211,123 +235,70 @@ export class Client {
         }
     }
 
-    #read(
-        path: string,
-        { signal, ...options }: ReadOptions,
-        query: Query = {},
-        call: Partial<Call> = {},
-    ): Promise<unknown> {
-        const waitsMs = (options.wait_ms ?? 0) + (options.timeout_ms ?? 0);
-        return this.#cluster.call({
-            method: "GET",
-            target: target(path, { ...options, ...query }),
-            signal,
-            waitsMs,
-            reportsLoss: needsSession(options),
-            ...call,
-        });
+    /** Returns one page of the conflicts, each with its winning and its losing write. */
+    async conflictsPage(options: ConflictsOptions = {}): Promise<Conflicts> {
+        return (await this.#read("/v1/conflicts", options)) as Conflicts;
     }
 
-    #changeTable(method: string, table: string, body?: string, { strategy }: Alteration = {}): Promise<unknown> {
-        const call: Call = {
-            method,
-            target: tablePath(table),
-            headers: { "Idempotency-Key": randomKey() },
-            waitsMs: DEFINITION_WAIT_MS,
-            write: { tables: [], repeatsAnywhere: true },
-        };
-        if (body === undefined) return this.#cluster.call(call);
-        const headers = { ...call.headers, "Content-Type": "application/json" };
-        const defines = { table, altersStrategy: strategy !== undefined };
-        return this.#cluster.call({ ...call, headers, body, defines });
+    /** Yields the conflicts of all pages. */
+    async *conflicts(options: ConflictsOptions = {}): AsyncGenerator<Conflict, void> {
+        for await (const page of pages((next) => this.conflictsPage(next), options)) yield* page.conflicts;
     }
 
-    #writeMany(path: string, writes: readonly Write[], options: WriteOptions): Promise<unknown> {
-        writes.forEach(checkCondition);
-        const read = async (response: Response) => ((await response.json()) as { results: unknown }).results;
-        const tables = writes.map((write) => write.table);
-        return this.#write("POST", path, json({ writes }), options, tables, read);
+    /** Returns a conflict as it is now, or null if it has ended. */
+    async conflict({ id, table, key }: ConflictName, options: ReadOptions = {}): Promise<Conflict | null> {
+        for await (const conflict of this.conflicts({ ...options, table, key })) {
+            if (conflict.id === id) return conflict;
+        }
+        return null;
     }
 
-    #write(
-        method: string,
-        path: string,
-        body: string | undefined,
-        options: ItemWriteOptions & { key?: string },
-        tables: string[],
-        read?: Call["read"],
-    ): Promise<unknown> {
-        checkCondition(options);
-        const {
-            idempotency_key = randomKey(),
-            if_match,
-            if_none_match,
-            minimal,
-            repeat_anywhere,
-            signal,
-            ...query
-        } = options;
-        const headers: Record<string, string> = {};
-        if (body !== undefined) headers["Content-Type"] = "application/json";
-        if (idempotency_key !== null) headers["Idempotency-Key"] = idempotency_key;
-        if (if_match) headers["If-Match"] = if_match === "*" ? "*" : `"${if_match}"`;
-        if (if_none_match) headers["If-None-Match"] = if_none_match;
-        if (minimal) headers.Prefer = "return=minimal";
-        const waitsMs = (query.wait_ms ?? 0) + (query.timeout_ms ?? 0);
-        return this.#cluster.call({
-            method,
-            target: target(path, query),
-            headers,
-            body,
-            signal,
-            waitsMs,
-            write: { tables, repeatsAnywhere: repeat_anywhere ?? false },
-            read,
-            reportsLoss: needsSession(query),
-        });
+    /** "restore" writes the lost value again, "dismiss" keeps the winner, and "undo" takes either back. */
+    async settle({ id, table, key }: ConflictName, decision: Decision, options: SettleOptions = {}): Promise<Conflict> {
+        const path = `/v1/conflicts/${segments(id, decision)}`;
+        const call = writeCall("POST", path, undefined, { ...options, table, key }, [table]);
+        return (await this.#cluster.call(call)) as Conflict;
+    }
+
+    /** Returns the writes that an item consists of, and its conflicts, or null if the region has no trace of it. */
+    async history(table: string, key: string, options: ReadOptions = {}): Promise<History | null> {
+        return (await orNull(this.#read(tablePath(table, "item", "history"), options, { key }))) as History | null;
+    }
+
+    #read(path: string, options: ReadOptions, query: Query = {}, call: Partial<Call> = {}): Promise<unknown> {
+        return this.#cluster.call({ ...readCall(path, options, query), ...call });
+    }
+
+    #write(method: string, table: string, key: string, options: ItemWriteOptions, body?: string): Promise<unknown> {
+        return this.#cluster.call(writeCall(method, tablePath(table, "item"), body, { ...options, key }, [table]));
+    }
+
+    #with(options: ClientOptions): Client {
+        const urls = this.#cluster.regions.map((region) => region.url);
+        const other = new Client(urls, { ...this.#options, ...options });
+        other.#cluster.regions = this.#cluster.regions;
+        return other;
     }
 }
 
-async function* items<T>(
-    readPage: (cursor?: string | null) => Promise<Page<T>>,
-    cursor?: string | null,
-): AsyncGenerator<Item<T>, void> {
-    do {
-        const page = await readPage(cursor);
-        yield* page.items;
-        cursor = page.next;
-    } while (cursor !== null);
+/** Yields each page of a listing. An empty one need not be the last. */
+async function* pages<Options, P extends { next: string | null }>(
+    readPage: (options: Options) => Promise<P>,
+    options: Options,
+): AsyncGenerator<P, void> {
+    for (;;) {
+        const page = await readPage(options);
+        yield page;
+        if (page.next === null) return;
+        options = { ...options, cursor: page.next };
+    }
 }
 
-function needsSession({ consistency }: { consistency?: Consistency }): boolean {
-    return consistency !== "eventual" && consistency !== "bounded" && consistency !== "quorum";
-}
-
-/** Refuses `if_match: item?.version` for a missing item, which would otherwise write without a condition. */
-function checkCondition(options: { if_match?: string }): void {
-    if ("if_match" in options && !options.if_match) throw new TypeError('if_match must be a version or "*"');
-}
-
-/** Serializes a value. `JSON.stringify` alone would turn NaN into null, which removes a field. */
-function json(value: unknown): string {
-    if (value === undefined) throw new TypeError("undefined is not a JSON value");
-    return JSON.stringify(value, (_, member: unknown) => {
-        if (typeof member === "number" && !Number.isFinite(member))
-            throw new TypeError(`${String(member)} is not a JSON value`);
-        return member;
-    });
-}
-
-function target(path: string, query: Query): string {
-    const pairs = Object.entries(query).flatMap(([name, values]) =>
-        [values ?? []].flat().map((value) => `${name}=${encodeURIComponent(value)}`),
-    );
-    return pairs.length > 0 ? `${path}?${pairs.join("&")}` : path;
-}
-
-/** `crypto.randomUUID` is missing on pages that are served without TLS. */
-function randomKey(): string {
-    return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join(
-        "",
-    );
+async function orNull(read: Promise<unknown>): Promise<unknown> {
+    try {
+        return await read;
+    } catch (error) {
+        if (error instanceof Refused && error.code === "no_such_item") return null;
+        throw error;
+    }
 }

@@ -13,6 +13,7 @@ import {
     TomboloError,
     Unreachable,
     Untrusted,
+    isPersonal,
     isStale,
     isTransient,
 } from "./errors.js";
@@ -30,6 +31,8 @@ const KEY_TOO_OLD = "Half of idempotency_ttl_s has passed, so a repetition might
 export class Cluster {
     readonly session: Session;
     regions: readonly Region[];
+    /** The regions that have failed for this client alone, each with the time until which it asks them last. */
+    readonly #avoided = new Map<Region, number>();
     readonly #send: Send;
     readonly #retryMs: number;
     readonly #onSessionLoss: OnSessionLoss;
@@ -103,7 +106,8 @@ export class Cluster {
             }
             // A rate limit is a request to wait, not a fault of the region.
             if (!(failure.error instanceof Refused && failure.error.status === 429)) {
-                region.avoidedUntil = performance.now() + AVOID_MS;
+                if (isPersonal(failure.error)) this.#avoided.set(region, performance.now() + AVOID_MS);
+                else region.avoidedUntil = performance.now() + AVOID_MS;
                 if (reached) isFree ||= await this.#haveDurableHomes(call);
                 region = reached && !isFree ? reached : this.#best();
             }
@@ -125,7 +129,7 @@ export class Cluster {
     /** Returns the first healthy region, or else the one whose failure is oldest. */
     #best(): Region {
         const now = performance.now();
-        const rank = (region: Region) => (region.avoidedUntil > now ? region.avoidedUntil : 0);
+        const rank = (region: Region) => Math.max(now, region.avoidedUntil, this.#avoided.get(region) ?? 0);
         return this.regions.reduce((best, region) => (rank(region) < rank(best) ? region : best));
     }
 
@@ -194,7 +198,7 @@ export class Cluster {
             await this.session.renew(stale.era, () => {
                 const answering = regions.filter((region) => !region.isSilent);
                 // They have failed only for the session.
-                for (const region of answering) region.avoidedUntil = 0;
+                this.#avoided.clear();
                 return surviving(this.#send, answering);
             });
         }

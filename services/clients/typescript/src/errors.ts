@@ -1,6 +1,6 @@
 // A failed call throws one of these errors. Only `OutcomeUnknown` means that a write may have taken effect.
 
-import type { Problem } from "./shapes.js";
+import type { BatchResult, Problem } from "./shapes.js";
 
 export const SESSION_LOST: Problem = {
     status: 503,
@@ -70,6 +70,29 @@ export class OutcomeUnknown extends TomboloError {
     }
 }
 
+/** A batch of several requests has stopped midway. `repeat()` goes on from there, and returns all results. */
+export class BatchInterrupted extends OutcomeUnknown {
+    override name = "BatchInterrupted";
+
+    constructor(
+        error: Error,
+        /** The results of the first entries. */
+        readonly results: BatchResult[],
+        /** The number of entries after those that may have been written. All later ones were not. */
+        readonly unknown: number,
+        key: string | undefined,
+        override readonly repeat: () => Promise<BatchResult[]>,
+    ) {
+        const doubt = error instanceof OutcomeUnknown ? error : undefined;
+        super(doubt?.cause ?? error, doubt?.region ?? "", key, repeat);
+        this.message = `The batch stopped after ${results.length} entries, ${unknown} more in doubt: ${error.message}`;
+    }
+}
+
+export function asError(thrown: unknown): Error {
+    return thrown instanceof Error ? thrown : new Error(String(thrown));
+}
+
 /** Returns the error for a problem's code. */
 export function refusal(problem: Problem): Refused {
     if (problem.code === "version_mismatch") return new ConditionFailed(problem);
@@ -79,6 +102,11 @@ export function refusal(problem: Problem): Refused {
 /** Returns true if a region lacks changes that the request requires. */
 export function isStale(error: unknown): boolean {
     return error instanceof Refused && error.code === "stale_replica";
+}
+
+/** Returns true if a region has failed for a client's session or token, and may serve all others. */
+export function isPersonal(error: unknown): boolean {
+    return isStale(error) || (error instanceof Refused && error.code === "jwks_unavailable");
 }
 
 /** Returns true if a later attempt or another region may succeed. */

@@ -4,7 +4,7 @@
 // home that is behind. The list of tables depends on the session alone, and a region that is behind forwards it.
 
 import { type Region, type Send, refusalOf, tablePath } from "./attempt.js";
-import { isStale } from "./errors.js";
+import { TomboloError, isStale } from "./errors.js";
 import type { Table } from "./shapes.js";
 
 /** The time for which a region waits for a session's changes by default. */
@@ -17,8 +17,9 @@ export async function isLost(send: Send, regions: Region[], tokens: string, sign
     for (const region of regions) {
         const reply = await send(region, { ...TABLES, waitsMs: WAIT_MS, signal }, tokens);
         if (reply.hasLoss) return true;
-        // A rate limit or an abort may hide the region that has the changes.
-        if (!reply.failure || refusalOf(reply)?.status === 429 || signal?.aborted) return false;
+        if (!reply.failure) return false;
+        // A rate limit, an abort or a failed token function may hide the region that has the changes.
+        if (refusalOf(reply)?.status === 429 || !(reply.failure.error instanceof TomboloError)) return false;
         isRefused ||= isStale(reply.failure.error);
     }
     return isRefused;

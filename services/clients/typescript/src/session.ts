@@ -14,6 +14,11 @@ export interface Header {
     era: number;
 }
 
+/** Makes a user's text fit a header. Regions refuse the result like any bad token, and no error quotes it. */
+export function headerText(text: string): string {
+    return text.trim().replace(/[^ -~]/g, "?");
+}
+
 export class Session {
     era = 0;
     readonly #tokens = new Set<string>();
@@ -21,8 +26,7 @@ export class Session {
     #turn: Promise<unknown> = Promise.resolve();
 
     constructor(text: string) {
-        // The text may come from a cookie. With a character that fits no header, regions refuse it like any bad token.
-        this.add(text.trim().replace(/[^ -~]/g, "?"));
+        this.add(headerText(text));
     }
 
     toString(): string {

@@ -5,10 +5,13 @@ export type Consistency =
     "eventual" | "read_your_writes" | "monotonic_reads" | "session" | "bounded" | "quorum" | "strong";
 export type Outcome = "not_applied" | "applied_locally" | "unknown";
 export type OnSessionLoss = "refuse" | "wait" | "continue";
+/** A token or a JWT, or a function that returns the current one. */
+export type Token = string | (() => string | Promise<string>);
+/** A condition on values, such as `{ status: "open", votes: { $gt: 5 } }`. */
+export type Selector = Readonly<Record<string, unknown>>;
 
 export interface ClientOptions {
-    /** A token or a JWT, or a function that returns the current one. */
-    token?: string | (() => string | Promise<string>);
+    token?: Token;
     /** The `session` of an earlier client. */
     session?: string;
     /** The time for one attempt, beyond the waits that it asks for. The default is 10,000. */
@@ -45,6 +48,8 @@ export interface Item<T = Json> {
     /** The amount that each region may take from a bounded counter. */
     shares?: Record<string, number>;
     siblings?: Json[];
+    /** The number of open conflicts. */
+    conflicts?: number;
     written_at?: string;
     written_in?: string;
     expires_at?: string;
@@ -68,6 +73,16 @@ export interface Page<T = Json> {
     items: Item<T>[];
     next: string | null;
     position: string;
+    /** The number of rows that the page has looked at. */
+    examined?: number;
+}
+
+/** One page of a count. */
+export interface Count {
+    count: number;
+    next: string | null;
+    position: string;
+    examined: number;
 }
 
 /** An entry of the change feed. That of a dropped table has no key and no version. */
@@ -78,12 +93,57 @@ export interface Change<T = Json> extends Partial<Omit<Item<T>, "written_in">> {
     written_at: string;
     deleted?: true;
     dropped?: true;
+    /** False if the item does not match the `filter`. The entry then has no value. */
+    matches?: false;
 }
 
 /** One page of the change feed. */
 export interface Changes<T = Json> {
     changes: Change<T>[];
     next: string;
+}
+
+/** A write that a conflict or a history shows. */
+export interface PastWrite extends Pick<Item, "value" | "type" | "encoding"> {
+    region: string;
+    written_at: string;
+    deleted?: boolean;
+}
+
+/** The members that name a conflict. */
+export interface ConflictName {
+    id: string;
+    table: string;
+    key: string;
+}
+
+export interface Conflict extends ConflictName {
+    key_base64?: string;
+    path: string;
+    kept: PastWrite;
+    lost: PastWrite;
+    resolver: string;
+    reason: "concurrent" | "lower_than_standing" | "higher_than_standing" | "earlier_generation";
+    state: "open" | "restored" | "dismissed";
+    revision?: string;
+}
+
+export type Decision = "restore" | "dismiss" | "undo";
+
+/** One page of conflicts. */
+export interface Conflicts {
+    conflicts: Conflict[];
+    next: string | null;
+}
+
+/** An item's winning writes, and the losing ones that are not settled. Optional members depend on its type. */
+export interface History extends Pick<Item, "key" | "key_base64" | "version" | "floor" | "shares"> {
+    writes: (PastWrite & { path: string; change: string; stands: boolean })[];
+    conflicts: Conflict[];
+    replaced?: (PastWrite & { conflict: string })[];
+    resolution?: { function: string; version: number; value?: Json; error?: string };
+    stored?: { updates: number; bytes: number };
+    totals?: Record<string, string>;
 }
 
 export type Strategy =
@@ -106,6 +166,8 @@ export interface Alteration {
     function?: string;
     strategy?: Strategy;
     consistency?: Consistency;
+    /** An alteration can only add declared fields. */
+    fields?: Record<string, { type: string; resolver?: string }>;
     indexes?: Record<string, { fields: string[] } | null>;
     ttl_ms?: number | null;
     /** The time for which conflicts are kept. `null` is the region's setting. */
@@ -118,7 +180,17 @@ export interface Alteration {
 
 export interface Definition extends Alteration {
     type: "register" | "counter" | "bounded_counter" | "set" | "flag" | "document" | "revisions" | "text" | "redis";
-    fields?: Record<string, { type: string; resolver?: string }>;
+}
+
+/** A difference between a table and a definition. `name` is that of a field or an index. */
+export interface Difference {
+    member: string;
+    name?: string;
+    current: Json;
+    requested: Json;
+    safe: boolean;
+    action: "patch" | "keep" | "manual" | "new_table";
+    detail: string;
 }
 
 /** A table as a region shows it. */
@@ -150,6 +222,10 @@ export interface Problem {
     shares?: Record<string, number>;
     /** The regions that the request waits for. */
     regions?: string[];
+    /** For `table_exists`: the differences, the alteration that makes the safe ones, and its condition. */
+    differences?: Difference[];
+    patch?: Alteration;
+    etag?: string;
     /** The client sets this when its session has given up changes. */
     session_lost?: boolean;
 }
@@ -187,12 +263,18 @@ export interface ItemWriteOptions extends ItemOptions, WriteOptions {
     minimal?: boolean;
 }
 
+export type SettleOptions = Omit<ItemWriteOptions, "ttl_ms" | "minimal">;
+
 export interface ReadOptions extends CallOptions {
     max_staleness_ms?: number;
     r?: number;
 }
 
 interface PageOptions extends ReadOptions {
+    prefix?: string;
+    filter?: Selector;
+    /** Returns only these members of each value, such as `["/title"]`. */
+    fields?: readonly string[];
     reverse?: boolean;
     keys_only?: boolean;
     /** The size of one page. */
@@ -202,7 +284,6 @@ interface PageOptions extends ReadOptions {
 
 /** A range of keys. `from` is inclusive, and `to` exclusive. */
 export interface ScanOptions extends PageOptions {
-    prefix?: string;
     from?: string;
     to?: string;
 }
@@ -214,9 +295,19 @@ export interface QueryOptions extends PageOptions {
     to?: Json;
 }
 
-interface FeedOptions {
+/** A range of keys, or with `index` a range of that index. */
+export interface CountOptions extends Omit<QueryOptions, "fields" | "keys_only" | "limit"> {
+    index?: string;
+}
+
+export interface ConflictsOptions extends ReadOptions, Pick<PageOptions, "limit" | "cursor"> {
     table?: string;
-    prefix?: string;
+    key?: string;
+    state?: Conflict["state"];
+}
+
+interface FeedOptions extends Pick<PageOptions, "prefix" | "filter" | "fields"> {
+    table?: string;
     signal?: AbortSignal;
     /** Asks for one entry for each item in a page, as a text always gets. */
     latest?: boolean;

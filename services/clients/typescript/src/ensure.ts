@@ -1,0 +1,44 @@
+// This module brings a table up to a definition. Only the region knows which changes are safe: its refusal of the
+// definition lists the differences, with the patch that makes the safe ones.
+
+import { tablePath } from "./attempt.js";
+import type { Cluster } from "./cluster.js";
+import { OutcomeUnknown, Refused } from "./errors.js";
+import { readCall, tableCall } from "./requests.js";
+import type { Definition, Problem, Table } from "./shapes.js";
+
+/** Another client may change the table between the refusal and the patch. */
+const ATTEMPTS_MAX = 8;
+
+export async function ensureTable(cluster: Cluster, name: string, definition: Definition): Promise<Table> {
+    for (let attempt = 1; ; attempt++) {
+        try {
+            return await defineOrPatch(cluster, name, definition);
+        } catch (error) {
+            if (problemOf(error)?.status !== 412 || attempt === ATTEMPTS_MAX) throw error;
+        }
+    }
+}
+
+async function defineOrPatch(cluster: Cluster, name: string, definition: Definition): Promise<Table> {
+    try {
+        return (await cluster.call(tableCall("PUT", name, definition))) as Table;
+    } catch (error) {
+        const problem = problemOf(error);
+        if (!problem?.differences) throw error;
+        const { patch, etag, ...rest } = problem;
+        const call = patch ? tableCall("PATCH", name, patch, etag) : readCall(tablePath(name));
+        const table = (await cluster.call({ ...call, reportsLoss: false })) as Table;
+        const differences = problem.differences.filter((difference) => !difference.safe);
+        if (differences.length === 0) return table;
+        const causes = differences.map((difference) => difference.detail).join("; ");
+        const detail = `Table "${name}" needs changes that are not safe: ${causes}`;
+        throw new Refused({ ...rest, differences, detail });
+    }
+}
+
+/** The refusal of a repetition counts too, because it describes the table as it is now. */
+function problemOf(error: unknown): Problem | undefined {
+    const cause = error instanceof OutcomeUnknown ? error.cause : error;
+    return cause instanceof Refused ? cause.problem : undefined;
+}
