@@ -1,14 +1,15 @@
 """An attempt sends a call to one region, and turns the answer into a result or a failure."""
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote
 
-from ._errors import Refused, TomboloError, Unreachable, refusal
-from ._region import NoAnswer, Region
-from ._session import Header
+from ._errors import Refused, Unreachable, refusal
+from ._region import Region
+from ._runtime import NoAnswer, Request, Runtime
+from ._session import Header, header_text
 
 
 @dataclass(frozen=True)
@@ -36,12 +37,14 @@ class Call:
     first_header: Header | None = None
     # The monotonic time from which a write that may have arrived is no longer repeated.
     repeats_until: float | None = None
+    # True if the request must neither wait for a turn in the pool nor hold one, as a long poll.
+    skips_queue: bool = False
 
 
 class Failure(Exception):
     """A failed attempt."""
 
-    def __init__(self, error: TomboloError, *, may_have_applied: bool, retry_after_s: float = 0.0) -> None:
+    def __init__(self, error: Exception, *, may_have_applied: bool, retry_after_s: float = 0.0) -> None:
         super().__init__(error)
         self.error = error
         self.may_have_applied = may_have_applied
@@ -70,20 +73,26 @@ class Reply:
 class Sender:
     """The credentials and the time limit of each attempt."""
 
-    token: str | Callable[[], str] | None
+    runtime: Runtime
+    token: str | Callable[[], str | Awaitable[str]] | None = field(repr=False)
     timeout_s: float
 
-    def send(self, region: Region, call: Call, session: str = "") -> Reply:
+    async def send(self, region: Region, call: Call, session: str = "") -> Reply:
         """Makes one attempt."""
         headers = dict(call.headers)
         if session:
             headers["Tombolo-Session"] = session
-        if self.token:
-            # A token from a file ends with a line break. `http.client` would refuse it, and quote it in the error.
-            token = self.token() if callable(self.token) else self.token
-            headers["Authorization"] = f"Bearer {token.strip()}"
         try:
-            answer = region.send(call.method, call.target, headers, call.body, self.timeout_s + call.waits_s)
+            if token := await self._current_token():
+                headers["Authorization"] = f"Bearer {token}"
+        except Exception as error:
+            # The caller must still learn that an earlier attempt is in doubt.
+            return Reply(failure=Failure(error, may_have_applied=False))
+        request = Request(
+            call.method, region.base_path + call.target, headers, call.body, self.timeout_s + call.waits_s
+        )
+        try:
+            answer = await (region.send(request) if call.skips_queue else region.send_in_turn(request))
         except NoAnswer as error:
             return Reply(failure=Failure(Unreachable(f"{region.url}: {error}"), may_have_applied=error.was_sent))
         result = failure = None
@@ -94,7 +103,7 @@ class Sender:
         if isinstance(body, dict) and answer.status < 300:
             result = body[call.member] if call.member else body
         elif isinstance(body, dict) and {"status", "code", "detail", "outcome"} <= body.keys():
-            after = answer.headers.get("Retry-After", "")
+            after = answer.headers.get("retry-after", "")
             if call.method != "DELETE" or body["code"] != "no_such_item":
                 failure = Failure(
                     refusal(body),  # type: ignore[arg-type]
@@ -106,10 +115,16 @@ class Sender:
         return Reply(
             result,
             failure,
-            region=answer.headers["Tombolo-Region"],
-            token=answer.headers["Tombolo-Session"],
-            has_loss="Tombolo-Session-Lost" in answer.headers,
+            region=answer.headers.get("tombolo-region"),
+            token=answer.headers.get("tombolo-session"),
+            has_loss="tombolo-session-lost" in answer.headers,
         )
+
+    async def _current_token(self) -> str:
+        token = self.token() if callable(self.token) else self.token
+        if isinstance(token, Awaitable):
+            token = await self.runtime.resolve(token)
+        return header_text(token or "")
 
 
 def _proxy_failure(region: Region, status: int) -> Failure:

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from ._shapes import Problem
+from ._shapes import BatchResult, Problem
 
 SESSION_LOST: Problem = {
     "status": 503,
@@ -58,14 +58,33 @@ class OutcomeUnknown(TomboloError):
 
     `repeat()` sends it again with its key, to a region where that is safe. It returns what the call would have.
     After half of the client's `idempotency_ttl_s` it sends nothing, and raises this error again.
+    With `AsyncClient`, await it.
     """
 
-    def __init__(self, cause: TomboloError, region: str, key: str | None, repeat: Callable[[], Any]) -> None:
+    def __init__(self, cause: Exception, region: str, key: str | None, repeat: Callable[[], Any]) -> None:
         super().__init__(f"The write to {region} may have taken effect: {cause}")
         self.cause = cause
         self.region = region
         self.idempotency_key = key
         self.repeat = repeat
+
+
+class BatchInterrupted(OutcomeUnknown):
+    """A batch of several requests has stopped midway. `repeat()` goes on from there, and returns all results.
+
+    `results` belongs to the first entries. The next `unknown` entries may have been written. All later ones were not.
+    """
+
+    def __init__(
+        self, error: Exception, results: list[BatchResult], unknown: int, key: str | None, repeat: Callable[[], Any]
+    ) -> None:
+        if isinstance(error, OutcomeUnknown):
+            super().__init__(error.cause, error.region, key, repeat)
+        else:
+            super().__init__(error, "", key, repeat)
+        self.args = (f"The batch stopped after {len(results)} entries, {unknown} more in doubt: {error}",)
+        self.results = results
+        self.unknown = unknown
 
 
 def refusal(problem: Problem) -> Refused:
@@ -74,13 +93,18 @@ def refusal(problem: Problem) -> Refused:
     return kinds.get(problem["code"], Refused)(problem)
 
 
-def is_stale(error: TomboloError | None) -> bool:
+def is_stale(error: Exception | None) -> bool:
     """Returns true if a region lacks changes that the request requires."""
     return isinstance(error, Refused) and error.code == "stale_replica"
 
 
-def is_transient(error: TomboloError) -> bool:
+def is_personal(error: Exception) -> bool:
+    """Returns true if a region has failed for a client's session or token, and may serve all others."""
+    return is_stale(error) or (isinstance(error, Refused) and error.code == "jwks_unavailable")
+
+
+def is_transient(error: Exception) -> bool:
     """Returns true if a later attempt or another region may succeed."""
     if not isinstance(error, Refused):
-        return not isinstance(error, Untrusted)
+        return isinstance(error, Unreachable) and not isinstance(error, Untrusted)
     return error.status >= 500 or error.status in (408, 429) or error.code == "not_a_member"

@@ -7,44 +7,46 @@ home that is behind. The list of tables depends on the session alone, and a regi
 from collections.abc import Iterable
 
 from ._attempt import Call, Sender, table_path
-from ._errors import is_stale
+from ._errors import TomboloError, is_stale
 from ._region import Region
 
 # The time for which a region waits for a session's changes by default.
 WAIT_S = 1.0
 
 
-def is_lost(sender: Sender, regions: Iterable[Region], tokens: str) -> bool:
+async def is_lost(sender: Sender, regions: Iterable[Region], tokens: str) -> bool:
     """Returns true if regions refuse the session, and none of them can serve it."""
     is_refused = False
     for region in regions:
-        reply = sender.send(region, Call("GET", "/v1/tables", waits_s=WAIT_S), tokens)
+        reply = await sender.send(region, Call("GET", "/v1/tables", waits_s=WAIT_S), tokens)
         if reply.has_loss:
             return True
-        # A rate limit may hide the region that has the changes.
-        if not reply.failure or (reply.refusal and reply.refusal.status == 429):
+        # A failed token function or a rate limit may hide the region that has the changes.
+        if not reply.failure or not isinstance(reply.failure.error, TomboloError):
+            return False
+        if reply.refusal and reply.refusal.status == 429:
             return False
         is_refused = is_refused or is_stale(reply.refusal)
     return is_refused
 
 
-def surviving(sender: Sender, regions: Iterable[Region], tokens: str = "") -> str:
+async def surviving(sender: Sender, regions: Iterable[Region], tokens: str = "") -> str:
     """Returns `tokens` with all that `regions` show, which includes every write of the session that they have."""
     for region in regions:
-        listed = sender.send(region, Call("GET", "/v1/tables"))
+        listed = await sender.send(region, Call("GET", "/v1/tables"))
         if not listed.failure and listed.result["tables"]:
-            tokens = with_view(sender, region, listed.result["tables"][0]["name"], tokens)
+            tokens = await with_view(sender, region, listed.result["tables"][0]["name"], tokens)
     return tokens
 
 
-def with_view(sender: Sender, region: Region, table: str, tokens: str = "") -> str:
+async def with_view(sender: Sender, region: Region, table: str, tokens: str = "") -> str:
     """Returns `tokens` with all that `region` shows of any table, or unchanged if it cannot scan `table` with them."""
     scan = table_path(table, "items") + "?limit=1&keys_only=true&consistency=session"
-    reply = sender.send(region, Call("GET", scan, waits_s=WAIT_S), tokens)
+    reply = await sender.send(region, Call("GET", scan, waits_s=WAIT_S), tokens)
     return tokens if reply.failure or not reply.token else reply.token
 
 
-def salvage(sender: Sender, region: Region, token: str) -> str:
+async def salvage(sender: Sender, region: Region, token: str) -> str:
     """Returns a token for an answer of an earlier era: its own, unless that still has the lost changes."""
-    reply = sender.send(region, Call("GET", "/v1/tables?wait_ms=0"), token)
-    return surviving(sender, [region]) if reply.failure else reply.token or ""
+    reply = await sender.send(region, Call("GET", "/v1/tables?wait_ms=0"), token)
+    return await surviving(sender, [region]) if reply.failure else reply.token or ""

@@ -1,44 +1,19 @@
 """A region sends single HTTP requests over pooled connections. It never repeats one."""
 
-import http.client
 import os
-import selectors
 import ssl
-import time
-from collections import deque
-from collections.abc import Mapping
-from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-from ._process import PerProcess
+from ._runtime import Answer, NoAnswer, Request, Runtime
 
-# A region that has failed is asked last for this long.
-AVOID_S = 30.0
 # OpenSSL's codes for a certificate that lacks the host name or the address.
 NAME_MISMATCHES = (62, 64)
 
 
-class NoAnswer(Exception):
-    """A request got no answer. Unless `was_sent`, it cannot have arrived."""
-
-    def __init__(self, cause: object, *, was_sent: bool) -> None:
-        super().__init__(str(cause) or type(cause).__name__)
-        self.was_sent = was_sent
-
-
-@dataclass(frozen=True)
-class Answer:
-    """A complete HTTP response."""
-
-    status: int
-    headers: http.client.HTTPMessage
-    body: bytes
-
-
 class Region:
-    """The API listener of one region. Threads and forked processes may share it."""
+    """The API listener of one region. All sessions and users share its connections and its health."""
 
-    def __init__(self, url: str, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, runtime: Runtime, url: str, tls: ssl.SSLContext | None) -> None:
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname:
             raise ValueError(f"Region {url!r} must begin with http:// or https:// and a host")
@@ -48,87 +23,43 @@ class Region:
         self.has_answered = False
         # The reason why the latest connection refused the region's certificate.
         self.distrust: str | None = None
-        self._host = parts.netloc
-        self._base = parts.path.rstrip("/")
-        self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
-        self._idle: PerProcess[deque[http.client.HTTPConnection]] = PerProcess(deque)
-        self._avoided_until = 0.0
+        self.base_path = parts.path.rstrip("/")
+        self.avoided_until = 0.0
+        self.pool = runtime.pool(
+            parts.netloc, (tls or ssl.create_default_context()) if parts.scheme == "https" else None
+        )
+        # The number of requests without an answer, and the cause of the latest.
+        self.silences = 0
+        self._silence = ""
 
-    def avoid(self) -> None:
-        """Moves the region behind all others for a while."""
-        self._avoided_until = time.monotonic() + AVOID_S
+    def has_fallen_silent(self, silences: int) -> bool:
+        """Returns true if the latest request got no answer, and ended after the caller noted `silences`."""
+        return self.is_silent and self.silences != silences
 
-    def restore(self) -> None:
-        """Returns the region to its place in the order."""
-        self._avoided_until = 0.0
+    async def send_in_turn(self, request: Request) -> Answer:
+        """Sends a request once the pool has room for it."""
+        silences = self.silences
+        async with self.pool.turn(request.headers.get("Authorization", "")):
+            # Otherwise a long queue would time out round after round, with each of its writes in doubt.
+            if self.has_fallen_silent(silences):
+                raise NoAnswer(self._silence, was_sent=False)
+            return await self.send(request)
 
-    def rank(self) -> float:
-        """Orders regions: the healthy ones first, then the one whose failure is oldest."""
-        return self._avoided_until if self._avoided_until > time.monotonic() else 0.0
-
-    def send(
-        self, method: str, target: str, headers: Mapping[str, str], body: bytes | None, timeout_s: float
-    ) -> Answer:
+    async def send(self, request: Request) -> Answer:
         """Returns the answer to one request, or raises `NoAnswer`."""
-        connection = self._take_idle() or self._connect(timeout_s)
         try:
-            connection.sock.settimeout(timeout_s)
-            try:
-                connection.request(method, self._base + target, body, headers)
-            except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
-                # A region refuses a long body before it has read it all. Its answer may still be readable.
-                is_reusable = False
-            else:
-                is_reusable = True
-            response = connection.getresponse()
-            answer = Answer(response.status, response.headers, response.read())
-        except BaseException as error:
-            connection.close()
-            if isinstance(error, OSError | http.client.HTTPException):
-                self.is_silent = True
-                raise NoAnswer(error, was_sent=True) from error
-            raise
+            answer = await self.pool.send(request)
+        except NoAnswer as error:
+            cause = error.__cause__
+            self.distrust = _distrust(cause) if isinstance(cause, ssl.SSLCertVerificationError) else None
+            self.is_silent = True
+            self.silences += 1
+            self._silence = self.distrust or str(error)
+            raise NoAnswer(self._silence, was_sent=error.was_sent) from cause
         self.is_silent = False
         self.has_answered = True
         self.distrust = None
-        if is_reusable and not response.will_close:
-            self._idle.get().append(connection)
-        else:
-            connection.close()
         return answer
-
-    def close(self) -> None:
-        """Closes the idle connections."""
-        while connection := self._take_idle():
-            connection.close()
-
-    def _connect(self, timeout_s: float) -> http.client.HTTPConnection:
-        connection = (
-            http.client.HTTPSConnection(self._host, timeout=timeout_s, context=self._tls)
-            if self._tls
-            else http.client.HTTPConnection(self._host, timeout=timeout_s)
-        )
-        try:
-            connection.connect()
-        except OSError as error:
-            connection.close()
-            self.is_silent = True
-            self.distrust = _distrust(error) if isinstance(error, ssl.SSLCertVerificationError) else None
-            raise NoAnswer(self.distrust or error, was_sent=False) from error
-        return connection
-
-    def _take_idle(self) -> http.client.HTTPConnection | None:
-        while True:
-            try:
-                connection = self._idle.get().pop()
-            except IndexError:
-                return None
-            # An idle socket is readable only if the region has closed it. A write on it would count as sent.
-            with selectors.DefaultSelector() as selector:
-                selector.register(connection.sock, selectors.EVENT_READ)
-                if not selector.select(0):
-                    return connection
-            connection.close()
 
 
 def trusting(ca: str | os.PathLike[str]) -> ssl.SSLContext:

@@ -8,10 +8,11 @@ A session that gives up lost changes begins a new era. The answer to a call of a
 
 import re
 import threading
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from ._process import PerProcess
+from ._runtime import Runtime
 
 # Proxies commonly refuse header lines of more than 8 KiB. Two of the longest tokens fit.
 HEADER_BYTES_MAX = 6000
@@ -26,25 +27,24 @@ class Header:
 
 
 class Session:
-    """The tokens of one session. Threads may share it."""
+    """The tokens of one session. Threads or tasks may share it."""
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, runtime: Runtime, text: str) -> None:
         self.era = 0
-        # The text may come from a cookie. With a character that fits no header, regions refuse it like any bad token.
-        self._tokens = _split(re.sub("[^ -~]", "?", text.strip()))
+        self._tokens = _split(header_text(text))
         self._has_unreported_loss = False
         self._changing = PerProcess(threading.Lock)
-        # Held while a thread asks regions for shorter or new tokens. No call starts meanwhile.
-        self._rewriting = PerProcess(threading.Lock)
+        # Held while a call asks regions for shorter or new tokens. No other starts meanwhile.
+        self._rewriting = runtime.lock()
 
     def __str__(self) -> str:
-        return ",".join(self._tokens)
+        return ",".join(self._tokens.copy())
 
-    def header(self, join: Callable[[Header], object]) -> Header:
+    async def header(self, join: Callable[[Header], Awaitable[None]]) -> Header:
         """Returns the header for a call. While that is too long, `join` sends a part of it to a region."""
-        with self._rewriting.get():
+        async with self._rewriting:
             while len(text := str(self)) > HEADER_BYTES_MAX:
-                join(Header(text[: HEADER_BYTES_MAX + 1].rpartition(",")[0] or text, self.era))
+                await join(Header(text[: HEADER_BYTES_MAX + 1].rpartition(",")[0] or text, self.era))
                 if str(self) == text:
                     break
             return Header(text, self.era)
@@ -63,15 +63,16 @@ class Session:
                 self._replace(sent.tokens, received)
             return True
 
-    def renew(self, era: int, surviving: Callable[[], str]) -> None:
+    async def renew(self, era: int, surviving: Callable[[], Awaitable[str]]) -> None:
         """Ends `era`, unless it has ended, and replaces all its tokens with the surviving ones."""
-        with self._rewriting.get():
+        async with self._rewriting:
             with self._changing.get():
                 if era != self.era:
                     return
                 self.era += 1
                 lost = str(self)
-            kept = surviving()
+            # If this is cancelled, the lost tokens stay, and the next call finds the loss again.
+            kept = await surviving()
             with self._changing.get():
                 self._replace(lost, kept)
                 self._has_unreported_loss = True
@@ -84,8 +85,17 @@ class Session:
             return has_loss
 
     def _replace(self, old: str, new: str) -> None:
-        covered = _split(old)
-        self._tokens = {token: None for token in self._tokens if token not in covered} | _split(new)
+        # A thread that reads the session meanwhile must find every write covered, so the new tokens come first.
+        added = _split(new)
+        self._tokens |= added
+        for token in old.split(","):
+            if token not in added:
+                self._tokens.pop(token, None)
+
+
+def header_text(text: str) -> str:
+    """Makes a user's text fit a header. Regions refuse the result like any bad token, and no error quotes it."""
+    return re.sub("[^ -~]", "?", text.strip())
 
 
 def _split(text: str) -> dict[str, None]:

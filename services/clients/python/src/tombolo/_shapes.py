@@ -6,6 +6,10 @@ from typing import Any, Literal, NotRequired, Required, TypedDict
 Consistency = Literal["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"]
 Outcome = Literal["not_applied", "applied_locally", "unknown"]
 OnSessionLoss = Literal["refuse", "wait", "continue"]
+Decision = Literal["restore", "dismiss", "undo"]
+# A condition on values, such as {"status": "open", "votes": {"$gt": 5}}.
+Selector = Mapping[str, Any]
+_ConflictState = Literal["open", "restored", "dismissed"]
 _RedisType = Literal["string", "hash", "set", "zset", "list", "stream"]
 
 
@@ -25,6 +29,8 @@ class Item(TypedDict, total=False):
     floor: int
     shares: dict[str, int]
     siblings: list[Any]
+    # The number of open conflicts.
+    conflicts: int
     written_at: str
     written_in: str
     expires_at: str
@@ -61,6 +67,17 @@ class Page(TypedDict):
     items: list[Item]
     next: str | None
     position: str
+    # The number of rows that the page has looked at.
+    examined: NotRequired[int]
+
+
+class Count(TypedDict):
+    """One page of a count."""
+
+    count: int
+    next: str | None
+    position: str
+    examined: int
 
 
 class Change(TypedDict):
@@ -81,6 +98,8 @@ class Change(TypedDict):
     siblings: NotRequired[list[Any]]
     deleted: NotRequired[Literal[True]]
     dropped: NotRequired[Literal[True]]
+    # False if the item does not match the `filter`. The entry then has no value.
+    matches: NotRequired[Literal[False]]
     expires_at: NotRequired[str]
 
 
@@ -89,6 +108,69 @@ class Changes(TypedDict):
 
     changes: list[Change]
     next: str
+
+
+class PastWrite(TypedDict, total=False):
+    """A write that a conflict or a history shows."""
+
+    region: Required[str]
+    written_at: Required[str]
+    value: Any
+    type: _RedisType
+    encoding: Literal["base64"]
+    deleted: bool
+
+
+class HistoryWrite(PastWrite):
+    """A write of a history. One that `stands` has won."""
+
+    path: str
+    change: str
+    stands: bool
+
+
+class ConflictName(TypedDict):
+    """The members that name a conflict."""
+
+    id: str
+    table: str
+    key: str
+
+
+class Conflict(ConflictName):
+    """A write that has lost against another."""
+
+    key_base64: NotRequired[str]
+    path: str
+    kept: PastWrite
+    lost: PastWrite
+    resolver: str
+    reason: Literal["concurrent", "lower_than_standing", "higher_than_standing", "earlier_generation"]
+    state: _ConflictState
+    revision: NotRequired[str]
+
+
+class Conflicts(TypedDict):
+    """One page of conflicts."""
+
+    conflicts: list[Conflict]
+    next: str | None
+
+
+class History(TypedDict, total=False):
+    """An item's winning writes, and the losing ones that are not settled. Optional members depend on its type."""
+
+    key: Required[str]
+    version: Required[str]
+    writes: Required[list[HistoryWrite]]
+    conflicts: Required[list[Conflict]]
+    key_base64: str
+    floor: int
+    shares: dict[str, int]
+    replaced: list[dict[str, Any]]
+    resolution: dict[str, Any]
+    stored: dict[str, int]
+    totals: dict[str, str]
 
 
 class Definition(TypedDict, total=False):
@@ -119,6 +201,18 @@ class Table(Definition):
     regions: list[str]
 
 
+class Difference(TypedDict):
+    """A difference between a table and a definition. `name` is that of a field or an index."""
+
+    member: str
+    name: NotRequired[str]
+    current: Any
+    requested: Any
+    safe: bool
+    action: Literal["patch", "keep", "manual", "new_table"]
+    detail: str
+
+
 class Index(TypedDict):
     """The state of an index in one region."""
 
@@ -142,6 +236,10 @@ class Problem(TypedDict):
     shares: NotRequired[dict[str, int]]
     # The regions that the request waits for.
     regions: NotRequired[list[str]]
+    # For `table_exists`: the differences, the alteration that makes the safe ones, and its condition.
+    differences: NotRequired[list[Difference]]
+    patch: NotRequired[Definition]
+    etag: NotRequired[str]
     # The client sets this when its session has given up changes.
     session_lost: NotRequired[bool]
 
@@ -185,6 +283,13 @@ class ItemWriteOptions(ItemOptions, WriteOptions, total=False):
     minimal: bool
 
 
+class SettleOptions(WriteOptions, total=False):
+    """The options of settling a conflict. `if_match` is a version of its item."""
+
+    if_match: str
+    scope: Literal["global"]
+
+
 class ReadOptions(TypedDict, total=False):
     """The options of every read."""
 
@@ -198,6 +303,10 @@ class ReadOptions(TypedDict, total=False):
 class PageOptions(ReadOptions, total=False):
     """The options of every listing. `limit` is the size of one page."""
 
+    prefix: str
+    filter: Selector | None
+    # Returns only these members of each value, such as ["/title"].
+    fields: Sequence[str] | None
     reverse: bool
     keys_only: bool
     limit: int
@@ -207,7 +316,6 @@ class PageOptions(ReadOptions, total=False):
 class ScanOptions(PageOptions, total=False):
     """A range of keys. `from_` is inclusive, and `to` exclusive."""
 
-    prefix: str
     from_: str
     to: str
 
@@ -218,3 +326,42 @@ class QueryOptions(PageOptions, total=False):
     equal: list[Any] | tuple[Any, ...]
     from_: Any
     to: Any
+
+
+class CountOptions(ReadOptions, total=False):
+    """A range of keys, or with `index` a range of that index."""
+
+    prefix: str
+    filter: Selector | None
+    index: str | None
+    equal: list[Any] | tuple[Any, ...]
+    from_: Any
+    to: Any
+    cursor: str | None
+
+
+class ConflictsOptions(ReadOptions, total=False):
+    """The conflicts to list. `limit` is the size of one page."""
+
+    table: str
+    key: str
+    state: _ConflictState
+    limit: int
+    cursor: str | None
+
+
+class FeedOptions(TypedDict, total=False):
+    """The changes to show. With `latest`, a page has one entry for each item, as it always has for a text."""
+
+    table: str | None
+    prefix: str | None
+    filter: Selector | None
+    fields: Sequence[str] | None
+    latest: bool | None
+
+
+class ChangesOptions(FeedOptions, total=False):
+    """The options of one page of the feed."""
+
+    limit: int | None
+    wait_ms: int | None
