@@ -36,10 +36,12 @@ import type {
     Table,
     Token,
     TransactionResult,
+    WatchQuery,
     Write,
     WriteOptions,
     Written,
 } from "./shapes.js";
+import { watch } from "./watch.js";
 
 /** A session with a cluster. Concurrent calls may share it. A type argument describes values, and checks nothing. */
 export class Client {
@@ -233,6 +235,11 @@ export class Client {
             onConnection?.(false);
             await pause((PAUSE_MS_MAX * Math.random()) / 2, options.signal);
         }
+    }
+
+    /** Yields the result of a query, and then each new one. It follows writes and expiry, from any region. */
+    watch<T = Json>(query: WatchQuery): AsyncGenerator<Item<T>[], void> {
+        return watch(this.#cluster, query);
     }
 
     /** Returns one page of the conflicts, each with its winning and its losing write. */

@@ -93,6 +93,9 @@ export interface Change<T = Json> extends Partial<Omit<Item<T>, "written_in">> {
     written_at: string;
     deleted?: true;
     dropped?: true;
+    /** The item's `written_at` and `written_in`, if its value is not from this change. */
+    value_written_at?: string;
+    value_written_in?: string;
     /** False if the item does not match the `filter`. The entry then has no value. */
     matches?: false;
 }
@@ -101,6 +104,10 @@ export interface Change<T = Json> extends Partial<Omit<Item<T>, "written_in">> {
 export interface Changes<T = Json> {
     changes: Change<T>[];
     next: string;
+    /** True if the page ends before the present. */
+    more?: true;
+    /** With `latest` and without `more`: the time by which the region judges `expires_at`. */
+    time?: string;
 }
 
 /** A write that a conflict or a history shows. */
@@ -304,6 +311,19 @@ export interface ConflictsOptions extends ReadOptions, Pick<PageOptions, "limit"
     table?: string;
     key?: string;
     state?: Conflict["state"];
+}
+
+/** A range of a table's keys, or with `index` a range of that index. */
+export interface WatchQuery extends Pick<QueryOptions, "filter" | "fields" | "equal" | "from" | "to" | "reverse"> {
+    table: string;
+    prefix?: string;
+    index?: string;
+    /** The most items of a result. */
+    limit?: number;
+    /** Ends the watch without an error. */
+    signal?: AbortSignal;
+    /** Is called with true when a region answers, and with false when none can go on. */
+    onConnection?: (isOpen: boolean) => void;
 }
 
 interface FeedOptions extends Pick<PageOptions, "prefix" | "filter" | "fields"> {
