@@ -12,11 +12,13 @@ mod pages;
 mod reload;
 mod serve;
 mod signals;
+mod source;
 mod systemd;
 
 pub use self::pages::PageRegion;
 pub use self::serve::{READY, ServeOptions, run, url};
 pub use self::signals::Signals;
+pub use self::source::load_settings;
 
 /// Serving threads allocate values and writing threads free them. This allocator handles that well.
 ///

@@ -30,7 +30,7 @@ const SCARCE_ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
 
 /// Applies the memory bound to `settings`, which were read from `config`. Call it before the region opens
 /// anything, because it may start the program again in this process.
-pub(crate) fn fit(settings: &mut Settings, config: &Path) {
+pub(crate) fn fit(settings: &mut Settings, config: Option<&Path>) {
     let available = available::bytes(Path::new("/"));
     let excessive = settings.fit_memory(available);
     let bound = settings.region.memory_bytes_max;
@@ -59,7 +59,7 @@ pub(crate) fn fit(settings: &mut Settings, config: &Path) {
 
 /// Executes the program again with the options that its environment lacks. mimalloc reads them before
 /// `main`, and has no safe call to set them.
-fn configure_allocator(config: &Path, bound: usize) -> io::Result<()> {
+fn configure_allocator(config: Option<&Path>, bound: usize) -> io::Result<()> {
     let mut missing = BTreeMap::from(ALLOCATOR_OPTIONS);
     if bound < SCARCE_BYTES {
         missing.extend(SCARCE_ALLOCATOR_OPTIONS);
@@ -68,7 +68,7 @@ fn configure_allocator(config: &Path, bound: usize) -> io::Result<()> {
     if missing.is_empty() {
         return Ok(());
     }
-    if !config.is_file() {
+    if config.is_some_and(|file| !file.is_file()) {
         return Err(io::Error::other("the settings are not in a regular file"));
     }
     let mut arguments = env::args_os();

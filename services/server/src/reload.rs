@@ -8,9 +8,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{SignalKind, signal};
-use tombolo_settings::Settings;
 use tombolo_storage::with_causes;
 use tombolo_tls::{CertificateExpiry, Tls};
+
+use crate::source::load_settings;
 
 /// The time between two readings of the certificates.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -18,7 +19,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const REMINDER_INTERVAL: Duration = Duration::from_hours(24);
 
 /// Starts reloading, and warns of unprotected listeners and expiring certificates. It needs a tokio runtime.
-pub(crate) fn start(tls: Tls, config: PathBuf) -> std::io::Result<()> {
+pub(crate) fn start(tls: Tls, config: Option<PathBuf>) -> std::io::Result<()> {
     warn_of_unprotected(&tls);
     let mut hangups = signal(SignalKind::hangup())?;
     let (hung_up, received) = sync_channel(1);
@@ -33,7 +34,7 @@ pub(crate) fn start(tls: Tls, config: PathBuf) -> std::io::Result<()> {
         loop {
             warn_of_expiries(&tls, &mut warned);
             match received.recv_timeout(INTERVAL) {
-                Ok(()) => reload_settings(&tls, &config),
+                Ok(()) => reload_settings(&tls, config.as_deref()),
                 // It logs its own failure.
                 Err(RecvTimeoutError::Timeout) => drop(tls.reload(None)),
                 Err(RecvTimeoutError::Disconnected) => return,
@@ -43,9 +44,9 @@ pub(crate) fn start(tls: Tls, config: PathBuf) -> std::io::Result<()> {
     thread::Builder::new().name("reload".to_owned()).spawn(reload).map(drop)
 }
 
-fn reload_settings(tls: &Tls, config: &Path) {
+fn reload_settings(tls: &Tls, config: Option<&Path>) {
     tracing::info!("SIGHUP: reloading [tls]; other settings apply after a restart");
-    let reloaded = Settings::load(config, std::env::vars_os()).map_err(Into::into);
+    let reloaded = load_settings(config).map_err(Into::into);
     match reloaded.and_then(|settings| tls.reload(Some(&settings))) {
         Ok(true) => warn_of_unprotected(tls),
         Ok(false) => {}

@@ -36,6 +36,7 @@ use crate::open_files;
 use crate::pages::{DemoPages, PageRegion};
 use crate::reload;
 use crate::signals::Signals;
+use crate::source;
 use crate::systemd;
 
 /// The word printed before a region's addresses once it accepts requests.
@@ -47,8 +48,8 @@ const FAILED_STOP_TIMEOUT: Duration = Duration::from_secs(15);
 /// The arguments of `tombolo serve`.
 #[derive(Clone, Copy, Debug)]
 pub struct ServeOptions<'a> {
-    /// The settings file.
-    pub config: &'a Path,
+    /// The settings file. Without one, the local region runs.
+    pub config: Option<&'a Path>,
     /// Whether to stop when the parent process exits.
     pub end_with_parent: bool,
     /// The regions that the demo's pages offer. It is empty outside a demo.
@@ -57,9 +58,15 @@ pub struct ServeOptions<'a> {
 
 /// Runs the region or witness that the settings describe. Returns when it has stopped.
 pub fn run(options: ServeOptions<'_>) -> anyhow::Result<()> {
-    let mut settings = Settings::load(options.config, std::env::vars_os())?;
+    if options.config.is_none() {
+        source::check_no_file_is_meant()?;
+    }
+    let mut settings = source::load_settings(options.config)?;
     logging::start(&settings.log)?;
     memory::fit(&mut settings, options.config);
+    if options.config.is_none() && settings.storage.url.is_none() {
+        source::announce_directory(&settings.region.data_dir)?;
+    }
     disk::fit(&mut settings);
     open_files::raise_limit();
     // The HTTP listeners leave only this share of descriptors for unauthenticated connections.
@@ -105,10 +112,15 @@ fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
     anyhow!("cannot start from the data directory {directory}{file}: {cause}{advice}")
 }
 
-async fn serve(settings: Settings, config: &Path, pages: Option<DemoPages>) -> anyhow::Result<()> {
+async fn serve(
+    settings: Settings,
+    config: Option<&Path>,
+    pages: Option<DemoPages>,
+) -> anyhow::Result<()> {
     let mut signals = Signals::catch().context("cannot install signal handlers")?;
     let tls = Tls::load(&settings)?;
-    reload::start(tls.clone(), config.to_owned()).context("cannot watch the certificates")?;
+    reload::start(tls.clone(), config.map(Path::to_owned))
+        .context("cannot watch the certificates")?;
     let bind = |what: &str, address| {
         TcpListener::bind(address)
             .with_context(|| format!("cannot listen on {address} (listen.{what})"))

@@ -69,6 +69,8 @@ pub(crate) struct Cli {
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
     /// Run the server of one region.
+    ///
+    /// Without --config, it runs the region `local` alone on loopback, with its data in ./tombolo-local.
     #[command(args = ClientArgs::hidden_except(&[]))]
     Serve(Serve),
     /// Check that the region of a settings file is ready on this machine.
@@ -166,7 +168,7 @@ pub(crate) enum CliCommand {
 pub(crate) struct Serve {
     /// The settings file. Environment variables named `TOMBOLO__SECTION__KEY` override it.
     #[arg(long, value_name = "FILE")]
-    pub(crate) config: PathBuf,
+    pub(crate) config: Option<PathBuf>,
     /// Exit when the parent process exits.
     #[arg(long, hide = true)]
     pub(crate) end_with_parent: bool,
@@ -178,9 +180,9 @@ pub(crate) struct Serve {
 /// The arguments of `tombolo health`.
 #[derive(Debug, Args)]
 pub(crate) struct HealthArgs {
-    /// The region's settings file.
+    /// The region's settings file, if it runs with one.
     #[arg(long, value_name = "FILE")]
-    pub(crate) config: PathBuf,
+    pub(crate) config: Option<PathBuf>,
     /// How long to wait for the answer.
     #[arg(long, default_value_t = 3_000, value_name = "MS")]
     pub(crate) timeout_ms: u32,

@@ -7,8 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use tombolo_server::{READY, url};
-use tombolo_settings::Settings;
+use tombolo_server::{READY, load_settings, url};
 use ureq::Agent;
 
 use crate::cli::HealthArgs;
@@ -17,7 +16,7 @@ use crate::failure::CliError;
 use crate::output::LossyStdout;
 
 pub(crate) fn run(arguments: &HealthArgs) -> anyhow::Result<()> {
-    let settings = Settings::load(&arguments.config, std::env::vars_os())?;
+    let settings = load_settings(arguments.config.as_deref())?;
     let name = settings.region.name;
     let url = url(settings.tls.admin, dialled(settings.listen.admin)) + "/readyz";
     probe(&url, Duration::from_millis(arguments.timeout_ms.into()))

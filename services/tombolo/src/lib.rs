@@ -25,7 +25,7 @@ pub fn run() -> ExitCode {
     asking.hide_token();
     let done = match command {
         CliCommand::Serve(arguments) => tombolo_server::run(ServeOptions {
-            config: &arguments.config,
+            config: arguments.config.as_deref(),
             end_with_parent: arguments.end_with_parent,
             demo_regions: &arguments.demo_regions,
         }),

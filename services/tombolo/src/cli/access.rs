@@ -30,9 +30,9 @@ pub(crate) enum TokensSubcommand {
     /// Run this on a region's machine, as a user who can write its data directory. The region may be running
     /// or stopped.
     Recover {
-        /// The region's settings file.
+        /// The region's settings file, if it runs with one.
         #[arg(long, value_name = "FILE")]
-        config: PathBuf,
+        config: Option<PathBuf>,
         /// The holder's name in the audit log.
         #[arg(long, default_value = "recovered")]
         name: String,

@@ -13,7 +13,6 @@ use tombolo_actors::NewToken;
 use tombolo_bodies::tokens::{NewTokenBody, TokenBody, TokensBody};
 use tombolo_replication::access::{Grant, Principal, RequestLimits, TokenId};
 use tombolo_server::logging::print_note;
-use tombolo_settings::Settings;
 use tombolo_storage::{token_file, with_causes};
 
 use super::{CommandContext, reports};
@@ -41,9 +40,12 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TokensArgs) -> Result
             ))?;
             Ok(())
         }
-        Some(TokensSubcommand::Recover { config, name, expires_in_s }) => {
-            recover(cx, config, name, expires_in_s.map(|it| Duration::from_secs(it.get().into())))
-        }
+        Some(TokensSubcommand::Recover { config, name, expires_in_s }) => recover(
+            cx,
+            config.as_deref(),
+            name,
+            expires_in_s.map(|it| Duration::from_secs(it.get().into())),
+        ),
     }
 }
 
@@ -90,7 +92,7 @@ fn print(
 
 fn recover(
     cx: &mut CommandContext<'_>,
-    config: &Path,
+    config: Option<&Path>,
     name: &str,
     lifetime: Option<Duration>,
 ) -> Result<(), CliError> {
@@ -101,7 +103,7 @@ fn recover(
         );
         return Err(CliError::Usage { detail });
     }
-    let settings = Settings::load(config, std::env::vars_os()).map_err(CliError::Settings)?;
+    let settings = tombolo_server::load_settings(config).map_err(CliError::Settings)?;
     let directory = &settings.region.data_dir;
     let failed = |cause: String| CliError::PendingToken { directory: directory.clone(), cause };
     if settings.is_witness() {
