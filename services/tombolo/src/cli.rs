@@ -81,6 +81,12 @@ pub(crate) enum CliCommand {
     /// Run a cluster on this machine, with realistic latency between its regions.
     #[command(args = ClientArgs::hidden_except(&[]))]
     Demo(Demo),
+    /// Run a throwaway cluster for the test fixtures of the clients.
+    ///
+    /// It reads its options and then commands from standard input, as lines of JSON. At the end of the input it
+    /// kills the regions and deletes their data. See docs/reference/test-cluster.md.
+    #[command(args = ClientArgs::hidden_except(&[]))]
+    TestCluster,
     #[command(args = ClientArgs::hidden_except(&["output"]))]
     Init(Init),
     Doctor(Doctor),
@@ -227,7 +233,8 @@ pub(crate) struct Demo {
 }
 
 /// The latency between the regions of a demo.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub(crate) enum DemoLatency {
     /// Add the latency measured between the real locations.
     Real,

@@ -96,6 +96,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Watch(arguments) => watch::run(&mut cx, arguments),
         CliCommand::Serve(_)
         | CliCommand::Demo(_)
+        | CliCommand::TestCluster
         | CliCommand::Simulate(_)
         | CliCommand::Health(_)
         | CliCommand::StorageCheck(_)

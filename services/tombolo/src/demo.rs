@@ -8,6 +8,7 @@ mod plan;
 mod regions;
 mod security;
 mod settings_file;
+pub(crate) mod test_cluster;
 mod walkthrough;
 
 use std::fs;

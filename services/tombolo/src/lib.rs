@@ -30,6 +30,7 @@ pub fn run() -> ExitCode {
             demo_regions: &arguments.demo_regions,
         }),
         CliCommand::Demo(arguments) => demo::run(&arguments),
+        CliCommand::TestCluster => demo::test_cluster::run(),
         CliCommand::Simulate(arguments) => return simulate::run(&arguments),
         CliCommand::Completions { shell } => cli::completions(shell),
         CliCommand::Man { dir } => cli::manual_pages(&dir),

@@ -132,7 +132,10 @@ class Examples(unittest.TestCase):
         with demo("--wan", "none") as cluster, tempfile.TemporaryDirectory(dir=".") as folder:
             wait_until(has_elected, cluster)
             program = on_ports_of(cluster, code)
-            if language == "python":
+            if "\ndef test_" in program:
+                Path(folder, "test_page.py").write_text(program)
+                result = run(["bash", "-c", '"$0" -m pytest >&2', sys.executable], cluster, folder)
+            elif language == "python":
                 result = run([sys.executable, "-"], cluster, folder, program)
             elif language == "js":
                 result = run(["node", "--input-type=module"], cluster, folder, program)

@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use tombolo_causality::RegionId;
@@ -126,6 +127,11 @@ impl DemoPlan {
         if self.latency == DemoLatency::None || self.regions.len() < 2 {
             return Ok(None);
         }
+        self.start_relay(addresses).map(Some)
+    }
+
+    /// Starts a relay between the regions, even if it adds no latency.
+    pub(super) fn start_relay(&self, addresses: &[SocketAddr]) -> anyhow::Result<Wan> {
         let matrix = LatencyMatrix::measured();
         let mut plan = WanPlan::new(SEED);
         for (region, address) in self.regions.iter().zip(addresses) {
@@ -135,11 +141,14 @@ impl DemoPlan {
             for to in self.regions.iter().filter(|to| to.name != from.name) {
                 let jitter = matrix.rtt(from.place, to.place).mdev / 2;
                 let delay = matrix.one_way(from.place, to.place);
-                let shape = LinkShape::with_delay(delay).jitter(jitter);
+                let shape = match self.latency {
+                    DemoLatency::Real => LinkShape::with_delay(delay).jitter(jitter),
+                    DemoLatency::None => LinkShape::with_delay(Duration::ZERO),
+                };
                 plan = plan.one_way(from.place.name, to.place.name, shape);
             }
         }
-        Ok(Some(Wan::start(&plan)?))
+        Ok(Wan::start(&plan)?)
     }
 
     /// Returns the settings of all processes, which connect through `relay`.

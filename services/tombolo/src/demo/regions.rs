@@ -18,7 +18,7 @@ use super::security::DemoCredentials;
 use super::walkthrough;
 
 /// The time for a graceful shutdown, after which a region is killed.
-const STOP_TIMEOUT: Duration = Duration::from_secs(20);
+pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A change in the state of a process.
 #[derive(Debug)]

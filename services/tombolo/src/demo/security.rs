@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
 use tombolo_actors::NewToken;
 use tombolo_replication::access::{Grant, RequestLimits};
 use tombolo_settings::Settings;
@@ -38,16 +39,9 @@ pub(super) fn secure(
     } else {
         Authority::create(&directory, &first.cluster.id, Validity::days(3_650))?
     };
-    let new = NewToken {
-        name: "demo".to_owned(),
-        grant: Grant::ALL,
-        limits: RequestLimits::default(),
-        lifetime: None,
-    };
-    let (secret, token) = new.issue(first.region.name)?;
+    let token = require_tokens(regions)?;
     for settings in regions {
         let files = authority.issue(settings.region.name, &[], Validity::days(365))?;
-        settings.security.tokens = true;
         settings.tls = TlsSettings {
             replication: TlsMode::Required,
             api: TlsMode::Required,
@@ -57,7 +51,23 @@ pub(super) fn secure(
             key_file: Some(files.key),
             ..TlsSettings::default()
         };
+    }
+    Ok(Some(DemoCredentials { ca_file, token }))
+}
+
+/// Turns tokens on in `regions`, whose data directories must exist. Returns one that may do everything.
+pub(super) fn require_tokens(regions: &mut [Settings]) -> anyhow::Result<String> {
+    let issuer = regions.first().context("a token needs a region")?.region.name;
+    let new = NewToken {
+        name: "demo".to_owned(),
+        grant: Grant::ALL,
+        limits: RequestLimits::default(),
+        lifetime: None,
+    };
+    let (secret, token) = new.issue(issuer)?;
+    for settings in regions {
+        settings.security.tokens = true;
         token_file::add_pending(&settings.region.data_dir, token.clone())?;
     }
-    Ok(Some(DemoCredentials { ca_file, token: secret.reveal() }))
+    Ok(secret.reveal())
 }
