@@ -69,7 +69,7 @@ impl Target {
         Self {
             name: "tokens",
             run: tokens,
-            golden: &["session", "cursor", "version", "principal"],
+            golden: &["session", "cursor", "version", "principal", "principal-grants"],
             files: &[],
             memory_base_bytes_max: 64 << 10,
             memory_bytes_per_byte_max: 512,

@@ -173,7 +173,7 @@ impl<'a> Client<'a> {
         condition: Option<&Condition>,
         guarantees: Guarantees,
     ) -> Result<Found, RequestError> {
-        self.grant()?.check(Scope::Read, table, key.as_str())?;
+        self.grants()?.check(Scope::Read, table, key.as_str())?;
         let typed = || ItemRequest::Get {
             table: table.to_owned(),
             key: key.clone(),
@@ -229,7 +229,7 @@ impl<'a> Client<'a> {
 
     /// Writes distinct items as one change: all of them or none, visible together in every region.
     ///
-    /// A principal that may not read gets no values back.
+    /// A principal gets back only the values that it may read.
     pub async fn write(
         &mut self,
         writes: &[ItemWrite],
@@ -259,9 +259,9 @@ impl<'a> Client<'a> {
         version: Option<&VersionVector>,
         guarantees: Guarantees,
     ) -> Result<(), RequestError> {
-        self.grant()?.check_scope(Scope::Write)?;
-        if let Some(table) = table {
-            self.grant()?.check_table(table)?;
+        match table {
+            Some(table) => self.grants()?.check_some_key(Scope::Write, table)?,
+            None => self.grants()?.check_some_table(Scope::Write)?,
         }
         let version_use = if table.is_some() { VersionUse::Replace } else { VersionUse::Compare };
         match self.call(guarantees, None)?.prepare_write(table, version, version_use).await? {
@@ -272,7 +272,7 @@ impl<'a> Client<'a> {
 
     /// Returns the table that has this name in this region now.
     pub fn table(&self, name: &str) -> Result<Arc<TableDefinition>, RequestError> {
-        self.grant()?.check_table(name)?;
+        self.grants()?.check_definition(name)?;
         find_table(&self.region.0.views.load(), name).cloned()
     }
 

@@ -6,7 +6,7 @@ use core::fmt::Debug;
 
 use tombolo_datatypes::redis::key_prefix;
 pub use tombolo_keyspace::ChannelKind;
-use tombolo_replication::access::{Grant, Scope};
+use tombolo_replication::access::{Grants, Scope};
 use tombolo_resp::{Bytes, Reply};
 
 use crate::error::error_reply;
@@ -57,10 +57,10 @@ pub fn check_lengths(channel: &[u8], message: &[u8]) -> Result<(), Reply> {
 }
 
 /// Checks a channel's name as if it were a key. No view can do that, because channels are not stored.
-pub fn check_grant(grant: &Grant, scope: Scope, channel: &[u8]) -> Result<(), Reply> {
+pub fn check_grant(grants: &Grants, scope: Scope, channel: &[u8]) -> Result<(), Reply> {
     if scope == Scope::Write && channel == SWITCH_MASTER {
         // Sentinel clients would send their tokens to the address in the message.
-        return grant.check_unconfined(Scope::Administer).map_err(error_reply);
+        return grants.check_unconfined(Scope::Administer).map_err(error_reply);
     }
-    grant.check(scope, TABLE, key_prefix(channel)).map_err(error_reply)
+    grants.check(scope, TABLE, key_prefix(channel)).map_err(error_reply)
 }

@@ -175,7 +175,7 @@ impl<F: Frontend> RedisClient<F> {
     ) -> Result<Option<Arc<TableDefinition>>, Reply> {
         let name = pipeline.table;
         // The error below must not tell the type of a table outside the grant.
-        self.context.grant().check_table(name).map_err(error_reply)?;
+        self.context.grants().check_definition(name).map_err(error_reply)?;
         match self.table(name) {
             Some(table) if table.shape.data_type != DataType::Redis => {
                 let data_type = table.shape.data_type;

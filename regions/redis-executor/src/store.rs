@@ -173,6 +173,15 @@ impl KeyStore for AttemptStore<'_, '_> {
         self.open_keys.close(key);
     }
 
+    fn has_read_only_keys(&self) -> bool {
+        self.job.principal.as_ref().is_some_and(|principal| principal.grants.single().is_none())
+    }
+
+    fn check_write(&self, key: &Key) -> Result<(), Abort> {
+        let Some(principal) = &self.job.principal else { return Ok(()) };
+        principal.grants.check(Scope::Write, self.job.pipeline.table, key.as_str()).map_err(abort)
+    }
+
     fn head(&mut self, key: &Key) -> Result<Option<ItemHead>, Abort> {
         let found = self.find(key)?;
         let mut head = found.as_ref().and_then(Found::head);
@@ -196,7 +205,8 @@ impl KeyStore for AttemptStore<'_, '_> {
             return Err(Abort::Exhausted);
         }
         let name = self.job.pipeline.table;
-        let Some(prefix) = view.granted_prefix(name, prefix).map_err(abort)? else { return Ok(()) };
+        let granted = view.granted_prefixes(name).map_err(abort)?.within(prefix);
+        let Some(prefix) = granted.common_start() else { return Ok(()) };
         let Some(table) = view.catalog().by_name(name) else { return Ok(()) };
         let mut range = KeyRange::all().with_prefix(prefix);
         if let Some(after) = after {
@@ -237,7 +247,8 @@ impl KeyStore for AttemptStore<'_, '_> {
         }
         if let Some(principal) = &self.job.principal {
             // As with a key, `NOPERM` ends the whole unit, so that nothing of it is written.
-            channel::check_grant(&principal.grant, Scope::Write, channel).map_err(Abort::Failed)?;
+            channel::check_grant(&principal.grants, Scope::Write, channel)
+                .map_err(Abort::Failed)?;
         }
         let subscribers = &self.job.executor.subscribers;
         let work_left = self.work_left.ok_or(Abort::Exhausted)?;

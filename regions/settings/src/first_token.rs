@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tombolo_causality::RegionId;
 use tombolo_replication::access::{
-    Grant, Issued, Principal, RequestLimits, Secret, Token, TokenId,
+    Grants, Issued, Principal, RequestLimits, Secret, Token, TokenId,
 };
 
 use super::field::Field;
@@ -42,7 +42,8 @@ impl FirstToken {
         let Self { id, hash, at_ms, region } = *self;
         let name = Self::NAME.to_owned();
         let limits = RequestLimits::default();
-        let principal = Arc::new(Principal { id: id.to_string(), name, grant: Grant::ALL, limits });
+        let principal =
+            Arc::new(Principal { id: id.to_string(), name, grants: Grants::ALL, limits });
         let issued = Some(Issued { hash: hash.into(), at_ms, region, principal });
         Token { id, expires_at_ms: None, issued }
     }
@@ -78,7 +79,7 @@ mod tests {
         let [secret, other] = [7, 8].map(|byte| Secret::new(TokenId(1), [byte; 32]));
         let text = FirstToken::new(&secret, 5, "a".parse().unwrap()).text();
         let token = FirstToken::parse(&text).unwrap().token();
-        assert_eq!(token.check(&secret, u64::MAX).unwrap().grant, Grant::ALL);
+        assert_eq!(token.check(&secret, u64::MAX).unwrap().grants, Grants::ALL);
         assert!(token.check(&other, 0).is_err());
         for damaged in [&text[1..], &text[..text.len() - 2], &format!("{text}:b"), &secret.reveal()]
         {

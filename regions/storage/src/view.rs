@@ -180,7 +180,8 @@ impl View {
         impl Iterator<Item = Result<(Key, Arc<ItemState>), StorageError>> + use<'_>,
         StorageError,
     > {
-        Ok(self.entries(&range.bytes().under(&table_bytes(table)))?.map(|entry| {
+        let table = table_bytes(table);
+        Ok(range.walk(move |part| self.entries(&part.under(&table)))?.map(|entry| {
             let (bytes, state) = entry?;
             Ok((key_of(&bytes)?, state))
         }))

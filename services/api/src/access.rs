@@ -120,7 +120,7 @@ impl Access {
         if let Some(connection) = connection {
             self.limits.admit(principal, connection)?;
         }
-        Ok(rule.check(&principal.grant, table.as_deref())?)
+        Ok(rule.check(&principal.grants, table.as_deref())?)
     }
 
     /// Counts the entries of a transaction, a batch or a read against the principal's rate.

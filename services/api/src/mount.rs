@@ -26,7 +26,7 @@ use tokio_util::either::Either;
 use tombolo_actors::RequestError;
 use tombolo_actors::metrics::{IntCounter, Page};
 use tombolo_bodies::region::RedisContestBody;
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::Grants;
 use tombolo_tls::TlsStream;
 
 pub use self::admission::Admission;
@@ -89,8 +89,8 @@ pub trait SocketService: Debug + Send + Sync {
     /// Serves one connection on an HTTP worker. It must return soon after [`Admission::ended`] does.
     fn serve(self: Arc<Self>, socket: Socket, admission: Admission) -> LocalBoxFuture<'static, ()>;
 
-    /// Lists the databases of `grant` that need a home.
-    fn contests(&self, _grant: &Grant) -> Vec<RedisContestBody> {
+    /// Lists the databases of `grants` that need a home.
+    fn contests(&self, _grants: &Grants) -> Vec<RedisContestBody> {
         Vec::new()
     }
 

@@ -199,7 +199,7 @@ pub(crate) enum Problem {
     #[error("no token has that id; GET /v1/tokens lists them")]
     NoSuchToken,
     #[error(transparent)]
-    Token(#[from] TokenError),
+    Token(TokenError),
     /// The token of a session was not issued here, or is damaged.
     #[error(transparent)]
     BadSession(#[from] SessionTokenError),
@@ -286,6 +286,15 @@ impl From<RequestError> for Problem {
             RequestError::Submit(error) => Self::Submit(error),
             RequestError::Table(error) => error.into(),
             error => Self::Request(error),
+        }
+    }
+}
+
+impl From<TokenError> for Problem {
+    fn from(error: TokenError) -> Self {
+        match error {
+            TokenError::Gate(error) => error.into(),
+            error => Self::Token(error),
         }
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
-use tombolo_replication::access::{Grant, Principal};
+use tombolo_replication::access::{Grants, Principal};
 
 use crate::backend::{AdminCall, AdminReply, Backend};
 
@@ -37,8 +37,8 @@ struct CachedAnswer {
     is_refreshing: bool,
 }
 
-/// A peer, a target, and the viewer's id and grant. Two JWTs of one subject have the same id.
-type AnswerKey = (String, String, Option<(String, Grant)>);
+/// A peer, a target, and the viewer's id and grants. Two JWTs of one subject have the same id.
+type AnswerKey = (String, String, Option<(String, Grants)>);
 
 /// The cache. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +52,7 @@ impl PeerCache {
         peer: &str,
         target: &str,
     ) -> Cached<T> {
-        let viewer = viewer.map(|it| (it.id.clone(), it.grant.clone()));
+        let viewer = viewer.map(|it| (it.id.clone(), it.grants.clone()));
         let key = (peer.to_owned(), target.to_owned(), viewer);
         let mut entries = self.entries();
         if entries.len() >= PEER_ANSWERS_MAX && !entries.contains_key(&key) {
@@ -95,7 +95,7 @@ impl PeerCache {
 #[cfg(test)]
 mod tests {
     use serde_json::Value;
-    use tombolo_replication::access::RequestLimits;
+    use tombolo_replication::access::{Grant, RequestLimits};
 
     use super::*;
     use crate::tests::{Mock, run};
@@ -105,18 +105,18 @@ mod tests {
         run(async {
             let cache = PeerCache::default();
             let backend: Arc<dyn Backend> = Mock::healthy();
-            let has_answer = |grant| {
+            let has_answer = |grants| {
                 let id = "jwt:a".into();
                 let name = "a".into();
                 let limits = RequestLimits::default();
-                let viewer = Principal { id, name, grant, limits };
+                let viewer = Principal { id, name, grants, limits };
                 cache.get::<Value>(&backend, Some(&viewer), "eu-west", "/v1/links").value.is_some()
             };
             let tasks = tokio::task::LocalSet::new();
-            assert!(!tasks.run_until(async { has_answer(Grant::ALL) }).await);
+            assert!(!tasks.run_until(async { has_answer(Grants::ALL) }).await);
             tasks.await;
-            assert!(has_answer(Grant::ALL));
-            assert!(!has_answer(Grant { key_prefix: "a/".into(), ..Grant::ALL }));
+            assert!(has_answer(Grants::ALL));
+            assert!(!has_answer(Grant { key_prefix: "a/".into(), ..Grant::ALL }.into()));
         });
     }
 

@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
-use tombolo_replication::access::{Grant, Principal, RequestLimits, Scope};
+use tombolo_replication::access::{Grant, Grants, Principal, RequestLimits, Scope};
 
 use crate::{
     AdminCall, AdminReply, Backend, Console, ConsoleAccess, ConsoleRequest, ConsoleResponse,
@@ -108,11 +108,11 @@ impl Mock {
     }
 
     /// Makes the next requests as the principal `id`.
-    fn sign_in(&self, id: &str, grant: Grant) {
+    fn sign_in(&self, id: &str, grants: impl Into<Grants>) {
         let name = format!("<{id}>");
         let limits = RequestLimits::default();
         *self.principal.lock().unwrap() =
-            Some(Arc::new(Principal { id: id.into(), name, grant, limits }));
+            Some(Arc::new(Principal { id: id.into(), name, grants: grants.into(), limits }));
     }
 
     /// A page, once the peers have answered.

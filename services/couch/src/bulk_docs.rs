@@ -12,7 +12,6 @@ use actix_web::http::StatusCode;
 use serde_json::value::RawValue;
 use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::{MountRequest, Shortage};
-use tombolo_replication::access::Scope;
 
 use self::oversized::PushBody;
 use self::slices::{PushSlices, SentDocument};
@@ -40,7 +39,7 @@ pub(crate) async fn answer(
     db: CouchDatabase,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.caller.check_scope(Scope::Write)?;
+    db.check_writable()?;
     body::require_json(request)?;
     let mut memory = db.memory(Purpose::Work);
     let log = UnstorableLog::new(db.clone());

@@ -18,6 +18,7 @@ use actix_web::HttpResponse;
 use tombolo_api::mount::MountRequest;
 use tombolo_causality::VersionVector;
 use tombolo_replication::TableId;
+use tombolo_replication::access::KeyPrefixes;
 
 pub(crate) use self::counts::DatabaseSummary;
 use self::counts::DocumentCounts;
@@ -32,16 +33,16 @@ use crate::query::CouchQuery;
 use crate::selection::DocumentSelection;
 use crate::sequence::Sequence;
 
-/// The documents of one table whose ids have one prefix. Their callers share one count.
+/// The documents of one table that some callers may read. Those share one count.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct TablePrefix {
-    pub(crate) table: TableId,
-    pub(crate) prefix: String,
+struct ReadableDocuments {
+    table: TableId,
+    prefixes: KeyPrefixes,
 }
 
-impl TablePrefix {
+impl ReadableDocuments {
     fn of(db: &CouchDatabase) -> Self {
-        Self { table: db.table_id(), prefix: db.key_prefix().to_owned() }
+        Self { table: db.table_id(), prefixes: db.prefixes.readable.clone() }
     }
 }
 
@@ -58,8 +59,8 @@ impl Feeds {
         self.counts.summary(db).await
     }
 
-    /// Returns the prefixes that have a live feed.
-    pub(crate) fn live_prefixes(&self) -> BTreeSet<TablePrefix> {
+    /// Returns the table and the prefix of the local documents of each live feed.
+    pub(crate) fn live_prefixes(&self) -> BTreeSet<(TableId, String)> {
         self.watcher.prefixes()
     }
 }

@@ -37,7 +37,7 @@ pub(crate) async fn run(
     mut db: CouchDatabase,
     request: &mut MountRequest<'_>,
 ) -> Result<(), CouchError> {
-    db.caller.check_scope(Scope::Write)?;
+    db.check_writable()?;
     let mut rest = Some(KeyRange::all());
     let mut uncollected = VersionVector::new();
     while let Some(range) = rest {

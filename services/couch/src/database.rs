@@ -1,7 +1,7 @@
 //! CouchDB's clients name databases and documents, and a region stores tables and items. This module translates.
 //!
 //! A database is a table of the type `revisions`, as one caller sees it. A document's id is its key, except that
-//! `_local/a` gets a key below the caller's prefix.
+//! `_local/a` gets a key below one of the caller's prefixes.
 
 use std::sync::Arc;
 
@@ -18,6 +18,7 @@ use tombolo_replication::{Key, TableDefinition, TableId};
 use crate::error::CouchError;
 use crate::memory::RequestMemory;
 use crate::metrics::CouchMetrics;
+use crate::prefixes::CallerPrefixes;
 use crate::sequence::SequenceCodec;
 use crate::submission::RevisionLimits;
 
@@ -30,6 +31,7 @@ pub(crate) struct CouchDatabase {
     pub(crate) caller: Caller,
     pub(crate) metrics: Arc<CouchMetrics>,
     pub(crate) table: Arc<TableDefinition>,
+    pub(crate) prefixes: Arc<CallerPrefixes>,
     /// True if writes are only tried.
     pub(crate) is_dry_run: bool,
     account: Account,
@@ -44,7 +46,15 @@ impl CouchDatabase {
         let table = caller.client().table(name)?;
         match table.shape.data_type {
             DataType::Revisions => {
-                Ok(Self { account: caller.account(), caller, metrics, table, is_dry_run: false })
+                let prefixes = Arc::new(CallerPrefixes::of(caller.grants(), name));
+                Ok(Self {
+                    account: caller.account(),
+                    caller,
+                    metrics,
+                    table,
+                    prefixes,
+                    is_dry_run: false,
+                })
             }
             other => Err(CouchError::bad_request(format!(
                 "Table {name:?} has the type {other}; a database needs the type revisions"
@@ -64,14 +74,14 @@ impl CouchDatabase {
         self.table.id
     }
 
-    /// Returns the prefix of the ids that the caller may use.
-    pub(crate) fn key_prefix(&self) -> &str {
-        self.caller.key_prefix()
+    /// Refuses a caller that may write no document, before its body is read.
+    pub(crate) fn check_writable(&self) -> Result<(), CouchError> {
+        Ok(self.caller.grants().check_some_key(Scope::Write, self.name())?)
     }
 
     /// Returns the codec of the caller's sequences.
     pub(crate) fn codec(&self) -> SequenceCodec {
-        SequenceCodec::new(self.table_id(), self.key_prefix())
+        SequenceCodec::new(self.table_id(), &self.prefixes.readable)
     }
 
     /// Waits until later views meet the table's read level. It fails if the caller may not read.
@@ -147,7 +157,7 @@ impl CouchDatabase {
 
     /// Returns the key of a document. Each prefix has its own local documents.
     pub(crate) fn key(&self, id: &str) -> Result<Key, CouchError> {
-        key(self.key_prefix(), id)
+        key(&self.prefixes.local, id)
     }
 
     /// Returns the revisions of a document. An unknown document has none.

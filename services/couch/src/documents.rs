@@ -164,7 +164,7 @@ pub(crate) async fn put(
     query: &CouchQuery,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.caller.check_scope(Scope::Write)?;
+    db.check_writable()?;
     if id.is_none() {
         body::require_json(request)?;
     }

@@ -26,6 +26,7 @@ mod memory;
 mod metrics;
 mod multipart;
 mod plan;
+mod prefixes;
 mod query;
 mod raw;
 mod render;

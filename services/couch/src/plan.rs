@@ -238,7 +238,7 @@ impl WritePlan {
 
     fn new_id(&self) -> Result<String, CouchError> {
         match self.mode {
-            RevisionMode::Edit => Ok(format!("{}{}", self.db.key_prefix(), random_id()?)),
+            RevisionMode::Edit => Ok(format!("{}{}", self.db.prefixes.new_ids, random_id()?)),
             RevisionMode::Replicate => Err(CouchError::bad_request("new_edits=false needs _id")),
         }
     }

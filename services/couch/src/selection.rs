@@ -35,7 +35,7 @@ const LOCALS_BEFORE_JUMP: usize = 16;
 #[derive(Clone, Debug)]
 pub(crate) struct DocumentSelection {
     db: Arc<CouchDatabase>,
-    /// The start of every id.
+    /// The start of every id. Of those, the selection has only the ones that the caller may read.
     prefix: String,
     /// The only ids, if the request names some.
     ids: Option<Arc<BTreeSet<Key>>>,
@@ -81,13 +81,7 @@ pub(crate) struct FilledChunk<L: ?Sized> {
 impl DocumentSelection {
     /// Selects all documents that the caller may read. `size` estimates their number.
     pub(crate) fn of(db: &CouchDatabase, size: Option<u64>) -> Self {
-        Self {
-            db: Arc::new(db.clone()),
-            prefix: db.key_prefix().to_owned(),
-            ids: None,
-            size,
-            memory: None,
-        }
+        Self { db: Arc::new(db.clone()), prefix: String::new(), ids: None, size, memory: None }
     }
 
     pub(crate) fn with_ids(self, ids: &[String]) -> Self {
@@ -114,14 +108,10 @@ impl DocumentSelection {
 
     /// Keeps the ids that begin with `prefix`.
     pub(crate) fn with_prefix(self, prefix: &str) -> Self {
-        if prefix.starts_with(&self.prefix) {
-            Self { prefix: prefix.to_owned(), ..self }
-        } else if self.prefix.starts_with(prefix) {
-            self
-        } else {
-            // No id has both prefixes.
-            self.with_ids(&[])
+        if self.db.prefixes.readable.within(prefix).is_empty() {
+            return self.with_ids(&[]);
         }
+        Self { prefix: prefix.to_owned(), ..self }
     }
 
     /// Runs `work` on a blocking thread. It fails if the database was dropped.
@@ -190,6 +180,7 @@ impl DocumentSelection {
 
     fn contains(&self, key: &Key) -> bool {
         key.as_str().starts_with(&self.prefix)
+            && self.db.prefixes.readable.contains(key.as_str())
             && self.ids.as_ref().is_none_or(|ids| ids.contains(key))
     }
 }

@@ -52,10 +52,11 @@ pub(crate) fn answer(
 }
 
 fn database_names(caller: &Caller) -> Result<Vec<String>, CouchError> {
-    caller.check_scope(Scope::Read)?;
+    caller.grants().check_some_table(Scope::Read)?;
     let view = caller.latest_view(Scope::Read)?;
     let databases = view.tables().filter(|table| table.shape.data_type == DataType::Revisions);
     let mut names: Vec<_> = databases.map(|table| table.name.as_str().to_owned()).collect();
+    names.retain(|name| caller.grants().allows_some_key(Scope::Read, name));
     names.sort_unstable();
     Ok(names)
 }

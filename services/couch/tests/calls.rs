@@ -78,11 +78,11 @@ impl Db {
         assert_eq!(self.call("POST /_bulk_docs", json!({"docs": docs})).await.status, 201);
         let token = NewToken {
             name: "user".to_owned(),
-            grant: Grant { key_prefix: prefix.to_owned(), ..Grant::ALL },
+            grants: Grant { key_prefix: prefix.to_owned(), ..Grant::ALL }.into(),
             limits: RequestLimits::default(),
             lifetime: None,
         };
-        let token = self.region.tokens().create(token).await.unwrap().reveal();
+        let token = self.region.create_token(token).await.unwrap().reveal();
         let metrics = Arc::clone(&self.metrics);
         Self { address: self.address, region: self.region.clone(), metrics, token }
     }

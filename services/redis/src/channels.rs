@@ -263,7 +263,7 @@ impl ServerState {
     /// Gives a message to the subscribers of this region.
     pub(crate) fn deliver_here(&self, kind: ChannelKind, channel: &Bytes, content: &Bytes) {
         let is_granted =
-            |principal: &Principal| check_grant(&principal.grant, Scope::Read, channel).is_ok();
+            |principal: &Principal| check_grant(&principal.grants, Scope::Read, channel).is_ok();
         let check: GrantCheck = &is_granted;
         self.deliver_checked(
             kind,

@@ -16,7 +16,7 @@ use tombolo_causality::RegionId;
 use tombolo_datatypes::redis::key_bytes;
 use tombolo_keyspace::{Acquisition, AcquisitionKind, matches};
 use tombolo_protocol::{Publication, RedisAcquisitions};
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::{ItemKey, TableId, TableName};
 
 use self::detector::ContestDetector;
@@ -53,18 +53,19 @@ impl Contests {
         detector.contests().filter_map(|it| self.without_home(it.latest.item.table)).count()
     }
 
-    /// Lists the contested databases of `grant`. It names only keys that the grant may read.
-    pub(crate) fn report(&self, grant: &Grant) -> Vec<RedisContestBody> {
+    /// Lists the contested databases of `grants`. It names only keys that they may read.
+    pub(crate) fn report(&self, grants: &Grants) -> Vec<RedisContestBody> {
         let mut bodies = Vec::new();
         for contest in lock(&self.detector).contests() {
             let ItemKey { table, key } = &contest.latest.item;
             let Some(table) = self.without_home(*table) else { continue };
-            if !grant.covers_table(table.as_str()) {
+            let allows = |scope| grants.allows_some_key(scope, table.as_str());
+            if !allows(Scope::Monitor) && !allows(Scope::Operate) {
                 continue;
             }
             let mut regions = contest.peers.clone();
             regions.insert(self.region.name());
-            let key = Some(key.as_str()).filter(|key| grant.may_read(table.as_str(), key));
+            let key = Some(key.as_str()).filter(|key| grants.may_read(table.as_str(), key));
             bodies.push(RedisContestBody {
                 table: table.to_string(),
                 key: key.map(str::to_owned),

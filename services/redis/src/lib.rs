@@ -38,7 +38,7 @@ use tombolo_actors::{ForwardHandler, RestrictedRegion};
 use tombolo_api::mount::{Admission, Fills, Resource, Socket, SocketService};
 use tombolo_bodies::region::RedisContestBody;
 use tombolo_redis_executor::{Combiner, Executor};
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::Grants;
 
 use self::blocked::BlockedClients;
 use self::channels::{Channels, MessageMemory};
@@ -144,8 +144,8 @@ impl SocketService for Redis {
         self.server.metrics.report(page);
     }
 
-    fn contests(&self, grant: &Grant) -> Vec<RedisContestBody> {
-        self.server.contests.report(grant)
+    fn contests(&self, grants: &Grants) -> Vec<RedisContestBody> {
+        self.server.contests.report(grants)
     }
 
     fn command_counter(&self) -> Option<IntCounter> {

@@ -32,7 +32,7 @@ impl DatabaseKey {
     /// True if a client may learn of it. Only a region without tokens has listeners without a principal.
     pub(crate) fn is_granted_to(&self, principal: Option<&Principal>) -> bool {
         principal.is_none_or(|principal| {
-            principal.grant.may_read(table_of(self.database), &key_text(&self.key))
+            principal.grants.may_read(table_of(self.database), &key_text(&self.key))
         })
     }
 
@@ -70,7 +70,7 @@ impl ServerState {
         let facts = target.facts();
         // A target with other rights must not learn the keys, so it drops all.
         let has_same_grant =
-            facts.principal.as_ref().map(|other| &other.grant) == principal.map(|own| &own.grant);
+            facts.principal.as_ref().map(|other| &other.grants) == principal.map(|own| &own.grants);
         let keys = match keys {
             Some(keys) if has_same_grant => {
                 Reply::Array(keys.into_iter().map(Reply::Bulk).collect())

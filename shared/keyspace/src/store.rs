@@ -36,6 +36,16 @@ pub trait KeyStore {
     /// Learns that a command has used a key that exists.
     fn touch(&mut self, _: &Key, _now_ms: u64) {}
 
+    /// Returns true if the client may write some of the keys that it may read, but perhaps not all.
+    fn has_read_only_keys(&self) -> bool {
+        false
+    }
+
+    /// Refuses a change of such a key.
+    fn check_write(&self, _: &Key) -> Result<(), Abort> {
+        Ok(())
+    }
+
     /// Returns the head of a row, for which no large key is loaded.
     fn head(&mut self, key: &Key) -> Result<Option<ItemHead>, Abort>;
 

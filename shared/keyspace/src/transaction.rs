@@ -177,11 +177,26 @@ impl<'a> Transaction<'a> {
         self.budget.built_bytes = 0;
         self.begin_events(command);
         let outcome = self.admit(command, request).and_then(|()| (command.run)(self, request));
+        if command.access == KeyAccess::Write && self.store.has_read_only_keys() {
+            self.check_writes(command, request)?;
+        }
         match outcome.and_then(|reply| self.end_events(command, request).map(|()| reply)) {
             Ok(reply) => Ok(reply),
             Err(CommandFault::Error(line)) => Ok(Reply::Error(line)),
             Err(CommandFault::Abort(abort)) => Err(abort),
         }
+    }
+
+    /// Refuses a forbidden write at once. A later command could undo it, and leave only its reply and its event.
+    fn check_writes(&self, command: &Command, request: &Request) -> Result<(), Abort> {
+        for key in command.keys_of(request) {
+            if let Some(key) = item_key(key)
+                && self.drafts.get(&key).is_some_and(|draft| draft.is_changed())
+            {
+                self.store.check_write(&key)?;
+            }
+        }
+        Ok(())
     }
 
     /// Checks all lengths before the first write.

@@ -2,20 +2,21 @@
 //!
 //! The exchange travels as the body of a forwarded request, as a probe does. No format holds a secret.
 
+mod grants;
+
 use core::num::NonZeroU32;
 use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use tombolo_causality::RegionId;
-use tombolo_replication::Key;
 use tombolo_replication::access::{
-    Grant, Issued, Principal, RequestLimits, Scopes, TablePattern, Token, TokenCursor, TokenId,
-    TokenPage,
+    Issued, Principal, RequestLimits, Token, TokenCursor, TokenId, TokenPage,
 };
 
+use self::grants::GrantsV1;
 use crate::envelope::{append, collect_exact, decode_exact, strip_version};
-use crate::rules::{FormatViolation, at_most, require};
+use crate::rules::{FormatViolation, require};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -27,9 +28,9 @@ const REPLY: &str = "token reply";
 /// The header in which a forwarded HTTP request carries its principal. Only peers are believed.
 pub const PRINCIPAL_HEADER: &str = "tombolo-principal";
 
-/// Id, name, scopes, tables, key prefix, and the limits on rate and connections.
+/// Id, name, grants, and the limits on rate and connections.
 pub(crate) type PrincipalV1<'a> =
-    (&'a str, &'a str, u8, Option<Vec<&'a str>>, &'a str, Option<NonZeroU32>, Option<NonZeroU32>);
+    (&'a str, &'a str, GrantsV1<'a>, Option<NonZeroU32>, Option<NonZeroU32>);
 
 /// Id and end; unless it is revoked also hash, time and region of its issue, and principal.
 type TokenV1<'a> = (u64, Option<u64>, Option<([u8; 32], u64, RegionId, PrincipalV1<'a>)>);
@@ -135,34 +136,21 @@ impl TokenReply {
 }
 
 pub(crate) fn principal_to_wire(principal: &Principal) -> Result<PrincipalV1<'_>, EncodeError> {
-    let Principal { id, name, grant: Grant { scopes, tables, key_prefix }, limits } = principal;
-    let tables = tables.as_ref().map(|all| all.iter().map(TablePattern::as_str).collect());
-    let RequestLimits { requests_per_s, connections } = *limits;
-    let wire = (&**id, &**name, scopes.bits(), tables, &**key_prefix, requests_per_s, connections);
-    check_principal(&wire)?;
-    Ok(wire)
+    let Principal { id, name, grants, limits } = principal;
+    check_names(id, name)?;
+    Ok((id, name, grants::to_wire(grants)?, limits.requests_per_s, limits.connections))
 }
 
 pub(crate) fn principal_from_wire(wire: PrincipalV1<'_>) -> Result<Principal, DecodeError> {
-    check_principal(&wire)?;
-    let (id, name, scopes, tables, key_prefix, requests_per_s, connections) = wire;
-    let malformed = || DecodeError::Malformed { what: PRINCIPAL };
-    let tables = tables.map(|all| all.into_iter().map(str::parse).collect()).transpose();
-    let grant = Grant {
-        scopes: Scopes::from_bits(scopes).ok_or_else(malformed)?,
-        tables: tables.map_err(|_| malformed())?,
-        key_prefix: key_prefix.to_owned(),
-    };
+    let (id, name, grants, requests_per_s, connections) = wire;
+    check_names(id, name)?;
+    let grants = grants::from_wire(grants)?;
     let limits = RequestLimits { requests_per_s, connections };
-    Ok(Principal { id: id.to_owned(), name: name.to_owned(), grant, limits })
+    Ok(Principal { id: id.to_owned(), name: name.to_owned(), grants, limits })
 }
 
-fn check_principal(
-    (id, name, _, tables, key_prefix, ..): &PrincipalV1<'_>,
-) -> Result<(), FormatViolation> {
-    require(PRINCIPAL, Principal::is_name(id) && Principal::is_name(name))?;
-    at_most("tables of a grant", tables.as_ref().map_or(0, Vec::len), Grant::TABLES_MAX)?;
-    at_most("bytes of a key prefix", key_prefix.len(), Key::BYTES_MAX)
+fn check_names(id: &str, name: &str) -> Result<(), FormatViolation> {
+    require(PRINCIPAL, Principal::is_name(id) && Principal::is_name(name))
 }
 
 fn token_to_wire(token: &Token) -> Result<TokenV1<'_>, EncodeError> {

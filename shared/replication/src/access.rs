@@ -1,9 +1,12 @@
 //! Access control says who a client is and what it may do, in terms that every protocol shares.
 //!
-//! A credential proves a [`Principal`], whose [`Grant`] each request must fit. The cluster's own credentials
+//! A credential proves a [`Principal`], whose [`Grants`] each request must fit. The cluster's own credentials
 //! are [`Token`]s. Every region holds all of them in a [`TokenSet`], and checks them without asking a peer.
 
+mod denial;
 mod grant;
+mod grants;
+mod key_prefixes;
 mod scope;
 mod token;
 mod token_pull;
@@ -11,7 +14,10 @@ mod token_set;
 
 use core::num::NonZeroU32;
 
-pub use self::grant::{Denial, Grant, TablePattern, TablePatternError};
+pub use self::denial::Denial;
+pub use self::grant::{Grant, TablePattern, TablePatternError};
+pub use self::grants::{Grants, TooManyGrants};
+pub use self::key_prefixes::KeyPrefixes;
 pub use self::scope::{Scope, Scopes, UnknownScope};
 pub use self::token::{Issued, Secret, Token, TokenId, TokenRefusal};
 pub use self::token_pull::{PeerTokens, TokenCursor, TokenPull};
@@ -26,7 +32,7 @@ pub struct Principal {
     /// The name in the audit log.
     pub name: String,
     /// Its permissions.
-    pub grant: Grant,
+    pub grants: Grants,
     /// Its limits in each region.
     pub limits: RequestLimits,
 }
@@ -75,7 +81,7 @@ mod tests {
             let id = id.into();
             let name = name.into();
             let limits = RequestLimits::default();
-            let principal = Principal { id, name, grant: Grant::ALL, limits };
+            let principal = Principal { id, name, grants: Grants::ALL, limits };
             principal.own(RequestIdentity { legacy_key: Some(key), ..request.into() })
         };
         assert_eq!(own("a", "one"), own("a", "other"));

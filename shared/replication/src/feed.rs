@@ -13,7 +13,7 @@ use tombolo_datatypes::WriteId;
 
 pub use self::builder::BatchBuilder;
 pub use self::cursor::{FeedCursor, Gap};
-use crate::access::Grant;
+use crate::access::{Grants, Scope};
 use crate::request::Item;
 use crate::{ItemKey, TableName};
 
@@ -90,7 +90,7 @@ pub struct FeedFilter {
     /// The start of every key.
     pub prefix: String,
     /// The consumer's permissions.
-    pub grant: Grant,
+    pub grants: Grants,
     /// The items that get one entry for several changes.
     pub one_entry: OneEntry,
 }
@@ -148,7 +148,7 @@ impl FeedFilter {
     pub const ALL: Self = Self {
         table: None,
         prefix: String::new(),
-        grant: Grant::ALL,
+        grants: Grants::ALL,
         one_entry: OneEntry::PerChange,
     };
 
@@ -156,8 +156,12 @@ impl FeedFilter {
     pub fn matches(&self, Changed { table, item, .. }: &Changed) -> bool {
         let key = item.as_ref().map(|item| item.key.as_str());
         self.table.as_ref().is_none_or(|wanted| wanted == table.as_str())
-            && key.is_none_or(|key| key.starts_with(&self.prefix))
-            && self.grant.may_read(table.as_str(), key.unwrap_or(&self.grant.key_prefix))
+            && match key {
+                Some(key) => {
+                    key.starts_with(&self.prefix) && self.grants.may_read(table.as_str(), key)
+                }
+                None => self.grants.allows_some_key(Scope::Read, table.as_str()),
+            }
     }
 }
 

@@ -9,6 +9,7 @@ use tombolo_datatypes::redis::Block;
 use tombolo_datatypes::{Delta, ItemLimits, Pointer};
 use tombolo_resolvers::ResolverKind;
 
+use crate::access::Grants;
 use crate::idempotency::{IdempotencyRecord, RecordedBody};
 use crate::leader::TableOperation;
 use crate::request::Ttl;
@@ -139,6 +140,13 @@ impl TableOperation {
                 change.strategy().map_or(3, Strategy::protocol_min).max(schema)
             }
         }
+    }
+}
+
+impl Grants {
+    /// Returns the first protocol that reads these grants, among those that know principals.
+    pub fn protocol_min(&self) -> u8 {
+        needs(5, self.single().is_none())
     }
 }
 

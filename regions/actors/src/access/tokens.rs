@@ -16,12 +16,12 @@ use tokio::time::timeout;
 use tombolo_causality::RegionId;
 use tombolo_protocol::TokenFile;
 use tombolo_replication::access::{
-    Grant, Issued, PeerTokens, Principal, RequestLimits, Secret, Token, TokenId, TokenRefusal,
+    Grants, Issued, PeerTokens, Principal, RequestLimits, Secret, Token, TokenId, TokenRefusal,
     TokenSet,
 };
 use tombolo_settings::Settings;
 
-use crate::error::SubmitError;
+use crate::error::{SubmitError, TableError};
 use crate::host::clock::{ms, random, wall_ms};
 use crate::host::watch;
 use crate::peers::links::Links;
@@ -32,7 +32,7 @@ pub struct NewToken {
     /// The holder's name in the audit log.
     pub name: String,
     /// The holder's permissions.
-    pub grant: Grant,
+    pub grants: Grants,
     /// The holder's limits.
     pub limits: RequestLimits,
     /// The time until it expires, if it does.
@@ -57,11 +57,15 @@ pub enum TokenError {
         /// The regions to upgrade.
         regions: Vec<RegionId>,
     },
+    /// Some member may not read several grants.
+    #[error(transparent)]
+    Gate(#[from] TableError),
     /// The set is full.
     #[error(
-        "the cluster has {} valid tokens, or {} with revoked ones; use JWTs for many clients",
+        "the cluster has {} valid tokens, {} with revoked ones, or {} MiB of grants; use JWTs for many clients",
         TokenSet::TOKENS_MAX,
-        TokenSet::RECORDS_MAX
+        TokenSet::RECORDS_MAX,
+        TokenSet::GRANT_BYTES_MAX >> 20
     )]
     TooMany,
     /// The new token could not be stored, and was revoked again.
@@ -113,14 +117,14 @@ struct ExchangeProgress {
 impl NewToken {
     /// Makes the token in the name of `region`.
     pub fn issue(self, region: RegionId) -> io::Result<(Secret, Token)> {
-        let Self { name, grant, limits, lifetime } = self;
+        let Self { name, grants, limits, lifetime } = self;
         let mut bits = [0; 32];
         for part in bits.as_chunks_mut().0 {
             *part = random()?.to_le_bytes();
         }
         let secret = Secret::new(TokenId(random()?), bits);
         let at_ms = wall_ms();
-        let principal = Arc::new(Principal { id: secret.id().to_string(), name, grant, limits });
+        let principal = Arc::new(Principal { id: secret.id().to_string(), name, grants, limits });
         let issued = Some(Issued { hash: secret.hash().into(), at_ms, region, principal });
         let expires_at_ms = lifetime.map(|it| at_ms.saturating_add(ms(it)));
         let token = Token { id: secret.id(), expires_at_ms, issued };
@@ -188,8 +192,8 @@ impl Tokens {
         self.known.load().set.get(id).cloned()
     }
 
-    /// Issues a token. At return it is durable here, and known to every peer that answers.
-    pub async fn create(&self, new: NewToken) -> Result<Secret, TokenError> {
+    /// Issues a token whose grants every member reads.
+    pub(crate) async fn create(&self, new: NewToken) -> Result<Secret, TokenError> {
         let old = self.links.all().into_iter().filter(|link| link.lacks_tokens());
         let regions: Vec<_> = old.map(|link| link.peer).collect();
         if !regions.is_empty() {

@@ -1,20 +1,19 @@
-//! Every call of a client is checked against its principal's grant, in each region that it passes.
+//! Every call of a client is checked against its principal's grants, in each region that it passes.
 //!
 //! The check comes before any look-up, so a refusal does not tell whether a table or a key exists.
 
 use tombolo_datatypes::Operation;
-use tombolo_protocol::ScanRange;
-use tombolo_replication::Key;
-use tombolo_replication::access::{Denial, Grant, Principal, Scope};
+use tombolo_replication::access::{Grants, Principal, Scope};
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{ItemWrite, WriteOptions};
+use tombolo_replication::{ItemKey, Key};
 
 use super::{Client, ClientContext};
 use crate::error::RequestError;
 use crate::region::Region;
 
-static UNRESTRICTED: Grant = Grant::ALL;
+static UNRESTRICTED: Grants = Grants::ALL;
 
 /// The proof that some client may read one item. A task that serves many clients of that item, such as the room of a
 /// text, [reads with it](super::CheckedView::get_granted).
@@ -37,17 +36,28 @@ impl GrantedKey {
 }
 
 impl ClientContext {
-    /// Returns the principal's grant, or that of everything if there is no principal.
-    pub fn grant(&self) -> &Grant {
-        grant_of(self.principal.as_deref())
+    /// Returns the principal's grants, or those of everything if there is no principal.
+    pub fn grants(&self) -> &Grants {
+        grants_of(self.principal.as_deref())
     }
 
-    /// Works like [`Self::grant`], but a protocol that forgets to authenticate gets none.
-    pub(super) fn authenticated_grant(&self, region: &Region) -> Result<&Grant, RequestError> {
+    /// Works like [`Self::grants`], but a protocol that forgets to authenticate gets none.
+    pub(super) fn authenticated_grants(&self, region: &Region) -> Result<&Grants, RequestError> {
         if self.principal.is_none() && self.hop == Hop::First && region.settings().security.tokens {
             return Err(RequestError::Unauthenticated);
         }
-        Ok(self.grant())
+        Ok(self.grants())
+    }
+
+    /// Returns true if the client may read `item`. Only an unconfined reader may once its table is dropped.
+    pub(super) fn may_read(&self, region: &Region, item: &ItemKey) -> bool {
+        let grants = self.grants();
+        if grants.check_unconfined(Scope::Read).is_ok() {
+            return true;
+        }
+        let view = region.0.views.load();
+        let table = view.catalog().by_id(&item.table);
+        table.is_some_and(|table| grants.may_read(table.name.as_str(), item.key.as_str()))
     }
 
     /// Returns `identity` as it is recorded for this client.
@@ -59,17 +69,17 @@ impl ClientContext {
 impl Client<'_> {
     /// Checks that the client may read an item, and returns the proof.
     pub fn grant_key(&self, table: &str, key: Key) -> Result<GrantedKey, RequestError> {
-        self.grant()?.check(Scope::Read, table, key.as_str())?;
+        self.grants()?.check(Scope::Read, table, key.as_str())?;
         Ok(GrantedKey { table: table.to_owned(), key })
     }
 
     /// Returns true if the client may also write that item.
     pub fn may_write(&self, GrantedKey { table, key }: &GrantedKey) -> bool {
-        self.grant().is_ok_and(|grant| grant.check(Scope::Write, table, key.as_str()).is_ok())
+        self.grants().is_ok_and(|grants| grants.allows(Scope::Write, table, key.as_str()))
     }
 
-    pub(super) fn grant(&self) -> Result<&Grant, RequestError> {
-        self.context.authenticated_grant(self.region)
+    pub(super) fn grants(&self) -> Result<&Grants, RequestError> {
+        self.context.authenticated_grants(self.region)
     }
 
     /// Checks all writes, and returns the options with which they are made.
@@ -78,7 +88,7 @@ impl Client<'_> {
         writes: &[ItemWrite],
         options: &WriteOptions,
     ) -> Result<WriteOptions, RequestError> {
-        self.grant()?;
+        self.grants()?;
         for (index, write) in writes.iter().enumerate() {
             self.authorize_entry(write).map_err(|error| error.among(index, writes.len()))?;
         }
@@ -86,11 +96,16 @@ impl Client<'_> {
     }
 
     pub(super) fn authorize_entry(&self, write: &ItemWrite) -> Result<(), RequestError> {
-        let grant = self.grant()?;
-        grant.check(Scope::Write, &write.table, write.key.as_str())?;
+        let grants = self.grants()?;
+        let key = write.key.as_str();
+        // A check changes nothing, and tells no more than a read or a conditional write does.
+        if write.operation == Operation::Check && grants.may_read(&write.table, key) {
+            return Ok(grants.check_some_table(Scope::Write)?);
+        }
+        grants.check(Scope::Write, &write.table, key)?;
         if matches!(write.operation, Operation::Settle(_)) {
             // The response holds both values of the conflict.
-            grant.check_scope(Scope::Read)?;
+            grants.check(Scope::Read, &write.table, key)?;
         }
         Ok(())
     }
@@ -100,35 +115,8 @@ impl Client<'_> {
         let identity = options.identity.map(|identity| self.context.own(identity));
         WriteOptions { identity, ..*options }
     }
-
-    /// Checks a scan, and returns its range within the granted keys.
-    pub(super) fn authorize_scan(
-        &self,
-        table: &str,
-        range: &ScanRange,
-    ) -> Result<ScanRange, RequestError> {
-        Ok(match narrow_prefix(self.grant()?, Scope::Read, table, &range.prefix)? {
-            Some(prefix) => ScanRange { prefix: prefix.to_owned(), ..range.clone() },
-            // No key sorts before the empty one.
-            None => ScanRange { to: Some(String::new()), ..range.clone() },
-        })
-    }
 }
 
-pub(super) fn grant_of(principal: Option<&Principal>) -> &Grant {
-    principal.map_or(&UNRESTRICTED, |principal| &principal.grant)
-}
-
-/// Checks a scan of `prefix`. Returns the prefix of its granted keys, or `None` if there can be none.
-pub(super) fn narrow_prefix<'a>(
-    grant: &'a Grant,
-    scope: Scope,
-    table: &str,
-    prefix: &'a str,
-) -> Result<Option<&'a str>, Denial> {
-    grant.check(scope, table, &grant.key_prefix)?;
-    if grant.key_prefix.starts_with(prefix) {
-        return Ok(Some(&grant.key_prefix));
-    }
-    Ok(prefix.starts_with(&grant.key_prefix).then_some(prefix))
+pub(super) fn grants_of(principal: Option<&Principal>) -> &Grants {
+    principal.map_or(&UNRESTRICTED, |principal| &principal.grants)
 }

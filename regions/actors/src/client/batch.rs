@@ -101,7 +101,7 @@ impl Client<'_> {
         writes: &[ItemWrite],
         options: &WriteOptions,
     ) -> Result<Vec<EntryResult>, RequestError> {
-        self.grant()?;
+        self.grants()?;
         self.check_caught_up()?;
         let deadline = Instant::now() + options.guarantees.timeout;
         let mut results = Vec::with_capacity(writes.len());

@@ -72,11 +72,11 @@ impl Client<'_> {
         query: &FeedQuery,
         guarantees: Guarantees,
     ) -> Result<(Arc<FeedFilter>, FeedBatch), RequestError> {
-        let grant = self.grant()?.clone();
+        let grants = self.grants()?.clone();
         let name = query.table.as_deref();
-        grant.check_scope(Scope::Read)?;
-        if let Some(name) = name {
-            grant.check_table(name)?;
+        match name {
+            Some(name) => grants.check_some_key(Scope::Read, name)?,
+            None => grants.check_some_table(Scope::Read)?,
         }
         self.check_caught_up()?;
         if let Since::After(position) = &query.since {
@@ -86,7 +86,7 @@ impl Client<'_> {
         let filter = FeedFilter {
             table: query.table.clone(),
             prefix: query.prefix.clone(),
-            grant,
+            grants,
             one_entry: query.one_entry,
         };
         let filter = Arc::new(filter);

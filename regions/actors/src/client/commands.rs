@@ -66,8 +66,7 @@ impl Client<'_> {
         &mut self,
         commands: Commands<'_>,
     ) -> Result<Executed<CheckedView>, RequestError> {
-        self.grant()?.check_scope(Scope::Read)?;
-        self.grant()?.check_table(commands.table)?;
+        self.grants()?.check_some_key(Scope::Read, commands.table)?;
         let typed = || commands.to_request(Scope::Read);
         let mut call = self.call(Guarantees::default(), Some(&typed))?;
         let served = match call.plain_view(commands.table) {
@@ -101,8 +100,7 @@ impl Client<'_> {
         let Some(table) = table.filter(|table| table.shape.strategy.home().is_some()) else {
             return self.view_for(commands).await;
         };
-        self.grant()?.check_scope(Scope::Read)?;
-        self.grant()?.check_table(commands.table)?;
+        self.grants()?.check_some_key(Scope::Read, commands.table)?;
         let typed = || commands.to_request(Scope::Read);
         let served = self.call(Guarantees::default(), Some(&typed))?.view_at_home(&table).await?;
         self.served_view(served)
@@ -126,7 +124,7 @@ impl Client<'_> {
         commands: Commands<'_>,
         create: &dyn Fn() -> P,
     ) -> Result<Executed<P::Output>, RequestError> {
-        self.grant()?.check_scope(Scope::Write)?;
+        self.grants()?.check_some_key(Scope::Write, commands.table)?;
         let table = self.table(commands.table)?;
         let typed = || commands.to_request(Scope::Write);
         let mut call = self.call(Guarantees::default(), Some(&typed))?;

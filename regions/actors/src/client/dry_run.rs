@@ -37,7 +37,7 @@ impl Client<'_> {
         guarantees: Guarantees,
     ) -> Result<Vec<Result<AcceptedWrite, RequestError>>, RequestError> {
         check_entry_count(writes.len())?;
-        self.grant()?;
+        self.grants()?;
         if let Some(exhausted) = self.region.0.disk_space.exhausted() {
             return Err(SubmitError::from(exhausted).into());
         }

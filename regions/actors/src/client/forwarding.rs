@@ -67,6 +67,11 @@ impl ClientCall<'_> {
             let catalog_order = &self.region.0.tables.catalog_order;
             Box::pin(catalog_order.require(ForwardedRequest::PROTOCOL_MIN)).await?;
         }
+        if let Some(principal) = &self.context.principal
+            && !self.region.can_send_grants(peer, principal)?
+        {
+            return Ok(ForwardOutcome::Unreachable);
+        }
         let typed = self.typed_form(timeout)?;
         let is_typed = typed.is_some();
         let request = match (typed, self.http_form()) {

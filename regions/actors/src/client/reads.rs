@@ -67,9 +67,9 @@ impl Client<'_> {
         guarantees: Guarantees,
     ) -> Result<Vec<Item>, RequestError> {
         check_entry_count(reads.len())?;
-        let grant = self.grant()?;
+        let grants = self.grants()?;
         for (index, (table, key)) in reads.iter().enumerate() {
-            let granted = grant.check(Scope::Read, table, key.as_str());
+            let granted = grants.check(Scope::Read, table, key.as_str());
             granted.map_err(|denial| RequestError::from(denial).at_entry(index))?;
         }
         let typed = || ItemRequest::ReadMany { reads: reads.to_vec(), guarantees };

@@ -23,8 +23,8 @@ impl Client<'_> {
         request: RequestIdentity,
         guarantees: Guarantees,
     ) -> Result<Option<Written>, RequestError> {
-        self.grant()?.check_scope(Scope::Read)?;
-        self.grant()?.check_scope(Scope::Write)?;
+        self.grants()?.check_some_table(Scope::Read)?;
+        self.grants()?.check_some_table(Scope::Write)?;
         let request = self.context.own(request);
         self.call(guarantees, None)?.recall(request).await
     }
@@ -39,7 +39,12 @@ impl ClientCall<'_> {
         {
             return Ok(None);
         }
-        let copies = self.copies(&*self.table(item.table)?);
+        let table = self.table(item.table)?;
+        // The subject of a JWT keeps its idempotency keys when it loses a grant.
+        for scope in [Scope::Read, Scope::Write] {
+            self.context.grants().check(scope, table.name.as_str(), item.key.as_str())?;
+        }
+        let copies = self.copies(&table);
         let _permit = if copies > 1 { Some(self.wait_permit()?) } else { None };
         answer.record_in(&mut self.context.session);
         let deadline = Instant::now() + self.guarantees.timeout;

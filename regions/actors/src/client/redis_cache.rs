@@ -54,8 +54,8 @@ impl RestrictedRegion {
     /// Returns the sizes of the Redis tables whose every key the client may read. It reads nothing.
     pub fn redis_sizes(&self, context: &ClientContext) -> Vec<RedisTableSize> {
         let mut sizes = self.0.redis_sizes();
-        let Ok(grant) = context.authenticated_grant(&self.0) else { return Vec::new() };
-        sizes.retain(|size| grant.check(Scope::Read, size.table.name.as_str(), "").is_ok());
+        let Ok(grants) = context.authenticated_grants(&self.0) else { return Vec::new() };
+        sizes.retain(|size| grants.may_read(size.table.name.as_str(), ""));
         sizes
     }
 
@@ -70,21 +70,22 @@ impl RestrictedRegion {
             .ok();
     }
 
-    /// Counts the first page of the keys under the client's prefix. Returns `None` if it may not read `table`.
+    /// Counts the first page of the keys under the client's prefixes. Returns `None` if it may read all of `table`, or nothing.
     pub async fn redis_size_under_prefix(
         &self,
         context: &ClientContext,
         table: &str,
     ) -> Result<Option<RedisTableSize>, RequestError> {
-        let grant = context.authenticated_grant(&self.0)?;
+        let grants = context.authenticated_grants(&self.0)?;
         let view = self.0.view();
-        let is_granted = grant.check(Scope::Read, table, &grant.key_prefix).is_ok();
-        let Some(table) = view.catalog().by_name(table).filter(|_| is_granted).map(Arc::clone)
+        let readable = grants.prefixes(Scope::Read, table);
+        let is_confined = !readable.is_empty() && !readable.is_all();
+        let Some(table) = view.catalog().by_name(table).filter(|_| is_confined).map(Arc::clone)
         else {
             return Ok(None);
         };
         let id = table.id;
-        let range = KeyRange::all().with_prefix(grant.key_prefix.as_str());
+        let range = KeyRange::all().among(readable);
         let _permit = self.0.0.scan_permits.acquire().await?;
         let (sizes, last) = in_background(move || Region::measure_page(&view, id, &range)).await?;
         let mut tally = KeyTally::default();

@@ -61,7 +61,7 @@ impl Client<'_> {
         after: Option<Key>,
         limit: usize,
     ) -> Result<Rehearsal, RequestError> {
-        self.grant()?.check(Scope::Administer, table, "")?;
+        self.grants()?.check(Scope::Administer, table, "")?;
         let region = self.region;
         let account = self.account();
         // A page holds the writes, and the values before and after.

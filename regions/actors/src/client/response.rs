@@ -1,10 +1,9 @@
 //! The leader is a region's only writer, so it spends no time on responses, and answers with the items' states.
 //!
-//! The client turns those into versions and values. It shows values only to a principal that may read.
+//! The client turns those into versions and values. It shows only the values that the principal may read.
 
 use tombolo_memory::Purpose;
 use tombolo_replication::ItemKey;
-use tombolo_replication::access::Scope;
 use tombolo_replication::request::{Returns, Written, WrittenItem};
 
 use super::call::{ClientCall, ConfirmedWrite};
@@ -102,8 +101,9 @@ impl ClientCall<'_> {
                 items
             }
         };
-        if !self.context.grant().scopes.allows(Scope::Read) {
-            for written in &mut items {
+        for written in &mut items {
+            if written.item.value.is_some() && !self.context.may_read(self.region, &written.item.id)
+            {
                 written.item.value = None;
             }
         }

@@ -18,6 +18,7 @@ use tombolo_memory::{Meter, NoMemory};
 use tombolo_protocol::{
     IndexQuery, ItemRequest, ItemResponse, Page, ScanCursor, ScanOrder, ScanRange,
 };
+use tombolo_replication::access::Scope;
 use tombolo_replication::index::{Direction, Index, IndexSearch};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{Guarantees, Item, ItemValue, Returns};
@@ -60,7 +61,7 @@ impl Client<'_> {
         range: &ScanRange,
         guarantees: Guarantees,
     ) -> Result<Page, RequestError> {
-        let range = &self.authorize_scan(table, range)?;
+        self.grants()?.check_some_key(Scope::Read, table)?;
         let typed =
             || ItemRequest::Scan { table: table.to_owned(), range: range.clone(), guarantees };
         let first_position = match &range.cursor {
@@ -84,7 +85,8 @@ impl Client<'_> {
         let required = self.required_of_next_page(&view, first_position.as_ref());
         let range = range.clone();
         let now_ms = self.context.expiry_ms(self.region);
-        let granted = KeyRange::all().with_prefix(&self.context.grant().key_prefix);
+        let readable = self.context.grants().prefixes(Scope::Read, table.name.as_str());
+        let granted = KeyRange::all().among(readable);
         let direction = if range.is_reverse { Direction::Descending } else { Direction::Ascending };
         let order = ScanOrder { direction, ..ScanOrder::by_key(table.id) };
         let is_short =
@@ -186,7 +188,7 @@ struct ReadPage {
 impl PageReader<'_> {
     fn page(mut self, direction: Direction) -> Result<ReadPage, RequestError> {
         let ScanRange { prefix, from, to, index, .. } = self.range;
-        let mut keys = KeyRange::all().with_prefix(prefix).starting_at(from);
+        let mut keys = self.granted.clone().with_prefix(prefix).starting_at(from);
         if let Some(to) = to {
             keys = keys.before(to);
         }

@@ -4,17 +4,17 @@
 //! A look-up outside the grant is refused before it reads anything. A scan and the feed leave such items out.
 //! The catalog and the vector hold no items, and need no grant.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemHead, ItemState};
-use tombolo_replication::access::{Denial, Grant, Principal, Scope, Scopes};
+use tombolo_replication::access::{Denial, Grant, Grants, KeyPrefixes, Principal, Scope, Scopes};
 use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, OneEntry};
 use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition, TableId};
 use tombolo_storage::{FeedRead, FeedReader, Fetch, Found, KeyRange, StorageError, View};
 
-use super::access::{GrantedKey, grant_of, narrow_prefix};
+use super::access::{GrantedKey, grants_of};
 use super::call::Served;
 use super::{Client, ClientContext, find_table};
 use crate::error::RequestError;
@@ -22,8 +22,9 @@ use crate::host::reads::{in_background, read_item};
 use crate::leader::ViewMark;
 use crate::region::Region;
 
-static NO_TABLES: Grant =
-    Grant { scopes: Scopes::of(Scope::Read), tables: Some(Vec::new()), key_prefix: String::new() };
+static NO_TABLES: LazyLock<Grants> = LazyLock::new(|| {
+    Grant { scopes: Scopes::of(Scope::Read), tables: Some(Vec::new()), ..Grant::ALL }.into()
+});
 
 /// A snapshot of the items that one client may read.
 #[derive(Clone, Debug)]
@@ -72,9 +73,11 @@ impl Client<'_> {
         key: Option<&Key>,
         guarantees: Guarantees,
     ) -> Result<CheckedView, RequestError> {
-        let grant = self.grant()?;
-        if let Some(table) = table {
-            grant.check(Scope::Read, table, key.map_or(&grant.key_prefix, Key::as_str))?;
+        let grants = self.grants()?;
+        match (table, key) {
+            (Some(table), Some(key)) => grants.check(Scope::Read, table, key.as_str())?,
+            (Some(table), None) => grants.check_some_key(Scope::Read, table)?,
+            (None, _) => {}
         }
         let view = match self.call(guarantees, None)?.read(table, key, None).await? {
             Served::Here(view) => self.checked(view)?,
@@ -101,7 +104,7 @@ impl CheckedView {
         scope: Scope,
         view: Arc<View>,
     ) -> Result<Self, RequestError> {
-        context.authenticated_grant(region)?;
+        context.authenticated_grants(region)?;
         Ok(Self { view, viewer: Viewer::Client(context.principal.clone()), scope })
     }
 
@@ -146,18 +149,18 @@ impl CheckedView {
 
     /// Iterates over the granted tables in name order.
     pub fn tables(&self) -> impl Iterator<Item = &Arc<TableDefinition>> {
-        self.catalog().iter().filter(|table| self.grant().covers_table(table.name.as_str()))
+        self.catalog().iter().filter(|table| self.grants().may_see_definition(table.name.as_str()))
     }
 
     /// Finds a granted table.
     pub fn table(&self, name: &str) -> Result<&Arc<TableDefinition>, RequestError> {
-        self.grant().check_table(name)?;
+        self.grants().check_definition(name)?;
         find_table(&self.view, name)
     }
 
     /// Refuses a key as [`Self::get`] would, whether or not its table exists.
     pub fn check(&self, table: &str, key: &str) -> Result<(), Denial> {
-        self.grant().check(self.scope, table, key)
+        self.grants().check(self.scope, table, key)
     }
 
     /// Returns the state of an item, or `None` if it is unknown. It blocks for a large item.
@@ -204,13 +207,10 @@ impl CheckedView {
         Ok(self.view.get(&granted_item(table, granted)?)?)
     }
 
-    /// Returns the prefix of the granted keys among those with `prefix`, or `None` if there can be none.
-    pub fn granted_prefix<'a>(
-        &'a self,
-        table: &str,
-        prefix: &'a str,
-    ) -> Result<Option<&'a str>, Denial> {
-        narrow_prefix(self.grant(), self.scope, table, prefix)
+    /// Returns the granted keys of `table`. It fails if there are none.
+    pub fn granted_prefixes(&self, table: &str) -> Result<KeyPrefixes, Denial> {
+        self.grants().check_some_key(self.scope, table)?;
+        Ok(self.grants().prefixes(self.scope, table))
     }
 
     /// Lazily iterates over the granted items within `range`, including deleted ones.
@@ -243,11 +243,8 @@ impl CheckedView {
     ) -> Result<impl Iterator<Item = Result<(Key, T), RequestError>> + use<'_, T>, RequestError>
     {
         let id = table.id;
-        let rows = match self.granted_prefix(table.name.as_str(), range.prefix())? {
-            Some(prefix) => Some(self.view.find_all(&id, &range.clone().with_prefix(prefix))?),
-            None => None,
-        };
-        Ok(rows.into_iter().flatten().map(move |row| {
+        let range = range.clone().among(self.granted_prefixes(table.name.as_str())?);
+        Ok(self.view.find_all(&id, &range)?.map(move |row| {
             let (key, found) = row?;
             let item = read(&self.view, &id, &key, found)?;
             Ok((key, item))
@@ -264,7 +261,7 @@ impl CheckedView {
         let filter = FeedFilter {
             table: Some(table.name.as_str().to_owned()),
             prefix: range.prefix.to_owned(),
-            grant: self.grant().clone(),
+            grants: self.grants().clone(),
             one_entry: OneEntry::PerChange,
         };
         Ok(reader.read(FeedRead {
@@ -300,9 +297,9 @@ impl CheckedView {
         Ok(missing.map_or(Ok(()), Fetch::run)?)
     }
 
-    fn grant(&self) -> &Grant {
+    fn grants(&self) -> &Grants {
         match &self.viewer {
-            Viewer::Client(principal) => grant_of(principal.as_deref()),
+            Viewer::Client(principal) => grants_of(principal.as_deref()),
             Viewer::Nobody => &NO_TABLES,
         }
     }

@@ -279,7 +279,7 @@ impl LeaderActor {
 impl LeaderTable<'_> {
     fn authorize(&self, scope: Scope, key: &Key) -> Result<(), RequestError> {
         let Some(principal) = &self.scope.principal else { return Ok(()) };
-        Ok(principal.grant.check(scope, self.scope.table.name.as_str(), key.as_str())?)
+        Ok(principal.grants.check(scope, self.scope.table.name.as_str(), key.as_str())?)
     }
 
     /// Returns the time up to which deadlines have passed, in ms since 1970.

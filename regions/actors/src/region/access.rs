@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tombolo_causality::RegionId;
 use tombolo_protocol::{PRINCIPAL_HEADER, encode_principal};
-use tombolo_replication::access::Principal;
+use tombolo_replication::access::{Principal, Secret};
 use tombolo_tls::Tls;
 
 use super::Region;
 use crate::access::audit::Audit;
-use crate::access::tokens::Tokens;
+use crate::access::tokens::{NewToken, TokenError, Tokens};
 use crate::error::{RequestError, TableError};
 use crate::peers::forwarding::ForwardRequest;
 
@@ -22,6 +22,33 @@ impl Region {
     /// The cluster's tokens, as far as this region knows them.
     pub fn tokens(&self) -> &Tokens {
         &self.0.tokens
+    }
+
+    /// Issues a token. At return it is durable here, and known to every peer that answers.
+    ///
+    /// Several grants wait for the recorded protocol, which keeps earlier releases out for good. Such a release would
+    /// refuse the whole page with this token, and so miss the revocations in it.
+    pub async fn create_token(&self, new: NewToken) -> Result<Secret, TokenError> {
+        self.0.tables.catalog_order.require(new.grants.protocol_min()).await?;
+        self.0.tokens.create(new).await
+    }
+
+    /// Refuses a peer whose release cannot read the grants of `principal`. Returns false while that is unknown.
+    pub(crate) fn can_send_grants(
+        &self,
+        peer: RegionId,
+        principal: &Principal,
+    ) -> Result<bool, TableError> {
+        let protocol_min = principal.grants.protocol_min();
+        if self.view().catalog().gate().allows(protocol_min) {
+            return Ok(true);
+        }
+        match self.0.links.get(&peer).and_then(|link| link.health().protocol) {
+            Some(protocol) if protocol < protocol_min => {
+                Err(TableError::UpgradeNeeded { regions: vec![peer] })
+            }
+            protocol => Ok(protocol.is_some()),
+        }
     }
 
     /// The region's audit log.
@@ -44,6 +71,9 @@ impl Region {
         };
         if link.lacks_tokens() {
             return Err(TableError::UpgradeNeeded { regions: vec![peer] }.into());
+        }
+        if !self.can_send_grants(peer, principal)? {
+            return Ok(None);
         }
         let encoded = encode_principal(principal).map_err(RequestError::Unforwardable)?;
         request.headers.push((PRINCIPAL_HEADER.to_owned(), encoded));

@@ -21,9 +21,9 @@ async fn start() -> TestRegion {
 /// Returns a client with `scope` for the keys `ann/` of `table`.
 fn ann(scope: Scope, table: &str) -> ClientContext {
     let tables = Some(vec![table.parse().unwrap()]);
-    let grant = Grant { scopes: Scopes::of(scope), tables, key_prefix: "ann/".into() };
+    let grants = Grant { scopes: Scopes::of(scope), tables, key_prefix: "ann/".into() }.into();
     let limits = RequestLimits::default();
-    let principal = Principal { id: "1".into(), name: "ann".into(), grant, limits };
+    let principal = Principal { id: "1".into(), name: "ann".into(), grants, limits };
     let mut context = ClientContext::new(Hop::First, Session::new());
     context.principal = Some(Arc::new(principal));
     context
@@ -70,7 +70,9 @@ async fn a_view_refuses_a_foreign_key_whether_or_not_it_exists() {
         assert!(view.get(notes(&view), &key("ann/1")).unwrap().is_some());
         for foreign in ["bob/1", "bob/2"] {
             let refused = view.get(notes(&view), &key(foreign));
-            assert_eq!(denial(refused), Some(Denial::Key { prefix: "ann/".into() }));
+            assert!(
+                matches!(denial(refused), Some(Denial::Key { prefixes, .. }) if prefixes.iter().eq(["ann/"]))
+            );
         }
     }
 }

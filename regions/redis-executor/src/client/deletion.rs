@@ -114,7 +114,7 @@ impl<F: Frontend> RedisClient<F> {
             for key in chunk {
                 let key = item_key(key).ok_or_else(|| Reply::error(long_key_error()))?;
                 for scope in [Scope::Read, Scope::Write] {
-                    self.context.grant().check(scope, table, key.as_str()).map_err(error_reply)?;
+                    self.context.grants().check(scope, table, key.as_str()).map_err(error_reply)?;
                 }
             }
             tokio::task::yield_now().await;

@@ -17,7 +17,7 @@ use crate::records::small_file;
 pub(crate) const FILE: &str = "tokens";
 const PENDING_PREFIX: &str = "pending-token-";
 
-/// Room for the most records, each with the largest grant.
+/// Room for the most records, and the most bytes of their grants.
 const BYTES_MAX: u64 = 1 << 30;
 
 /// Reads the tokens. A missing file yields none.

@@ -42,7 +42,8 @@ impl View {
         range: &KeyRange,
     ) -> Result<impl Iterator<Item = Result<(Key, Found), StorageError>> + use<'_>, StorageError>
     {
-        Ok(self.found(&range.bytes().under(&table_bytes(table)))?.map(|entry| {
+        let table = table_bytes(table);
+        Ok(range.walk(move |part| self.found(&part.under(&table)))?.map(|entry| {
             let (bytes, found) = entry?;
             Ok((key_of(&bytes)?, found))
         }))

@@ -90,11 +90,11 @@ impl View {
             let stored = keys(self.fetching(self.snapshot.index_entries(index, &range)?, item));
             sections.push(merge(hints.chain([stored]).collect(), search.direction()));
         }
-        let within = within.bytes();
+        let within = within.matcher();
         let mut check = Check { view: self, table, search, positions: BTreeMap::new() };
         Ok(sections.into_iter().flatten().map(move |entry| {
             let (entry, ()) = entry?;
-            let is_within = Index::key_of(&entry).is_none_or(|key| within.contains(key));
+            let is_within = Index::key_of(&entry).is_none_or(&within);
             is_within.then(|| check.row(entry)).transpose()
         }))
     }

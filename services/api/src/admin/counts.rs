@@ -13,7 +13,7 @@ use actix_web::http::StatusCode;
 use tokio::time::timeout;
 use tombolo_actors::Region;
 use tombolo_bodies::tables::{CountsBody, TableCountBody};
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::{Grants, Scope};
 
 use self::counter::TableCounter;
 use crate::http::rfc3339;
@@ -47,7 +47,7 @@ impl CountCache {
     }
 
     /// Answers `GET /v1/counts`.
-    pub(crate) async fn get(&self, cx: &ApiContext, grant: &Grant) -> HttpResponse {
+    pub(crate) async fn get(&self, cx: &ApiContext, grants: &Grants) -> HttpResponse {
         let view = cx.region.view();
         let expiry_ms = cx.region.expiry_ms();
         let is_consistent = !cx.region.is_catching_up();
@@ -60,7 +60,10 @@ impl CountCache {
         let is_fresh = is_consistent && timeout(GRACE, refresh).await.is_ok();
         let [items, conflicts] = [&self.items, &self.conflicts]
             .map(|counter| counter.latest().filter(|_| is_consistent));
-        let tables = view.catalog().iter().filter(|table| grant.covers_table(table.name.as_str()));
+        let tables = view
+            .catalog()
+            .iter()
+            .filter(|table| grants.allows_some_key(Scope::Monitor, table.name.as_str()));
         let tables = tables.map(|table| TableCountBody {
             table: table.name.as_str().to_owned(),
             items: items.as_ref().and_then(|count| count.for_table(&table.id)).map(|it| it.number),

@@ -9,6 +9,7 @@ use actix_web::http::StatusCode;
 use tombolo_actors::find_table;
 use tombolo_actors::host::permits::run_blocking;
 use tombolo_bodies::convergence::DigestBody;
+use tombolo_replication::access::Scope;
 
 use crate::admin::region::{exceptions, vector_object};
 use crate::problem::Problem;
@@ -22,7 +23,7 @@ pub(crate) async fn get(
 ) -> Result<HttpResponse, Problem> {
     let name = request.query().non_empty("table")?;
     // The digest of all tables would tell of changes in any.
-    request.context.grant().check_table(name.as_deref().unwrap_or_default())?;
+    request.context.grants().check_some_key(Scope::Monitor, name.as_deref().unwrap_or_default())?;
     let permit =
         Arc::clone(&cx.digest_permits).acquire_owned().await.map_err(|_| Problem::Stopping)?;
     let view = cx.region.view();

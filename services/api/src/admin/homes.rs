@@ -9,7 +9,7 @@ use tombolo_actors::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_bodies::homes::{FailoverBody, HomeBody, MoveResultBody, StrandedWriteBody};
 use tombolo_causality::RegionId;
 use tombolo_protocol::encode_version;
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::{TableDefinition, Takeover};
 
@@ -86,7 +86,7 @@ pub(crate) async fn get(
 ) -> Result<HttpResponse, Problem> {
     let table = find_table(&cx.region.view(), &request.name()?)?.clone();
     let report = cx.region.homes().report(table).await?;
-    Ok(cx.responses.serialize(StatusCode::OK, &home_body(cx, request.context.grant(), report)?))
+    Ok(cx.responses.serialize(StatusCode::OK, &home_body(cx, request.context.grants(), report)?))
 }
 
 /// Answers `POST /v1/tables/{table}/home`.
@@ -101,14 +101,14 @@ pub(crate) async fn fail_over(
     let to = strategy::member(&requested.region, &cx.regions())?;
     let takeover = requested.kind.takeover(requested.force).map_err(bad)?;
     note_move(request, to, takeover, requested.dry_run);
-    strategy::check_group(cx, request.context.grant(), table.shape.strategy)?;
+    strategy::check_group(cx, request.context.grants(), Scope::Operate, table.shape.strategy)?;
     let homes = cx.region.homes();
     let report = if requested.dry_run {
         homes.preview(&[table], to, takeover).await?.swap_remove(0)
     } else {
         homes.move_home(&table, to, takeover).await?
     };
-    Ok(cx.responses.serialize(StatusCode::OK, &home_body(cx, request.context.grant(), report)?))
+    Ok(cx.responses.serialize(StatusCode::OK, &home_body(cx, request.context.grants(), report)?))
 }
 
 /// Answers `POST /v1/failover`.
@@ -142,7 +142,7 @@ pub(crate) async fn fail_over_all(
     };
     let tables = reports
         .into_iter()
-        .map(|report| home_body(cx, request.context.grant(), report))
+        .map(|report| home_body(cx, request.context.grants(), report))
         .collect::<Result<_, _>>()?;
     Ok(cx.responses.serialize(StatusCode::OK, &FailoverBody { dry_run, tables }))
 }
@@ -168,10 +168,10 @@ fn names(regions: impl IntoIterator<Item = RegionId>) -> Vec<String> {
     regions.into_iter().map(|region| region.to_string()).collect()
 }
 
-fn home_body(cx: &ApiContext, grant: &Grant, report: HomeReport) -> Result<HomeBody, Problem> {
+fn home_body(cx: &ApiContext, grants: &Grants, report: HomeReport) -> Result<HomeBody, Problem> {
     let HomeReport { table, home, mut stranded, mut incomplete, preview } = report;
     let count = stranded.len();
-    stranded.retain(|write| grant.may_read(table.name.as_str(), write.key.as_str()));
+    stranded.retain(|write| grants.may_read(table.name.as_str(), write.key.as_str()));
     if stranded.len() < count {
         let hidden =
             format!("the token may not read {} of the stranded writes", count - stranded.len());
@@ -190,7 +190,7 @@ fn home_body(cx: &ApiContext, grant: &Grant, report: HomeReport) -> Result<HomeB
     Ok(HomeBody {
         table: table.name.to_string(),
         group: table.group().map(|group| group.to_string()),
-        group_tables: members.filter(|name| grant.covers_table(name)).collect(),
+        group_tables: members.filter(|name| grants.may_see_definition(name)).collect(),
         home: home.to_string(),
         epoch: table.reign.epoch,
         state: state.to_owned(),

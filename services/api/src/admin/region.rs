@@ -12,7 +12,7 @@ use tombolo_bodies::region::{
     RegionBody, ResourcesBody, SecurityBody,
 };
 use tombolo_causality::VersionVector;
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::Grants;
 use tombolo_settings::AdminUrl;
 use tombolo_storage::View;
 use tombolo_tls::CertificateExpiry;
@@ -28,8 +28,8 @@ use crate::telemetry::capacity::FileSystem;
 use crate::telemetry::memory::resident_bytes;
 use crate::telemetry::series::Load;
 
-fn deficits_body(Deficits { count, listed }: &Deficits, grant: &Grant) -> DeficitsBody {
-    let readable = listed.iter().filter(|it| grant.may_read(it.table.as_str(), it.key.as_str()));
+fn deficits_body(Deficits { count, listed }: &Deficits, grants: &Grants) -> DeficitsBody {
+    let readable = listed.iter().filter(|it| grants.may_read(it.table.as_str(), it.key.as_str()));
     let items = readable.map(|Deficit { table, key, amount }| DeficitBody {
         table: table.to_string(),
         key: key.as_str().to_owned(),
@@ -72,7 +72,7 @@ pub(crate) fn get(
     redis: Option<&dyn SocketService>,
 ) -> HttpResponse {
     let region = &cx.region;
-    let grant = request.context.grant();
+    let grants = request.context.grants();
     let nodes = nodes::list(cx);
     let relayed = request.relayed();
     let backup_ms = region.last_backups().succeeded_at_ms;
@@ -94,7 +94,7 @@ pub(crate) fn get(
         nodes,
         version_vector: vector_object(view.vector()),
         exceptions: exceptions(&view),
-        deficits: deficits_body(&region.deficits(), grant),
+        deficits: deficits_body(&region.deficits(), grants),
         clock: rfc3339::text(region.hybrid_clock_ms()),
         started_at: rfc3339::text(region.started_at_ms()),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -103,8 +103,8 @@ pub(crate) fn get(
         storage_full: region.is_storage_full(),
         catching_up: region.is_catching_up(),
         impairment: region.impairment().map(Impairment::name).map(str::to_owned),
-        resolver_failures: resolvers::failures(region, grant),
-        redis_contests: redis.map(|redis| redis.contests(grant)).unwrap_or_default(),
+        resolver_failures: resolvers::failures(region, grants),
+        redis_contests: redis.map(|redis| redis.contests(grants)).unwrap_or_default(),
         console_url: admin_url.map(|url| format!("{url}/console")),
         last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
         resources: Some(resources_body(region, load)),
@@ -167,7 +167,7 @@ pub(crate) fn ready(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpRes
 
 #[cfg(test)]
 mod tests {
-    use tombolo_replication::access::{Scope, Scopes};
+    use tombolo_replication::access::{Grant, Scope, Scopes};
     use tombolo_replication::{Key, TableName};
 
     use super::*;
@@ -183,7 +183,8 @@ mod tests {
                 }
             });
         let deficits = Deficits { count: 3, listed: listed.into() };
-        let shown = |grant| serde_json::to_string(&deficits_body(&deficits, &grant)).unwrap();
+        let shown =
+            |grant: Grant| serde_json::to_string(&deficits_body(&deficits, &grant.into())).unwrap();
         let tables = Some(vec!["stock".parse().unwrap()]);
         assert_eq!(
             shown(Grant { tables, key_prefix: "eu:".to_owned(), ..Grant::ALL }),

@@ -4,7 +4,7 @@ use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
 use tombolo_actors::{Region, SubmitError, TableError};
 use tombolo_bodies::resolvers::{ResolverBody, ResolverFailureBody, ResolversBody};
-use tombolo_replication::access::{Grant, Scope};
+use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::leader::{FunctionRefusal, WriteRefusal};
 use tombolo_replication::{Catalog, Function, FunctionName, TableName};
 
@@ -12,18 +12,23 @@ use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
-/// Lists the failures within `grant`.
-pub(crate) fn failures(region: &Region, grant: &Grant) -> Vec<ResolverFailureBody> {
-    let may_read = grant.scopes.allows(Scope::Read);
+/// Lists the failures within `grants`.
+pub(crate) fn failures(region: &Region, grants: &Grants) -> Vec<ResolverFailureBody> {
     let granted = region.resolver_failures().into_iter().filter(|it| {
-        grant.covers_table(it.table.as_str()) && it.key.as_str().starts_with(&grant.key_prefix)
+        let allows = |scope| grants.allows(scope, it.table.as_str(), it.key.as_str());
+        allows(Scope::Monitor) || allows(Scope::Operate)
     });
     let bodies = granted.map(|it| ResolverFailureBody {
         table: it.table.to_string(),
         function: it.function.to_string(),
         version: it.version,
         key: it.key.as_str().to_owned(),
-        error: if may_read { &it.error.0 } else { it.error.summary() }.to_owned(),
+        error: if grants.may_read(it.table.as_str(), it.key.as_str()) {
+            &it.error.0
+        } else {
+            it.error.summary()
+        }
+        .to_owned(),
         count: it.count,
     });
     bodies.collect()

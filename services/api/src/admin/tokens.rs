@@ -67,8 +67,9 @@ pub(crate) async fn create(
     let new = parse(request.json(cx).await?.as_str())
         .map_err(|detail| Problem::BadTokenRequest { detail })?;
     request.note("name", &new.name);
-    request.note("scopes", &new.grant.scopes.iter().map(Scope::name).collect::<Vec<_>>().join(","));
-    let secret = cx.region.tokens().create(new).await?;
+    let scopes = new.grants.as_slice().iter().flat_map(|grant| grant.scopes.iter());
+    request.note("scopes", &scopes.map(Scope::name).collect::<Vec<_>>().join(","));
+    let secret = cx.region.create_token(new).await?;
     let body = NewTokenBody { id: secret.id().to_string(), token: secret.reveal() };
     request.note("id", &body.id);
     let mut reply = cx.responses.serialize(StatusCode::CREATED, &body);
@@ -114,7 +115,7 @@ fn parse(text: &str) -> Result<NewToken, String> {
     require(lifetime_s <= Some(LIFETIME_S_MAX), "`expires_in_s` exceeds 100 years; leave it out")?;
     Ok(NewToken {
         name: body.name,
-        grant: Grant { scopes: scopes.into_iter().collect(), tables, key_prefix },
+        grants: Grant { scopes: scopes.into_iter().collect(), tables, key_prefix }.into(),
         limits: RequestLimits {
             requests_per_s: body.requests_per_s_max,
             connections: body.connections_max,
@@ -134,7 +135,8 @@ fn parse_all<T: core::str::FromStr<Err: core::fmt::Display>>(
 
 fn token_body(token: &Token, now_ms: u64) -> Option<TokenBody> {
     let issued = token.issued.as_ref()?;
-    let Principal { name, grant, limits, .. } = &*issued.principal;
+    let Principal { name, grants, limits, .. } = &*issued.principal;
+    let grant = grants.as_slice().first()?;
     Some(TokenBody {
         id: token.id.to_string(),
         name: name.clone(),

@@ -14,7 +14,7 @@ use tombolo_bodies::conflicts::ConflictsBody;
 use tombolo_datatypes::Outcome;
 use tombolo_protocol::{decode_conflict_cursor, encode_conflict_cursor};
 use tombolo_replication::Key;
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::{Grants, Scope};
 use tombolo_storage::View;
 
 pub(crate) use self::page::records;
@@ -51,7 +51,7 @@ async fn try_list(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<HttpR
     let permit = cx.conflict_page_permits.acquire().await?;
     request.context.session.record_read(view.vector());
     let expiry_ms = request.context.expiry_ms(&cx.region);
-    let selection = page_query(&view, query, request.context.grant(), expiry_ms)?;
+    let selection = page_query(&view, query, request.context.grants(), expiry_ms)?;
     let meter = request.context.meter(cx.region.memory());
     let read = move || -> Result<_, Problem> {
         let page = page::page(&view, &selection)?;
@@ -66,7 +66,7 @@ async fn try_list(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<HttpR
 fn page_query(
     view: &View,
     query: Query<'_>,
-    grant: &Grant,
+    grants: &Grants,
     expiry_ms: u64,
 ) -> Result<ConflictQuery, Problem> {
     let limit = query.number(LIMIT)?.unwrap_or(LIMIT_DEFAULT);
@@ -76,7 +76,7 @@ fn page_query(
     }
     let table = match query.non_empty("table")? {
         Some(name) => {
-            grant.check_table(&name)?;
+            grants.check_some_key(Scope::Read, &name)?;
             Some(find_table(view, &name)?.clone())
         }
         None => None,
@@ -98,7 +98,7 @@ fn page_query(
         return Err(RequestError::ForeignCursor.into());
     }
     let limit = usize::try_from(limit).unwrap_or(1);
-    Ok(ConflictQuery { grant: grant.clone(), table, key, outcome, start, limit, expiry_ms })
+    Ok(ConflictQuery { grants: grants.clone(), table, key, outcome, start, limit, expiry_ms })
 }
 
 fn parse_outcome(name: &str) -> Result<Outcome, Problem> {

@@ -14,9 +14,9 @@ use crate::request::context::ApiContext;
 pub(crate) fn list(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
     let view = cx.region.view();
     let name = request.name()?;
-    let grant = request.context.grant();
+    let grants = request.context.grants();
     let table = find_table(&view, &name)?;
-    let may_count = grant.scopes.allows(Scope::Monitor) || grant.may_read(&name, "");
+    let may_count = grants.allows_some_key(Scope::Monitor, &name) || grants.may_read(&name, "");
     let indexes = table.shape.schema.indexes.iter().map(|(name, index)| {
         let progress = view.index_progress(&table.id, name);
         let is_ready = progress.as_ref().is_some_and(|it| it.is_ready);

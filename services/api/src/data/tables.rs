@@ -12,6 +12,7 @@ use tombolo_actors::{
 use tombolo_bodies::tables::{FieldsBody, IndexBody, TableBody, TablesBody};
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::JsonText;
+use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
 use tombolo_replication::{
     Consistency, FunctionName, Strategy, TableDefinition, TableName, Takeover,
@@ -116,7 +117,7 @@ pub(crate) async fn write(
         // Every region confirms the change, so any write concern is met.
         let done = match &kind {
             CallKind::Alteration(body) => {
-                update::alter(cx, request.context.grant(), command, body).await?
+                update::alter(cx, request.context.grants(), command, body).await?
             }
             CallKind::Repetition => cx.region.repeat_definition(command).await?,
             CallKind::Complete => {
@@ -185,7 +186,7 @@ async fn read_command(
             let shape = definition::parse(&text, &cx.regions())?;
             // A repeated definition leaves the group as it is.
             if cx.region.view().catalog().by_name(name.as_str()).is_none() {
-                check_group(cx, request.context.grant(), shape.strategy)?;
+                check_group(cx, request.context.grants(), Scope::Administer, shape.strategy)?;
             }
             (TableOperation::Define(shape), CallKind::Complete)
         }

@@ -7,12 +7,12 @@ use tombolo_actors::memory::Account;
 use tombolo_actors::{
     CheckedView, Client, ClientContext, RequestError, RestrictedRegion, SubmitError,
 };
-use tombolo_replication::access::{Denial, Scope};
+use tombolo_replication::access::{Grants, Scope};
 
 use super::Refusal;
 use crate::problem::Problem;
 
-/// A client of a mount, with its grant and its session.
+/// A client of a mount, with its grants and its session.
 #[derive(Clone)]
 pub struct Caller {
     pub(super) region: RestrictedRegion,
@@ -36,19 +36,14 @@ impl Caller {
         self.context.set_account(account);
     }
 
-    /// Returns the start of the caller's keys.
-    pub fn key_prefix(&self) -> &str {
-        &self.context.grant().key_prefix
+    /// Returns the caller's permissions, to refuse a whole request early. Each item is checked anyway.
+    pub fn grants(&self) -> &Grants {
+        self.context.grants()
     }
 
     /// Returns true if the caller may do everything.
     pub fn is_administrator(&self) -> bool {
-        self.context.grant().check_unconfined(Scope::Administer).is_ok()
-    }
-
-    /// Refuses a whole request early, for example before its body is read. Each item is checked anyway.
-    pub fn check_scope(&self, scope: Scope) -> Result<(), Denial> {
-        self.context.grant().check_scope(scope)
+        self.context.grants().check_unconfined(Scope::Administer).is_ok()
     }
 
     /// Returns the [latest view](RestrictedRegion::latest_view) of the items for which the caller has `scope`.

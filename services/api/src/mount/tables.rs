@@ -20,7 +20,7 @@ impl MountRequest<'_> {
     /// It does not fail for a region that is down: that one gets the table when it returns.
     pub async fn define_table(&mut self, name: &str, data_type: DataType) -> Result<bool, Refusal> {
         // Clients create their database at every start, whatever their rights.
-        if self.inner.context.grant().covers_table(name)
+        if self.inner.context.grants().may_see_definition(name)
             && self.cx.region.view().catalog().by_name(name).is_some()
         {
             return Ok(false);
@@ -46,7 +46,7 @@ impl MountRequest<'_> {
                 None if self.access.is_on => return Err(BadCredential::Missing.into()),
                 None => {}
             }
-            CHANGE_TABLE.check(context.grant(), Some(name))?;
+            CHANGE_TABLE.check(context.grants(), Some(name))?;
             audit.allow();
             let name = TableName::new(name)?;
             let command = TableCommand { name, operation, condition: None, request: None };
@@ -69,7 +69,7 @@ impl Admission {
             if self.access.is_on {
                 let principal = self.principal().ok_or(BadCredential::Missing)?;
                 audit.identify(&principal);
-                Rule::Scope(Scope::Write).check(&principal.grant, Some(name))?;
+                Rule::Scope(Scope::Write).check(&principal.grants, Some(name))?;
             }
             // Any writer can repeat this call, so only a new table counts as an action.
             if ensure_database(region, TableName::new(name)?).await? {

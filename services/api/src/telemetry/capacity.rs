@@ -27,7 +27,7 @@ use tombolo_actors::host::blocking;
 use tombolo_actors::host::reads::in_background;
 use tombolo_bodies::capacity::CapacityBody;
 use tombolo_causality::RegionId;
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::Grants;
 use tombolo_storage::{LargestItems, with_causes};
 
 use self::absences::{Absences, held_collection};
@@ -51,10 +51,10 @@ pub(crate) struct CapacityReport {
 }
 
 impl CapacityReport {
-    /// Returns the body without the keys that `grant` may not read.
-    pub(crate) fn body_for(mut self, grant: &Grant) -> CapacityBody {
+    /// Returns the body without the keys that `grants` may not read.
+    pub(crate) fn body_for(mut self, grants: &Grants) -> CapacityBody {
         for resource in &mut self.body.resources {
-            resource.items.retain(|item| grant.may_read(&item.table, &item.key));
+            resource.items.retain(|item| grants.may_read(&item.table, &item.key));
         }
         self.body
     }

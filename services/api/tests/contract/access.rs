@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 use tombolo_actors::NewToken;
-use tombolo_replication::access::{Grant, RequestLimits};
+use tombolo_replication::access::{Grants, RequestLimits};
 use tombolo_settings::Settings;
 
 use crate::support::{Reply, Running, call, refused};
@@ -42,8 +42,8 @@ impl Secured {
         .await;
         let name = "root".to_owned();
         let limits = RequestLimits::default();
-        let token = NewToken { name, grant: Grant::ALL, limits, lifetime: None };
-        let secret = running.region().tokens().create(token).await.unwrap();
+        let token = NewToken { name, grants: Grants::ALL, limits, lifetime: None };
+        let secret = running.region().create_token(token).await.unwrap();
         let root = Caller::anonymous(running.admin).bearing(&secret.reveal());
         root.define("reg", r#"{"type":"register"}"#).await;
         Self { running, root }
@@ -125,7 +125,7 @@ async fn a_client_cannot_name_its_own_principal() {
     let id = "root".to_owned();
     let name = "root".to_owned();
     let limits = RequestLimits::default();
-    let root = tombolo_replication::access::Principal { id, name, grant: Grant::ALL, limits };
+    let root = tombolo_replication::access::Principal { id, name, grants: Grants::ALL, limits };
     let header =
         format!("tombolo-principal: {}", tombolo_protocol::encode_principal(&root).unwrap());
     let reader = secured.holder(json!({"scopes": ["read"]})).await;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tombolo_actors::NewToken;
-use tombolo_replication::access::{Grant, RequestLimits};
+use tombolo_replication::access::{Grants, RequestLimits};
 
 use crate::reports::report;
 use crate::support::{Running, absent, call, refused};
@@ -83,7 +83,7 @@ async fn a_revoked_token_still_counts_among_the_records() {
     let tokens = running.region().tokens();
     let new = || NewToken {
         name: "job".to_owned(),
-        grant: Grant::ALL,
+        grants: Grants::ALL,
         limits: RequestLimits::default(),
         lifetime: None,
     };

@@ -72,9 +72,9 @@ fn allows_call(grant: &Grant, method: &str, target: &str) -> bool {
         }
         ("GET", ["conflicts" | "changes"] | ["tables", ..]) => has(Read),
         ("GET", ["settings" | "counts" | "series" | "digests" | "capacity"]) => has(Monitor),
-        ("GET", ["events"]) => grant.check_unconfined(Monitor).is_ok(),
+        ("GET", ["events"]) => grant.allows(Monitor, "", ""),
         ("POST", ["tables", _, "home"]) => has(Operate),
-        _ => grant.check_unconfined(Administer).is_ok(),
+        _ => grant.allows(Administer, "", ""),
     }
 }
 
@@ -83,8 +83,8 @@ fn allows_action(grant: &Grant, link: &str) -> bool {
     let has = |scope| grant.scopes.allows(scope);
     match link.split_once('/') {
         Some(("links", _) | ("convergence", "verify")) => has(Operate),
-        Some(("members", "promote")) => grant.check_unconfined(Operate).is_ok(),
-        Some(("members" | "resolvers" | "tokens", _)) => grant.check_unconfined(Administer).is_ok(),
+        Some(("members", "promote")) => grant.allows(Operate, "", ""),
+        Some(("members" | "resolvers" | "tokens", _)) => grant.allows(Administer, "", ""),
         Some(("tables", _)) => has(Administer) && grant.key_prefix.is_empty(),
         Some(("items", rest))
             if ["new", "delete", "transaction"].iter().any(|it| rest.starts_with(it)) =>

@@ -1,6 +1,6 @@
 //! PouchDB asks for `doc_count` after each batch that it replicates. A scan for each answer would cost too much.
 //!
-//! So a *tally* counts the documents of one table and key prefix. It follows the feed like a client, and keeps a hash
+//! So a *tally* counts the documents of one table that a caller may read. It follows the feed like a client, and keeps a hash
 //! of each id, so only its first count reads the whole table.
 //!
 //! The cache cannot hold every user's tally. An evicted one is counted again from that user's documents alone.
@@ -15,7 +15,7 @@ use tokio::sync::OwnedMutexGuard;
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Scope;
 
-use super::TablePrefix;
+use super::ReadableDocuments;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::selection::{DocumentSelection, SMALL_DOCUMENTS, SelectionSlice};
@@ -43,8 +43,8 @@ pub(super) struct DocumentCounts(Mutex<TallyCache>);
 
 #[derive(Debug, Default)]
 struct TallyCache {
-    by_prefix: BTreeMap<TablePrefix, (EvictionRank, CachedTally)>,
-    by_rank: BTreeMap<EvictionRank, TablePrefix>,
+    by_prefix: BTreeMap<ReadableDocuments, (EvictionRank, CachedTally)>,
+    by_rank: BTreeMap<EvictionRank, ReadableDocuments>,
     /// The memory of all tallies, in hashes.
     weight: usize,
     /// The number of uses so far, which orders the tallies by recency.
@@ -83,7 +83,7 @@ impl DocumentCounts {
     /// Returns the number of documents at the last count, if the cache has it.
     pub(super) fn last_size(&self, db: &CouchDatabase) -> Option<u64> {
         let cache = self.cache();
-        let (_, cached) = cache.by_prefix.get(&TablePrefix::of(db))?;
+        let (_, cached) = cache.by_prefix.get(&ReadableDocuments::of(db))?;
         cached.size
     }
 
@@ -94,7 +94,7 @@ impl DocumentCounts {
         db: &CouchDatabase,
         backlog: u64,
     ) -> Result<Option<u64>, CouchError> {
-        let cached = self.cache().open(&TablePrefix::of(db));
+        let cached = self.cache().open(&ReadableDocuments::of(db));
         let is_recent = cached.counted_at.is_some_and(|at| at.elapsed() < SIZE_LIFETIME);
         // Another call may take long to count a large database.
         if is_recent || (cached.is_large() && cached.is_being_counted()) {
@@ -120,8 +120,8 @@ impl DocumentCounts {
         goal: &Arc<VersionVector>,
         steps_max: u64,
     ) -> Result<OwnedMutexGuard<DocumentTally>, CouchError> {
-        let table_prefix = TablePrefix::of(db);
-        let mut cached = self.cache().open(&table_prefix);
+        let readable = ReadableDocuments::of(db);
+        let mut cached = self.cache().open(&readable);
         let mut tally = Arc::clone(&cached.tally).lock_owned().await;
         for _ in 0..steps_max {
             if tally.counted.covers(goal) {
@@ -136,13 +136,13 @@ impl DocumentCounts {
             });
             tally = stepped.await?;
             cached.hashes = tally.hashes();
-            self.cache().store(&table_prefix, cached.clone());
+            self.cache().store(&readable, cached.clone());
         }
         if tally.counted.covers(goal) {
             cached.hashes = tally.hashes();
             cached.size = Some(tally.size());
             cached.counted_at = Some(Instant::now());
-            self.cache().store(&table_prefix, cached);
+            self.cache().store(&readable, cached);
         }
         Ok(tally)
     }
@@ -154,22 +154,22 @@ impl DocumentCounts {
 }
 
 impl TallyCache {
-    /// Returns the tally of `table_prefix`, which is new if the cache has none.
-    fn open(&mut self, table_prefix: &TablePrefix) -> CachedTally {
+    /// Returns the tally of `readable`, which is new if the cache has none.
+    fn open(&mut self, readable: &ReadableDocuments) -> CachedTally {
         let cached =
-            self.by_prefix.get(table_prefix).map(|(_, cached)| cached.clone()).unwrap_or_default();
-        self.store(table_prefix, cached.clone());
+            self.by_prefix.get(readable).map(|(_, cached)| cached.clone()).unwrap_or_default();
+        self.store(readable, cached.clone());
         cached
     }
 
     /// Stores `cached` as the most recently used, and makes room for it.
-    fn store(&mut self, table_prefix: &TablePrefix, cached: CachedTally) {
-        self.remove(table_prefix);
+    fn store(&mut self, readable: &ReadableDocuments, cached: CachedTally) {
+        self.remove(readable);
         self.uses += 1;
         let rank = EvictionRank { is_large: cached.is_large(), used: self.uses };
-        self.weight += cached.hashes + TALLY_WEIGHT;
-        self.by_rank.insert(rank, table_prefix.clone());
-        self.by_prefix.insert(table_prefix.clone(), (rank, cached));
+        self.weight += cached.weight(readable);
+        self.by_rank.insert(rank, readable.clone());
+        self.by_prefix.insert(readable.clone(), (rank, cached));
         while self.weight > TALLIES_IDS_MAX
             && let Some((_, lowest)) = self.by_rank.pop_first()
         {
@@ -177,15 +177,22 @@ impl TallyCache {
         }
     }
 
-    fn remove(&mut self, table_prefix: &TablePrefix) {
-        if let Some((rank, cached)) = self.by_prefix.remove(table_prefix) {
+    fn remove(&mut self, readable: &ReadableDocuments) {
+        if let Some((rank, cached)) = self.by_prefix.remove(readable) {
             self.by_rank.remove(&rank);
-            self.weight -= cached.hashes + TALLY_WEIGHT;
+            self.weight -= cached.weight(readable);
         }
     }
 }
 
 impl CachedTally {
+    /// Returns its memory in hashes. That of an empty tally has room for one prefix.
+    fn weight(&self, readable: &ReadableDocuments) -> usize {
+        let further = readable.prefixes.iter().skip(1);
+        let bytes: usize = further.map(|prefix| prefix.len() + 2 * size_of::<Arc<str>>()).sum();
+        self.hashes + TALLY_WEIGHT + bytes / size_of::<u64>()
+    }
+
     fn is_being_counted(&self) -> bool {
         self.tally.try_lock().is_err()
     }
@@ -288,7 +295,7 @@ mod tests {
     fn store(cache: &mut TallyCache, prefix: &str, hashes: usize) {
         let table = TableId(Dot::new("a:0000000000000001:0".parse().unwrap(), 1));
         cache.store(
-            &TablePrefix { table, prefix: prefix.into() },
+            &ReadableDocuments { table, prefixes: [prefix].into_iter().collect() },
             CachedTally { hashes, ..CachedTally::default() },
         );
     }
@@ -299,7 +306,9 @@ mod tests {
         for prefix in ["b", "a", "b", "c"] {
             store(&mut cache, prefix, 400_000);
         }
-        assert!(cache.by_prefix.keys().map(|table_prefix| &table_prefix.prefix).eq(["b", "c"]));
+        assert!(
+            cache.by_prefix.keys().flat_map(|readable| readable.prefixes.iter()).eq(["b", "c"])
+        );
     }
 
     #[test]
@@ -309,7 +318,7 @@ mod tests {
         for user in 0..100_000 {
             store(&mut cache, &format!("{user}:"), 250);
         }
-        assert_eq!(cache.by_prefix.keys().next().unwrap().prefix, "");
+        assert!(cache.by_prefix.keys().next().unwrap().prefixes.is_all());
         assert_eq!(cache.by_prefix.len(), 1_001);
         assert_eq!(cache.by_rank.len(), 1_001);
         assert_eq!(cache.weight, TALLIES_IDS_MAX);

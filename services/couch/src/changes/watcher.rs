@@ -12,8 +12,9 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 use tombolo_actors::{ChangedKeys, RestrictedRegion};
 use tombolo_causality::VersionVector;
+use tombolo_replication::TableId;
 
-use super::TablePrefix;
+use super::ReadableDocuments;
 use crate::database::CouchDatabase;
 
 /// The entries in one read of the journal.
@@ -35,7 +36,8 @@ struct WatcherState {
 
 #[derive(Debug)]
 struct WaitingFeed {
-    table_prefix: TablePrefix,
+    readable: ReadableDocuments,
+    local_prefix: String,
     wake: Arc<Notify>,
     /// The watcher's position before the first change that concerned it.
     woken_at: Option<VersionVector>,
@@ -62,7 +64,8 @@ impl Watcher {
         let id = state.last_id;
         let wake = Arc::default();
         let waiter = WaitingFeed {
-            table_prefix: TablePrefix::of(db),
+            readable: ReadableDocuments::of(db),
+            local_prefix: db.prefixes.local.clone(),
             wake: Arc::clone(&wake),
             woken_at: None,
         };
@@ -70,8 +73,12 @@ impl Watcher {
         FeedWatch { watcher: Arc::clone(self), id, wake }
     }
 
-    pub(super) fn prefixes(&self) -> BTreeSet<TablePrefix> {
-        self.state().waiters.values().map(|waiter| waiter.table_prefix.clone()).collect()
+    pub(super) fn prefixes(&self) -> BTreeSet<(TableId, String)> {
+        self.state()
+            .waiters
+            .values()
+            .map(|waiter| (waiter.readable.table, waiter.local_prefix.clone()))
+            .collect()
     }
 
     async fn run(self: Arc<Self>, region: RestrictedRegion) {
@@ -96,8 +103,10 @@ impl WatcherState {
     /// Wakes the feeds that `changed` may concern. Ends the task if no feed is left.
     fn advance(&mut self, changed: &ChangedKeys) -> ControlFlow<()> {
         for waiter in self.waiters.values_mut() {
-            let TablePrefix { table, prefix } = &waiter.table_prefix;
-            if waiter.woken_at.is_none() && changed.may_touch(*table, prefix) {
+            let ReadableDocuments { table, prefixes } = &waiter.readable;
+            if waiter.woken_at.is_none()
+                && prefixes.iter().any(|prefix| changed.may_touch(*table, prefix))
+            {
                 waiter.woken_at = Some(self.position.clone());
                 waiter.wake.notify_one();
             }

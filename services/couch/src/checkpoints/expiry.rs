@@ -23,7 +23,7 @@ use tombolo_datatypes::{Checkpoint, Crdt, DataType, ItemState, JsonText, Revisio
 use tombolo_replication::{Key, TableId};
 
 use super::{CHECKPOINT_WAIT_MAX, JsonMembers};
-use crate::changes::{Feeds, TablePrefix};
+use crate::changes::Feeds;
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::metrics::CouchMetrics;
@@ -140,7 +140,7 @@ async fn keep_live_regularly(region: &RestrictedRegion, feeds: &Feeds) {
     loop {
         sleep(receipt_interval(region).min(LOOK_INTERVAL)).await;
         let mut kept = Ok(());
-        for TablePrefix { table, prefix } in feeds.live_prefixes() {
+        for (table, prefix) in feeds.live_prefixes() {
             let documents = region.local_documents(table);
             let renewed = keep_live(documents, &prefix, receipts_due_ms(region)).await;
             // A failure does not end the round, and only the first is reported.

@@ -32,7 +32,7 @@ fn replica(nth: usize) -> ReplicaId {
 }
 
 fn codec(table: u64, prefix: &str) -> SequenceCodec {
-    SequenceCodec::new(TableId(Dot::new(replica(0), table)), prefix)
+    SequenceCodec::new(TableId(Dot::new(replica(0), table)), &[prefix].into_iter().collect())
 }
 
 impl ModelRegion {

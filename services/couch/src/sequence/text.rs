@@ -1,13 +1,16 @@
 //! A client may bring the sequence of a dropped database, of another user or of another server. Trusting it would
 //! skip documents.
 //!
-//! So a sequence's checksum also covers the table's id and the client's key prefix. If it fails, the client starts from
-//! the beginning. A sequence travels as `NUMBER-BASE64`, and shared/protocol/FORMAT.md gives the bytes.
+//! So a sequence's checksum also covers the table's id and the prefixes that the client reads. If it fails, the client
+//! starts from the beginning, so one that has gained a prefix gets its old documents.
+//!
+//! A sequence travels as `NUMBER-BASE64`, and shared/protocol/FORMAT.md gives the bytes.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_replication::access::KeyPrefixes;
 use tombolo_replication::{Key, TableId};
 
 use super::{FeedPass, Order, PassPosition, Sequence};
@@ -16,7 +19,7 @@ use crate::error::CouchError;
 const FORMAT: u8 = 1;
 const CHECKSUM_BYTES: usize = 6;
 
-/// The encoder and decoder for one table and key prefix.
+/// The encoder and decoder for one table and the prefixes that a client reads.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SequenceCodec {
     checksum_key: [u8; blake3::KEY_LEN],
@@ -50,9 +53,17 @@ struct PassV1<'a> {
 }
 
 impl SequenceCodec {
-    pub(crate) fn new(TableId(dot): TableId, key_prefix: &str) -> Self {
-        let table_prefix = format!("{} {} {key_prefix}", dot.replica, dot.seq);
-        Self { checksum_key: blake3::hash(table_prefix.as_bytes()).into() }
+    pub(crate) fn new(TableId(dot): TableId, readable: &KeyPrefixes) -> Self {
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(format!("{} {} ", dot.replica, dot.seq).as_bytes());
+        for (nth, prefix) in readable.iter().enumerate() {
+            if nth > 0 {
+                // UTF-8 has no byte 255.
+                hasher.update(&[u8::MAX]);
+            }
+            hasher.update(prefix.as_bytes());
+        }
+        Self { checksum_key: hasher.finalize().into() }
     }
 
     /// Returns text that needs no escaping in JSON or in a URL. Clients show its number as progress.
@@ -77,7 +88,7 @@ impl SequenceCodec {
         Ok(self.decode_own(text).unwrap_or_default())
     }
 
-    /// Decodes a sequence, if it was issued for this table and key prefix.
+    /// Decodes a sequence, if it was issued for this table and these prefixes.
     pub(crate) fn decode_own(&self, text: &str) -> Option<Sequence> {
         let (_, encoded) = text.split_once('-')?;
         let bytes = URL_SAFE_NO_PAD.decode(encoded).ok()?;

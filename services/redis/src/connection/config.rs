@@ -64,12 +64,12 @@ fn set_keyspace_events(connection: &RedisConnection<'_>, value: &[u8]) -> Result
     let setting = String::from_utf8_lossy(value).parse::<KeyspaceEvents>().map_err(|error| {
         Reply::error(format!("ERR CONFIG SET failed: 'notify-keyspace-events': {error}"))
     })?;
-    let grant = connection.client.context.grant();
+    let grants = connection.client.context.grants();
     let events = &connection.server.events;
-    if grant.check_unconfined(Scope::Operate).is_ok() {
+    if grants.check_unconfined(Scope::Operate).is_ok() {
         events.set(|_| setting);
     } else {
-        grant.check_scope(Scope::Write).map_err(error_reply)?;
+        grants.check_some_table(Scope::Write).map_err(error_reply)?;
         events.set(|present| present.union(setting));
     }
     Ok(())
@@ -86,7 +86,7 @@ impl RedisConnection<'_> {
             ("resetstat", []) => {
                 self.client
                     .context
-                    .grant()
+                    .grants()
                     .check_unconfined(Scope::Operate)
                     .map_err(error_reply)?;
                 self.share_facts();

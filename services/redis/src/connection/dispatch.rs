@@ -96,7 +96,7 @@ impl RedisConnection<'_> {
         }
         if matches!(&request, AdmittedRequest::Data(invocation) if invocation.command.access == KeyAccess::Write)
         {
-            self.client.context.grant().check_scope(Scope::Write).map_err(error_reply)?;
+            self.client.context.grants().check_some_table(Scope::Write).map_err(error_reply)?;
         }
         // In a transaction `PUBSUB` runs after the writes, which is too late to refuse it.
         if let ("pubsub", AdmittedRequest::Other(_, words)) = (name, &request) {

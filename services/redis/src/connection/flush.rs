@@ -1,7 +1,9 @@
 //! `FLUSHDB` and `FLUSHALL` delete a page of keys at a time, because one change could not hold them all.
 //!
+//! They delete the keys that the client may both read and write.
 //! They check every grant and home first. After the first deletion, any error is `UNCONFIRMED`.
 
+use tombolo_datatypes::redis::key_text;
 use tombolo_redis_executor::{
     DeletionProgress, Invocation, PipelineAuthor, Unit, error_reply, table_of,
 };
@@ -25,13 +27,17 @@ impl RedisConnection<'_> {
         arguments: &[Bytes],
     ) -> CommandResult {
         check_mode(arguments)?;
-        self.client.context.grant().check_scope(Scope::Write).map_err(error_reply)?;
+        self.client.context.grants().check_some_table(Scope::Write).map_err(error_reply)?;
         let mut databases = databases.to_vec();
         databases.retain(|database| {
             self.client
                 .table(table_of(*database))
                 .is_some_and(|table| table.shape.data_type.is_redis())
         });
+        for &database in &databases {
+            let grants = self.client.context.grants();
+            grants.check_some_key(Scope::Write, table_of(database)).map_err(error_reply)?;
+        }
         // The first database is checked by its first page.
         for &database in databases.iter().skip(1) {
             self.scan(database, NO_CURSOR, b"1").await?;
@@ -52,8 +58,8 @@ impl RedisConnection<'_> {
     }
 
     fn invalidate_flushed(&self, databases: &mut Vec<usize>) {
-        let prefix = &self.client.context.grant().key_prefix;
-        self.server.with_tracking(|table| table.invalidate_flushed(databases, prefix));
+        let grants = self.client.context.grants();
+        self.server.with_tracking(|table| table.invalidate_flushed(databases, grants));
         databases.clear();
     }
 
@@ -71,7 +77,9 @@ impl RedisConnection<'_> {
                 Reply::Bulk(key) => Ok(key),
                 _ => Err(invalid_page()),
             });
-            let keys: Vec<_> = keys.collect::<Result<_, _>>()?;
+            let mut keys: Vec<_> = keys.collect::<Result<_, _>>()?;
+            let grants = self.client.context.grants();
+            keys.retain(|key| grants.allows(Scope::Write, table_of(database), &key_text(key)));
             flushed.push(database);
             Box::pin(self.client.delete_keys(database, &keys, progress)).await?;
             if *next == *NO_CURSOR {

@@ -96,8 +96,11 @@ impl RedisConnection<'_> {
     fn reaches(&self, other: &ClientFacts, scopes: &[Scope]) -> bool {
         let Some(own) = &self.client.context.principal else { return true };
         // One subject can have JWTs with different grants.
-        other.principal.as_ref().is_some_and(|other| other.id == own.id && other.grant == own.grant)
-            || scopes.iter().any(|scope| own.grant.check_unconfined(*scope).is_ok())
+        other
+            .principal
+            .as_ref()
+            .is_some_and(|other| other.id == own.id && other.grants == own.grants)
+            || scopes.iter().any(|scope| own.grants.check_unconfined(*scope).is_ok())
     }
 
     pub(super) fn list_clients(&self, arguments: &[Bytes]) -> CommandResult {

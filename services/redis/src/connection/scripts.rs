@@ -104,7 +104,7 @@ impl RedisConnection<'_> {
             ("exists", [_, ..]) => Ok(exists),
             ("flush", mode) => {
                 check_mode(mode)?;
-                self.client.context.grant().check_unconfined(Scope::Write).map_err(error_reply)?;
+                self.client.context.grants().check_unconfined(Scope::Write).map_err(error_reply)?;
                 if let Some(multi) = &mut self.multi {
                     multi.scripts = QueuedScripts { is_flushed: true, ..QueuedScripts::default() };
                 }

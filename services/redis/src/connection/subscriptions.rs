@@ -239,7 +239,7 @@ impl RedisConnection<'_> {
         if by != SubscribeBy::Name || !notifications::is_of_one_key(name) {
             check_lengths(name, &[])?;
         }
-        self.client.context.grant().check_scope(Scope::Read).map_err(error_reply)
+        self.client.context.grants().check_some_table(Scope::Read).map_err(error_reply)
     }
 
     fn check_channel(&self, by: SubscribeBy, name: &[u8]) -> Result<(), Reply> {
@@ -248,6 +248,6 @@ impl RedisConnection<'_> {
             return Ok(());
         }
         // A pattern must be granted whatever it matches, so only its literal start counts.
-        check_grant(self.client.context.grant(), Scope::Read, by.literal(name))
+        check_grant(self.client.context.grants(), Scope::Read, by.literal(name))
     }
 }

@@ -92,7 +92,7 @@ impl RedisConnection<'_> {
     }
 
     fn start_tracking(&mut self, options: TrackingOptions) -> Result<(), Reply> {
-        self.client.context.grant().check_scope(Scope::Read).map_err(error_reply)?;
+        self.client.context.grants().check_some_table(Scope::Read).map_err(error_reply)?;
         if options.redirect.is_some_and(|id| self.visible_client(id).is_none()) {
             return Err(Reply::error("ERR The client ID you want redirect to does not exist"));
         }
@@ -171,7 +171,7 @@ impl RedisConnection<'_> {
     }
 
     pub(super) fn set_tracked_keys_max(&self, value: &[u8]) -> Result<(), Reply> {
-        self.client.context.grant().check_unconfined(Scope::Operate).map_err(error_reply)?;
+        self.client.context.grants().check_unconfined(Scope::Operate).map_err(error_reply)?;
         let Ok(keys_max) = integer(value)?.try_into() else {
             return Err(Reply::error("ERR tracking-table-max-keys cannot be negative"));
         };

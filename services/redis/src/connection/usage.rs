@@ -16,9 +16,8 @@ impl RedisConnection<'_> {
     pub(super) async fn info_after_count(&mut self, asked: &[Bytes]) -> CommandResult {
         let region = &self.server.region;
         let context = &self.client.context;
-        if context.grant().key_prefix.is_empty() {
+        if (0..DATABASES).any(|database| context.grants().may_read(table_of(database), "")) {
             region.await_redis_sizes().await;
-            return self.info(asked);
         }
         let mut sizes = Vec::new();
         for table in (0..DATABASES).map(table_of) {
@@ -35,7 +34,7 @@ impl RedisConnection<'_> {
     pub(super) fn maxmemory(&self) -> u64 {
         let name = table_of(self.client.database);
         let view = self.server.region.view();
-        let is_granted = self.client.context.grant().covers_table(name);
+        let is_granted = self.client.context.grants().may_see_definition(name);
         let table = view.catalog().by_name(name).filter(|_| is_granted);
         table.and_then(|table| table.shape.schema.bytes_max).unwrap_or(0)
     }

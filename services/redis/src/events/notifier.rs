@@ -10,6 +10,7 @@ use tombolo_actors::{AtomicTransitions, DeadlineEntry, Transition, host};
 use tombolo_datatypes::redis::key_bytes;
 use tombolo_keyspace::{EventClass, KeyEvent};
 use tombolo_redis_executor::{CommandEvents, DATABASES, PipelineAuthor, table_of};
+use tombolo_replication::access::Grants;
 use tombolo_settings::KeyspaceEvents;
 
 use super::databases::DatabaseTables;
@@ -156,7 +157,7 @@ impl<'a> Notifier<'a> {
         };
         self.server.with_tracking(|table| {
             if commands.log.has_flushed {
-                table.invalidate_flushed(&[database], "");
+                table.invalidate_flushed(&[database], &Grants::ALL);
             } else if table.counts().clients > 0 {
                 sort_as_written(&mut keys, &commands.log.events);
                 table.invalidate(&keys, author);

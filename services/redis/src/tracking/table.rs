@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use lru::LruCache;
 use tombolo_redis_executor::table_of;
-use tombolo_replication::access::{Grant, Principal};
+use tombolo_replication::access::{Grants, Principal, Scope};
 use tombolo_resp::{Bytes, Reply};
 
 use super::{DatabaseKey, TrackingMode, TrackingOptions};
@@ -152,7 +152,7 @@ impl TrackingTable {
     pub(crate) fn set_principal(&mut self, client: usize, principal: Arc<Principal>) {
         let Some(tracker) = self.trackers.get_mut(&client) else { return };
         let has_same_grant =
-            tracker.principal.as_ref().is_some_and(|old| old.grant == principal.grant);
+            tracker.principal.as_ref().is_some_and(|old| old.grants == principal.grants);
         tracker.principal = Some(principal);
         if !has_same_grant {
             self.invalidate_client(client);
@@ -242,22 +242,23 @@ impl TrackingTable {
         self.invalidate_granted(|_| true);
     }
 
-    /// Invalidates all keys of the clients that may read one with `prefix` in `databases`.
-    pub(crate) fn invalidate_flushed(&mut self, databases: &[usize], prefix: &str) {
+    /// Invalidates all keys of the clients that may read one that `flusher` may write in `databases`.
+    pub(crate) fn invalidate_flushed(&mut self, databases: &[usize], flusher: &Grants) {
         if databases.is_empty() {
             return;
         }
-        self.invalidate_granted(|grant| {
-            let overlaps =
-                prefix.starts_with(&grant.key_prefix) || grant.key_prefix.starts_with(prefix);
-            overlaps && databases.iter().any(|database| grant.covers_table(table_of(*database)))
+        let tables = databases.iter().map(|database| table_of(*database));
+        let flushed: Vec<_> =
+            tables.map(|table| (table, flusher.prefixes(Scope::Write, table))).collect();
+        self.invalidate_granted(|grants| {
+            flushed.iter().any(|(table, keys)| grants.prefixes(Scope::Read, table).overlaps(keys))
         });
     }
 
-    fn invalidate_granted(&mut self, is_affected: impl Fn(&Grant) -> bool) {
+    fn invalidate_granted(&mut self, is_affected: impl Fn(&Grants) -> bool) {
         let mut affected = Vec::new();
         for (client, tracker) in &mut self.trackers {
-            if tracker.principal.as_ref().is_none_or(|principal| is_affected(&principal.grant)) {
+            if tracker.principal.as_ref().is_none_or(|principal| is_affected(&principal.grants)) {
                 affected.push((*client, core::mem::take(&mut tracker.keys)));
             }
         }

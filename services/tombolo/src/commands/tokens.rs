@@ -11,7 +11,7 @@ use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde_json::json;
 use tombolo_actors::NewToken;
 use tombolo_bodies::tokens::{NewTokenBody, TokenBody, TokensBody};
-use tombolo_replication::access::{Grant, Principal, RequestLimits, TokenId};
+use tombolo_replication::access::{Grants, Principal, RequestLimits, TokenId};
 use tombolo_server::logging::print_note;
 use tombolo_storage::{token_file, with_causes};
 
@@ -114,7 +114,7 @@ fn recover(
     }
     let new = NewToken {
         name: name.to_owned(),
-        grant: Grant::ALL,
+        grants: Grants::ALL,
         limits: RequestLimits::default(),
         lifetime,
     };

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use tombolo_actors::NewToken;
-use tombolo_replication::access::{Grant, RequestLimits};
+use tombolo_replication::access::{Grants, RequestLimits};
 use tombolo_settings::Settings;
 use tombolo_settings::{TlsMode, TlsSettings};
 use tombolo_storage::token_file;
@@ -60,7 +60,7 @@ pub(super) fn require_tokens(regions: &mut [Settings]) -> anyhow::Result<String>
     let issuer = regions.first().context("a token needs a region")?.region.name;
     let new = NewToken {
         name: "demo".to_owned(),
-        grant: Grant::ALL,
+        grants: Grants::ALL,
         limits: RequestLimits::default(),
         lifetime: None,
     };

@@ -267,6 +267,9 @@ fn tokens_and_principals() {
     golden("token", access::secret().reveal().as_bytes());
     let text = golden("principal", encode_principal(&access::principal()).unwrap().as_bytes());
     assert_eq!(decode_principal(str::from_utf8(&text).unwrap()), Ok(access::principal()));
+    let several = access::principal_of_several_grants();
+    let text = golden("principal-grants", encode_principal(&several).unwrap().as_bytes());
+    assert_eq!(decode_principal(str::from_utf8(&text).unwrap()), Ok(several));
     for (name, request) in access::requests() {
         assert_eq!(TokenRequest::decode(&golden(name, &request.encode().unwrap())), Ok(request));
     }
@@ -370,6 +373,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain([
         "token",
         "principal",
+        "principal-grants",
         "token-pull",
         "token-push",
         "token-reply",

@@ -1,4 +1,4 @@
-//! A grant holds a principal's scopes, and confines them to some tables and keys.
+//! A grant holds some scopes, and confines them to some tables and keys. A principal has [several](super::Grants).
 
 use core::fmt;
 use core::str::FromStr;
@@ -6,7 +6,7 @@ use core::str::FromStr;
 use super::{Scope, Scopes};
 use crate::TableName;
 
-/// The permissions of a principal.
+/// One permission of a principal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Grant {
     /// The kinds of request.
@@ -26,29 +26,6 @@ pub struct TablePattern(String);
 #[error("expected a table's name, or the start of one followed by *")]
 pub struct TablePatternError;
 
-/// The reason why a grant does not cover a request.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Denial {
-    /// The kind of request is not granted.
-    #[error("the token lacks the scope {0}")]
-    Scope(Scope),
-    /// The table is not granted.
-    #[error("the token has no access to this table")]
-    Table,
-    /// Another table of its group is not granted.
-    #[error("this call affects a group, and the token lacks access to some of its tables")]
-    Group,
-    /// A key is not granted.
-    #[error("the token is confined to keys that begin with {prefix:?}")]
-    Key {
-        /// The granted prefix.
-        prefix: String,
-    },
-    /// The request concerns all tables.
-    #[error("this call needs a token without `tables` and `key_prefix`")]
-    Confined,
-}
-
 impl Grant {
     /// The grant of everything.
     pub const ALL: Self =
@@ -57,45 +34,23 @@ impl Grant {
     /// The most table patterns of one grant.
     pub const TABLES_MAX: usize = 64;
 
-    /// Checks that `scope` is granted.
-    pub fn check_scope(&self, scope: Scope) -> Result<(), Denial> {
-        if self.scopes.allows(scope) { Ok(()) } else { Err(Denial::Scope(scope)) }
+    /// Returns true if it has `scope` for all keys of `table` that begin with `key`.
+    pub fn allows(&self, scope: Scope, table: &str, key: &str) -> bool {
+        self.allows_some_key(scope, table) && key.starts_with(&self.key_prefix)
     }
 
-    /// Checks that `table` is granted.
-    pub fn check_table(&self, table: &str) -> Result<(), Denial> {
-        if self.covers_table(table) { Ok(()) } else { Err(Denial::Table) }
+    /// Returns true if it has `scope` for the keys of its prefix in `table`.
+    pub fn allows_some_key(&self, scope: Scope, table: &str) -> bool {
+        self.scopes.allows(scope) && self.covers_table(table)
     }
 
-    /// Checks that `scope` is granted for all keys of `table` that begin with `key`.
-    pub fn check(&self, scope: Scope, table: &str, key: &str) -> Result<(), Denial> {
-        self.check_scope(scope)?;
-        self.check_table(table)?;
-        if self.covers_key(key) {
-            return Ok(());
-        }
-        Err(Denial::Key { prefix: self.key_prefix.clone() })
+    /// Returns true if both have the same scopes and tables.
+    pub fn differs_only_in_prefix(&self, other: &Self) -> bool {
+        self.scopes == other.scopes && self.tables == other.tables
     }
 
-    /// Checks that `scope` is granted for all tables and keys.
-    pub fn check_unconfined(&self, scope: Scope) -> Result<(), Denial> {
-        self.check_scope(scope)?;
-        // Only `*` matches the empty name.
-        if self.covers_table("") && self.covers_key("") { Ok(()) } else { Err(Denial::Confined) }
-    }
-
-    /// Returns true if the item may be read.
-    pub fn may_read(&self, table: &str, key: &str) -> bool {
-        self.scopes.allows(Scope::Read) && self.covers_table(table) && self.covers_key(key)
-    }
-
-    /// Returns true if `table` is granted.
-    pub fn covers_table(&self, table: &str) -> bool {
+    pub(super) fn covers_table(&self, table: &str) -> bool {
         self.tables.as_ref().is_none_or(|all| all.iter().any(|pattern| pattern.matches(table)))
-    }
-
-    fn covers_key(&self, key: &str) -> bool {
-        key.starts_with(&self.key_prefix)
     }
 }
 
@@ -137,37 +92,6 @@ impl fmt::Display for TablePattern {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn grant(scope: Scope, tables: &[&str], key_prefix: &str) -> Grant {
-        let tables = Some(tables.iter().map(|text| text.parse().unwrap()).collect());
-        Grant { scopes: Scopes::of(scope), tables, key_prefix: key_prefix.to_owned() }
-    }
-
-    #[test]
-    fn a_request_needs_scope_table_and_key() {
-        let grant = grant(Scope::Read, &["carts", "app_*"], "alice/");
-        for table in ["carts", "app_", "app_notes"] {
-            assert_eq!(grant.check(Scope::Read, table, "alice/1"), Ok(()), "{table}");
-            assert!(grant.may_read(table, "alice/") && !grant.may_read(table, "alice"));
-        }
-        for table in ["cart", "carts2", "app", "", "*"] {
-            assert_eq!(grant.check(Scope::Read, table, "alice/1"), Err(Denial::Table), "{table}");
-        }
-        let outside = Denial::Key { prefix: "alice/".to_owned() };
-        assert_eq!(grant.check(Scope::Read, "carts", "bob/1"), Err(outside));
-        assert_eq!(grant.check(Scope::Write, "carts", "alice/1"), Err(Denial::Scope(Scope::Write)));
-    }
-
-    #[test]
-    fn a_confined_administrator_cannot_act_on_the_cluster() {
-        let check = |tables, prefix| {
-            grant(Scope::Administer, tables, prefix).check_unconfined(Scope::Administer)
-        };
-        assert_eq!(check(&["a", "*"], ""), Ok(()));
-        assert_eq!(check(&["a*"], ""), Err(Denial::Confined));
-        assert_eq!(check(&[], ""), Err(Denial::Confined));
-        assert_eq!(check(&["*"], "k"), Err(Denial::Confined));
-    }
 
     #[test]
     fn a_star_ends_a_pattern() {

@@ -10,6 +10,9 @@ use tombolo_causality::RegionId;
 
 use super::Principal;
 
+/// The stored size of a grant beside its prefix and its table patterns.
+const GRANT_BYTES: usize = 8;
+
 /// The public name of a token. Its text ends in a checksum, so a mistyped id names no token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TokenId(pub u64);
@@ -148,6 +151,14 @@ impl Token {
         let issued = self.issued.clone().filter(|_| self.issued == other.issued);
         let expires_at_ms = self.expires_at_ms.into_iter().chain(other.expires_at_ms).min();
         Self { id: self.id, expires_at_ms, issued }
+    }
+
+    /// Returns an upper bound on the stored size of its grants.
+    pub(super) fn grant_bytes(&self) -> usize {
+        self.issued.as_ref().map_or(0, |issued| {
+            let grants = &issued.principal.grants;
+            grants.bytes() + GRANT_BYTES * grants.as_slice().len()
+        })
     }
 
     /// Returns true if the token's time has ended at `now_ms`.

@@ -31,6 +31,10 @@ impl TokenSet {
     pub const TOKENS_MAX: usize = 10_000;
     /// The most records, with those of revoked and expired tokens.
     pub const RECORDS_MAX: usize = 100_000;
+    /// The most bytes of all records' grants. It keeps the file of tokens readable.
+    pub const GRANT_BYTES_MAX: usize = 512 << 20;
+    /// The most bytes of one page's grants. The page then fits the smallest frame.
+    const PAGE_GRANT_BYTES_MAX: usize = 1 << 20;
     /// The most records of one page.
     pub const PAGE_RECORDS_MAX: usize = 256;
     /// The time for which an expired token is kept, so that no slightly wrong clock forgets a revocation.
@@ -63,7 +67,9 @@ impl TokenSet {
 
     /// Returns true if another token may be issued at `now_ms`.
     pub fn has_room(&self, now_ms: u64) -> bool {
-        self.count_valid(now_ms) < Self::TOKENS_MAX && self.records.len() < Self::RECORDS_MAX
+        self.count_valid(now_ms) < Self::TOKENS_MAX
+            && self.records.len() < Self::RECORDS_MAX
+            && self.iter().map(Token::grant_bytes).sum::<usize>() < Self::GRANT_BYTES_MAX
     }
 
     /// Returns the set with `tokens` joined in, or `None` if they bring nothing new. The result lacks the
@@ -94,8 +100,14 @@ impl TokenSet {
             later.extend(self.records.values().filter(|(changed, _)| *changed > revision));
             later.sort_unstable_by_key(|(changed, _)| *changed);
         }
-        let next = later.get(Self::PAGE_RECORDS_MAX).map(|(changed, _)| changed - 1);
-        later.truncate(Self::PAGE_RECORDS_MAX);
+        let mut bytes = 0;
+        let fitting = later.iter().take(Self::PAGE_RECORDS_MAX).take_while(|(_, token)| {
+            bytes += token.grant_bytes();
+            bytes <= Self::PAGE_GRANT_BYTES_MAX
+        });
+        let count = fitting.count();
+        let next = later.get(count).map(|(changed, _)| changed - 1);
+        later.truncate(count);
         TokenPage {
             tokens: later.into_iter().map(|(_, token)| token.clone()).collect(),
             revision: next.unwrap_or(self.revision),
@@ -109,7 +121,7 @@ mod tests {
     use tombolo_causality::RegionId;
 
     use super::*;
-    use crate::access::{Grant, Issued, RequestLimits};
+    use crate::access::{Grant, Grants, Issued, RequestLimits};
 
     fn secret(id: u64) -> Secret {
         Secret::new(TokenId(id), [7; 32])
@@ -118,7 +130,7 @@ mod tests {
     fn token(id: u64, expires_at_ms: Option<u64>) -> Token {
         let name = id.to_string();
         let limits = RequestLimits::default();
-        let principal = Arc::new(Principal { id: name.clone(), name, grant: Grant::ALL, limits });
+        let principal = Arc::new(Principal { id: name.clone(), name, grants: Grants::ALL, limits });
         let hash = secret(id).hash().into();
         let region = RegionId::new("a").unwrap();
         let issued = Some(Issued { hash, at_ms: 0, region, principal });
@@ -181,6 +193,20 @@ mod tests {
             set.iter().map(|token| token.id.0).collect::<Vec<_>>()
         };
         assert_eq!((ids(kept + 9), ids(kept + 10)), (vec![1, 2], vec![2]));
+    }
+
+    #[test]
+    fn large_grants_fill_a_page_and_the_set_sooner() {
+        let mut large = token(0, Some(10));
+        let grants = vec![Grant { key_prefix: "k".repeat(504), ..Grant::ALL }; 64];
+        Arc::make_mut(&mut large.issued.as_mut().unwrap().principal).grants =
+            Grants::new(grants).unwrap();
+        let tokens: Vec<_> =
+            (0..16_384).map(|id| Token { id: TokenId(id), ..large.clone() }).collect();
+        let set = TokenSet::default().joined(&tokens[1..], 0).unwrap();
+        assert_eq!(set.page(set.page(0).revision).tokens, tokens[33..65]);
+        assert!(set.has_room(10));
+        assert!(!set.joined(&tokens[..1], 0).unwrap().has_room(10));
     }
 
     #[test]

@@ -9,7 +9,6 @@ use tokio::time::Instant;
 use tombolo_agreement::Leadership;
 use tombolo_datatypes::{DataType, ItemState, Operation, OperationError};
 use tombolo_replication::ItemKey;
-use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRefusal};
 use tombolo_replication::request::{EntryResult, ErrorCode, WriteOptions};
 use tombolo_storage::View;
@@ -139,7 +138,9 @@ impl<'a> ClientCall<'a> {
             borrower.get_or_insert_with(|| self.borrower(&command));
         let loans = adjustments.iter_mut().map(async |Adjustment { index, amount, waiting }| {
             let covered = self.region.borrow(waiting, *amount, *deadline).await;
-            covered.map_err(|error| self.hide_amounts(error).among(*index, command.items.len()))
+            let item = &command.items[*index].item;
+            covered
+                .map_err(|error| self.hide_amounts(item, error).among(*index, command.items.len()))
         });
         match join_all(loans).await.into_iter().collect() {
             // An earlier attempt of this call may have taken the last units meanwhile.
@@ -168,8 +169,8 @@ impl<'a> ClientCall<'a> {
     }
 
     /// Leaves the counter's amounts out of `error`, unless the principal may read them.
-    fn hide_amounts(&self, mut error: RequestError) -> RequestError {
-        if self.context.grant().scopes.allows(Scope::Read) {
+    fn hide_amounts(&self, item: &ItemKey, mut error: RequestError) -> RequestError {
+        if self.context.may_read(self.region, item) {
             return error;
         }
         match &mut error {

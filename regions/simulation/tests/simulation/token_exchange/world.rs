@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tombolo_causality::RegionId;
 use tombolo_protocol::{TokenFile, TokenReply, TokenRequest};
 use tombolo_replication::access::{
-    Grant, Issued, Principal, RequestLimits, Secret, Token, TokenId, TokenSet,
+    Grants, Issued, Principal, RequestLimits, Secret, Token, TokenId, TokenSet,
 };
 use tombolo_simulation::Random;
 
@@ -163,7 +163,7 @@ impl TokenWorld {
         let expires_at_ms = self.random.one_in(2).then(|| at_ms + self.random.below(10 * DAY_MS));
         let name = id.0.to_string();
         let limits = RequestLimits::default();
-        let principal = Arc::new(Principal { id: name.clone(), name, grant: Grant::ALL, limits });
+        let principal = Arc::new(Principal { id: name.clone(), name, grants: Grants::ALL, limits });
         let hash = secret.hash().into();
         let region = RegionId::new(&format!("r{at}")).unwrap();
         self.issued.push((secret, expires_at_ms));

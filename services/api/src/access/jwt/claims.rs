@@ -73,7 +73,7 @@ pub(super) fn principal(settings: &Jwt, claims: &Claims) -> Result<Principal, Ba
     Ok(Principal {
         name: id.clone(),
         id,
-        grant: Grant { scopes, tables: Some(tables), key_prefix },
+        grants: Grant { scopes, tables: Some(tables), key_prefix }.into(),
         limits,
     })
 }
@@ -137,7 +137,8 @@ mod tests {
             key_prefix: "users/{sub}/".parse().unwrap(),
             ..Jwt::default()
         };
-        principal(&settings, claims.as_object().unwrap()).map(|principal| principal.grant)
+        principal(&settings, claims.as_object().unwrap())
+            .map(|principal| principal.grants.as_slice()[0].clone())
     }
 
     #[test]
@@ -146,9 +147,10 @@ mod tests {
             "https://a.example/tables": "* app_notes secrets"});
         let grant = grant(&claims).unwrap();
         assert_eq!(grant.scopes.iter().collect::<Vec<_>>(), [Scope::Read]);
-        assert!(grant.may_read("app_carts", "users/al/1"));
+        assert!(grant.allows(Scope::Read, "app_carts", "users/al/1"));
         assert!(
-            !grant.may_read("secrets", "users/al/1") && !grant.may_read("app_carts", "users/alf/1")
+            !grant.allows(Scope::Read, "secrets", "users/al/1")
+                && !grant.allows(Scope::Read, "app_carts", "users/alf/1")
         );
     }
 
@@ -164,7 +166,9 @@ mod tests {
             [("Shop Admin", &[Scope::Read][..]), ("shop admin", &[]), ("write", &[])]
         {
             let claims = json!({"sub": "al", "access": {"shop.example": {"roles": [role]}}});
-            let grant = principal(&settings, claims.as_object().unwrap()).unwrap().grant;
+            let grant =
+                principal(&settings, claims.as_object().unwrap()).unwrap().grants.as_slice()[0]
+                    .clone();
             assert_eq!(grant.scopes.iter().collect::<Vec<_>>(), scopes, "{role}");
         }
     }

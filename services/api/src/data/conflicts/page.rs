@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tombolo_datatypes::Outcome;
 use tombolo_protocol::ConflictCursor;
-use tombolo_replication::access::{Grant, Scope};
+use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::{
     ConflictId, ConflictRecord, ItemKey, Key, RecordedWrite, TableDefinition, conflicts,
 };
@@ -21,7 +21,7 @@ const BYTES_MAX: usize = 4 << 20;
 /// The filters and the position of a listing.
 #[derive(Debug)]
 pub(super) struct ConflictQuery {
-    pub(super) grant: Grant,
+    pub(super) grants: Grants,
     pub(super) table: Option<Arc<TableDefinition>>,
     /// Without `table`, the key is looked up in every table.
     pub(super) key: Option<Key>,
@@ -50,7 +50,7 @@ pub(super) struct ConflictPage {
 pub(super) fn page(view: &View, query: &ConflictQuery) -> Result<ConflictPage, StorageError> {
     let mut page = ConflictPage::default();
     let from = query.start.as_ref().map(|cursor| &cursor.item);
-    let items = items(view, &query.grant, query.table.as_ref(), query.key.as_ref(), from)?;
+    let items = items(view, &query.grants, query.table.as_ref(), query.key.as_ref(), from)?;
     for (at, item) in items.enumerate() {
         let item = item?;
         if at == ITEMS_MAX {
@@ -70,24 +70,27 @@ type Items<'a> = Box<dyn Iterator<Item = Result<ContestedItem, StorageError>> + 
 /// Returns the readable items that may have conflicts, starting at `from`, in one table or in all tables in order.
 fn items<'a>(
     view: &'a View,
-    grant: &'a Grant,
+    grants: &'a Grants,
     table: Option<&'a Arc<TableDefinition>>,
     key: Option<&'a Key>,
     from: Option<&'a ItemKey>,
 ) -> Result<Items<'a>, StorageError> {
-    if key.is_none() && grant.check_unconfined(Scope::Read).is_ok() {
+    if key.is_none() && grants.check_unconfined(Scope::Read).is_ok() {
         return Ok(Box::new(view.contested(table, from)?));
     }
     let is_selected = |candidate: &&Arc<TableDefinition>| {
         table.is_none_or(|table| table.id == candidate.id)
             && from.is_none_or(|from| from.table <= candidate.id)
-            && grant.may_read(candidate.name.as_str(), key.map_or(&grant.key_prefix, Key::as_str))
+            && key.is_none_or(|key| grants.may_read(candidate.name.as_str(), key.as_str()))
     };
     let mut tables: Vec<_> = view.catalog().iter().filter(is_selected).collect();
     tables.sort_unstable_by_key(|table| table.id);
     let tables = tables.into_iter();
     let Some(key) = key else {
-        let items = tables.flat_map(move |table| with_prefix(view, table, &grant.key_prefix, from));
+        let items = tables.flat_map(move |table| {
+            let prefixes = grants.prefixes(Scope::Read, table.name.as_str()).into_shared();
+            prefixes.flat_map(move |prefix| with_prefix(view, table, prefix, from))
+        });
         return Ok(Box::new(items));
     };
     Ok(Box::new(tables.map(move |table| {
@@ -101,19 +104,20 @@ fn items<'a>(
 fn with_prefix<'a>(
     view: &'a View,
     table: &'a Arc<TableDefinition>,
-    prefix: &'a str,
+    prefix: Arc<str>,
     from: Option<&ItemKey>,
 ) -> Items<'a> {
-    let first = Key::new(prefix).ok().map(|key| ItemKey { table: table.id, key });
+    let first = Key::new(&prefix).ok().map(|key| ItemKey { table: table.id, key });
     let start = from.filter(|from| from.table == table.id).cloned().max(first);
     let has_key = |found: &Result<ContestedItem, _>, test: &dyn Fn(&str) -> bool| {
         found.as_ref().is_ok_and(|found| test(found.item.key.as_str()))
     };
+    let lowest = Arc::clone(&prefix);
     match view.contested(Some(table), start.as_ref()) {
         Ok(items) => Box::new(
             items
-                .skip_while(move |found| has_key(found, &|key| key < prefix))
-                .take_while(move |found| !has_key(found, &|key| !key.starts_with(prefix))),
+                .skip_while(move |found| has_key(found, &|key| key < &*lowest))
+                .take_while(move |found| !has_key(found, &|key| !key.starts_with(&*prefix))),
         ),
         Err(error) => Box::new(core::iter::once(Err(error))),
     }
@@ -122,13 +126,13 @@ fn with_prefix<'a>(
 /// Finds a conflict by id. `table` and `key` narrow the search.
 pub(super) fn find(
     view: &View,
-    grant: &Grant,
+    grants: &Grants,
     id: ConflictId,
     table: Option<&Arc<TableDefinition>>,
     key: Option<&Key>,
     expiry_ms: u64,
 ) -> Result<Option<FoundConflict>, StorageError> {
-    for item in items(view, grant, table, key, None)? {
+    for item in items(view, grants, table, key, None)? {
         let item = item?;
         if let Some(record) = records(&item, expiry_ms).into_iter().find(|record| record.id == id) {
             return Ok(Some(FoundConflict { table: item.table, key: item.item.key, record }));

@@ -9,7 +9,7 @@ use tombolo_actors::host::permits::run_blocking;
 use tombolo_actors::host::reads::read_item;
 use tombolo_datatypes::{Operation, SettleAction, Settlement};
 use tombolo_protocol::encode_version;
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::Grants;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions, Written, WrittenItem};
 use tombolo_replication::{ConflictId, ItemKey, Key};
@@ -38,7 +38,7 @@ pub(crate) async fn settle(
     let id: ConflictId = id.parse().map_err(|_| Problem::NoSuchConflict)?;
     let query = request.query();
     let span = request.span;
-    let grant = request.context.grant().clone();
+    let grants = request.context.grants().clone();
     let mut client = request.client(cx, &[]);
     client
         .catch_up(None, condition.as_ref().and_then(Condition::named).as_ref(), guarantees)
@@ -51,7 +51,7 @@ pub(crate) async fn settle(
     let written = if let Some(written) = recalled {
         written
     } else {
-        let found = find(cx, grant, id, query).await?;
+        let found = find(cx, grants, id, query).await?;
         let operation = Operation::Settle(Settlement {
             element: found.record.element,
             dot: found.record.lost.written.dot,
@@ -73,7 +73,7 @@ pub(crate) async fn settle(
 
 async fn find(
     cx: &ApiContext,
-    grant: Grant,
+    grants: Grants,
     id: ConflictId,
     query: Query<'_>,
 ) -> Result<FoundConflict, Problem> {
@@ -88,13 +88,13 @@ async fn find(
             Some(table) => read_item(&view, &ItemKey { table: table.id, key: key.clone() }).await?,
             None => None,
         };
-        if let Some(found) = page::find(&view, &grant, id, table, Some(&key), expiry_ms)? {
+        if let Some(found) = page::find(&view, &grants, id, table, Some(&key), expiry_ms)? {
             return Ok(found);
         }
     }
     let permit = cx.conflict_search_permits.acquire().await?;
     let view = cx.region.view();
-    let found = run_blocking(permit, move || page::find(&view, &grant, id, None, None, expiry_ms))
+    let found = run_blocking(permit, move || page::find(&view, &grants, id, None, None, expiry_ms))
         .await??;
     found.ok_or(Problem::NoSuchConflict)
 }

@@ -6,7 +6,7 @@
 use tombolo_actors::{ConfirmationScope, SubmitError, TableAnswer, TableError};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::TableDefinition;
-use tombolo_replication::access::Grant;
+use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
 
 use crate::problem::Problem;
@@ -19,7 +19,7 @@ const ATTEMPTS_MAX: usize = 8;
 /// Alters the table as `body` says. `requested` gives its name, the condition and the idempotency key.
 pub(super) async fn alter(
     cx: &ApiContext,
-    grant: &Grant,
+    grants: &Grants,
     requested: TableCommand,
     body: &JsonText,
 ) -> Result<TableAnswer, Problem> {
@@ -32,7 +32,7 @@ pub(super) async fn alter(
             return Ok(region.call_table(command, ConfirmationScope::Everywhere).await?);
         };
         if let Some(named) = change.strategy() {
-            strategy::check_group(cx, grant, named)?;
+            strategy::check_group(cx, grants, Scope::Administer, named)?;
         }
         command.condition = Some(unchanged(table.as_deref(), requested.condition.as_ref()));
         match region.call_table(command, ConfirmationScope::Everywhere).await {

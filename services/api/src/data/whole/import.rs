@@ -125,14 +125,14 @@ fn shape_of_dry_run(
     if let Some(table) = cx.region.view().catalog().by_name(name) {
         return Ok(table.shape.clone());
     }
-    CHANGE_TABLE.check(request.context.grant(), Some(name))?;
+    CHANGE_TABLE.check(request.context.grants(), Some(name))?;
     definition::parse(&parse_json(definition.get().as_bytes())?, &cx.regions())
 }
 
 impl Importer<'_, '_> {
     /// Returns the status of a line of `bytes`, or `None` if its write is pending.
     async fn add(&mut self, line: WholeLine, bytes: usize) -> Result<Option<StatusCode>, Problem> {
-        self.request.context.grant().check(Scope::Write, self.name, line.key.as_str())?;
+        self.request.context.grants().check(Scope::Write, self.name, line.key.as_str())?;
         let now_ms = self.cx.region.expiry_ms();
         if line.expires_at_ms.is_some_and(|deadline_ms| deadline_ms <= now_ms) {
             return Ok(Some(StatusCode::GONE));

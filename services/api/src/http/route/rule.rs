@@ -2,7 +2,7 @@
 //!
 //! A rule sees only the path. The region's `Client` checks keys, and lists leave out what is not granted.
 
-use tombolo_replication::access::{Denial, Grant, Scope};
+use tombolo_replication::access::{Denial, Grants, Scope};
 
 /// The rule for defining, altering or dropping a table, in any protocol.
 pub(crate) const CHANGE_TABLE: Rule = Rule::Table(Scope::Administer);
@@ -29,19 +29,25 @@ pub(crate) enum Rule {
 }
 
 impl Rule {
-    /// Checks `grant`. `table` is the one in the path.
-    pub(crate) fn check(self, grant: &Grant, table: Option<&str>) -> Result<(), Denial> {
+    /// Checks `grants`. `table` is the one in the path.
+    pub(crate) fn check(self, grants: &Grants, table: Option<&str>) -> Result<(), Denial> {
+        let check = |scope| match table {
+            Some(table) => grants.check_some_key(scope, table),
+            None => grants.check_some_table(scope),
+        };
         match self {
-            Self::Open | Self::Page | Self::Any => {}
-            Self::Scope(scope) => grant.check_scope(scope)?,
-            Self::State => {
-                grant.check_scope(Scope::Operate).or(grant.check_scope(Scope::Monitor))?;
+            Self::Open | Self::Page | Self::Any => {
+                table.map_or(Ok(()), |table| grants.check_definition(table))
             }
-            Self::Settle => grant.check_scope(Scope::Read).and(grant.check_scope(Scope::Write))?,
-            Self::Table(scope) => grant.check(scope, table.unwrap_or_default(), "")?,
-            Self::Cluster(scope) => grant.check_unconfined(scope)?,
+            Self::Scope(scope) => check(scope),
+            Self::State if grants.allows_some_table(Scope::Operate) => {
+                check(Scope::Monitor).or_else(|_| check(Scope::Operate))
+            }
+            Self::State => check(Scope::Monitor),
+            Self::Settle => check(Scope::Read).and(check(Scope::Write)),
+            Self::Table(scope) => grants.check(scope, table.unwrap_or_default(), ""),
+            Self::Cluster(scope) => grants.check_unconfined(scope),
         }
-        table.map_or(Ok(()), |table| grant.check_table(table))
     }
 
     /// Describes the rule for the API reference.

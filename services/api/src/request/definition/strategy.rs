@@ -5,7 +5,7 @@ use core::ops::RangeInclusive;
 use serde_json::{Map, Value};
 use tombolo_bodies::tables::StrategyBody;
 use tombolo_causality::RegionId;
-use tombolo_replication::access::{Denial, Grant};
+use tombolo_replication::access::{Denial, Grants, Scope};
 use tombolo_replication::{
     Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, TableGroupName,
 };
@@ -131,16 +131,17 @@ fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result
     })
 }
 
-/// Checks that `grant` covers every table of the group that `strategy` names. A call on one changes all.
+/// Checks that `grants` have `scope` for every table of the group that `strategy` names. A call on one changes all.
 pub(crate) fn check_group(
     cx: &ApiContext,
-    grant: &Grant,
+    grants: &Grants,
+    scope: Scope,
     strategy: Strategy,
 ) -> Result<(), Problem> {
     let view = cx.region.view();
     let group = strategy.leader_follower().and_then(|it| it.group);
     let mut tables = group.into_iter().flat_map(|group| view.catalog().tables_of(group));
-    if tables.all(|table| grant.covers_table(table.name.as_str())) {
+    if tables.all(|table| grants.allows(scope, table.name.as_str(), "")) {
         return Ok(());
     }
     Err(Denial::Group.into())

@@ -80,10 +80,10 @@ impl Api {
                 Box::pin(console.answer((cx, access), request, backend)).await
             }
             Route::Settings => Ok(settings::list(cx)),
-            Route::Counts => Ok(Box::pin(counts.get(cx, request.context.grant())).await),
+            Route::Counts => Ok(Box::pin(counts.get(cx, request.context.grants())).await),
             Route::Series => Ok(cx.responses.serialize(StatusCode::OK, &series.body())),
             Route::Capacity => {
-                let body = self.capacity().body_for(request.context.grant());
+                let body = self.capacity().body_for(request.context.grants());
                 Ok(cx.responses.serialize(StatusCode::OK, &body))
             }
             Route::Metrics => Ok(self.metrics()),

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use tombolo_protocol::{TokenFile, TokenReply, TokenRequest};
 use tombolo_replication::access::{
-    Grant, Issued, Principal, RequestLimits, Scope, Secret, Token, TokenCursor, TokenId, TokenPage,
+    Grant, Grants, Issued, Principal, RequestLimits, Scope, Secret, Token, TokenCursor, TokenId,
+    TokenPage,
 };
 
 use super::changes::us;
@@ -22,7 +23,14 @@ pub(crate) fn principal() -> Principal {
         key_prefix: "é/".to_owned(),
     };
     let limits = RequestLimits { requests_per_s: 300.try_into().ok(), connections: None };
-    Principal { id: ID.to_string(), name: "shop".to_owned(), grant, limits }
+    Principal { id: ID.to_string(), name: "shop".to_owned(), grants: grant.into(), limits }
+}
+
+pub(crate) fn principal_of_several_grants() -> Principal {
+    let first = principal().grants.single().unwrap().clone();
+    let second = Grant { key_prefix: "b/".to_owned(), ..first.clone() };
+    let third = Grant { key_prefix: "b/c/".to_owned(), ..Grant::ALL };
+    Principal { grants: Grants::new(vec![first, second, third]).unwrap(), ..principal() }
 }
 
 fn tokens() -> Vec<Token> {

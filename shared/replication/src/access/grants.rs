@@ -1,0 +1,197 @@
+//! A member may read `acme/` and write `acme/ann/`. It has the scope `write` and the prefix `acme/`, and still must
+//! not write `acme/roles`.
+//!
+//! So no check takes a key without its scope and its table, and one grant must have all three. Grants only add:
+//! none takes away what another allows.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{Denial, Grant, KeyPrefixes, Scope};
+
+/// The characters of a key or a table's name that a denial repeats.
+const SHOWN_CHARACTERS: usize = 200;
+
+static EVERYTHING: [Grant; 1] = [Grant::ALL];
+
+/// The permissions of a principal. Clones share their memory.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Grants(Option<Arc<GrantIndex>>);
+
+/// Any grants but [`Grants::ALL`].
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct GrantIndex {
+    given: Vec<Grant>,
+    /// For the grants that differ only in their prefix: the place of the first, and the keys of all.
+    unions: Vec<(usize, KeyPrefixes)>,
+    bytes: usize,
+}
+
+/// More grants than a forwarded request can carry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "at most {} grants are allowed, with {} bytes of key prefixes and table names",
+    Grants::MAX,
+    Grants::BYTES_MAX
+)]
+pub struct TooManyGrants;
+
+impl Grants {
+    /// The permission for everything.
+    pub const ALL: Self = Self(None);
+
+    /// The most grants of one principal.
+    pub const MAX: usize = 1_000;
+    /// The most [bytes](Self::bytes) of one principal's grants.
+    pub const BYTES_MAX: usize = 32 << 10;
+
+    /// Unites `grants`. Without any, nothing is allowed.
+    pub fn new(grants: Vec<Grant>) -> Result<Self, TooManyGrants> {
+        if grants.len() > Self::MAX || bytes(&grants) > Self::BYTES_MAX {
+            return Err(TooManyGrants);
+        }
+        Ok(Self::indexed(grants))
+    }
+
+    fn indexed(given: Vec<Grant>) -> Self {
+        if given == EVERYTHING {
+            return Self::ALL;
+        }
+        let mut alike = BTreeMap::new();
+        for (place, grant) in given.iter().enumerate() {
+            let (_, prefixes) =
+                alike.entry((grant.scopes, &grant.tables)).or_insert((place, Vec::new()));
+            prefixes.push(grant.key_prefix.as_str());
+        }
+        let unite = |(place, prefixes)| (place, KeyPrefixes::from_iter(prefixes));
+        let unions = alike.into_values().map(unite).collect();
+        Self(Some(Arc::new(GrantIndex { bytes: bytes(&given), given, unions })))
+    }
+
+    /// Returns the grants as they were given.
+    pub fn as_slice(&self) -> &[Grant] {
+        self.0.as_ref().map_or(&EVERYTHING, |index| &index.given)
+    }
+
+    /// Returns the grant, if there is exactly one.
+    pub fn single(&self) -> Option<&Grant> {
+        match self.as_slice() {
+            [grant] => Some(grant),
+            _ => None,
+        }
+    }
+
+    /// Returns the size of the prefixes and the table patterns. Adjacent grants that differ only in their prefix
+    /// share their patterns.
+    pub fn bytes(&self) -> usize {
+        self.0.as_ref().map_or(0, |index| index.bytes)
+    }
+
+    /// Returns true if `scope` is granted for all keys of `table` that begin with `key`.
+    pub fn allows(&self, scope: Scope, table: &str, key: &str) -> bool {
+        self.0.as_ref().is_none_or(|index| index.keys(scope, table).any(|keys| keys.contains(key)))
+    }
+
+    /// Returns true if the item may be read.
+    pub fn may_read(&self, table: &str, key: &str) -> bool {
+        self.allows(Scope::Read, table, key)
+    }
+
+    /// Returns true if `scope` is granted for some keys of `table`.
+    pub fn allows_some_key(&self, scope: Scope, table: &str) -> bool {
+        self.0.as_ref().is_none_or(|index| index.keys(scope, table).next().is_some())
+    }
+
+    /// Returns true if some grant has `scope`. This permits nothing on a particular table.
+    pub fn allows_some_table(&self, scope: Scope) -> bool {
+        self.0.as_ref().is_none_or(|index| index.distinct().any(|grant| grant.scopes.allows(scope)))
+    }
+
+    /// Returns true if some grant has `table`. This permits nothing on its items.
+    pub fn may_see_definition(&self, table: &str) -> bool {
+        self.0.as_ref().is_none_or(|index| index.distinct().any(|grant| grant.covers_table(table)))
+    }
+
+    /// Returns the keys of `table` for which `scope` is granted.
+    pub fn prefixes(&self, scope: Scope, table: &str) -> KeyPrefixes {
+        let Some(index) = &self.0 else { return KeyPrefixes::all() };
+        let mut unions = index.keys(scope, table);
+        if let (Some(only), None) = (unions.next(), unions.next()) {
+            return only.clone();
+        }
+        index.keys(scope, table).cloned().flat_map(KeyPrefixes::into_shared).collect()
+    }
+
+    /// Works like [`Self::allows`], and gives the reason.
+    pub fn check(&self, scope: Scope, table: &str, key: &str) -> Result<(), Denial> {
+        if self.allows(scope, table, key) {
+            return Ok(());
+        }
+        self.check_some_key(scope, table)?;
+        Err(Denial::Key { scope, key: excerpt(key), prefixes: self.prefixes(scope, table) })
+    }
+
+    /// Works like [`Self::allows_some_key`], and gives the reason.
+    pub fn check_some_key(&self, scope: Scope, table: &str) -> Result<(), Denial> {
+        if self.allows_some_key(scope, table) {
+            return Ok(());
+        }
+        self.check_some_table(scope)?;
+        self.check_definition(table)?;
+        Err(Denial::TableScope { scope, table: excerpt(table) })
+    }
+
+    /// Works like [`Self::allows_some_table`], and gives the reason.
+    pub fn check_some_table(&self, scope: Scope) -> Result<(), Denial> {
+        if self.allows_some_table(scope) { Ok(()) } else { Err(Denial::Scope(scope)) }
+    }
+
+    /// Works like [`Self::may_see_definition`], and gives the reason.
+    pub fn check_definition(&self, table: &str) -> Result<(), Denial> {
+        if self.may_see_definition(table) { Ok(()) } else { Err(Denial::Table) }
+    }
+
+    /// Checks that `scope` is granted for all tables and keys.
+    pub fn check_unconfined(&self, scope: Scope) -> Result<(), Denial> {
+        self.check_some_table(scope)?;
+        // Only `*` matches the empty name.
+        if self.allows(scope, "", "") { Ok(()) } else { Err(Denial::Confined) }
+    }
+}
+
+impl From<Grant> for Grants {
+    fn from(grant: Grant) -> Self {
+        Self::indexed(vec![grant])
+    }
+}
+
+impl GrantIndex {
+    /// Iterates over one grant of each union.
+    fn distinct(&self) -> impl Iterator<Item = &Grant> {
+        self.unions.iter().map(|(place, _)| &self.given[*place])
+    }
+
+    fn keys(&self, scope: Scope, table: &str) -> impl Iterator<Item = &KeyPrefixes> {
+        self.unions.iter().filter_map(move |(place, keys)| {
+            self.given[*place].allows_some_key(scope, table).then_some(keys)
+        })
+    }
+}
+
+fn bytes(grants: &[Grant]) -> usize {
+    let runs = grants.chunk_by(Grant::differs_only_in_prefix);
+    let patterns = runs.flat_map(|run| run[0].tables.iter().flatten());
+    // Each pattern travels with its length.
+    let pattern_bytes: usize = patterns.map(|pattern| pattern.as_str().len() + 1).sum();
+    pattern_bytes + grants.iter().map(|grant| grant.key_prefix.len()).sum::<usize>()
+}
+
+fn excerpt(text: &str) -> String {
+    let mut characters = text.chars();
+    let mut shown: String = characters.by_ref().take(SHOWN_CHARACTERS).collect();
+    shown.extend(characters.next().map(|_| '…'));
+    shown
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,95 @@
+//! These tests cover the checks of several grants.
+
+use super::*;
+use crate::access::Scope::{Administer, Monitor, Read, Write};
+use crate::access::Scopes;
+
+fn grant(scope: Scope, tables: &[&str], key_prefix: &str) -> Grant {
+    let tables = Some(tables.iter().map(|text| text.parse().unwrap()).collect());
+    Grant { scopes: Scopes::of(scope), tables, key_prefix: key_prefix.to_owned() }
+}
+
+#[test]
+fn a_request_needs_scope_table_and_key() {
+    let grants = Grants::from(grant(Read, &["carts", "app_*"], "alice/"));
+    for table in ["carts", "app_", "app_notes"] {
+        assert_eq!(grants.check(Read, table, "alice/1"), Ok(()), "{table}");
+        assert!(grants.may_read(table, "alice/") && !grants.may_read(table, "alice"));
+    }
+    for table in ["cart", "carts2", "app", "", "*"] {
+        assert_eq!(grants.check(Read, table, "alice/1"), Err(Denial::Table), "{table}");
+    }
+    assert_eq!(grants.check(Write, "carts", "alice/1"), Err(Denial::Scope(Write)));
+}
+
+#[test]
+fn grants_allow_together_exactly_what_one_allows_alone() {
+    let pool = [
+        grant(Read, &["t"], "a/"),
+        grant(Write, &["t"], "a/b/"),
+        grant(Read, &["t"], "c/"),
+        grant(Read, &["*"], "a/b/"),
+        grant(Write, &["u"], ""),
+        grant(Administer, &["u*"], "c/"),
+        grant(Monitor, &["*"], ""),
+        Grant::ALL,
+    ];
+    for chosen in 0..1 << pool.len() {
+        let places = (0..pool.len()).filter(|nth| chosen >> nth & 1 == 1);
+        let given: Vec<_> = places.map(|nth| pool[nth].clone()).collect();
+        let grants = Grants::new(given.clone()).unwrap();
+        assert_eq!(grants.as_slice(), given);
+        for scope in Scope::ALL {
+            for table in ["t", "u", "u2", "v"] {
+                let prefixes = grants.prefixes(scope, table);
+                assert_eq!(grants.check_some_key(scope, table).is_err(), prefixes.is_empty());
+                for key in ["", "a", "a/1", "a/b/1", "b", "c/1"] {
+                    let expected = given.iter().any(|grant| grant.allows(scope, table, key));
+                    assert_eq!(grants.check(scope, table, key).is_ok(), expected);
+                    assert_eq!(prefixes.contains(key), expected);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_denial_names_the_scope_the_key_and_the_prefixes_that_have_it() {
+    let mut given = vec![grant(Write, &["t"], "a/b/")];
+    given.extend(["a/", "b/", "c/", "d/", "e/", "f/"].map(|start| grant(Read, &["*"], start)));
+    let grants = Grants::new(given).unwrap();
+    let reason = |scope, table, key: &str| grants.check(scope, table, key).unwrap_err().to_string();
+    assert_eq!(
+        reason(Write, "t", "a/c"),
+        r#"the token lacks the scope write for the key "a/c"; it has that scope for keys that begin with "a/b/""#
+    );
+    assert_eq!(
+        reason(Read, "t", ""),
+        r#"the token lacks the scope read for the whole table; it has that scope for keys that begin with "a/" or "b/" or "c/" or "d/" (and 2 more)"#
+    );
+    assert_eq!(reason(Write, "u", "a/b/"), r#"the token lacks the scope write for the table "u""#);
+    assert!(reason(Write, "t", &"k".repeat(9_000)).len() < 400);
+}
+
+#[test]
+fn a_confined_administrator_cannot_act_on_the_cluster() {
+    let check = |tables, prefix| {
+        let given = vec![grant(Administer, tables, prefix), grant(Read, &["*"], "")];
+        Grants::new(given).unwrap().check_unconfined(Administer)
+    };
+    assert_eq!(check(&["a", "*"], ""), Ok(()));
+    assert_eq!(check(&["a*"], ""), Err(Denial::Confined));
+    assert_eq!(check(&[], ""), Err(Denial::Confined));
+    assert_eq!(check(&["*"], "k"), Err(Denial::Confined));
+}
+
+#[test]
+fn the_number_and_the_size_of_grants_are_limited() {
+    let many = |count| Grants::new(vec![grant(Read, &["carts"; 64], "k"); count]);
+    assert!(many(Grants::MAX).is_ok());
+    assert_eq!(many(Grants::MAX + 1), Err(TooManyGrants));
+    let mut long = vec![Grant { key_prefix: "k".repeat(512), ..Grant::ALL }; 64];
+    assert_eq!(Grants::new(long.clone()).unwrap().bytes(), Grants::BYTES_MAX);
+    long.push(grant(Read, &["t"], ""));
+    assert_eq!(Grants::new(long), Err(TooManyGrants));
+}
