@@ -7,6 +7,8 @@ import type { ClientOptions, Problem } from "./shapes.js";
 /** Node's codes for a failure to connect, and for a refused certificate. A browser gives no code. */
 const NOT_CONNECTED = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
 const NOT_TRUSTED = /CERT_|_CERT$|^UNABLE_TO_VERIFY|^(INVALID_CA|INVALID_PURPOSE|PATH_LENGTH_EXCEEDED)$/;
+/** Regions refuse far shorter tokens. A much longer one would break the connection, which counts as an outage. */
+const TOKEN_LENGTH_MAX = 32 << 10;
 
 /** A request, and what decides about its repetitions. */
 export interface Call {
@@ -84,7 +86,8 @@ async function attempt(options: ClientOptions, region: Region, call: Call, sessi
     const { token, timeout_ms = 10_000, fetch: send = fetch } = options;
     const headers = new Headers(call.headers);
     if (session) headers.set("Tombolo-Session", session);
-    if (token) headers.set("Authorization", `Bearer ${headerText(typeof token === "string" ? token : await token())}`);
+    const credential = typeof token === "function" ? await token() : token;
+    if (credential) headers.set("Authorization", `Bearer ${headerText(credential).slice(0, TOKEN_LENGTH_MAX)}`);
     call.signal?.throwIfAborted();
     const limit = new AbortController();
     const timer = setTimeout(() => limit.abort(new Error("timed out")), timeout_ms + (call.waitsMs ?? 0));

@@ -11,6 +11,9 @@ from ._region import Region
 from ._runtime import NoAnswer, Request, Runtime
 from ._session import Header, header_text
 
+# Regions refuse far shorter tokens. A much longer one would break the connection, which counts as an outage.
+TOKEN_LENGTH_MAX = 32 << 10
+
 
 @dataclass(frozen=True)
 class Call:
@@ -124,7 +127,7 @@ class Sender:
         token = self.token() if callable(self.token) else self.token
         if isinstance(token, Awaitable):
             token = await self.runtime.resolve(token)
-        return header_text(token or "")
+        return header_text(token or "")[:TOKEN_LENGTH_MAX]
 
 
 def _proxy_failure(region: Region, status: int) -> Failure:

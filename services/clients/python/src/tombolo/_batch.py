@@ -36,6 +36,9 @@ async def batch(cluster: Cluster, writes: Iterable[Write], options: WriteOptions
     key = options.get("idempotency_key", uuid.uuid4().hex)
     parts = []
     for index, entries in enumerate(_split(map(_requests.entry, writes))):
+        if index > 0:
+            # Other tasks run while a long batch is serialized.
+            await cluster.runtime.sleep(0)
         call = _requests.write_many("/v1/batch", entries, {**options, "idempotency_key": _part_key(key, index)})
         parts.append(_Part([entry.key for entry in entries], partial(cluster.call, call)))
     if len(parts) == 1:

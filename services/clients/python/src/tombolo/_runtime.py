@@ -4,7 +4,7 @@ On asyncio's runtime they suspend as usual. On the blocking one every wait block
 runs to its end in one step and needs no event loop. The core must therefore await nothing else.
 """
 
-import selectors
+import select
 import ssl
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from contextlib import AbstractAsyncContextManager
@@ -74,6 +74,9 @@ class Runtime(Protocol):
 
 def is_readable(descriptor: int) -> bool:
     """An idle socket is readable only if the region has closed it. A write on it would count as sent."""
-    with selectors.DefaultSelector() as selector:
-        selector.register(descriptor, selectors.EVENT_READ)
-        return bool(selector.select(0))
+    # Windows lacks `poll`. Elsewhere `select` fails for descriptors from 1,024 on.
+    if not hasattr(select, "poll"):
+        return bool(select.select([descriptor], [], [], 0)[0])
+    poll = select.poll()
+    poll.register(descriptor, select.POLLIN)
+    return bool(poll.poll(0))
