@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { Client, type ClientOptions, OutcomeUnknown, PositionExpired, Unreachable } from "tombolo";
+import { type Fault, faulty, gateway, lose, pass, refuse } from "./faults.js";
 import { demo, keys, kill, take, tombolo } from "./processes.js";
 
 const ONE = { increment: 1 };
@@ -15,36 +16,7 @@ await direct.defineTable("notes", { type: "register" });
 const strategy = { mode: "leader_follower", home: "us-east", acks: "semi_sync" } as const;
 await direct.defineTable("homed", { type: "counter", strategy });
 
-type Fault = (send: () => Promise<Response>) => Promise<Response>;
-const pass: Fault = (send) => send();
-const lose: Fault = async (send) => {
-    await (await send()).body?.cancel();
-    throw new TypeError("fetch failed");
-};
-const gateway: Fault = async (send) => (await (await send()).text(), new Response("Bad gateway", { status: 502 }));
-const refuse = (status: number, code: string): Fault => {
-    const problem = { status, code, detail: "planted", outcome: "not_applied", retryable: true };
-    return () => Promise.resolve(Response.json(problem, { status }));
-};
-
-/** Returns a client whose requests meet these faults in turn, and the region, key and key's life of each write. */
-function behind(faults: Fault[], options: ClientOptions = {}) {
-    const regions: number[] = [];
-    const used = new Set<string | null>();
-    const lives: (string | null)[] = [];
-    const db = new Client(cluster.urls, {
-        ...options,
-        fetch: (url, init) => {
-            if (init.method !== "GET") {
-                regions.push(cluster.urls.indexOf(new URL(url).origin));
-                used.add(new Headers(init.headers).get("Idempotency-Key"));
-                lives.push(new Headers(init.headers).get("Idempotency-TTL"));
-            }
-            return (faults.shift() ?? pass)(() => fetch(url, init));
-        },
-    });
-    return { db, regions, used, lives };
-}
+const behind = (faults: Fault[], options?: ClientOptions) => faulty(cluster.urls, faults, options);
 
 void test("a write that may have arrived is repeated in its region with its key", async () => {
     // The second request reads the table's strategy.

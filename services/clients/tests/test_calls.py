@@ -14,8 +14,9 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from unittest import mock
 
-from tombolo import Client, ConditionFailed, Refused, Unreachable
+from tombolo import ConditionFailed, Refused, Unreachable
 
+from clients import IS_ASYNC, Client
 from demo import demo
 from faults import tombolo, until
 
@@ -162,6 +163,21 @@ class Calls(unittest.TestCase):
         latest = self.db.changes(position, table=table, latest=True)["changes"]
         self.assertCountEqual([entry["key"] for entry in latest], ["a", "before"])
 
+    def test_a_conflict_is_listed_read_and_settled(self):
+        table = self.define(type="register", resolver="max")
+        for key, value in itertools.product(("a/b", "c"), (2, 1)):
+            self.db.put(table, key, value)
+        conflict, other = self.db.conflicts(table=table, limit=1)
+        self.assertEqual((conflict["key"], conflict["kept"]["value"], conflict["lost"]["value"]), ("a/b", 2, 1))
+        self.assertEqual(self.db.history(table, "a/b")["conflicts"], [conflict])
+        for decision, state in (("dismiss", "dismissed"), ("undo", "open"), ("dismiss", "dismissed")):
+            self.assertEqual(self.db.settle(conflict, decision)["state"], state)
+            self.assertEqual(self.db.conflict(conflict)["state"], state)
+        self.assertEqual(list(self.db.conflicts(table=table, state="open")), [other])
+        self.assertEqual(self.refusal(self.db.settle, other, "restore").code, "would_lose_again")
+        self.assertIsNone(self.db.conflict({**conflict, "key": "c"}))
+        self.assertIsNone(self.db.history(table, "absent"))
+
     def test_a_token_confines_a_client(self):
         table = self.define(type="register")
         token = tombolo(self.cluster, "tokens", "create", "ann", "--scopes", "read,write", "--key-prefix", "ann:")
@@ -179,7 +195,8 @@ class Calls(unittest.TestCase):
         down = self.enterContext(socket.socket())
         down.bind(("127.0.0.1", 0))
         urls = [*self.cluster.urls, f"https://127.0.0.1:{down.getsockname()[1]}"]
-        self.enterContext(mock.patch("time.sleep", side_effect=AssertionError("the client waits to repeat")))
+        for sleep in ("time.sleep", "asyncio.sleep"):
+            self.enterContext(mock.patch(sleep, side_effect=AssertionError("the client waits to repeat")))
         for ca in (None, f"{folder}/ca.pem"):
             db = Client(urls, token=self.cluster.token, ca=ca)
             named = "`ca` names the cluster's certificate authority.*CERTIFICATE_VERIFY_FAILED"
@@ -198,6 +215,7 @@ class Calls(unittest.TestCase):
         with Client([misnamed, self.cluster.urls[1]], **access) as db:
             self.assertEqual(db.tables(), self.db.tables())
 
+    @unittest.skipIf(IS_ASYNC, "a forked process lacks the thread of the tests' event loop")
     def test_forked_workers_get_their_own_answers(self):
         table = self.define(type="counter")
         for user in range(4):
@@ -211,6 +229,7 @@ class Calls(unittest.TestCase):
         self.assertEqual(forked(*(partial(work, str(user)) for user in range(4))), [0] * 4)
         self.assertEqual([item["value"] for item in self.db.scan(table)], [21] * 4)
 
+    @unittest.skipIf(IS_ASYNC, "a forked process lacks the thread of the tests' event loop")
     def test_a_forked_worker_does_not_wait_for_a_thread_of_its_parent(self):
         parent = os.getpid()
         is_held = threading.Event()

@@ -4,8 +4,9 @@ import itertools
 import unittest
 from unittest import mock
 
-from tombolo import Client, OutcomeUnknown, PositionExpired, Refused, Unreachable
+from tombolo import OutcomeUnknown, PositionExpired, Refused, Unreachable
 
+from clients import Client
 from demo import demo
 from faults import Proxy, kill, links, until
 

@@ -6,8 +6,9 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
-from tombolo import Client, OutcomeUnknown, Refused
+from tombolo import OutcomeUnknown, Refused
 
+from clients import Client
 from demo import demo
 from faults import Proxy, kill, links, restarted, until
 
