@@ -19,7 +19,8 @@ use std::sync::Arc;
 
 pub(crate) use self::escapes::escaped;
 pub(crate) use self::members::{members, object, parts, string};
-pub(crate) use self::order::compare;
+pub(crate) use self::number::compare as compare_numbers;
+pub(crate) use self::order::{compare, kind};
 
 /// A validated, compact JSON text. Clones share the text.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

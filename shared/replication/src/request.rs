@@ -4,6 +4,7 @@
 
 mod code;
 mod failure;
+mod filter;
 mod item;
 
 use core::time::Duration;
@@ -15,6 +16,7 @@ use tombolo_datatypes::Operation;
 
 pub use self::code::{CodeExplanation, ErrorCode};
 pub use self::failure::{Failure, RequestOutcome, Shortfall};
+pub use self::filter::CostlyFilter;
 pub use self::item::{Item, ItemValue, Returns, WrittenItem};
 use crate::idempotency::RequestIdentity;
 use crate::leader::Condition;

@@ -114,6 +114,7 @@ pub(crate) fn parts(
         members: MemberCalls { catalog_order },
         handlers: ForwardHandlers::default(),
         verifier: Verifier::new().0,
+        filter_permits: ReadPermits::for_filters(shares),
         scan_permits: ReadPermits::for_pages(shares),
         // No request waits for other regions here.
         wait_permits: Arc::new(Semaphore::new(0)),

@@ -74,6 +74,8 @@ pub(crate) struct RegionParts {
     /// The permits for requests that wait for other regions.
     pub(crate) wait_permits: Arc<Semaphore>,
     pub(crate) scan_permits: ReadPermits,
+    /// The permits for long work of filters, so that it takes none from other reads.
+    pub(crate) filter_permits: ReadPermits,
     pub(crate) feed: FeedParts,
     pub(crate) folding: Folding,
     pub(crate) supervisor: Supervisor,

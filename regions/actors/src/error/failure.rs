@@ -59,6 +59,7 @@ impl RequestError {
             Self::BadTableName(_) => plain(ErrorCode::BadTableName),
             Self::PositionExpired(_) => plain(ErrorCode::PositionExpired),
             Self::Index(error) => plain(error.code()),
+            Self::CostlyFilter(_) => plain(ErrorCode::FilterTooCostly),
             Self::ForeignCursor => plain(ErrorCode::BadCursor),
             Self::AtEntry { index, error } => Failure { index: Some(*index), ..error.failure() },
             Self::Remote(failure) => (**failure).clone(),

@@ -7,7 +7,7 @@ use tombolo_protocol::EncodeError;
 use tombolo_replication::TableNameError;
 use tombolo_replication::access::Denial;
 use tombolo_replication::leader::WriteRefusal;
-use tombolo_replication::request::{ENTRIES_MAX, Failure, Shortfall};
+use tombolo_replication::request::{CostlyFilter, ENTRIES_MAX, Failure, Shortfall};
 use tombolo_storage::StorageError;
 
 use super::{ForwardReply, IndexError, RouteError, SubmitError, TableError};
@@ -129,6 +129,9 @@ pub enum RequestError {
         /// The largest change of a page.
         bytes_max: usize,
     },
+    /// A filter needs too many steps for one item. Nothing was done.
+    #[error(transparent)]
+    CostlyFilter(#[from] CostlyFilter),
     /// An index cannot answer the query. Nothing was done.
     #[error(transparent)]
     Index(#[from] IndexError),

@@ -3,6 +3,7 @@
 
 use core::time::Duration;
 use std::sync::Arc;
+use std::thread::available_parallelism;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
@@ -32,6 +33,14 @@ impl ReadPermits {
     /// Creates the permits for pages of one kind.
     pub fn for_pages(shares: MemoryShares) -> Self {
         Self::new(shares.pages.min(CONCURRENT_PAGES))
+    }
+
+    /// Creates the permits for long work of filters. It may take half of the cores.
+    pub fn for_filters(shares: MemoryShares) -> Self {
+        // A simulated world must not depend on its machine.
+        let cores =
+            if super::is_simulated() { 1 } else { available_parallelism().map_or(1, usize::from) };
+        Self::new((cores / 2).clamp(1, CONCURRENT_PAGES).min(shares.pages))
     }
 
     /// Waits for a permit. Fails with `overloaded` after the timeout.

@@ -3,7 +3,7 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_datatypes::JsonText;
+use tombolo_datatypes::{JsonText, Selector};
 use tombolo_protocol::{
     IndexQuery, Page, ScanCursor, ScanRange, decode_cursor, encode_cursor, encode_version,
 };
@@ -89,6 +89,12 @@ fn unbounded(query: Query<'_>) -> Result<ScanRange, Problem> {
         returns: if query.flag("keys_only")? { Returns::Version } else { Returns::Value },
         ..ScanRange::default()
     })
+}
+
+/// Reads the selector of a scan, a query or the feed.
+pub(crate) fn filter(query: Query<'_>) -> Result<Option<Selector>, Problem> {
+    let selector = query.non_empty("filter")?.map(|text| Selector::parse(&text)).transpose();
+    selector.map_err(|error| Problem::BadParameter { name: "filter", detail: error.to_string() })
 }
 
 /// Reads a parameter as JSON, or as a string if it is no valid JSON.

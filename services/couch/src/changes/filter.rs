@@ -9,13 +9,13 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
+use tombolo_datatypes::Selector;
 
 use crate::database::CouchDatabase;
 use crate::error::CouchError;
 use crate::query::CouchQuery;
 use crate::selection::DocumentSelection;
-use crate::selector::Selector;
-use crate::{body, raw};
+use crate::{body, raw, selector};
 
 /// The longest body. A feed holds its filter for as long as it waits.
 const FILTER_BYTES_MAX: usize = 1 << 20;
@@ -83,7 +83,7 @@ fn selector(json: &str) -> Result<Selector, CouchError> {
             format!("The selector exceeds {SELECTOR_BYTES_MAX} bytes"),
         ));
     }
-    Selector::parse(&serde_json::from_slice(json.as_bytes())?)
+    selector::parse(&serde_json::from_slice(json.as_bytes())?)
 }
 
 /// Returns the error for a JavaScript function. `kind` is `view` or `filter`.

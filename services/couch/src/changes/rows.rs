@@ -4,7 +4,7 @@
 //! put all rows into one object.
 
 use serde_json::Value;
-use tombolo_datatypes::{RevisionId, RevisionsState};
+use tombolo_datatypes::{RevisionId, RevisionsState, Selector};
 use tombolo_replication::Key;
 
 use crate::chunk::AnswerChunk;
@@ -14,7 +14,7 @@ use crate::query::CouchQuery;
 use crate::render::{self, RenderOptions, StoredRevision};
 use crate::reply::{JsonList, push};
 use crate::selection::SelectionSlice;
-use crate::selector::Selector;
+use crate::selector;
 use crate::sequence::{Sequence, SequenceCodec};
 
 const OPENING: &str = "{\"results\":[\n";
@@ -144,7 +144,7 @@ impl FeedRows {
         let mut json = AnswerChunk::default();
         StoredRevision::find(key.as_str(), tree, Some(rev))?.json(&mut json, options)?;
         match serde_json::from_slice::<Value>(&json) {
-            Ok(document) => selector.matches(&document),
+            Ok(document) => selector::matches(selector, &document),
             // A document that cannot be tested, such as one with the number 1e999, is listed.
             Err(_) => Ok(true),
         }

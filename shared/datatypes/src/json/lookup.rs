@@ -31,22 +31,32 @@ fn child<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 
 /// Splits a compact `text` after its first value.
 pub(super) fn split_value(text: &str) -> (&str, &str) {
+    let bytes = text.as_bytes();
     let mut depth = 0_usize;
-    let mut is_quoted = false;
-    let mut is_escaped = false;
-    for (at, byte) in text.bytes().enumerate() {
+    let mut at = 0;
+    while let Some(byte) = bytes.get(at) {
         match byte {
-            _ if is_escaped => is_escaped = false,
-            b'\\' => is_escaped = true,
-            b'"' => is_quoted = !is_quoted,
-            _ if is_quoted => {}
+            b'"' => at = closing_quote(bytes, at + 1),
             b',' | b':' | b']' | b'}' if depth == 0 => return text.split_at(at),
             b'[' | b'{' => depth += 1,
             b']' | b'}' => depth -= 1,
             _ => {}
         }
+        at += 1;
     }
     (text, "")
+}
+
+/// Returns the end of the string whose characters begin at `at`.
+fn closing_quote(bytes: &[u8], mut at: usize) -> usize {
+    loop {
+        let rest = bytes.get(at..).unwrap_or_default();
+        match rest.iter().position(|byte| matches!(byte, b'"' | b'\\')) {
+            Some(plain) if rest[plain] == b'"' => return at + plain,
+            Some(plain) => at += plain + 2,
+            None => return bytes.len(),
+        }
+    }
 }
 
 #[cfg(test)]

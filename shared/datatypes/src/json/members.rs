@@ -20,7 +20,7 @@ pub(crate) fn string(text: &str) -> Option<Cow<'_, str>> {
 pub(crate) fn parts(mut rest: &str) -> impl Iterator<Item = &str> {
     core::iter::from_fn(move || {
         let (part, after) = split_value(rest);
-        rest = after.strip_prefix([',', ':']).unwrap_or_default();
+        rest = if matches!(after.as_bytes(), [b',' | b':', ..]) { &after[1..] } else { "" };
         Some(part).filter(|part| !part.is_empty())
     })
 }

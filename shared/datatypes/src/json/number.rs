@@ -17,7 +17,7 @@ pub(super) struct Parts<'a> {
 }
 
 /// Compares two validated numbers by value; -0 equals 0.
-pub(super) fn compare(one: &str, other: &str) -> Ordering {
+pub(crate) fn compare(one: &str, other: &str) -> Ordering {
     if is_plain(one) && is_plain(other) {
         return one.len().cmp(&other.len()).then_with(|| one.cmp(other));
     }

@@ -57,7 +57,7 @@ fn quoted(text: &str) -> Option<&str> {
 const NUMBER: u8 = 2;
 
 /// Returns the rank of a text's kind.
-fn kind(text: &str) -> u8 {
+pub(crate) fn kind(text: &str) -> u8 {
     match text.as_bytes().first() {
         Some(b't' | b'f') => 1,
         Some(b'-' | b'0'..=b'9') => NUMBER,

@@ -189,7 +189,7 @@ impl Path {
         without_last(self.0.as_str())
     }
 
-    fn then(&self, step: &str) -> Self {
+    pub(super) fn then(&self, step: &str) -> Self {
         let comma = if self.open().len() > 1 { "," } else { "" };
         Self::from_checked(&[self.open(), comma, step, "]"].concat())
     }

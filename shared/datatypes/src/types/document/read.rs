@@ -30,6 +30,24 @@ impl VisibleField<'_> {
         Some(out)
     }
 
+    /// Returns an object with only the members of these quoted names, or `None` for a set.
+    pub(crate) fn with_members(self, names: &[String]) -> Option<JsonText> {
+        let object = self.tree.field(self.path);
+        if !object.is(&FieldKind::Object) {
+            return None;
+        }
+        let mut out = String::from("{");
+        for name in names {
+            let member = object.child(self.path.then(name));
+            if member.exists() {
+                out.extend([if out.len() > 1 { "," } else { "" }, name, ":"]);
+                member.render(&mut out, usize::MAX)?;
+            }
+        }
+        out.push('}');
+        Some(JsonText::from_checked(&out))
+    }
+
     /// Returns the value at `pointer`. A set there is cut after `elements_max` elements.
     pub(crate) fn at(self, pointer: &Pointer, elements_max: usize) -> Option<JsonText> {
         let mut names = pointer.segments();

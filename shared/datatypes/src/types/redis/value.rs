@@ -7,7 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use super::stream::{id_in, unpack_fields};
 use super::{BlockId, BlockKind, HyperLogLog, Kind, Levels, RedisState, Reset, Share, score_of};
 use crate::json::escaped;
-use crate::{ItemState, JsonText, Pointer, WriteId};
+use crate::{DataType, ItemState, JsonText, Pointer, WriteId};
 
 /// A Redis key, or a part of one.
 #[derive(Clone, Copy, Debug, Eq)]
@@ -20,6 +20,22 @@ pub enum Value<'a> {
     Increments(Kind, &'a Share, Option<&'a Reset>),
     /// One write to a block: its bytes of a bitmap, or a HyperLogLog with only its registers.
     Block(BlockId, &'a Levels),
+}
+
+impl DataType {
+    /// Splits an item's JSON around the part that answers show as `value`. Only a Redis key has more than that.
+    pub fn split_shown(self, json: &JsonText) -> (&str, &str, &str) {
+        const NAME: &str = r#""value":"#;
+        let text = json.as_str();
+        if self == Self::Redis
+            && let Some(at) = text.find(NAME)
+            && let Some(open) = text.strip_suffix('}')
+        {
+            let (before, value) = open.split_at(at + NAME.len());
+            return (before, value, "}");
+        }
+        ("", text, "")
+    }
 }
 
 impl ItemState {

@@ -204,6 +204,9 @@ error_codes! {
     IndexBuilding("index_building", 503, NotApplied, Transient, "The index is being built")
         meaning: "This region is still building the index."
         remedy: "Retry, or ask another region. The list of indexes shows the progress."
+    FilterTooCostly("filter_too_costly", 422, NotApplied, Final, "The filter is too costly")
+        meaning: "The filter needs too many steps for one item. `detail` names the key, and the place in the selector."
+        remedy: "Simplify that test, or put a test before it that excludes the item."
     BadPosition("bad_position", 400, NotApplied, Final, "Invalid position")
         meaning: "The feed's position is damaged."
         remedy: "Send `next`, or a scan's `position`, unchanged."

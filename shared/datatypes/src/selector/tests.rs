@@ -1,0 +1,114 @@
+//! These tests apply each operator to one document, and reach each limit.
+
+use serde_json::{Value, json};
+
+use super::*;
+
+fn judge(selector: &str, value: &str) -> Result<bool, TooCostly> {
+    Selector::parse(selector).unwrap().matches(value, &mut Steps::default())
+}
+
+#[test]
+fn each_operator_accepts_and_rejects() {
+    let document = json!({"n": 7, "s": "pear", "list": [1, 2], "map": {"a.b": null}, "$": {}});
+    let matches = |selector: &Value| judge(&selector.to_string(), &document.to_string());
+    for (accepting, rejecting) in [
+        (json!({}), json!({"n": 7, "s": "plum"})),
+        (json!({"n": 7.0, "\\$": {}}), json!({"map": {}})),
+        (json!({"map.a\\.b": null, "list.1": 2}), json!({"map": {"a.b": null}})),
+        (json!({"n": {"$gt": true, "$lt": "", "$gte": 7, "$lte": 7}}), json!({"n": {"$gt": 7}})),
+        (json!({"list": {"$eq": [1, 2], "$lt": [1, 2, 0]}}), json!({"list": 1})),
+        (json!({"n": {"$ne": 1}}), json!({"none": {"$ne": 1}})),
+        (json!({"$not": {"n": 1}}), json!({"$not": {"none": 1}})),
+        (json!({"none": {"$exists": false}}), json!({"n": {"$exists": false}})),
+        (json!({"$or": [{"none": 1}, {"n": 7}]}), json!({"$and": [{"none": 1}, {"n": 7}]})),
+        (json!({"$nor": [{"n": 1}]}), json!({"$nor": [{"n": 1}, {"n": 7}]})),
+        (json!({"list": {"$in": ["x", 9, 2]}}), json!({"n": {"$nin": [9, 8, 7]}})),
+        (json!({"list": {"$all": [2, 1]}}), json!({"list": {"$all": [2, 3]}})),
+        (json!({"list": {"$size": 2, "$type": "array"}}), json!({"s": {"$size": 4}})),
+        (json!({"n": {"$mod": [4, 3]}}), json!({"n": {"$mod": [4, 0]}})),
+        (json!({"s": {"$regex": "(?i)^P.a"}}), json!({"n": {"$regex": "7"}})),
+        (json!({"s": {"$beginsWith": "pe"}}), json!({"s": {"$beginsWith": "ea"}})),
+        (json!({"list": {"$elemMatch": {"$gt": 1}}}), json!({"list": {"$allMatch": {"$gt": 1}}})),
+        (
+            json!({"map": {"$keyMapMatch": {"$eq": "a.b"}}}),
+            json!({"map": {"$keyMapMatch": {"$eq": "a"}}}),
+        ),
+    ] {
+        assert_eq!(matches(&accepting), Ok(true), "{accepting}");
+        assert_eq!(matches(&rejecting), Ok(false), "{rejecting}");
+    }
+}
+
+#[test]
+fn values_compare_as_in_indexes() {
+    let values = r#"null false true -1e999 -0 0.0 9007199254740992 9007199254740993 "" "a" "\u0061" "a!" "a\"" "é"
+        [] [1] [1.0,2] [[]] {} {"a":1,"b":[]} {"b":[],"\u0061":1e0} {"a":2} {"a!":0}"#;
+    for value in values.split_whitespace().map(JsonText::from_checked) {
+        for operand in values.split_whitespace().map(JsonText::from_checked) {
+            let holds =
+                |operator| judge(&format!(r#"{{"{operator}":{operand:?}}}"#), value.as_str());
+            let is_equal = value.is_equivalent(&operand);
+            let is_less = !is_equal && value.cmp_value(&operand).is_lt();
+            assert_eq!(holds("$eq"), Ok(is_equal), "{value:?} {operand:?}");
+            assert_eq!(holds("$lt"), Ok(is_less), "{value:?} {operand:?}");
+        }
+    }
+}
+
+#[test]
+fn couchdb_compares_doubles_and_takes_any_type_name() {
+    let text = r#"{"$eq":9007199254740992,"$not":{"$type":"integer"}}"#;
+    let selector = Selector::for_couchdb(JsonText::from_checked(text)).unwrap();
+    assert_eq!(selector.matches("9007199254740993", &mut Steps::default()), Ok(true));
+}
+
+#[test]
+fn a_malformed_or_oversized_selector_is_refused() {
+    let refusal = |text: &str| Selector::parse(text).unwrap_err().to_string();
+    let too_deep = format!(r#"more than 32 levels at "{}""#, "/a".repeat(32));
+    for (selector, cause) in [
+        (json!([]), "expected a JSON object at the top level"),
+        (json!({"a/b": {"$near": 1}}), r#"invalid operator $near at "/a~1b/$near""#),
+        (json!({"a": {"$mod": [0, 0]}}), "bad argument for operator $mod"),
+        (json!({"$or": [{"a": 1}, 2]}), r#"expected an object at "/$or/1""#),
+        (json!({"$type": "integer"}), "expected one of null, boolean"),
+        (json!({"a": {"$regex": "(a{99}){99}"}}), r#"size limit at "/a/$regex""#),
+        ((0..33).fold(json!(1), |inner, _| json!({"a": inner})), &too_deep),
+        (
+            json!({"$or": vec![json!({"a": 1}); 1_000]}),
+            r#"1000 fields and operators at "/$or/999/a""#,
+        ),
+        (json!({"$or": vec![json!({}); 1_000]}), "more than 1000 fields"),
+        (json!({".".repeat(4_000): 1}), "more than 4000 names"),
+        (json!({"$or": vec![json!({"a": {"$regex": ""}}); 17]}), "more than 16 patterns"),
+        (json!({"a": "x".repeat(32 << 10)}), "more than 32768 bytes at line 1, column 32769"),
+    ] {
+        let reason = refusal(&selector.to_string());
+        assert!(reason.contains(cause), "{reason}");
+    }
+    assert_eq!(refusal("{\n\"é\":1,\"é\":2}"), r#"duplicate field "é" at line 2, column 7"#);
+}
+
+#[test]
+fn every_operator_pays_for_a_large_value() {
+    let long = "1".repeat(10_000);
+    let value = format!(r#"{{"s":"{long}","n":{long},"l":[{long}],"o":{{"a":{long}}}}}"#);
+    for (term, place) in [
+        (json!({"s": "x"}), "/s"),
+        (json!({"n": 1}), "/n"),
+        (json!({"l": []}), "/l"),
+        (json!({"o": {"$eq": {"b": 1}}}), "/o/$eq"),
+        (json!({"s": {"$in": ["x"]}}), "/s/$in"),
+        (json!({"s": {"$regex": "x"}}), "/s/$regex"),
+        (json!({"s": {"$beginsWith": "x"}}), "/s/$beginsWith"),
+        (json!({"l": {"$all": [null]}}), "/l/$all"),
+        (json!({"l": {"$size": 2}}), "/l/$size"),
+        (json!({"l": {"$elemMatch": {"$lt": 0}}}), "/l/$elemMatch/$lt"),
+        (json!({"o": {"$keyMapMatch": {"$eq": "b"}}}), "/o/$keyMapMatch"),
+    ] {
+        let selector = Selector::parse(&json!({"$or": vec![term; 20]}).to_string()).unwrap();
+        let error = selector.matches(&value, &mut Steps::with_item_max(20_000)).unwrap_err();
+        assert!(error.place.ends_with(&format!("{place}\"")), "{error:?}");
+    }
+}
