@@ -2,7 +2,7 @@
 
 use crate::{
     bodies, certificates, couch, editors, files, frames, hyperloglogs, journal, keys, lua, resp,
-    settings, tokens, whole,
+    selectors, settings, tokens, whole,
 };
 
 /// One family of decoders.
@@ -24,7 +24,7 @@ pub struct Target {
 
 impl Target {
     /// All targets.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self {
             name: "frames",
             run: frames,
@@ -127,6 +127,15 @@ impl Target {
             golden: &[],
             files: &[],
             // This covers a selector's compiled patterns.
+            memory_base_bytes_max: 4 << 20,
+            memory_bytes_per_byte_max: 1 << 10,
+        },
+        Self {
+            name: "selectors",
+            run: selectors,
+            golden: &[],
+            files: &[],
+            // This covers the compiled patterns.
             memory_base_bytes_max: 4 << 20,
             memory_bytes_per_byte_max: 1 << 10,
         },

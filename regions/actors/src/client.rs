@@ -284,7 +284,14 @@ impl<'a> Client<'a> {
         self.check_caught_up()?;
         self.context.view_expiry_ms = None;
         let http = self.http.as_ref().map(|form| &**form as &dyn HttpForm);
-        Ok(ClientCall { region: self.region, context: self.context, guarantees, typed, http })
+        Ok(ClientCall {
+            region: self.region,
+            context: self.context,
+            guarantees,
+            typed,
+            http,
+            protocol_min: None,
+        })
     }
 
     /// Refuses a request during a state transfer or a lapse of the lease. A read checks again once it has its view, which

@@ -68,4 +68,5 @@ pub use view::read_alarm::ReadAlarm;
 pub use view::{
     ContestedItem, DeadlineEntry, DeadlinePage, Fetch, IndexProgress, IndexRow, LISTED_ITEM_BYTES,
     LargestItems, ListingLimits, OfferAnswered, Prefetched, RequestPage, StatePage, View,
+    WalkedRow,
 };

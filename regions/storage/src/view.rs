@@ -15,6 +15,7 @@ mod prefetch;
 pub(crate) mod read_alarm;
 mod redis_sizes;
 mod requests;
+mod walk;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,6 +35,7 @@ pub use self::listing::{ListingLimits, StatePage};
 pub use self::peer_requests::OfferAnswered;
 pub use self::prefetch::Prefetched;
 pub use self::requests::RequestPage;
+pub use self::walk::WalkedRow;
 use crate::collections::{CollectionUse, Found, Retention};
 use crate::keys::byte_range::ByteRange;
 use crate::keys::item_bytes::{item_bytes, key_of, table_bytes};

@@ -84,6 +84,16 @@ pub struct PageBody<T> {
     pub unreachable: Vec<String>,
 }
 
+/// A page of a count.
+#[derive(Debug, Deserialize)]
+pub struct CountBody {
+    pub count: u64,
+    /// The rows that the page covers.
+    pub examined: u64,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<String>,
+}
+
 /// A page of the change feed.
 #[derive(Debug, Deserialize)]
 pub struct ChangesBody<T> {

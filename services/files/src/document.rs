@@ -222,6 +222,8 @@ impl<R: Read> JsonItems<R> {
             if name == "items" && may_be_page && self.reader.peek()? == Some(b'[') {
                 let next = match &read[..] {
                     [] => Some(false),
+                    // A tool such as `jq -S` has sorted the members.
+                    [(name, _)] if name == "examined" => Some(false),
                     [(name, next)] if name == "next" => cursor(&next.json),
                     _ => None,
                 };
@@ -249,7 +251,7 @@ impl<R: Read> JsonItems<R> {
             let name = self.reader.name()?;
             match &*name {
                 "next" => self.is_truncated = self.reader.value()?.json.as_str() != "null",
-                "position" => drop(self.reader.value()?),
+                "examined" | "position" => drop(self.reader.value()?),
                 _ => return Err(FileFault::UnknownPageMember { name }.at(at)),
             }
         }

@@ -182,7 +182,7 @@ fn are_plain_rows(mut records: RecordReader<impl Read>) -> Result<bool, LocatedF
 /// Refuses a first object whose members are probably no items.
 fn check_items(first: &JsonMembers) -> Result<(), FileFault> {
     let names: Vec<_> = first.iter().map(|(name, _)| name.as_str()).collect();
-    let is_page = matches!(names[..], ["items", ..] | ["next", "items", ..])
+    let is_page = matches!(names[..], ["items", ..] | ["next" | "examined", "items", ..])
         && find(first, "items").is_some_and(|items| items.as_str().starts_with('['))
         && find(first, "next").is_none_or(|next| next.as_str().starts_with(['"', 'n']));
     // The reader of items judges these itself.

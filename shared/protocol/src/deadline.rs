@@ -9,7 +9,7 @@ use crate::types::{self, RowOrigin};
 use crate::{DecodeError, EncodeError};
 
 /// The amount that deadlines add to the kind of a data type.
-const WITH_DEADLINES: u8 = 128;
+pub(crate) const WITH_DEADLINES: u8 = 128;
 const WHAT: &str = "deadline";
 
 /// Returns the kind and the bytes of a delta's body and deadline.

@@ -2,6 +2,7 @@
 //!
 //! It travels as the body of a forwarded request, as a probe does.
 
+mod scans;
 mod writes;
 
 use core::num::NonZeroU32;
@@ -10,13 +11,14 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::Session;
-use tombolo_datatypes::JsonText;
 use tombolo_replication::access::Principal;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{Guarantees, ItemWrite, Returns, WriteOptions};
 use tombolo_replication::{Consistency, Key, Membership};
 
+pub use self::scans::{IndexQuery, ScanRange};
+use self::scans::{QueryV1, ScanV1, decode_query, decode_scan, encode_scan};
 use self::writes::{
     ConditionV1, WritesV1, decode_condition, decode_writes, encode_condition, encode_writes,
 };
@@ -25,10 +27,9 @@ use crate::definition::decode_consistency;
 use crate::envelope::{append, collect_exact, decode_exact, strip_version, take};
 use crate::limits::ITEMS_MAX;
 use crate::rules::{at_most, require};
-use crate::types::decode_json;
 use crate::vector::{VectorV1, decode_vector, encode_vector};
 use crate::wire::raw;
-use crate::{DecodeError, EncodeError, ScanCursor, decode_cursor, encode_cursor};
+use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
 /// The version that begins with the life of the request's idempotency key.
@@ -88,43 +89,6 @@ impl ItemRequest {
     }
 }
 
-/// The items that a scan asks for.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ScanRange {
-    /// The start of every key.
-    pub prefix: String,
-    /// The first key.
-    pub from: String,
-    /// The first key beyond the range.
-    pub to: Option<String>,
-    /// The end of the previous page.
-    pub cursor: Option<ScanCursor>,
-    /// The most items of the page.
-    pub limit: usize,
-    /// True if the page runs from the last key to the first.
-    pub is_reverse: bool,
-    /// The content of the items. Without values, the page still lists only items that have one.
-    pub returns: Returns,
-    /// The index that selects and orders the items.
-    pub index: Option<IndexQuery>,
-}
-
-/// The entries of an index that a scan asks for.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct IndexQuery {
-    /// The index's name.
-    pub name: String,
-    /// The values of its leading fields.
-    pub equal: Vec<JsonText>,
-    /// The first value of the next field.
-    pub from: Option<JsonText>,
-    /// The first value of the next field beyond the range.
-    pub to: Option<JsonText>,
-}
-
-/// Name, equal values, and the bounds of the next field.
-type IndexQueryV1<'a> = (&'a str, Vec<&'a str>, Option<&'a str>, Option<&'a str>);
-
 /// The versions that a session has written, and those that it has read.
 pub(crate) type SessionV1 = (VectorV1, VectorV1);
 
@@ -135,22 +99,13 @@ type GuaranteesV1<'a> =
 #[derive(Serialize, Deserialize)]
 enum RequestV1<'a> {
     Get(&'a str, &'a str, Option<ConditionV1>),
-    Scan {
-        table: &'a str,
-        prefix: &'a str,
-        from: &'a str,
-        to: Option<&'a str>,
-        cursor: Option<String>,
-        limit: usize,
-        is_reverse: bool,
-        returns_value: bool,
-        index: Option<IndexQueryV1<'a>>,
-    },
+    Scan(ScanV1<'a>),
     Write(WritesV1<'a>),
     Transact(WritesV1<'a>),
     Batch(WritesV1<'a>),
     ReadMany(Vec<(&'a str, &'a str)>),
     Commands(&'a str, #[serde(serialize_with = "raw")] &'a [u8], bool),
+    Query(ScanV1<'a>, QueryV1<'a>),
 }
 
 impl ForwardedRequest {
@@ -242,27 +197,16 @@ impl ForwardedRequest {
                 let condition = decode_condition(condition)?;
                 ItemRequest::Get { table: table.into(), key, condition, guarantees }
             }
-            RequestV1::Scan {
-                table,
-                prefix,
-                from,
-                to,
-                cursor,
-                limit,
-                is_reverse,
-                returns_value,
-                index,
-            } => {
-                let cursor = cursor.as_deref().map(decode_cursor).transpose()?;
-                let prefix = prefix.into();
-                let from = from.into();
-                let to = to.map(String::from);
-                let returns = decode_returns(returns_value);
-                let index = index.map(decode_index).transpose()?;
-                let range =
-                    ScanRange { prefix, from, to, cursor, limit, is_reverse, returns, index };
-                ItemRequest::Scan { table: table.into(), range, guarantees }
-            }
+            RequestV1::Scan(scan) => ItemRequest::Scan {
+                table: scan.table.into(),
+                range: decode_scan(scan)?,
+                guarantees,
+            },
+            RequestV1::Query(scan, query) => ItemRequest::Scan {
+                table: scan.table.into(),
+                range: decode_query(scan, query)?,
+                guarantees,
+            },
             RequestV1::Write(wire) => {
                 let (writes, options) = decode_writes(wire, guarantees)?;
                 ItemRequest::Write { writes, options }
@@ -300,34 +244,6 @@ pub(crate) fn decode_session((written, read): SessionV1) -> Result<Session, Deco
 
 pub(crate) fn decode_key(text: &str) -> Result<Key, DecodeError> {
     Key::stored(text).map_err(|_| DecodeError::Malformed { what: "key" })
-}
-
-fn encode_scan<'a>(table: &'a str, range: &'a ScanRange) -> Result<RequestV1<'a>, EncodeError> {
-    let ScanRange { prefix, from, to, cursor, limit, is_reverse, returns, index } = range;
-    let bound = |bound: &'a Option<JsonText>| bound.as_ref().map(JsonText::as_str);
-    let index = index.as_ref().map(|IndexQuery { name, equal, from, to }| {
-        (name.as_str(), equal.iter().map(JsonText::as_str).collect(), bound(from), bound(to))
-    });
-    Ok(RequestV1::Scan {
-        table,
-        prefix,
-        from,
-        to: to.as_deref(),
-        cursor: cursor.as_ref().map(encode_cursor).transpose()?,
-        limit: *limit,
-        is_reverse: *is_reverse,
-        returns_value: *returns == Returns::Value,
-        index,
-    })
-}
-
-fn decode_index((name, equal, from, to): IndexQueryV1<'_>) -> Result<IndexQuery, DecodeError> {
-    Ok(IndexQuery {
-        name: name.into(),
-        equal: collect_exact(equal.into_iter().map(decode_json))?,
-        from: from.map(decode_json).transpose()?,
-        to: to.map(decode_json).transpose()?,
-    })
 }
 
 fn decode_returns(returns_value: bool) -> Returns {

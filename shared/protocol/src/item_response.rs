@@ -66,6 +66,10 @@ pub struct Page {
     pub next: Option<ScanCursor>,
     /// The changes that the page shows. The change feed continues from here.
     pub position: VersionVector,
+    /// The rows that the page covers, whether or not it lists them.
+    pub examined: usize,
+    /// The matching items of a count, and 0 in other pages.
+    pub count: usize,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -84,7 +88,8 @@ enum ResultV1<'a> {
     #[serde(borrow)]
     Failed(FailureV1<'a>),
     Found(ItemV1<'a>, VectorV1),
-    Page(Vec<ItemV1<'a>>, Option<String>, VectorV1),
+    /// A page that lists every row that it has examined.
+    Page(PageV1<'a>),
     Written {
         dot: Option<Dot>,
         items: Vec<WrittenV1<'a>>,
@@ -94,7 +99,12 @@ enum ResultV1<'a> {
     Results(Vec<Result<WrittenV1<'a>, FailureV1<'a>>>),
     Items(Vec<ItemV1<'a>>),
     Replies(#[serde(serialize_with = "raw")] &'a [u8]),
+    /// A page, its examined rows and its count.
+    PageWithTotals(PageV1<'a>, usize, usize),
 }
+
+/// The items, the cursor and the position.
+type PageV1<'a> = (Vec<ItemV1<'a>>, Option<String>, VectorV1);
 
 #[derive(Serialize, Deserialize)]
 struct FailureV1<'a> {
@@ -141,11 +151,7 @@ impl ForwardedResponse {
             Ok(ItemResponse::Found(Found { item, applied })) => {
                 ResultV1::Found(encode_item(item)?, encode_vector(applied)?)
             }
-            Ok(ItemResponse::Page(Page { items, next, position })) => {
-                let items = collect_exact(items.iter().map(encode_item))?;
-                let next = next.as_ref().map(encode_cursor).transpose()?;
-                ResultV1::Page(items, next, encode_vector(position)?)
-            }
+            Ok(ItemResponse::Page(page)) => encode_scan_page(page)?,
             Ok(ItemResponse::Results(results)) => {
                 let results = results.iter().map(|result| match result {
                     Ok(written) => encode_written(written).map(Ok),
@@ -183,11 +189,9 @@ impl ForwardedResponse {
                 let applied = Arc::new(decode_vector(applied)?);
                 Ok(ItemResponse::Found(Found { item: decode_item(item)?, applied }))
             }
-            ResultV1::Page(items, next, position) => {
-                let position = decode_vector(position)?;
-                let items = collect_exact(items.into_iter().map(decode_item))?;
-                let next = next.as_deref().map(decode_cursor).transpose()?;
-                Ok(ItemResponse::Page(Page { items, next, position }))
+            ResultV1::Page(page) => Ok(ItemResponse::Page(decode_scan_page(page)?)),
+            ResultV1::PageWithTotals(page, examined, count) => {
+                Ok(ItemResponse::Page(Page { examined, count, ..decode_scan_page(page)? }))
             }
             ResultV1::Results(results) => {
                 let results = results.into_iter().map(|result| match result {
@@ -214,6 +218,26 @@ impl ForwardedResponse {
             result,
         })
     }
+}
+
+fn encode_scan_page(page: &Page) -> Result<ResultV1<'_>, EncodeError> {
+    let items = collect_exact(page.items.iter().map(encode_item))?;
+    let next = page.next.as_ref().map(encode_cursor).transpose()?;
+    let wire = (items, next, encode_vector(&page.position)?);
+    if page.examined == page.items.len() && page.count == 0 {
+        return Ok(ResultV1::Page(wire));
+    }
+    Ok(ResultV1::PageWithTotals(wire, page.examined, page.count))
+}
+
+fn decode_scan_page((items, next, position): PageV1<'_>) -> Result<Page, DecodeError> {
+    Ok(Page {
+        examined: items.len(),
+        count: 0,
+        position: decode_vector(position)?,
+        items: collect_exact(items.into_iter().map(decode_item))?,
+        next: next.as_deref().map(decode_cursor).transpose()?,
+    })
 }
 
 fn encode_failure(failure: &Failure) -> FailureV1<'_> {

@@ -45,6 +45,7 @@ mod row;
 mod rules;
 mod session;
 mod settled;
+mod skim;
 mod stored_rows;
 mod tentative;
 mod timeline;
@@ -98,6 +99,7 @@ pub use row::{
 pub use session::{
     SessionKey, SessionToken, SessionTokenError, TOKEN_BYTES_MAX, decode_session, encode_session,
 };
+pub use skim::{Skimmed, skim_row};
 pub use stored_rows::RowReplicas;
 pub use tentative::{decode_void_write, encode_void_write};
 pub use timeline::{decode_timeline, encode_timeline};

@@ -17,7 +17,7 @@ use crate::types::{self, RowOrigin};
 use crate::wire::{RowV1, raw};
 use crate::{DecodeError, EncodeError, Protocols, deadline};
 
-const VERSION: u8 = 1;
+pub(crate) const VERSION: u8 = 1;
 /// The version of a row that uses its file's shared replica table.
 pub(crate) const COMPACT: u8 = 2;
 /// The version of a row with an undo log.

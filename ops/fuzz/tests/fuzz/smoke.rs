@@ -88,6 +88,11 @@ fn whole_exports_are_valid_or_refused() {
 }
 
 #[test]
+fn selectors_are_consistent_or_refused() {
+    holds("selectors");
+}
+
+#[test]
 fn couchdb_requests_are_valid_or_refused() {
     holds("couch");
 }

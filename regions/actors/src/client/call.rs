@@ -24,6 +24,8 @@ pub(super) struct ClientCall<'a> {
     /// Builds the typed form in which the call is forwarded, if it has one.
     pub(super) typed: Option<&'a dyn Fn() -> ItemRequest>,
     pub(super) http: Option<&'a dyn HttpForm>,
+    /// The protocol that all members must read before the call is forwarded, if the typed form's is too old.
+    pub(super) protocol_min: Option<u8>,
 }
 
 /// A local result, or the reply of another region.

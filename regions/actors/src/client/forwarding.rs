@@ -72,6 +72,9 @@ impl ClientCall<'_> {
         {
             return Ok(ForwardOutcome::Unreachable);
         }
+        if let Some(protocol_min) = self.protocol_min {
+            Box::pin(self.region.0.tables.catalog_order.require(protocol_min)).await?;
+        }
         let typed = self.typed_form(timeout)?;
         let is_typed = typed.is_some();
         let request = match (typed, self.http_form()) {

@@ -75,6 +75,7 @@ impl ClientCall<'_> {
                 guarantees,
                 typed: None,
                 http: None,
+                protocol_min: None,
             };
             (call.respond(items, Returns::Value), context.session)
         });

@@ -56,6 +56,8 @@ metrics! {
             refused_overlay { full = "overlay" },
             refused_waiting { full = "waiting" },
             refused_bodies { full = "bodies" };
+        /// Rows that scans and index queries have examined in this region, whether or not they were listed.
+        IntCounter "tombolo_scan_examined_rows_total" => examined_rows;
         /// Requests refused because too few regions answered a read.
         IntCounter "tombolo_read_quorums_unmet_total" => quorums_unmet;
         /// Unconfirmed writes that a failover discarded, counting those that reached this region.

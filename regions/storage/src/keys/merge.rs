@@ -1,6 +1,7 @@
 //! A merge reads several sorted sources as one sequence: layers, runs and tables.
 
 use core::cmp::Ordering;
+use core::ops::ControlFlow;
 
 use tombolo_replication::index::Direction;
 
@@ -43,6 +44,51 @@ pub(crate) fn merge<T>(
         }
         Some(Ok((key, value)))
     })
+}
+
+/// The end of a walk, or of one visit. It breaks if the visitor wants no more rows.
+pub(crate) type Walk = Result<ControlFlow<()>, StorageError>;
+
+/// A visitor of stored keys and their rows, which are only lent.
+pub(crate) type Walker<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Walk;
+
+/// An entry of [`walk_merged`].
+#[derive(Debug)]
+pub(crate) enum Merged<'a, T> {
+    Upper(&'a T),
+    Lower(&'a [u8]),
+}
+
+/// Merges `upper` into the rows that `walk_lower` lends. If both have a key, `upper` wins.
+pub(crate) fn walk_merged<T>(
+    upper: Vec<Source<'_, T>>,
+    direction: Direction,
+    walk_lower: impl FnOnce(Walker<'_>) -> Walk,
+    mut visit: impl FnMut(&[u8], Merged<'_, T>) -> Walk,
+) -> Walk {
+    let mut upper = merge(upper, direction);
+    let mut head = upper.next().transpose()?;
+    let mut flow = walk_lower(&mut |key, row| {
+        while let Some((upper_key, value)) = &head {
+            let order = compare(upper_key, key, direction);
+            if order.is_gt() {
+                break;
+            }
+            let flow = visit(upper_key, Merged::Upper(value))?;
+            head = upper.next().transpose()?;
+            if flow.is_break() || order.is_eq() {
+                return Ok(flow);
+            }
+        }
+        visit(key, Merged::Lower(row))
+    })?;
+    while flow.is_continue()
+        && let Some((key, value)) = &head
+    {
+        flow = visit(key, Merged::Upper(value))?;
+        head = upper.next().transpose()?;
+    }
+    Ok(flow)
 }
 
 fn compare(one: &[u8], other: &[u8], direction: Direction) -> Ordering {

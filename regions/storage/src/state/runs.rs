@@ -8,7 +8,7 @@
 mod merging;
 mod writer;
 
-use core::ops::Bound;
+use core::ops::{Bound, ControlFlow};
 use std::sync::{Arc, PoisonError};
 
 use redb::{AccessGuard, ReadableDatabase, ReadableTable, Table, TableDefinition, TableError};
@@ -16,11 +16,11 @@ use tombolo_replication::index::Direction;
 
 pub(super) use self::merging::RunPlan;
 pub(super) use self::writer::RunWriter;
-use super::{ITEMS, StateDatabase, open_if_present};
+use super::{ITEMS, StateDatabase, catch_damage, guard_scan, open_if_present};
 use crate::StorageError;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::filter::{Filter, KeyHash};
-use crate::keys::merge::{Row, Source, merge};
+use crate::keys::merge::{Merged, Row, Source, Walk, Walker, merge, walk_merged};
 
 /// The filter of each run, by the run's number. A later run has a higher one.
 pub(super) const RUNS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("runs");
@@ -125,6 +125,45 @@ impl<T: ReadableTable<Bytes, Bytes>> RowTables<T> {
         }
         let tables = self.runs.iter().map(|(_, rows)| rows).chain([&self.main]);
         Ok(Box::new(scan_all(tables, bounds, direction)?))
+    }
+
+    /// Lends the rows within `range` to `visit`. It catches damage in each read, but no panic of `visit`.
+    pub(super) fn walk(&self, range: &ByteRange, visit: Walker<'_>) -> Walk {
+        if self.runs.is_empty() {
+            return self.walk_main(range, visit);
+        }
+        let mut runs: Vec<Source<'_, _>> = Vec::new();
+        for (_, table) in &self.runs {
+            let rows = catch_damage(|| scan(table, range.bounds(), range.direction()))?;
+            runs.push(Box::new(guard_scan(Some(rows))));
+        }
+        walk_merged(
+            runs,
+            range.direction(),
+            |visit_main| self.walk_main(range, visit_main),
+            |key, row| match row {
+                Merged::Upper(row) => visit(key, catch_damage(|| Ok(row.value()))?),
+                Merged::Lower(row) => visit(key, row),
+            },
+        )
+    }
+
+    fn walk_main(&self, range: &ByteRange, visit: Walker<'_>) -> Walk {
+        let mut rows =
+            range.order(catch_damage(|| Ok(self.main.range::<&[u8]>(range.bounds())?))?);
+        let mut entry = None;
+        loop {
+            // The guards are large, so they stay in one place and only their bytes are returned.
+            let next = catch_damage(|| {
+                let Some(guards) = rows.next() else { return Ok(None) };
+                let (key, row) = &*entry.insert(guards?);
+                Ok(Some((key.value(), row.value())))
+            })?;
+            let Some((key, row)) = next else { return Ok(ControlFlow::Continue(())) };
+            if visit(key, row)?.is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+        }
     }
 }
 

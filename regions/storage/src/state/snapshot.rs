@@ -1,6 +1,6 @@
 //! A snapshot reads the state database as of one commit.
 
-use core::ops::Bound;
+use core::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use redb::{AccessGuard, ReadOnlyTable, ReadTransaction, ReadableTable, ReadableTableMetadata};
@@ -29,7 +29,7 @@ use crate::StorageError;
 use crate::collections::{CollectionCache, Found, Retention, RowSource, SnapshotGuard};
 use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
-use crate::keys::merge::{Row, Source};
+use crate::keys::merge::{Row, Source, Walk, Walker};
 
 pub(crate) type ScanEntry = Row<Arc<ItemState>>;
 
@@ -211,6 +211,17 @@ impl StateSource for StateSnapshot {
         Ok(Box::new(self.rows(range, |snapshot, key, row| {
             snapshot.source.find_row(key, row, Retention::Scanned)
         })?))
+    }
+
+    fn walk(&self, range: &ByteRange, visit: Walker<'_>) -> Walk {
+        match &self.tables {
+            Some(tables) => tables.items.walk(range, visit),
+            None => Ok(ControlFlow::Continue(())),
+        }
+    }
+
+    fn found_in(&self, key: &[u8], row: &[u8]) -> Result<Found, StorageError> {
+        catch_damage(|| self.source.find_row(key, row, Retention::Scanned))
     }
 
     fn largest(&self, count: usize) -> Result<Vec<SizedKey>, StorageError> {

@@ -18,7 +18,7 @@ use crate::StorageError;
 use crate::collections::{CollectionCache, Found, Retention};
 use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
-use crate::keys::merge::Source;
+use crate::keys::merge::{Source, Walk, Walker};
 use crate::layer::Layer;
 
 /// The deadline of a row, and its stored key.
@@ -79,6 +79,12 @@ pub(crate) trait StateSource: Send + Sync + Debug {
 
     /// Iterates over the items within `range`. It loads no large one.
     fn scan(&self, range: &ByteRange) -> Result<Source<'_, Found>, StorageError>;
+
+    /// Lends the rows within `range` to `visit`. It decodes nothing.
+    fn walk(&self, range: &ByteRange, visit: Walker<'_>) -> Walk;
+
+    /// Returns the item in a row of [`Self::walk`]. It loads no large one.
+    fn found_in(&self, key: &[u8], row: &[u8]) -> Result<Found, StorageError>;
 
     /// Returns the stored keys and the memory of the `count` largest paged items, the largest first.
     fn largest(&self, count: usize) -> Result<Vec<SizedKey>, StorageError>;

@@ -13,6 +13,7 @@ fn scanned(view: &View, table: TableId, after: Option<&str>) -> Vec<(String, Opt
 }
 
 fn within(view: &View, table: TableId, range: &KeyRange) -> Vec<(String, Option<i64>)> {
+    view.assert_walks_as_it_scans(&table, range);
     let items = view.scan(&table, range).unwrap().map(Result::unwrap);
     items.map(|(key, state)| (key.as_str().to_owned(), number(&state))).collect()
 }

@@ -1,9 +1,9 @@
 //! These handlers list a table's items by key or by an index, a page at a time:
-//! `{"items":[…],"next":"…"|null,"position":"…"}`.
+//! `{"items":[…],"next":"…"|null,"examined":N,"position":"…"}`. A count has `"count":N` in place of the items.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_datatypes::{JsonText, Selector};
+use tombolo_datatypes::{JsonText, Projection, Selector};
 use tombolo_protocol::{
     IndexQuery, Page, ScanCursor, ScanRange, decode_cursor, encode_cursor, encode_version,
 };
@@ -21,7 +21,7 @@ use crate::request::query::Query;
 const LIMIT_DEFAULT: usize = 100;
 const LIMIT_MAX: u64 = 1_000;
 
-/// Answers `GET /v1/tables/{table}/items?prefix=&from=&to=&reverse=&keys_only=&cursor=&limit=`.
+/// Answers `GET /v1/tables/{table}/items?prefix=&from=&to=&reverse=&keys_only=&filter=&field=&count=&cursor=&limit=`.
 pub(crate) async fn list(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -47,20 +47,25 @@ async fn answer(
 ) -> Result<HttpResponse, Problem> {
     let guarantees = request.read_guarantees(cx)?;
     let name = request.name()?;
-    let Page { items, next, position } =
+    let Page { items, next, position, examined, count } =
         request.client(cx, &[]).scan(&name, range, guarantees).await?;
 
     let mut body = JsonBody::with_capacity(items.iter().map(item_json::capacity).sum());
-    body.extend_from_slice(b"{\"items\":");
-    item_json::add_list(&mut body, &items, |out, item| {
-        let form = Form::of_item(&cx.region, item);
-        item_json::add_read(out, item, form, &encode_version(&item.version)?);
-        Ok(())
-    })?;
+    if range.is_count {
+        body.extend_from_slice(format!("{{\"count\":{count}").as_bytes());
+    } else {
+        body.extend_from_slice(b"{\"items\":");
+        item_json::add_list(&mut body, &items, |out, item| {
+            let form = Form::of_item(&cx.region, item);
+            item_json::add_read(out, item, form, &encode_version(&item.version)?);
+            Ok(())
+        })?;
+    }
     let next = next.as_ref().map(encode_cursor).transpose()?;
     let next = next.map_or_else(|| "null".to_owned(), |next| format!("\"{next}\""));
     let position = encode_version(&position)?;
-    body.extend_from_slice(format!(",\"next\":{next},\"position\":\"{position}\"}}").as_bytes());
+    let end = format!(",\"next\":{next},\"examined\":{examined},\"position\":\"{position}\"}}");
+    body.extend_from_slice(end.as_bytes());
     Ok(cx.responses.items(StatusCode::OK, body))
 }
 
@@ -87,6 +92,9 @@ fn unbounded(query: Query<'_>) -> Result<ScanRange, Problem> {
         limit: limit(query)?,
         is_reverse: query.flag("reverse")?,
         returns: if query.flag("keys_only")? { Returns::Version } else { Returns::Value },
+        filter: filter(query)?,
+        fields: fields(query)?,
+        is_count: query.flag("count")?,
         ..ScanRange::default()
     })
 }
@@ -95,6 +103,15 @@ fn unbounded(query: Query<'_>) -> Result<ScanRange, Problem> {
 pub(crate) fn filter(query: Query<'_>) -> Result<Option<Selector>, Problem> {
     let selector = query.non_empty("filter")?.map(|text| Selector::parse(&text)).transpose();
     selector.map_err(|error| Problem::BadParameter { name: "filter", detail: error.to_string() })
+}
+
+/// Reads the fields that the values are reduced to. Empty ones are ignored.
+pub(crate) fn fields(query: Query<'_>) -> Result<Option<Projection>, Problem> {
+    let given = query.all("field")?;
+    let pointers: Vec<&str> =
+        given.iter().filter(|text| !text.is_empty()).map(AsRef::as_ref).collect();
+    Projection::parse(&pointers)
+        .map_err(|error| Problem::BadParameter { name: "field", detail: error.to_string() })
 }
 
 /// Reads a parameter as JSON, or as a string if it is no valid JSON.

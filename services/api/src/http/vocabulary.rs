@@ -57,7 +57,7 @@ pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
 /// The query parameters of all calls.
-pub(crate) const PARAMETERS: [&str; 26] = [
+pub(crate) const PARAMETERS: [&str; 29] = [
     "session",
     "consistency",
     "wait_ms",
@@ -84,6 +84,9 @@ pub(crate) const PARAMETERS: [&str; 26] = [
     "reverse",
     "keys_only",
     "equal",
+    "filter",
+    "field",
+    "count",
 ];
 
 /// The parameters that releases before protocol 4 lack.

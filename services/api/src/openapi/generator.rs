@@ -128,14 +128,13 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
     described.build()
 }
 
-/// Refers to one schema, or to the two of `Usual or Other`.
+/// Refers to one schema, or to each of `Usual or Other`.
 fn content(schema: &str) -> utoipa::openapi::Content {
-    let schema: RefOr<Schema> = match schema.split_once(" or ") {
-        None => Ref::from_schema_name(schema).into(),
-        Some((usual, other)) => {
-            let [usual, other] = [usual, other].map(Ref::from_schema_name);
-            Schema::AnyOf(AnyOfBuilder::new().item(usual).item(other).build()).into()
-        }
+    let schema: RefOr<Schema> = if schema.contains(" or ") {
+        let alternatives = schema.split(" or ").map(Ref::from_schema_name);
+        Schema::AnyOf(alternatives.fold(AnyOfBuilder::new(), AnyOfBuilder::item).build()).into()
+    } else {
+        Ref::from_schema_name(schema).into()
     };
     ContentBuilder::new().schema(Some(schema)).build()
 }

@@ -97,8 +97,8 @@ fn on_item(item: Route, history: Route, id_suffix: &str) -> Vec<OperationSpec> {
 
 const PAGE: ResponseSpec = json(
     200,
-    "One page, which may be short. `next` is null on the last page. `keys_only` omits the values.",
-    "Items or Keys",
+    "One page, which may be short or empty. `next` is null on the last page. `keys_only` omits the values.",
+    "Items or Keys or Count",
 );
 
 fn scans() -> Vec<OperationSpec> {
@@ -108,13 +108,19 @@ fn scans() -> Vec<OperationSpec> {
             .parameters(&[&RANGE, &PAGING, &READ])
             .reply(PAGE)
             .problems(&[GUARANTEES, TABLE_PATH, BEHIND, READ_ROWS])
-            .codes(&[Code::BadCursor, Code::UpgradeNeeded]),
+            .codes(&[Code::BadCursor, Code::FilterTooCostly, Code::UpgradeNeeded]),
         describe(Route::Index, "query_index", "items")
             .summary("List a table's items in the order of an index, a page at a time")
             .parameters(&[&INDEX_RANGE, &PAGING, &READ])
             .reply(PAGE)
             .problems(&[GUARANTEES, TABLE_PATH, BEHIND, READ_ROWS])
-            .codes(&[Code::BadCursor, Code::NoSuchIndex, Code::IndexBuilding, Code::UpgradeNeeded]),
+            .codes(&[
+                Code::BadCursor,
+                Code::FilterTooCostly,
+                Code::NoSuchIndex,
+                Code::IndexBuilding,
+                Code::UpgradeNeeded,
+            ]),
         describe(Route::Indexes, "list_indexes", "tables")
             .summary("List a table's indexes, and how far this region has built them")
             .reply(json(200, "The indexes, by name.", "Indexes"))

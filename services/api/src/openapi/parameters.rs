@@ -122,7 +122,7 @@ pub(super) static INDEX_RANGE: [&Param; 4] = [
     &PREFIX,
 ];
 /// The parameters of a page of items.
-pub(super) static PAGING: [&Param; 4] = [
+pub(super) static PAGING: [&Param; 7] = [
     &CURSOR,
     &LIMIT,
     &in_query(
@@ -131,7 +131,21 @@ pub(super) static PAGING: [&Param; 4] = [
         boolean,
     ),
     &in_query("keys_only", "Set `true` to leave the values out.", boolean),
+    &FILTER,
+    &FIELD,
+    &in_query(
+        "count",
+        "Set `true` to count the items instead. Add up the counts of all pages.",
+        boolean,
+    ),
 ];
+pub(super) static FILTER: Param = in_query(
+    "filter",
+    "A selector in JSON that the value must match, such as `{\"status\":\"open\"}`.",
+    text,
+);
+pub(super) static FIELD: Param =
+    in_query("field", "The JSON pointers of the fields to return, one parameter each.", texts);
 static PREFIX: Param = in_query("prefix", "Selects keys with this prefix.", text);
 pub(super) static TTL: Param = in_query(
     "ttl_ms",

@@ -192,6 +192,7 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<items::Operated>(&mut all);
     add::<items::Operations>(&mut all);
     add::<items::Keys>(&mut all);
+    add::<items::Count>(&mut all);
     add::<items::MergePatch>(&mut all);
     add::<entries::Writes>(&mut all);
     add::<entries::TransactionResults>(&mut all);

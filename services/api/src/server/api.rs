@@ -354,5 +354,11 @@ fn misplaced_parameter(query: Query<'_>, route: Route, verb: Verb) -> Option<&'s
         Route::Events => &["after"],
         _ => &["after", "kind"],
     };
-    refused.iter().copied().find(|name| query.has(name))
+    // A client could take an ignored filter for a condition, or a list for its result.
+    let of_queries: &[&str] = match route {
+        Route::Items | Route::Index => &[],
+        Route::Changes => &["count"],
+        _ => &["filter", "field", "count"],
+    };
+    refused.iter().chain(of_queries).copied().find(|name| query.has(name))
 }

@@ -86,7 +86,7 @@ async fn an_unknown_parameter_is_refused_with_the_known_ones() {
         (
             "GET",
             "/v1/tables/reg/items",
-            "prefix, from, to, cursor, limit, reverse, keys_only, consistency, max_staleness_ms, wait_ms, r, timeout_ms, session",
+            "prefix, from, to, cursor, limit, reverse, keys_only, filter, field, count, consistency, max_staleness_ms, wait_ms, r, timeout_ms, session",
         ),
         (
             "GET",

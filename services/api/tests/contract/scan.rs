@@ -22,7 +22,7 @@ async fn filled(keys: &[&str]) -> Running {
 async fn page(running: &Running, query: &str) -> (Vec<String>, Option<String>) {
     let page = running.get(&format!("{ITEMS}?{query}")).await.json();
     let members: Vec<_> = page.as_object().unwrap().keys().collect();
-    assert_eq!(members, ["items", "next", "position"]);
+    assert_eq!(members, ["examined", "items", "next", "position"]);
     let items = page["items"].as_array().unwrap().iter();
     let keys = items.map(|item| item["key"].as_str().unwrap().to_owned()).collect();
     (keys, page["next"].as_str().map(str::to_owned))
@@ -53,7 +53,7 @@ async fn an_item_is_on_the_page_as_it_is_on_its_own() {
         let position = &page.json()["position"];
         assert_eq!(
             page.text(),
-            format!(r#"{{"items":[{item}],"next":null,"position":{position}}}"#)
+            format!(r#"{{"items":[{item}],"next":null,"examined":1,"position":{position}}}"#)
         );
     }
     running.stop().await;
@@ -75,7 +75,7 @@ async fn a_table_without_items_has_one_empty_page() {
     let page = running.get(ITEMS).await.json();
     assert_eq!(
         page,
-        json!({"items": [], "next": null, "position": page["position"].as_str().unwrap()})
+        json!({"items": [], "next": null, "examined": 0, "position": page["position"].as_str().unwrap()})
     );
     running.stop().await;
 }

@@ -39,9 +39,12 @@ fn items_follow_each_other_on_lines_or_laid_out() {
 fn arrays_and_pages_hold_items() {
     assert_eq!(items(&format!("[\n{A},\n{B}\n]")), [A, B]);
     assert_eq!(items("[]"), [""; 0]);
-    let page = format!("{{\"items\":[{A},{B}],\"next\":null,\"position\":\"AQ\"}}");
+    let page = format!("{{\"items\":[{A},{B}],\"next\":null,\"examined\":2,\"position\":\"AQ\"}}");
     assert_eq!(items(&page), [A, B]);
-    assert_eq!(items(&format!("{page}\n{{\n \"items\": [ ],\n \"next\": \"AQ\" }}{A}")), [A, B, A]);
+    assert_eq!(
+        items(&format!("{page}\n{{\"examined\":0,\n \"items\": [ ],\n \"next\": \"AQ\" }}{A}")),
+        [A, B, A]
+    );
     assert_eq!(items(&format!("[{page},{page}]")), [A, B, A, B]);
     assert_eq!(items(&format!("{{\"items\":[{A}]}}")), [A]);
 }

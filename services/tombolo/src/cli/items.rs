@@ -152,6 +152,9 @@ pub(crate) struct ScanArgs {
     /// List the keys without their values.
     #[arg(long)]
     pub(crate) keys_only: bool,
+    /// Print only the number of items.
+    #[arg(long, conflicts_with_all = ["keys_only", "field", "limit"])]
+    pub(crate) count: bool,
     /// List the items in the order of this index. --from and --to then bound the first field without
     /// an --equal.
     #[arg(long, value_name = "NAME", conflicts_with = "prefix")]
@@ -175,6 +178,12 @@ pub(crate) struct RangeArgs {
     /// Stop before this key.
     #[arg(long, value_name = "KEY", allow_negative_numbers = true)]
     pub(crate) to: Option<String>,
+    /// Include only items whose value matches this selector, such as {"status":"open"}.
+    #[arg(long, value_name = "JSON")]
+    pub(crate) filter: Option<String>,
+    /// Include only this field of each value, such as /title. Repeat it for further fields.
+    #[arg(long, value_name = "POINTER")]
+    pub(crate) field: Vec<String>,
     /// The maximum number of items. Defaults to all.
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u64>,
@@ -195,7 +204,7 @@ pub(crate) struct Export {
     pub(crate) bom: bool,
     /// Also keep the table's definition, all Redis keys, revision trees with their attachments, and whole Yjs
     /// documents. `put --from` recognizes such a file.
-    #[arg(long, conflicts_with = "bom")]
+    #[arg(long, conflicts_with_all = ["bom", "filter", "field"])]
     pub(crate) whole: bool,
 }
 

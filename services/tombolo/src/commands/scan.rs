@@ -3,12 +3,13 @@
 //! With `-o json` it prints one item per line, which `tombolo put --from` can load.
 
 use serde_json::value::RawValue;
+use tombolo_bodies::items::CountBody;
 
 use super::CommandContext;
 use super::item_row::{self, ListedItem, ValueLength};
 use super::pages::Paginator;
 use crate::cli::{OutputFormat, RangeArgs, ScanArgs};
-use crate::client::RestTarget;
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, progress};
 
@@ -16,6 +17,9 @@ use crate::output::{Grid, progress};
 pub(super) const PAGE_ITEMS: u64 = 1_000;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ScanArgs) -> Result<(), CliError> {
+    if arguments.count {
+        return count(cx, arguments);
+    }
     let mut grid = item_row::items();
     let mut keys = Grid::new(["KEY"]);
     // A progress count would garble items printed to the same terminal.
@@ -51,6 +55,26 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ScanArgs) -> Result<(
     Ok(())
 }
 
+/// Adds up the counts of all pages.
+fn count(cx: &mut CommandContext<'_>, arguments: &ScanArgs) -> Result<(), CliError> {
+    let first = within(&arguments.items, listing(arguments)).with("count", "true");
+    let mut next = Some(first.clone());
+    let mut count = 0;
+    let mut examined = 0;
+    while let Some(target) = next {
+        let page: CountBody =
+            cx.client.send(RestCall::new("GET", &cx.options.url, target))?.read()?;
+        count += page.count;
+        examined += page.examined;
+        next = page.next.map(|cursor| first.clone().with("cursor", &cursor));
+    }
+    let line = match cx.printer.format {
+        OutputFormat::Json => format!(r#"{{"count":{count},"examined":{examined}}}"#),
+        OutputFormat::Table => count.to_string(),
+    };
+    Ok(cx.printer.line(&line)?)
+}
+
 /// Addresses the table's items or its index, in the order and the form that `arguments` ask for.
 fn listing(arguments: &ScanArgs) -> RestTarget {
     let table = RestTarget::table(&arguments.items.table);
@@ -71,12 +95,19 @@ pub(super) fn pages(arguments: &RangeArgs, resource: RestTarget) -> Paginator {
     Paginator::new(within(arguments, resource), PAGE_ITEMS, arguments.limit)
 }
 
-/// Adds the range of keys and the read level to `resource`.
+/// Adds the range of keys, the filter, the fields and the read level to `resource`.
 pub(super) fn within(arguments: &RangeArgs, mut resource: RestTarget) -> RestTarget {
-    let bounds = [("prefix", &arguments.prefix), ("from", &arguments.from), ("to", &arguments.to)];
+    let bounds = [
+        ("prefix", &arguments.prefix),
+        ("from", &arguments.from),
+        ("to", &arguments.to),
+        ("filter", &arguments.filter),
+    ];
     for (name, bound) in bounds {
         resource = bound.iter().fold(resource, |resource, bound| resource.with(name, bound));
     }
+    let resource =
+        arguments.field.iter().fold(resource, |resource, field| resource.with("field", field));
     resource.with_all(&arguments.reading.parameters())
 }
 

@@ -5,6 +5,7 @@ mod rehearsal;
 
 use serde_json::{Value, json};
 
+use crate::queries::{all_pages, filter};
 use crate::support::{
     CliRun, FeedConsumer, FeedEvents, HttpClient, HttpReply, LocalCluster, LocalRegion, column,
     item,
@@ -62,6 +63,30 @@ fn contest(cluster: &LocalCluster, writes: &[(&str, Value, Value)]) {
     }
     cluster.control_links_of("c", "resume");
     cluster.converge();
+}
+
+#[test]
+fn a_filter_judges_the_merged_value_or_else_each_sibling() {
+    let cluster = start(
+        "const resolve = ([a, b]) => { if (a.value.bad || b.value.bad) throw 1; return {n: a.value.n + b.value.n, m: 0}; }",
+    );
+    let a = cluster.at("a");
+    contest(
+        &cluster,
+        &[
+            ("1", json!({"n": 1}), json!({"n": 2})),
+            ("2", json!({"n": 3}), json!({"n": 4})),
+            ("4", json!({"n": 3}), json!({"bad": true})),
+        ],
+    );
+    a.put("t", "3", json!({"n": 3}));
+    let target = format!("t/items?{}&field=/n&limit=1", filter(&json!({"n": 3})));
+    let listed = all_pages(a, &target);
+    let items = json!(listed.items);
+    assert_eq!((column(&items, "key"), listed.examined), (json!(["1", "3", "4"]), 4));
+    assert_eq!(items[0]["value"], json!({"n": 3}));
+    assert!(column(&items[2]["siblings"], "value").as_array().unwrap().contains(&json!({})));
+    assert_eq!(all_pages(a, &format!("{target}&count=true")).count, 3);
 }
 
 #[test]

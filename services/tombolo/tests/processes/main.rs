@@ -48,6 +48,7 @@ mod nodes;
 mod partial_cut;
 mod postgres;
 mod pruning;
+mod queries;
 mod redis;
 mod rest;
 mod roaming;

@@ -10,3 +10,4 @@ mod refusals;
 mod relative;
 mod replicated;
 mod round_trip;
+mod skimming;

@@ -20,6 +20,8 @@ use tombolo_replication::{
 };
 use tombolo_resolvers::ResolverKind;
 
+use crate::skimming::check_skimming;
+
 const FIELDS: &str = r#"{"/set":{"type":"set"},"/sum":{"type":"counter"},
     "/max":{"type":"register","resolver":"max"},"/one":{"type":"register"}}"#;
 
@@ -203,6 +205,7 @@ proptest! {
             let state = &*sites[at].state;
             let joined = decode_joined_item(&encode_joined_item(&item, state, 5).unwrap()).unwrap();
             prop_assert_eq!(&joined.state, state);
+            check_skimming(state, clock_ms + clock_ms % 4);
             if let Some(value) = ResolverKind::Merge.resolver().visible(state).value() {
                 prop_assert_eq!(json(value.to_json().as_str()), value.to_json());
             }
@@ -210,6 +213,30 @@ proptest! {
         receive(&mut sites, 0);
         receive(&mut sites, 1);
         prop_assert_eq!(&sites[0].state, &sites[1].state);
+    }
+}
+
+#[test]
+fn an_uncontested_row_needs_no_decoding() {
+    let declared = Schema { fields: Fields::parse(FIELDS).unwrap(), ..Schema::default() };
+    for (data_type, resolver, schema) in [
+        (DataType::Document, ResolverKind::Merge, declared),
+        (DataType::Register, ResolverKind::Max, Schema::default()),
+    ] {
+        let ([leader, _], table) = leaders(data_type, resolver, schema);
+        let mut site =
+            Site { leader, state: Arc::new(ItemState::new(data_type)), unsent: Vec::new() };
+        let put =
+            Operation::Put(json(r#"{"a":{"a":[1],"b":{}},"max":2,"set":[1,"x"],"sum":-300}"#));
+        for (operation, ttl) in
+            [(put.clone(), Ttl::Unnamed), (Operation::Delete, Ttl::Unnamed), (put, Ttl::After(5))]
+        {
+            let before = Arc::clone(&site.state);
+            let item = ItemKey { table, key: Key::new("k").unwrap() };
+            site.write(10, ItemCommand { ttl, ..ItemCommand::new(item, operation) });
+            assert_ne!(site.state, before);
+            assert!(check_skimming(&site.state, 14) && check_skimming(&site.state, 15));
+        }
     }
 }
 

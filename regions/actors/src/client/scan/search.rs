@@ -8,10 +8,10 @@ use core::time::Duration;
 
 use tokio::time::Instant;
 use tombolo_datatypes::ItemState;
-use tombolo_memory::NoMemory;
 use tombolo_replication::Key;
 use tombolo_storage::{IndexRow, StorageError};
 
+use super::builder::RowVerdict;
 use crate::error::{IndexError, RequestError};
 
 /// The most data that one query examines, including the items that it does not list.
@@ -21,36 +21,47 @@ pub(super) const SKIPPING_MAX: Duration = Duration::from_secs(2);
 /// The number of such entries between two readings of the clock. A query with fewer never runs out of time.
 const SKIPS_PER_READING: usize = 1 << 16;
 
-/// Passes the matching items to `add` until it refuses one. Returns the last entry that the page covers, or
-/// `None` if no entry is left.
-pub(super) fn examine(
-    rows: impl Iterator<Item = Result<Option<IndexRow>, StorageError>>,
-    deadline: Instant,
-    mut add: impl FnMut(Key, &ItemState) -> Result<bool, NoMemory>,
-) -> Result<Option<Box<[u8]>>, RequestError> {
-    let mut last = None;
-    let mut examined_bytes = 0;
-    let mut skipped = 0_usize;
-    for row in rows {
-        let Some(IndexRow { entry, item, cost_bytes }) = row? else {
-            skipped += 1;
-            if skipped.is_multiple_of(SKIPS_PER_READING) && Instant::now() >= deadline {
-                return Ok(Some(last.ok_or(IndexError::TooBroad)?));
+/// The entries that a page has covered.
+#[derive(Default)]
+pub(super) struct SearchProgress {
+    pub(super) last: Option<Box<[u8]>>,
+    examined_bytes: usize,
+}
+
+impl SearchProgress {
+    /// Passes the matching items to `add` until it refuses one. Returns `Examined` if no entry is left.
+    pub(super) fn examine(
+        &mut self,
+        rows: impl Iterator<Item = Result<Option<IndexRow>, StorageError>>,
+        deadline: Instant,
+        mut add: impl FnMut(Key, &ItemState) -> Result<RowVerdict, RequestError>,
+    ) -> Result<RowVerdict, RequestError> {
+        let mut skipped = 0_usize;
+        for row in rows {
+            let Some(IndexRow { entry, item, cost_bytes }) = row? else {
+                skipped += 1;
+                if skipped.is_multiple_of(SKIPS_PER_READING) && Instant::now() >= deadline {
+                    return match self.last {
+                        Some(_) => Ok(RowVerdict::PageFull),
+                        None => Err(IndexError::TooBroad.into()),
+                    };
+                }
+                continue;
+            };
+            if self.examined_bytes >= SEARCH_BYTES_MAX {
+                return Ok(RowVerdict::PageFull);
             }
-            continue;
-        };
-        if examined_bytes >= SEARCH_BYTES_MAX {
-            return Ok(last);
+            if let Some((key, state)) = item {
+                let verdict = add(key, &state)?;
+                if verdict != RowVerdict::Examined {
+                    return Ok(verdict);
+                }
+            }
+            self.last = Some(entry);
+            self.examined_bytes += cost_bytes;
         }
-        if let Some((key, state)) = item
-            && !add(key, &state)?
-        {
-            return Ok(last);
-        }
-        last = Some(entry);
-        examined_bytes += cost_bytes;
+        Ok(RowVerdict::Examined)
     }
-    Ok(None)
 }
 
 #[cfg(test)]
@@ -67,7 +78,10 @@ mod tests {
     ) -> Result<Option<Box<[u8]>>, RequestError> {
         let row = |entry: &[u8]| Some(IndexRow { entry: entry.into(), item: None, cost_bytes: 1 });
         let rows = repeat_n(row(b"own"), own).chain(repeat_n(None, foreign)).chain([row(b"end")]);
-        examine(rows.map(Ok), Instant::now() + time, |_, _| Ok(true))
+        let mut progress = SearchProgress::default();
+        let verdict = progress
+            .examine(rows.map(Ok), Instant::now() + time, |_, _| Ok(RowVerdict::Examined))?;
+        Ok(progress.last.filter(|_| verdict == RowVerdict::PageFull))
     }
 
     #[test]

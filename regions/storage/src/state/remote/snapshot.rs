@@ -3,7 +3,7 @@
 //! Every read also returns the database's revision, so the latest snapshot needs no open transaction. An earlier one
 //! reads through its pin.
 
-use core::ops::Bound;
+use core::ops::{Bound, ControlFlow};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -27,7 +27,7 @@ use crate::database::{
 };
 use crate::keys::byte_range::ByteRange;
 use crate::keys::item_bytes::{key_of, table_bytes};
-use crate::keys::merge::Source;
+use crate::keys::merge::{Source, Walk, Walker};
 use crate::state::builds::Builds;
 use crate::state::ledger::{SUMMARY_KEY, StoredLedger};
 use crate::state::pages::split_size;
@@ -267,6 +267,20 @@ impl StateSource for RemoteSnapshot {
             let (key, row) = entry?;
             Ok((key[1..].into(), self.find_row(&key[1..], &row, Retention::Scanned)?))
         })))
+    }
+
+    fn walk(&self, range: &ByteRange, visit: Walker<'_>) -> Walk {
+        for entry in pages::scan(self, Space::State, range.under(&KeySection::Items.key(&[]))) {
+            let (key, row) = entry?;
+            if visit(&key[1..], &row)?.is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn found_in(&self, key: &[u8], row: &[u8]) -> Result<Found, StorageError> {
+        self.find_row(key, row, Retention::Scanned)
     }
 
     fn largest(&self, count: usize) -> Result<Vec<SizedKey>, StorageError> {

@@ -85,6 +85,7 @@ fn shown(view: &View) -> String {
         let state = view.get(&item(table, key)).unwrap().unwrap();
         state.without_tombstones(view.catalog().horizon_in(&table)).is_some()
     };
+    view.assert_walks_as_it_scans(&table, &KeyRange::all().in_order(Direction::Descending));
     let descending = view.scan(&table, &KeyRange::all().in_order(Direction::Descending)).unwrap();
     let keys: Vec<_> =
         descending.map(|row| row.unwrap().0.as_str().to_owned()).filter(is_live).collect();

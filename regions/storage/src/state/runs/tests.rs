@@ -85,6 +85,10 @@ fn runs_stay_within_their_limit_and_survive_reopening() {
     let runs = large.runs();
     large.region = large.region.reopen(NEVER_SEALS);
     assert_eq!(large.runs(), runs);
+    for direction in [Direction::Ascending, Direction::Descending] {
+        let range = KeyRange::all().in_order(direction);
+        large.region.view().assert_walks_as_it_scans(&large.table, &range);
+    }
     large.assert_whole();
 }
 

@@ -113,6 +113,10 @@ pub(in crate::openapi) struct Sibling {
 #[expect(clippy::struct_field_names, reason = "the field is a member of the answer")]
 pub(super) struct Items {
     items: Vec<Item>,
+    /// The number of rows that the page covers, with the deleted and the filtered ones.
+    /// It may be missing if a region of an earlier release has served the page.
+    #[schema(required = false)]
+    examined: u64,
     /// The `cursor` of the next page; null on the last page.
     #[schema(required)]
     next: Option<String>,
@@ -126,6 +130,23 @@ pub(super) struct Items {
 #[derive(Serialize, ToSchema)]
 pub(super) struct Keys {
     items: Vec<ItemKey>,
+    /// The number of rows that the page covers, with the deleted and the filtered ones.
+    examined: u64,
+    /// The `cursor` of the next page; null on the last page.
+    #[schema(required)]
+    next: Option<String>,
+    /// The position from which the change feed continues this page's view.
+    position: String,
+}
+
+/// A page of a count.
+#[derive(Serialize, ToSchema)]
+#[expect(clippy::struct_field_names, reason = "the field is a member of the answer")]
+pub(super) struct Count {
+    /// The number of matching items in this page.
+    count: u64,
+    /// The number of rows that the page covers, with the deleted and the filtered ones.
+    examined: u64,
     /// The `cursor` of the next page; null on the last page.
     #[schema(required)]
     next: Option<String>,

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, Session};
-use tombolo_datatypes::{Element, Operation, SettleAction, Settlement, WriteId};
+use tombolo_datatypes::{
+    Element, Operation, Projection, Selector, SettleAction, Settlement, WriteId,
+};
 use tombolo_protocol::{
     ForwardedRequest, ForwardedResponse, ItemRequest, ItemResponse, Page, ScanCursor, ScanRange,
 };
@@ -23,6 +25,21 @@ use tombolo_replication::{Change, Consistency, ItemKey, Key, Quorum, SpanContext
 use super::changes::{
     eu, idempotent_put, idempotent_request, idempotent_restore, json, stamp, us, vector,
 };
+
+fn query() -> ItemRequest {
+    let range = ScanRange {
+        filter: Some(Selector::parse(r#"{"a":1}"#).unwrap()),
+        fields: Projection::parse(&["/b"]).unwrap(),
+        is_count: true,
+        ..ScanRange::default()
+    };
+    ItemRequest::Scan { table: "t".into(), range, guarantees: Guarantees::default() }
+}
+
+fn count() -> Page {
+    let position = tombolo_causality::VersionVector::new();
+    Page { items: Vec::new(), next: None, position, examined: 300, count: 7 }
+}
 
 fn key(text: &str) -> Key {
     Key::new(text).unwrap()
@@ -82,6 +99,7 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
         index: None,
         is_reverse: false,
         returns: Returns::Value,
+        ..ScanRange::default()
     };
     let scan = ItemRequest::Scan { table: table.clone(), range, guarantees: Guarantees::default() };
 
@@ -126,6 +144,7 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
     [
         ("item-request-get", get),
         ("item-request-scan", scan),
+        ("item-request-query", query()),
         (
             "item-request-commands",
             ItemRequest::Commands {
@@ -202,11 +221,14 @@ pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
         (
             "item-response-page",
             Ok(ItemResponse::Page(Page {
+                examined: items.len(),
+                count: 0,
                 items,
                 next: Some(cursor()),
                 position: tombolo_causality::VersionVector::new(),
             })),
         ),
+        ("item-response-count", Ok(ItemResponse::Page(count()))),
         ("item-response-written", Ok(ItemResponse::Written(written))),
         ("item-response-replies", Ok(ItemResponse::Replies(b"+PONG\r\n".into()))),
         ("item-response-failed", Err(failure)),
