@@ -102,7 +102,8 @@ fn truth(selector: &Value, value: Option<&Value>) -> i8 {
 
 /// Puts, deletes and expires random items in both tables.
 fn write(region: &LocalRegion, count: usize, runner: &mut TestRunner) {
-    let entries = btree_map(0..48, (0..8, document()), count).new_tree(runner).unwrap().current();
+    let entries =
+        btree_map(0..48_u8, (0..8, document()), count).new_tree(runner).unwrap().current();
     for table in TABLES {
         let writes = entries.iter().map(|(key, (kind, value))| match kind {
             0 => json!({"table": table, "key": key.to_string(), "delete": true}),
@@ -137,7 +138,7 @@ fn a_filtered_query_equals_a_filtered_scan() {
     a.restart();
     write(a, 12, &mut runner);
     let scans = TABLES.map(|table| (table, all_pages(a, &format!("{table}/items?")).items));
-    let cases = (0..TABLES.len(), selector(), any::<[bool; 2]>(), 2..20);
+    let cases = (0..TABLES.len(), selector(), any::<[bool; 2]>(), 2..20_u8);
     let result = runner.run(&cases, |(nth, selector, [by_index, is_reverse], limit)| {
         let (table, mut expected) = scans[nth].clone();
         let live = expected.len() as u64;
