@@ -15,6 +15,7 @@ use tombolo_actors::{
     Impairment, MemberError, PauseError, RegionBackupError, RequestError, ResyncError, SubmitError,
     TableError, TokenError, VerifyError,
 };
+use tombolo_bodies::problem::DifferenceBody;
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonError};
 use tombolo_protocol::{DecodeError, EncodeError, SessionTokenError};
@@ -256,6 +257,19 @@ pub(crate) enum Problem {
     /// A change of a table failed, or its outcome is unknown.
     #[error(transparent)]
     Table(TableError),
+    /// The definition of an existing table is refused.
+    #[error("{error}")]
+    Redefinition { error: TableError, comparison: Box<TableComparison> },
+}
+
+/// The differences between a table and a definition.
+#[derive(Debug)]
+pub(crate) struct TableComparison {
+    pub(crate) differences: Vec<DifferenceBody>,
+    /// The alteration that makes the safe changes, if there are any.
+    pub(crate) patch: Option<serde_json::Value>,
+    /// The table's entity tag, with its quotes.
+    pub(crate) etag: String,
 }
 
 impl Problem {

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// The reason why a request failed (RFC 9457).
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -54,4 +55,36 @@ pub struct ProblemBody {
     /// For `allowance_exhausted`: each region's share of the bounded counter, if the client may read it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shares: Option<BTreeMap<String, i64>>,
+    /// For a refused definition of an existing table: each difference from the table.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub differences: Option<Vec<DifferenceBody>>,
+    /// The body of the table's `PATCH` that makes the safe changes among `differences`, if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<Object>))]
+    pub patch: Option<Value>,
+    /// The `If-Match` for that `PATCH`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub etag: Option<String>,
+}
+
+/// One difference between a table and a definition.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = TableDifference))]
+pub struct DifferenceBody {
+    /// The member of the definition, such as `type` or `indexes`.
+    pub member: String,
+    /// The pointer of a field, or the name of an index.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The table's value, or null for none.
+    pub current: Value,
+    /// The definition's value, or null for none.
+    pub requested: Value,
+    /// True if the action is `patch` or `keep`.
+    pub safe: bool,
+    /// `patch`: the problem's `patch` changes it. `keep`: nothing needs to change. `manual`: a `PATCH` of your own can
+    /// change it. `new_table`: it cannot change.
+    pub action: String,
+    /// The difference for people, with the remedy if it is not safe.
+    pub detail: String,
 }

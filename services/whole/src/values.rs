@@ -87,6 +87,8 @@ impl PlainValues {
             Operation::Put(value)
         } else if stored.is_some_and(|stored| would_lose(&value, stored, shape.resolver, now_ms)) {
             return Ok(LineWrite::Needless);
+        } else if !shape.schema.fields.is_empty() {
+            return Ok(LineWrite::One(Operation::Load(value), None));
         } else {
             return Ok(LineWrite::One(Operation::Put(value), None));
         };

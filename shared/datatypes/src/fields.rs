@@ -1,7 +1,9 @@
 //! A document table declares the fields that are not `last_write_wins` registers.
 //!
-//! No two declarations name the same field, or one field within another. So a field has one type for ever.
+//! No two declarations name the same field, or one field within another. A table only gains declarations, so a
+//! declared field has one type for ever.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::json::{members, object, string};
@@ -84,6 +86,31 @@ impl Fields {
     pub fn to_json(&self) -> JsonText {
         let all = self.declarations().iter();
         JsonText::from_checked(&object(all.map(|it| (it.pointer.as_str(), it.to_json()))))
+    }
+
+    /// Returns each pointer with the canonical JSON of its declaration.
+    pub fn listed(&self) -> impl Iterator<Item = (&str, &'static str)> {
+        self.declarations().iter().map(|field| (field.pointer.as_str(), field.to_json()))
+    }
+
+    /// Returns true if these have every declaration of `other`.
+    pub fn includes(&self, other: &Self) -> bool {
+        other.declarations().iter().all(|field| self.declarations().contains(field))
+    }
+
+    /// Returns each pointer of `added` that would change a declared field, with the pointer of that field.
+    pub fn changed_by<'a>(&'a self, added: &'a Self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        added.declarations().iter().filter_map(|new| {
+            let old = self.declarations().iter().find(|old| *old != new && old.overlaps(new))?;
+            Some((new.pointer.as_str(), old.pointer.as_str()))
+        })
+    }
+
+    /// Returns these declarations and the `added` ones. Fails if one [changes](Self::changed_by) a field, or if they
+    /// are too many.
+    pub fn with(&self, added: &Self) -> Result<Self, FieldsError> {
+        let all: BTreeSet<_> = self.listed().chain(added.listed()).collect();
+        Self::parse(&object(all))
     }
 
     /// Estimates the memory of the declarations.

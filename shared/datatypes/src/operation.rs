@@ -13,6 +13,8 @@ use crate::{DataType, Element, JsonText, Outcome, PatchError, Path};
 pub enum Operation {
     /// Replace the whole value.
     Put(JsonText),
+    /// Replace a document by an exported one. A value that does not fit its declaration stays a plain value.
+    Load(JsonText),
     /// Add to a counter. A negative amount subtracts.
     Increment(i64),
     /// Add elements to a set and remove others.
@@ -145,7 +147,7 @@ impl Operation {
     /// Returns the name used in messages.
     pub fn name(&self) -> &'static str {
         match self {
-            Self::Put(_) => "put",
+            Self::Put(_) | Self::Load(_) => "put",
             Self::Increment(_) => "increment",
             Self::Elements { .. } => "add or remove",
             Self::Switch(_) => "enable or disable",

@@ -67,7 +67,7 @@ impl Operation {
             _ => Work::of_bytes(self.memory_bytes(data_type, fields, &ItemLimits::default())),
         };
         let own = match self {
-            Self::Put(value) => of_json(value) + removal(),
+            Self::Put(value) | Self::Load(value) => of_json(value) + removal(),
             Self::Patch(patch) => of_json(patch),
             Self::Delete | Self::Settle(_) => removal(),
             Self::Elements { added, removed } => {

@@ -1,10 +1,11 @@
 //! This module encodes table definitions for changes and catalogs. Options are written by name.
 //!
 //! Version 2 appends the strategy and reign. A multi-leader table that never had a home stays in version 1.
-//! Versions 3 to 7 each append an extension, and are written only if that is not empty.
+//! Versions 3 to 8 each append an extension, and are written only if that is not empty.
 
 mod bound;
 mod extension;
+mod first_fields;
 mod history;
 mod retention;
 mod schema;
@@ -18,6 +19,7 @@ use tombolo_resolvers::ResolverKind;
 
 use self::bound::ExtensionV7;
 use self::extension::ExtensionV3;
+use self::first_fields::ExtensionV8;
 use self::history::ExtensionV6;
 use self::retention::ExtensionV5;
 use self::schema::ExtensionV4;
@@ -34,6 +36,7 @@ const WITH_SCHEMA: u8 = 4;
 const WITH_RETENTION: u8 = 5;
 const WITH_HISTORY: u8 = 6;
 const WITH_BOUND: u8 = 7;
+const WITH_FIRST_FIELDS: u8 = 8;
 
 /// Encodes a definition without its id and its last change.
 pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
@@ -51,6 +54,7 @@ pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, Encode
     let v4 = ExtensionV4::of(definition);
     let v5 = ExtensionV5::of(definition);
     let v6 = ExtensionV6::of(definition);
+    let v7 = ExtensionV7::of(definition);
     let Some(version) = version_of(definition, &v3, &v4, &v5, v6) else { return Ok(out) };
     let v2 = strategy::encode(definition)?;
     match version {
@@ -59,7 +63,8 @@ pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, Encode
         WITH_SCHEMA => append(WHAT, out, &(version, v2, v3, v4)),
         WITH_RETENTION => append(WHAT, out, &(version, v2, v3, v4, v5)),
         WITH_HISTORY => append(WHAT, out, &(version, v2, v3, v4, v5, v6)),
-        _ => append(WHAT, out, &(version, v2, v3, v4, v5, v6, ExtensionV7::of(definition))),
+        WITH_BOUND => append(WHAT, out, &(version, v2, v3, v4, v5, v6, v7)),
+        _ => append(WHAT, out, &(version, v2, v3, v4, v5, v6, v7, ExtensionV8::of(definition))),
     }
 }
 
@@ -71,6 +76,9 @@ fn version_of(
     v5: &ExtensionV5,
     v6: ExtensionV6,
 ) -> Option<u8> {
+    if table.first_fields().is_some() {
+        return Some(WITH_FIRST_FIELDS);
+    }
     if ExtensionV7::of(table) != ExtensionV7::default() {
         return Some(WITH_BOUND);
     }
@@ -97,8 +105,17 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     let mut v5 = ExtensionV5::default();
     let mut v6 = ExtensionV6::default();
     let mut v7 = ExtensionV7::default();
+    let mut v8 = ExtensionV8::default();
     let ((strategy, reign), v3, v4) = match version {
         None => Default::default(),
+        Some(WITH_FIRST_FIELDS) => {
+            let (v2, v3, v4, retention, history, bound, fields) = decode_exact(WHAT, &rest[1..])?;
+            v5 = retention;
+            v6 = history;
+            v7 = bound;
+            v8 = fields;
+            (strategy::decode(v2)?, v3, v4)
+        }
         Some(WITH_BOUND) => {
             let (v2, v3, v4, retention, history, bound) = decode_exact(WHAT, &rest[1..])?;
             v5 = retention;
@@ -154,11 +171,12 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     v5.apply(&mut table);
     v6.apply(&mut table);
     v7.apply(&mut table);
+    v8.apply(&mut table)?;
     check(&table)?;
     // Equal tables have equal bytes, so the table must hold exactly these extensions.
     require(WHAT, ExtensionV3::of(&table)? == v3 && ExtensionV4::of(&table) == v4)?;
     require(WHAT, ExtensionV5::of(&table) == v5 && ExtensionV6::of(&table) == v6)?;
-    require(WHAT, ExtensionV7::of(&table) == v7)?;
+    require(WHAT, ExtensionV7::of(&table) == v7 && ExtensionV8::of(&table) == v8)?;
     require(WHAT, version_of(&table, &v3, &v4, &v5, v6) == version)?;
     Ok(table)
 }
@@ -198,5 +216,6 @@ fn check(table: &TableDefinition) -> Result<(), FormatViolation> {
         from.takes_function() && from != shape.resolver && shape.resolver == ResolverKind::Custom
     };
     require(WHAT, table.created_resolver.is_none_or(has_moved))?;
+    require(WHAT, table.first_fields().is_none_or(|first| shape.schema.fields.includes(first)))?;
     require(WHAT, [shape, &table.original()].iter().all(|it| it.schema.check(it).is_ok()))
 }

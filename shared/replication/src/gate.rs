@@ -126,7 +126,18 @@ impl TableShape {
 }
 
 impl TableOperation {
-    /// Returns the first protocol in which this operation can enter the log.
+    /// Returns the first protocol in which this operation on `table` can enter the log.
+    pub fn protocol_min_on(&self, table: Option<&TableDefinition>) -> u8 {
+        if let (Self::Reconfigure(change), Some(table)) = (self, table)
+            && let Reconfiguration::Schema { schema, .. } = &**change
+            && !table.shape.schema.fields.includes(&schema.fields)
+        {
+            return self.protocol_min().max(TableDefinition::ADDED_FIELDS_PROTOCOL_MIN);
+        }
+        self.protocol_min()
+    }
+
+    /// Returns the first protocol that this operation needs, whatever its table is like.
     pub fn protocol_min(&self) -> u8 {
         match self {
             Self::Define(shape) => shape.protocol_min(),
@@ -173,6 +184,9 @@ impl Tentative {
 }
 
 impl TableDefinition {
+    /// The first protocol that reads a table which has gained declared fields, and ranks the writes to them.
+    const ADDED_FIELDS_PROTOCOL_MIN: u8 = 5;
+
     /// Returns the first protocol that reads this definition.
     pub fn protocol_min(&self) -> u8 {
         let Self { shape, reign, created_with, created_schema, .. } = self;
@@ -183,6 +197,7 @@ impl TableDefinition {
             .max(needs(4, has_preset || created_with.is_some() || created_schema.is_some()))
             .max(created_schema.as_deref().map_or(Gate::FIRST, Schema::protocol_min))
             .max(needs(Cut::PROTOCOL_MIN, has_cuts))
+            .max(needs(Self::ADDED_FIELDS_PROTOCOL_MIN, self.first_fields().is_some()))
     }
 }
 

@@ -19,7 +19,7 @@ const SCHEMA_BYTES_MAX: usize = 16 << 10;
 /// The optional parts of a definition. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Schema {
-    /// The declared fields of a document table. They never change.
+    /// The declared fields of a document table. A table only gains them.
     pub fields: Fields,
     /// The lifetime of an item whose write names none.
     pub ttl_ms: Option<u64>,

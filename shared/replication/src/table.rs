@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
-use tombolo_datatypes::{DataType, OperationError, TableFeature};
+use tombolo_datatypes::{DataType, Fields, OperationError, TableFeature};
 use tombolo_resolvers::ResolverKind;
 
 use crate::leader::WriteRefusal;
@@ -126,6 +126,12 @@ impl TableDefinition {
         TableShape { resolver, strategy, consistency, schema, ..self.shape.clone() }
     }
 
+    /// Returns the declared fields that it was created with, once it has gained others.
+    pub fn first_fields(&self) -> Option<&Fields> {
+        let first = &self.created_schema.as_ref()?.fields;
+        (*first != self.shape.schema.fields).then_some(first)
+    }
+
     /// Returns the shapes that repeat the first definition. An application that has altered the schema,
     /// the function or the group may name the new ones, and still the first home.
     pub fn originals(&self) -> [TableShape; 6] {
@@ -149,6 +155,8 @@ impl TableDefinition {
     }
 
     /// Returns true if a definition with `shape` is a repetition: of the table as it is, or as it was created.
+    ///
+    /// It may name any of the fields that were declared since, so a declaration stops no application from starting.
     pub fn is_repeated_by(&self, shape: &TableShape) -> bool {
         let mut present = self.shape.clone();
         if let (Strategy::Quorum(ours), Strategy::Quorum(theirs)) =
@@ -156,7 +164,15 @@ impl TableDefinition {
         {
             present.strategy = Strategy::Quorum(ours.among(theirs.n));
         }
-        present.is_like(shape) || self.originals().iter().any(|it| it.is_like(shape))
+        let is_like_but_for_fields = |known: &TableShape| {
+            let schema =
+                Schema { fields: known.schema.fields.clone(), ..Schema::clone(&shape.schema) };
+            known.is_like(&TableShape { schema: Arc::new(schema), ..shape.clone() })
+        };
+        let fields = &self.shape.schema.fields;
+        fields.includes(&shape.schema.fields)
+            && shape.schema.fields.includes(self.first_fields().unwrap_or(fields))
+            && self.originals().iter().chain([&present]).any(is_like_but_for_fields)
     }
 
     /// Returns true if `replica` may write its items. With a home, only the holder of the open reign may.

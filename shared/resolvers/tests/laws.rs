@@ -12,6 +12,8 @@ mod bounded;
 mod bugs;
 #[path = "laws/custom.rs"]
 mod custom;
+#[path = "laws/declarations.rs"]
+mod declarations;
 #[path = "laws/documents.rs"]
 mod documents;
 #[path = "laws/fields.rs"]

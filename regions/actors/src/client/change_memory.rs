@@ -73,7 +73,8 @@ pub(super) fn estimate<'a>(
         let Some(shape) = shape.filter(|shape| shape.data_type.is_collection()) else { continue };
         let limits = region.settings().item_limits();
         let mut bytes = operation.memory_bytes(shape.data_type, &shape.schema.fields, &limits);
-        let replaces = matches!(operation, Operation::Put(_) | Operation::Delete);
+        let replaces =
+            matches!(operation, Operation::Put(_) | Operation::Load(_) | Operation::Delete);
         if replaces || building == Building::AtOnce(Returns::Value) {
             bytes += match view.find_if_large(item)? {
                 Some(Found::State(state)) if replaces => state.footprint().bytes,

@@ -139,6 +139,7 @@ impl From<&datatypes::Operation> for RecordedRequest {
             datatypes::Operation::Delete => Self::Delete,
             datatypes::Operation::Settle(_) => Self::Settle,
             datatypes::Operation::Patch(_)
+            | datatypes::Operation::Load(_)
             | datatypes::Operation::Revise(_)
             | datatypes::Operation::Redis(_)
             | datatypes::Operation::Text(_)

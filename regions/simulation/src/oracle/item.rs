@@ -160,6 +160,7 @@ impl ModelItem {
             Operation::Delete => self.delete(author),
             Operation::Settle(settlement) => self.settle(author, settlement),
             Operation::Patch(_)
+            | Operation::Load(_)
             | Operation::Revise(_)
             | Operation::Redis(_)
             | Operation::Text(_)

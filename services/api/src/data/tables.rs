@@ -1,5 +1,6 @@
 //! These handlers define, read, list, alter and drop tables.
 
+mod difference;
 mod tag;
 mod update;
 
@@ -14,6 +15,7 @@ use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
+use tombolo_replication::request::ErrorCode;
 use tombolo_replication::{
     Consistency, FunctionName, Strategy, TableDefinition, TableName, Takeover,
 };
@@ -109,19 +111,22 @@ pub(crate) async fn write(
     if guarantees.consistency == Some(Consistency::Strong) {
         return Err(Problem::StrongNeedsHome);
     }
-    let (command, kind) = read_command(cx, request).await?;
+    let (command, sent) = read_command(cx, request).await?;
     let is_conditional = command.condition.is_some();
-    let reply = if command.operation == TableOperation::Drop {
-        drop_table(cx, command, guarantees, &mut request.context.session).await?
-    } else {
+    let reply = if let Some((kind, body)) = &sent {
+        let name = command.name.clone();
+        let explained = |error| explain_refusal(cx, &name, body, error);
         // Every region confirms the change, so any write concern is met.
-        let done = match &kind {
-            CallKind::Alteration(body) => {
+        let done = match kind {
+            CallKind::Alteration => {
                 update::alter(cx, request.context.grants(), command, body).await?
             }
-            CallKind::Repetition => cx.region.repeat_definition(command).await?,
-            CallKind::Complete => {
-                cx.region.call_table(command, ConfirmationScope::Everywhere).await?
+            CallKind::Repetition => {
+                cx.region.repeat_definition(command).await.map_err(explained)?
+            }
+            CallKind::Definition => {
+                let defined = cx.region.call_table(command, ConfirmationScope::Everywhere).await;
+                defined.map_err(explained)?
             }
         };
         request.context.session.record_write(done.dot);
@@ -134,16 +139,36 @@ pub(crate) async fn write(
             &if is_repetition { cx.region.holders(&table.id.0) } else { cx.regions() },
         );
         reply
+    } else {
+        drop_table(cx, command, guarantees, &mut request.context.session).await?
     };
     Ok(if is_conditional { with_global_scope(reply) } else { reply })
 }
 
-/// The input that a call needs besides its command.
+/// Adds the differences to the refusal of the definition `text`, if the table exists.
+fn explain_refusal(
+    cx: &ApiContext,
+    name: &TableName,
+    text: &JsonText,
+    error: TableError,
+) -> Problem {
+    let view = cx.region.view();
+    let regions = cx.regions();
+    if matches!(error.failure().code, ErrorCode::TableExists | ErrorCode::VersionMismatch)
+        && let Some(table) = view.catalog().by_name(name.as_str())
+        && let Some(comparison) = difference::compare(table, text, &regions)
+    {
+        return Problem::Redefinition { error, comparison: Box::new(comparison) };
+    }
+    error.into()
+}
+
+/// The meaning of a call's body.
 enum CallKind {
-    /// Nothing.
-    Complete,
-    /// The body of a PATCH, whose meaning depends on the table.
-    Alteration(JsonText),
+    /// The command holds it.
+    Definition,
+    /// It belongs to a PATCH, so its meaning depends on the table.
+    Alteration,
     /// The call repeats the definition that created the table.
     Repetition,
 }
@@ -165,7 +190,7 @@ fn repeats_original(cx: &ApiContext, name: &TableName, text: &JsonText) -> bool 
 async fn read_command(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
-) -> Result<(TableCommand, CallKind), Problem> {
+) -> Result<(TableCommand, Option<(CallKind, JsonText)>), Problem> {
     let ApiRequest { method, headers, .. } = *request;
     let regions = cx.regions();
     let regions = RegionsTag::new(&names(&regions));
@@ -178,9 +203,9 @@ async fn read_command(
     let sent = if method == Method::DELETE { None } else { Some(request.json(cx).await?) };
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
     let identity = request.identity(cx, body)?.map(|identity| request.context.own(identity));
-    let (operation, kind) = match (method, sent) {
+    let (operation, sent) = match (method, sent) {
         (&Method::PUT, Some(text)) if repeats_original(cx, &name, &text) => {
-            (TableOperation::Alter(None), CallKind::Repetition)
+            (TableOperation::Alter(None), Some((CallKind::Repetition, text)))
         }
         (&Method::PUT, Some(text)) => {
             let shape = definition::parse(&text, &cx.regions())?;
@@ -188,12 +213,14 @@ async fn read_command(
             if cx.region.view().catalog().by_name(name.as_str()).is_none() {
                 check_group(cx, request.context.grants(), Scope::Administer, shape.strategy)?;
             }
-            (TableOperation::Define(shape), CallKind::Complete)
+            (TableOperation::Define(shape), Some((CallKind::Definition, text)))
         }
-        (&Method::PATCH, Some(text)) => (TableOperation::Alter(None), CallKind::Alteration(text)),
-        _ => (TableOperation::Drop, CallKind::Complete),
+        (&Method::PATCH, Some(text)) => {
+            (TableOperation::Alter(None), Some((CallKind::Alteration, text)))
+        }
+        _ => (TableOperation::Drop, None),
     };
-    Ok((TableCommand { name, operation, condition, request: identity }, kind))
+    Ok((TableCommand { name, operation, condition, request: identity }, sent))
 }
 
 /// Drops a table and waits for `w` regions. If `w` is 1, it waits a while for all, but needs only this one.

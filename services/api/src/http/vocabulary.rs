@@ -111,10 +111,11 @@ pub(crate) const DEFINITION_MEMBERS: [&str; 12] = [
 ];
 
 /// The immutable members of a table's definition. Only the move to `custom` changes `resolver`.
-pub(crate) const FIXED_MEMBERS: [&str; 4] = ["type", "resolver", "regions", "fields"];
+pub(crate) const FIXED_MEMBERS: [&str; 3] = ["type", "resolver", "regions"];
 
 /// The members of a table's PATCH.
-pub(crate) const ALTERATION_MEMBERS: [&str; 10] = [
+pub(crate) const ALTERATION_MEMBERS: [&str; 11] = [
+    "fields",
     "strategy",
     "resolver",
     "function",

@@ -111,6 +111,9 @@ struct TableAlteration {
     /// The size beyond which a redis table evicts its least recently used keys; null for none.
     #[schema(required = false, minimum = 1)]
     bytes_max: Option<u64>,
+    /// The fields of a document to declare, by JSON pointer. The others stay, and no declaration can change.
+    #[schema(required = false, value_type = Object)]
+    fields: Json,
     /// The indexes to add or replace, by name; null drops one. The others stay.
     #[schema(required = false, value_type = Object)]
     indexes: Json,

@@ -70,7 +70,7 @@ pub(super) fn operations() -> Vec<OperationSpec> {
             .problems(&[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, DEFINE, TABLE_CHANGE]),
         describe(Route::Table, "change_table", "tables")
             .method(Verb::Patch)
-            .summary("Change a table's strategy, default consistency, lifetime, indexes or function in all regions")
+            .summary("Change a table's strategy, default consistency, lifetime, fields, indexes or function in all regions")
             .parameters(&[&WRITE, &WRITE_CONDITIONS])
             .body(json_body("One or more fields to change.", "TableAlteration"))
             .reply(

@@ -136,7 +136,7 @@ impl Problem {
             Self::Version(_) => Code::VersionUnwritable,
             Self::Pause(error) => pause_code(error),
             Self::Submit(error) => error.failure().code,
-            Self::Table(error) => error.failure().code,
+            Self::Table(error) | Self::Redefinition { error, .. } => error.failure().code,
             Self::NoSuchMember { .. } => Code::NoSuchMember,
             Self::BadMember { .. } => Code::BadMember,
             Self::Member(error) => member_code(error),

@@ -6,7 +6,7 @@ use tombolo_actors::TableError;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::ErrorCode as Code;
 
-use super::{Problem, excerpt};
+use super::{Problem, TableComparison, excerpt};
 
 /// The resource that a request names.
 #[derive(Clone, Copy, Debug)]
@@ -92,7 +92,12 @@ impl Problem {
                 format!("Table {} has changed since that version", quoted(table))
             }
             (Code::TableExists, Table { table, .. }) => {
-                format!("Table {} already exists with a different definition", quoted(table))
+                let differences =
+                    self.comparison().map(TableComparison::sentences).unwrap_or_default();
+                format!(
+                    "Table {} already exists with a different definition{differences}",
+                    quoted(table)
+                )
             }
             (Code::StrongNeedsHome, Item { table, .. } | Table { table, .. }) => format!(
                 "Table {} has no home region; this request needs a leader_follower table",
@@ -107,6 +112,20 @@ impl Problem {
             }
             _ => return None,
         })
+    }
+}
+
+impl TableComparison {
+    /// Returns a sentence for each difference, to be appended to a detail.
+    fn sentences(&self) -> String {
+        let mut text = String::new();
+        for difference in &self.differences {
+            text.extend([". ", &difference.detail]);
+        }
+        if self.patch.is_some() {
+            text.push_str(". Make the safe changes with PATCH or `tombolo tables apply`");
+        }
+        text
     }
 }
 

@@ -11,7 +11,7 @@ use tombolo_causality::RegionId;
 use tombolo_replication::request::{ErrorCode, Failure};
 
 use super::codes::{ProblemEntry, Retry};
-use super::{BadCredential, Problem, ReachedLimit, Shortage, Subject};
+use super::{BadCredential, Problem, ReachedLimit, Shortage, Subject, TableComparison};
 use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
 
 /// The value of `WWW-Authenticate` for a request without a token (RFC 6750).
@@ -36,6 +36,7 @@ impl Problem {
         let failure = cause.failure();
         let shortfall = failure.as_ref().and_then(|failure| failure.shortfall.as_ref());
         let regions = failure.as_ref().and_then(|failure| failure.regions.as_deref());
+        let comparison = self.comparison();
         let body = ProblemBody {
             r#type: format!("urn:tombolo:problem:{code}"),
             title: title.into(),
@@ -61,6 +62,9 @@ impl Problem {
                     .collect()
             }),
             shares: cause.shares(),
+            differences: comparison.map(|found| found.differences.clone()),
+            patch: comparison.and_then(|found| found.patch.clone()),
+            etag: comparison.map(|found| found.etag.clone()),
         };
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let content_type = HeaderValue::from_static("application/problem+json");
@@ -90,10 +94,16 @@ impl Problem {
             reply.head_mut().set_connection_type(ConnectionType::Close);
         }
         match (kind, self) {
-            (Some(ErrorCode::VersionMismatch), Self::Table(_)) => with_global_scope(reply),
+            (Some(ErrorCode::VersionMismatch), Self::Table(_) | Self::Redefinition { .. }) => {
+                with_global_scope(reply)
+            }
             (Some(ErrorCode::VersionMismatch), _) => with_region_scope(reply),
             _ => reply,
         }
+    }
+
+    pub(super) fn comparison(&self) -> Option<&TableComparison> {
+        if let Self::Redefinition { comparison, .. } = self { Some(comparison) } else { None }
     }
 
     /// Returns the shares that a refused decrement has found.
@@ -107,7 +117,7 @@ impl Problem {
         match self {
             Self::Request(error) => Some(error.failure()),
             Self::Submit(error) => Some(error.failure()),
-            Self::Table(error) => Some(error.failure()),
+            Self::Table(error) | Self::Redefinition { error, .. } => Some(error.failure()),
             _ => None,
         }
     }

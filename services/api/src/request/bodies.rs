@@ -103,7 +103,7 @@ pub fn request_for(operation: Operation) -> Option<(&'static str, Option<String>
         elements.iter().map(|element| element.text().as_str()).collect::<Vec<_>>().join(",")
     };
     Some(match operation {
-        Operation::Put(value) => ("PUT", Some(value.as_str().to_owned())),
+        Operation::Put(value) | Operation::Load(value) => ("PUT", Some(value.as_str().to_owned())),
         Operation::Switch(value) => ("PUT", Some(value.to_string())),
         Operation::Increment(by) => ("PATCH", Some(format!(r#"{{"increment":{by}}}"#))),
         Operation::Elements { added, removed } => {

@@ -20,7 +20,10 @@ async fn a_detail_names_the_key_the_table_or_the_cause() {
     let not_found = r#"Key "nobody" not found in table "users""#;
     let counter = r#"{"type":"counter"}"#;
     let ttl = r#"{"type":"set","ttl":1}"#;
-    let differs = r#"Table "users" already exists with a different definition"#;
+    let differs = concat!(
+        r#"Table "users" already exists with a different definition. "#,
+        r#"The table's `type` is "register", not "counter"; it cannot change, so copy the items to a new table"#
+    );
     let immutable =
         r#"Key "a/b" in table "once": items of a `first_write_wins` table cannot be deleted"#;
     for (method, path, headers, body, detail) in [

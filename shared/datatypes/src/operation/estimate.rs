@@ -31,7 +31,7 @@ impl Operation {
         let is_set = data_type.is_set();
         let mut cells = Cells { has_sets: is_set || !fields.is_empty(), ..Cells::default() };
         match self {
-            Self::Put(value) if is_set || data_type.has_fields() => {
+            Self::Put(value) | Self::Load(value) if is_set || data_type.has_fields() => {
                 cells.add_value(0, value.as_str());
             }
             Self::Put(value) => return COPIES * value.as_str().len(),

@@ -9,6 +9,7 @@
 
 mod cleanup;
 mod conflicts;
+mod declared;
 mod delta_builder;
 mod edit;
 mod expiry;

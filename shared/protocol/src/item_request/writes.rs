@@ -187,7 +187,8 @@ fn encode_operation(operation: &Operation) -> Result<OperationV1<'_>, EncodeErro
         element.text().as_str()
     }
     Ok(match operation {
-        Operation::Put(value) => OperationV1::Put(value.as_str()),
+        // An import runs at the home. If that moves meanwhile, the new one refuses a value that does not fit.
+        Operation::Put(value) | Operation::Load(value) => OperationV1::Put(value.as_str()),
         Operation::Delete => OperationV1::Delete,
         Operation::Settle(Settlement { element, dot, action }) => {
             let action = match action {

@@ -63,10 +63,10 @@ impl Leader {
         let is_present = |version: &_| state.has_version(version, horizon);
         let present = (state.context(), &is_present as condition::IsPresent<'_>);
         let version = condition::check(condition, shape.resolver, present, has_version)?;
-        let is_put = matches!(operation, Operation::Put(_));
+        let is_put = matches!(operation, Operation::Put(_) | Operation::Load(_));
         let returns_value = match operation {
             Operation::Put(_) => shape.resolver.ranks_values() || data_type.has_floor(),
-            Operation::Delete | Operation::Settle(_) => false,
+            Operation::Load(_) | Operation::Delete | Operation::Settle(_) => false,
             _ => true,
         };
 

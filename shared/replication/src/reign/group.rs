@@ -16,7 +16,8 @@ use crate::{Catalog, LeaderFollower, Strategy, TableDefinition, TableGroupName};
 
 /// The most tables of a group. This limit and the next two let their definitions fit one agreed change.
 const GROUP_TABLES_MAX: usize = 16;
-/// The most bytes of a group's schemas, in which the first indexes of each table count again.
+/// The most bytes of a group's schemas, in which the first indexes of each table count again. So do its first
+/// fields, once it has more.
 const GROUP_SCHEMA_BYTES_MAX: usize = 32 << 10;
 /// The most cuts that a group's tables keep together. With that many, a failover merges stranded writes.
 const GROUP_CUTS_MAX: usize = 320;
@@ -211,10 +212,10 @@ fn check_strategy(table: &TableDefinition, member: &TableDefinition) -> Result<(
 }
 
 fn check_size(table: &TableDefinition, others: &[TableDefinition]) -> Result<(), WriteRefusal> {
-    let schemas = others
-        .iter()
-        .chain([table])
-        .map(|it| it.shape.schema.bytes() + it.original().schema.index_bytes());
+    let schemas = others.iter().chain([table]).map(|table| {
+        let first_fields = table.first_fields().map_or(0, |fields| fields.to_json().as_str().len());
+        table.shape.schema.bytes() + table.original().schema.index_bytes() + first_fields
+    });
     if table.group().is_none() {
         Ok(())
     } else if others.len() >= GROUP_TABLES_MAX {

@@ -18,7 +18,7 @@ pub enum Reconfiguration {
     Strategy(Strategy, Option<Consistency>),
     /// Sets the schema, and the strategy and the default consistency if they are named.
     Schema {
-        /// The schema. Its `fields` are the table's. A function moves the table to the resolver `custom`.
+        /// The schema. Its `fields` include the table's. A function moves the table to the resolver `custom`.
         schema: Arc<Schema>,
         /// The strategy.
         strategy: Option<Strategy>,

@@ -64,7 +64,9 @@ fn healed(steps: &[crate::history::Step]) -> (Vec<Region>, Vec<Change>) {
 }
 
 /// Returns each write of `changes` with its path.
-fn writes(changes: &[Change]) -> impl Iterator<Item = (&Change, &Path, &FieldKind)> + Clone {
+pub(crate) fn writes(
+    changes: &[Change],
+) -> impl Iterator<Item = (&Change, &Path, &FieldKind)> + Clone {
     changes.iter().flat_map(|change| {
         let DeltaBody::Document(delta) = &change.delta.body else { unreachable!() };
         let touched = delta.touched.iter();
@@ -80,12 +82,12 @@ fn is_within(path: &Path, field: &Path) -> bool {
     format!("{}/", path.pointer()).starts_with(&format!("{}/", field.pointer()))
 }
 
-fn is_listed(state: &ItemState, change: &Change, path: &Path) -> bool {
+pub(crate) fn is_listed(state: &ItemState, change: &Change, path: &Path) -> bool {
     let conflicts = Merge.resolver().all_conflicts(state);
     conflicts.iter().any(|it| it.element == Some(path) && it.lost.written == change.written)
 }
 
-fn is_in_effect(state: &ItemState, change: &Change, path: &Path) -> bool {
+pub(crate) fn is_in_effect(state: &ItemState, change: &Change, path: &Path) -> bool {
     state.outcome(Some(path), &change.written.dot) == Some(tombolo_datatypes::Outcome::Open)
 }
 

@@ -12,7 +12,7 @@ use crate::documents::{FIELDS, shown};
 use crate::history::{Region, region};
 
 /// Parses `DELETE`, `PUT` and a value, or a patch.
-fn operation(text: &str) -> Operation {
+pub(crate) fn operation(text: &str) -> Operation {
     let json = |text: &str| JsonText::parse(text.as_bytes()).unwrap();
     match text.strip_prefix("PUT ") {
         Some(value) => Operation::Put(json(value)),
@@ -47,7 +47,7 @@ fn merged(start: &str, earlier: &[&str], later: &[&str]) -> Region {
 }
 
 /// Returns the value, and then each open conflict's path and lost value.
-fn seen(region: &Region) -> String {
+pub(crate) fn seen(region: &Region) -> String {
     let conflicts = Merge.resolver().open_conflicts(&region.state).into_iter().map(|it| {
         let lost = it.lost.value.map_or("removed".into(), |it| it.to_json().as_str().to_owned());
         format!(" {}={lost}", it.element.unwrap().pointer())

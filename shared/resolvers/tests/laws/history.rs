@@ -7,8 +7,8 @@ use tombolo_causality::{
     Dot, HybridClock, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector,
 };
 use tombolo_datatypes::{
-    DataType, Delta, Element, ItemLimits, ItemState, JsonText, Operation, Outcome, SettleAction,
-    Settlement,
+    DataType, Delta, Element, Fields, ItemLimits, ItemState, JsonText, Operation, Outcome,
+    SettleAction, Settlement,
 };
 use tombolo_resolvers::{ResolverKind, Terms, WriteId};
 
@@ -31,6 +31,8 @@ pub(crate) enum Step {
     LearnHorizons(usize),
     /// A region learns that the table has moved to the resolver `custom`.
     MoveToCustom(usize),
+    /// A region learns the declarations of a document.
+    Declare(usize),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -101,6 +103,7 @@ pub(crate) struct Region {
     /// The choice behind each change that [`Step::Operate`] made here.
     pub(crate) choices: BTreeMap<Dot, u8>,
     pub(crate) limits: ItemLimits,
+    pub(crate) fields: Fields,
     kind: ResolverKind,
 }
 
@@ -119,6 +122,7 @@ pub(crate) fn region(n: usize, data_type: DataType, kind: ResolverKind) -> Regio
         choices: BTreeMap::new(),
         // One region lists the removals from a Redis key, and the others clear it.
         limits: ItemLimits { removal_bytes_max: (n != 0).then_some(0), ..ItemLimits::default() },
+        fields: documents::FIELDS.clone(),
         kind,
     }
 }
@@ -139,7 +143,7 @@ impl Region {
         let resolver = self.kind.resolver();
         self.state.collect_tombstones(&self.horizon);
         let is_claim = self.state.bounded_counter().is_some() && bounded::is_claim(&operation);
-        let terms = Terms { version, fields: Some(&documents::FIELDS), is_claim };
+        let terms = Terms { version, fields: Some(&self.fields), is_claim };
         let delta =
             resolver.operate_on(&self.state, self.replica, operation.clone(), terms, &limits);
         let mut delta = delta.ok()?;
@@ -290,6 +294,7 @@ pub(crate) fn run_in(
             // Registers with generations are never collected.
             Step::Agree if kind.ranks_values() => {}
             Step::MoveToCustom(at) => regions[at].kind = ResolverKind::Custom,
+            Step::Declare(at) => regions[at].fields = documents::FIELDS.clone(),
             Step::Agree => horizons.extend(agree(&regions)),
             Step::LearnHorizons(at) => regions[at].learn_horizons(&horizons),
         }

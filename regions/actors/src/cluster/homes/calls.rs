@@ -43,7 +43,9 @@ impl Homes {
         command: TableCommand,
         scope: ConfirmationScope,
     ) -> Result<TableAnswer, TableError> {
-        self.tables.catalog_order.require(command.operation.protocol_min()).await?;
+        let table = self.replicas.views.load().catalog().by_name(command.name.as_str()).cloned();
+        let protocol_min = command.operation.protocol_min_on(table.as_deref());
+        self.tables.catalog_order.require(protocol_min).await?;
         self.check_call(&command).await?;
         let sets_quorums = matches!(&command.operation, TableOperation::Reconfigure(change)
             if matches!(change.strategy(), Some(Strategy::Quorum(_))));

@@ -1,4 +1,4 @@
-//! A PATCH changes only the members of a strategy and the indexes that it names.
+//! A PATCH changes only the members of a strategy, the fields and the indexes that it names.
 //!
 //! This region fills in the others from its own catalog, which may have missed a failover. So the change
 //! is decided on the condition that the table is still the same, and is worked out again if it is not.

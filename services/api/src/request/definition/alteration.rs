@@ -9,7 +9,7 @@ use tombolo_replication::leader::TableOperation;
 use tombolo_replication::{Reconfiguration, Strategy, TableShape};
 use tombolo_resolvers::ResolverKind;
 
-use super::schema::SchemaChange;
+use super::schema::{SchemaChange, added_fields};
 use super::{
     bad, check_members, check_strategy, check_words, consistency_of, mode_of, not_yet, object_of,
     strategy,
@@ -60,11 +60,16 @@ pub(crate) fn parse(
     if consistency.is_some_and(|level| !level.fits(strategy.unwrap_or(current))) {
         return Err(Problem::StrongNeedsHome);
     }
-    if moves || schema != SchemaChange::default() {
+    let fields = members.get("fields");
+    if moves || fields.is_some() || schema != SchemaChange::default() {
         // Without a table, the caller's condition fails before the schema matters.
         let schema = present.map(|present| {
             let resolver = if moves { ResolverKind::Custom } else { present.resolver };
-            schema.applied_to(&TableShape { resolver, ..present.clone() })
+            let mut next = TableShape { resolver, ..present.clone() };
+            if let Some(fields) = fields {
+                Arc::make_mut(&mut next.schema).fields = added_fields(present, fields)?;
+            }
+            schema.applied_to(&next)
         });
         let schema = schema.transpose()?;
         let schema = Arc::new(schema.unwrap_or_default());
@@ -123,7 +128,6 @@ mod tests {
             (r#"{"type":"register"}"#, "fixed_member"),
             (r#"{"resolver":"max","consistency":"session"}"#, "fixed_member"),
             (r#"{"regions":["us-east"]}"#, "fixed_member"),
-            (r#"{"fields":{}}"#, "fixed_member"),
             (r#"{"ttl":5,"consistency":"session"}"#, "unknown_member"),
             (r#"{"strategy":{"mode":"multi_leader","n":3}}"#, "unknown_member"),
             (r#"{"strategy":{"mode":"quorum","n":3}}"#, "strategy_mismatch"),

@@ -123,10 +123,43 @@ impl SchemaChange {
 /// Parses the member `fields`.
 pub(super) fn fields(declared: &Map<String, Value>) -> Result<Fields, Problem> {
     let text = serde_json::to_string(declared).map_err(|error| bad(error.to_string()))?;
-    Fields::parse(&text).map_err(|error| match error {
+    Fields::parse(&text).map_err(bad_fields)
+}
+
+/// Returns the fields of `table` with those that an alteration declares.
+pub(super) fn added_fields(table: &TableShape, requested: &Value) -> Result<Fields, Problem> {
+    let fixed = |detail| Err(Problem::coded(ErrorCode::FixedMember, detail));
+    if !table.data_type.has_fields() {
+        return fixed(Problem::FieldsMismatch { data_type: table.data_type.name() }.to_string());
+    }
+    let Some(declared) = requested.as_object().filter(|declared| !declared.is_empty()) else {
+        return fixed(
+            "a table can only gain fields, so `fields` must be an object that declares some"
+                .to_owned(),
+        );
+    };
+    if let Some((pointer, _)) = declared.iter().find(|(_, declaration)| declaration.is_null()) {
+        return fixed(format!(
+            "the declaration of the field {:?} cannot be removed",
+            excerpt(pointer)
+        ));
+    }
+    let added = fields(declared)?;
+    if let Some((new, old)) = table.schema.fields.changed_by(&added).next() {
+        return fixed(if new == old {
+            format!("the declaration of the field {old:?} cannot be changed; use another field")
+        } else {
+            format!("the field {new:?} overlaps {old:?}, whose declaration cannot be changed")
+        });
+    }
+    table.schema.fields.with(&added).map_err(bad_fields)
+}
+
+fn bad_fields(error: FieldsError) -> Problem {
+    match error {
         FieldsError::Pointer(error) => bad_pointer(format!("`fields`: {error}")),
         FieldsError::Invalid(detail) => bad(detail),
-    })
+    }
 }
 
 fn index(name: &str, requested: &Value) -> Result<Option<IndexDefinition>, Problem> {

@@ -44,7 +44,7 @@ pub(crate) fn strategy_body(strategy: Strategy, members: usize) -> StrategyBody 
 }
 
 /// Parses a strategy whose words are checked. Omitted members keep their values from `present`.
-pub(super) fn parse(
+pub(crate) fn parse(
     requested: &Map<String, Value>,
     current: Strategy,
     cluster: &[RegionId],

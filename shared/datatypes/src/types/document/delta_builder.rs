@@ -10,8 +10,8 @@ use super::field::Field;
 use super::write::sorted;
 use super::{DocumentDelta, FieldKind, FieldWrite, Step, Tree};
 use crate::{
-    Basis, CellDelta, CellDeltas, Content, DeltaHeader, ItemLimits, OperationError, Path, Presence,
-    Settlement,
+    Basis, CellDelta, CellDeltas, Content, DeltaHeader, ItemLimits, LossReason, OperationError,
+    Path, Presence, Settlement,
 };
 
 /// The delta of an operation while it is computed.
@@ -213,7 +213,7 @@ impl<'a> DeltaBuilder<'a> {
         let mut target = self.top();
         for next in path.descent() {
             let container = target.field.path.step_to(&next).and_then(Step::container);
-            let open = self.open(&target, container.ok_or(OperationError::NoSuchConflict)?);
+            let open = self.reopen(&target, container.ok_or(OperationError::NoSuchConflict)?)?;
             if target.field.entries().any(|entry| !entry.value.is_removal())
                 && let Some(touch) = self.touched.get_mut(&target.field.path)
             {
@@ -224,11 +224,28 @@ impl<'a> DeltaBuilder<'a> {
         if let FieldKind::Share { total, .. } = kind {
             self.write_over(&target, FieldKind::Share { total, by: total }, Vec::new());
         } else if kind.is_container() && !target.field.is(&kind) {
-            self.open(&target, kind);
+            self.reopen(&target, kind)?;
         } else {
+            let kind = match (kind, target.field.kind()) {
+                (FieldKind::Value(text), Some(FieldKind::Max(_))) => FieldKind::Max(text),
+                (FieldKind::Value(text), Some(FieldKind::Min(_))) => FieldKind::Min(text),
+                (kind, _) => kind,
+            };
             self.write(&target, kind);
         }
         Ok(())
+    }
+
+    /// Opens a container for a restore, unless that would delete a field of another type. No undo could bring it back.
+    fn reopen(
+        &mut self,
+        target: &Target<'a>,
+        kind: FieldKind,
+    ) -> Result<Target<'a>, OperationError> {
+        if target.field.kind().is_some_and(|held| held.needs_deletion() && *held != kind) {
+            return Err(OperationError::WouldLoseAgain { reason: LossReason::Concurrent.name() });
+        }
+        Ok(self.open(target, kind))
     }
 
     /// Checks the sizes of the delta and of the resulting document. A write that adds nothing always fits.

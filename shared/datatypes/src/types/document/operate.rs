@@ -2,34 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use super::declared::{Declared, ValueSource};
 use super::delta_builder::{DeltaBuilder, Target};
 use super::edit::{Edits, FieldEdit};
 use super::field::Field;
 use super::{DocumentDelta, FieldKind, NEUTRAL, Step};
-use crate::fields::{Declaration, FieldType};
+use crate::fields::FieldType;
 use crate::json::{members, string};
 use crate::types::counter::{parse_integer, stays_in_range};
 use crate::types::set::scalars;
-use crate::{DataType, Element, JsonText, Operation, OperationError, Path};
+use crate::{DataType, Element, JsonText, Operation, OperationError, Path, VisibleValue};
 
-/// The declarations that match a field, or a field beneath it.
-struct Declared<'a> {
-    matching: Vec<&'a Declaration>,
-    depth: usize,
-}
-
-impl Declared<'_> {
-    fn member(&self, name: &str) -> Self {
-        let matching = self.matching.iter().copied().filter(|it| {
-            it.names.get(self.depth).is_some_and(|it| it.as_deref().is_none_or(|it| it == name))
-        });
-        Self { matching: matching.collect(), depth: self.depth + 1 }
-    }
-
-    fn field_type(&self) -> Option<FieldType> {
-        self.matching.iter().find(|it| it.names.len() == self.depth).map(|it| it.field_type)
-    }
-}
+/// The end of the message that refuses an operation on an unconverted field.
+const STILL_PLAIN: &str = "holds a plain value from before its declaration; `set` or `unset` it first, in one region only";
 
 type Drafted = Result<(), OperationError>;
 
@@ -39,8 +24,9 @@ impl<'a> DeltaBuilder<'a> {
         mut self,
         operation: &Operation,
     ) -> Result<DocumentDelta, OperationError> {
-        let matching = self.basis.fields.declarations().iter().collect();
-        let declared = Declared { matching, depth: 0 };
+        let is_load = matches!(operation, Operation::Load(_));
+        let source = if is_load { ValueSource::Export } else { ValueSource::Client };
+        let declared = Declared::new(&self.basis.fields, source);
         let mut top = self.top();
         let value = top.field.value();
         let is_neutral = matches!(operation, Operation::Patch(it) if it.as_str() == NEUTRAL);
@@ -48,16 +34,17 @@ impl<'a> DeltaBuilder<'a> {
         if self.basis.is_claim && (value.is_none() || is_neutral) {
             top = self.renew()?;
             if let Some(value) = value {
+                let declared = Declared::new(&self.basis.fields, ValueSource::Document);
                 self.put(&top, &declared, value.to_json().as_str())?;
                 return self.finish(true);
             }
         }
         match operation {
-            Operation::Put(value) if value.as_str().starts_with('{') => {
+            Operation::Put(value) | Operation::Load(value) if value.as_str().starts_with('{') => {
                 self.close_conflicts();
                 self.put(&top, &declared, value.as_str())?;
             }
-            Operation::Put(_) => {
+            Operation::Put(_) | Operation::Load(_) => {
                 return Err(OperationError::WrongValue { data_type: DataType::Document });
             }
             Operation::Patch(patch) => {
@@ -78,13 +65,27 @@ impl<'a> DeltaBuilder<'a> {
         let wrong =
             |expected| OperationError::WrongFieldValue { pointer: named(&field.path), expected };
         let text = || JsonText::from_checked(value);
-        let kind = match (declared.field_type(), members(value)) {
+        let field_type = declared.type_for(field, value);
+        let members = members(value);
+        let stays_object = field_type.is_none() && members.is_some();
+        let ends = |kind: &FieldKind| match kind.declared_type() {
+            None => *kind == FieldKind::Object && !stays_object,
+            held => held != field_type,
+        };
+        if field.kind().is_some_and(ends) {
+            self.delete(&field.path)?;
+        }
+        let kind = match (field_type, members) {
             (None, Some(members)) => {
                 let object = self.open(target, FieldKind::Object);
                 let mut listed = BTreeSet::new();
                 for (name, value) in members {
                     let member = self.child(&object, field.path.member(&name))?;
-                    self.put(&member, &declared.member(&name), value)?;
+                    let declared = declared.member(&name);
+                    // Otherwise two regions that save other fields would both convert this one, and double it.
+                    if !declared.repeats_plain(&member.field, value) {
+                        self.put(&member, &declared, value)?;
+                    }
                     if member.field.exists() {
                         listed.insert(name);
                     }
@@ -97,7 +98,8 @@ impl<'a> DeltaBuilder<'a> {
                 let to = parse_integer("put", value)
                     .map_err(|_| wrong("an integer within ±(2^53 - 1)"))?;
                 let by = i128::from(to).saturating_sub(field.sum());
-                return if by == 0 && field.exists() { Ok(()) } else { self.increment(target, by) };
+                let is_unchanged = by == 0 && field.is(&FieldKind::Counter);
+                return if is_unchanged { Ok(()) } else { self.increment(target, by) };
             }
             (Some(FieldType::Set), _) => {
                 let listed = scalars(&text()).ok_or_else(|| wrong("an array of scalars"))?;
@@ -107,9 +109,6 @@ impl<'a> DeltaBuilder<'a> {
             (Some(FieldType::Min), _) => FieldKind::Min(text()),
             (None | Some(FieldType::Register), _) => FieldKind::Value(text()),
         };
-        if field.is(&FieldKind::Object) {
-            self.delete(&field.path)?;
-        }
         if !field.is(&kind) {
             self.write(target, kind);
         }
@@ -127,9 +126,17 @@ impl<'a> DeltaBuilder<'a> {
         let text = field.kind().and_then(FieldKind::text).map(JsonText::as_str);
         let creates = edit.creates();
         let mut open = |kind| if creates { self.open(target, kind) } else { self.enter(target) };
-        match (edit, declared.field_type()) {
+        let field_type = declared.type_of(field);
+        let is_plain = field_type.is_some_and(|declared| field.predates(declared));
+        match (edit, field_type) {
             (FieldEdit::Put(value), _) => self.put(target, declared, value),
             (FieldEdit::Unset, _) => self.unset(target),
+            (FieldEdit::Increment(_) | FieldEdit::Members(_), Some(FieldType::Counter))
+            | (FieldEdit::Elements { .. } | FieldEdit::Members(_), Some(FieldType::Set))
+                if is_plain =>
+            {
+                Err(wrong(STILL_PLAIN))
+            }
             (FieldEdit::Increment(by), Some(FieldType::Counter)) => {
                 self.increment(target, by.into())
             }
@@ -160,7 +167,13 @@ impl<'a> DeltaBuilder<'a> {
                 edit @ FieldEdit::Members(_),
                 Some(FieldType::Register | FieldType::Max | FieldType::Min),
             ) => {
-                let after = edit.apply_to(text, &|| field.path.clone())?;
+                // An older object becomes one value. Its deletion comes first, because that bounds the work.
+                if field.is(&FieldKind::Object) {
+                    self.delete(&field.path)?;
+                }
+                let before = field.value().map(VisibleValue::to_json);
+                let after =
+                    edit.apply_to(before.as_ref().map(JsonText::as_str), &|| field.path.clone())?;
                 after.map_or(Ok(()), |after| self.put(target, declared, &after))
             }
         }

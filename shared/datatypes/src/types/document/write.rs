@@ -83,7 +83,9 @@ impl FieldKind {
         match (self, other) {
             (Self::Max(one), Self::Max(other)) => one.cmp_value(other).is_gt(),
             (Self::Min(one), Self::Min(other)) => one.cmp_value(other).is_lt(),
-            (one, other) => matches!((one, other), (Self::Element(_), Self::Removal)),
+            (Self::Element(_), Self::Removal) => true,
+            // A region that has not heard of a declaration cannot make the field plain again.
+            (one, other) => one.declared_type().is_some() && other.declared_type().is_none(),
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 use tombolo_datatypes::redis::{Action, KeyWrite};
-use tombolo_datatypes::{DataType, Delta, Pointer, RedisDelta};
+use tombolo_datatypes::{DataType, Delta, Fields, Pointer, RedisDelta};
 use tombolo_protocol::{Frame, Hello, Purpose, Welcome};
 use tombolo_replication::idempotency::{RecordedBody, RecordedResponse};
 use tombolo_replication::{
@@ -29,6 +29,7 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
         ("change-redefine-wildcard", wildcard()),
         ("change-redefine-history", history()),
         ("change-redefine-bound", bound()),
+        ("change-redefine-fields", added_field()),
         ("change-redis-eviction", eviction()),
     ]
 }
@@ -107,6 +108,18 @@ fn bound() -> Change {
     table.shape.schema = schema(2 << 20);
     table.created_schema = Some(schema(1 << 20));
     table.created_with = None;
+    change(30, Body::Redefine(Box::new(table)))
+}
+
+/// A document table that has gained a counter.
+fn added_field() -> Change {
+    let schema =
+        |text| Arc::new(Schema { fields: Fields::parse(text).unwrap(), ..Schema::default() });
+    let mut table = super::protocol_4::with_schema();
+    table.shape.data_type = DataType::Document;
+    table.shape.resolver = ResolverKind::Merge;
+    table.shape.schema = schema(r#"{"/a":{"type":"set"},"/b":{"type":"counter"}}"#);
+    table.created_schema = Some(schema(r#"{"/a":{"type":"set"}}"#));
     change(30, Body::Redefine(Box::new(table)))
 }
 

@@ -143,8 +143,8 @@ error_codes! {
         meaning: "The body of a `PATCH` is not a valid operation."
         remedy: "See the [operations of each type](tables.md)."
     WrongTypeOperation("wrong_type_operation", 422, NotApplied, Final, "The table's type does not support the operation")
-        meaning: "The table's data type, or the document's field, lacks this operation."
-        remedy: "Use an operation of that type."
+        meaning: "The table's data type, or the document's field, lacks this operation, or the field still holds a plain value."
+        remedy: "Use an operation of that type, or [convert the value](documents.md#fields-that-are-declared-later)."
     WrongValue("wrong_value", 422, NotApplied, Final, "Invalid value for the table's type")
         meaning: "The table's data type cannot hold this value."
         remedy: "Send a value of that type."
@@ -248,8 +248,8 @@ error_codes! {
         meaning: "The table does not exist."
         remedy: "Check the name, or define the table."
     TableExists("table_exists", 409, NotApplied, Final, "The table exists with a different definition")
-        meaning: "A table of that name has a different definition."
-        remedy: "Alter it with `PATCH`, or choose another name."
+        meaning: "A table of that name has a different definition. The answer lists the [differences](tables.md#differences)."
+        remedy: "Alter it with `PATCH` or `tombolo tables apply`, or choose another name."
     TooManyTables("too_many_tables", 422, NotApplied, Final, "Too many tables")
         meaning: "The cluster has its maximum of tables."
         remedy: "Drop a table."
@@ -257,7 +257,7 @@ error_codes! {
         meaning: "The definition is malformed, or has an unknown value."
         remedy: "Correct what `detail` names."
     FixedMember("fixed_member", 422, NotApplied, Final, "The field cannot be changed")
-        meaning: "That field of a table, such as its type, cannot be changed."
+        meaning: "That field of a table, such as its type or a declaration, cannot be changed."
         remedy: "Define a new table, and [load](files.md) the items into it."
     ResolverMismatch("resolver_mismatch", 422, NotApplied, Final, "The table's type does not support the resolver")
         meaning: "The resolver belongs to another data type."
