@@ -11,6 +11,7 @@ mod bank;
 mod baskets;
 mod carts;
 mod consumer;
+mod declarations;
 mod deeds;
 mod devices;
 mod editors;
@@ -61,7 +62,9 @@ impl Application<'_> {
     pub(crate) async fn run_and_check(self) -> Result<(), Violation> {
         let plan = &self.0.plan;
         if plan.prunes_conflicts {
-            return try_join(self.leave_conflicts(), self.refill_baskets()).await.map(drop);
+            let all =
+                try_join3(self.leave_conflicts(), self.refill_baskets(), self.declare_fields());
+            return all.await.map(drop);
         }
         if plan.has_caches {
             return self.overfill_caches().await;

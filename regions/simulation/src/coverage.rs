@@ -170,6 +170,8 @@ counted! {
         Transferred => "transfer committed at a home",
         IndexCompared => "index compared with a scan",
         ExpiredMerged => "writes to an expired document merged",
+        ConversionsAdded => "two conversions of a plain value added up",
+        PlainValueLost => "plain value lost to a newly declared counter",
         ChangeConsumed => "entry of the change feed consumed",
         PositionExpired => "consumer scanned again",
         VoidVersionRefused => "void version refused after a collection",

@@ -11,6 +11,7 @@ use tombolo_replication::request::WriteOptions;
 use tombolo_replication::{Consistency, Schema, Strategy};
 use tombolo_resolvers::ResolverKind;
 
+use super::declarations::POLLS;
 use super::{Application, json, values, write};
 use crate::Random;
 use crate::coverage::PathKind;
@@ -84,15 +85,20 @@ impl Application<'_> {
         matches!(written.await, Some(Ok(_)))
     }
 
-    /// Waits until `region` holds no conflict.
+    /// Waits until `region` holds no conflict, apart from those of the polls.
     async fn await_pruning(self, region: RegionIndex) -> Result<(), Violation> {
         loop {
             let counted = self.call_region(region, async |region| {
                 let view = region.view();
                 let mut left = 0;
+                let polls = view.catalog().by_name(POLLS).map(|table| table.id);
                 for contested in view.contested(None, None)? {
+                    let contested = contested?;
+                    if Some(contested.item.table) == polls {
+                        continue;
+                    }
                     let resolver = ResolverKind::Merge.resolver();
-                    left += contested?.state.map_or(0, |state| resolver.conflict_count(&state));
+                    left += contested.state.map_or(0, |state| resolver.conflict_count(&state));
                 }
                 Ok((left, region.metrics().conflicts_pruned.get()))
             });

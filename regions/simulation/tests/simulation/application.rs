@@ -43,7 +43,7 @@ fn conflicts_of_idle_items_end_and_take_no_value_with_them() {
         assert_eq!(outcome.violation, None, "seed {seed}");
         coverage.add(&outcome.coverage);
     }
-    for goal in [PathKind::ConflictsPruned, PathKind::ExpiredMerged] {
+    for goal in [PathKind::ConflictsPruned, PathKind::ExpiredMerged, PathKind::ConversionsAdded] {
         assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
     }
 }
