@@ -48,7 +48,7 @@ pub(crate) use self::resolvers::{Install, ResolversArgs, ResolversSubcommand};
 pub(crate) use self::setup::{Doctor, Init, StorageCheck, StorageInit};
 pub(crate) use self::simulate::Simulate;
 pub(crate) use self::strategy::{Failover, StrategyArgs};
-pub(crate) use self::tables::{Alter, Define, SchemaArgs, TablesArgs, TablesSubcommand};
+pub(crate) use self::tables::{Alter, Apply, Define, SchemaArgs, TablesArgs, TablesSubcommand};
 pub(crate) use self::ttl::TimeToLive;
 pub(crate) use self::unshipped::ExportUnshipped;
 

@@ -145,6 +145,9 @@ pub(crate) enum CliError {
         "table {name:?} already exists; choose another --as, or pass --resume to finish an interrupted restore"
     )]
     TableExists { name: String },
+    /// The differences are already printed.
+    #[error("the file needs changes that are not safe, in: {}", tables.join(", "))]
+    UnsafeChanges { tables: Vec<String> },
     #[error("table {name:?} was not dropped")]
     NotDropped { name: String },
     /// The runtime for contacting peers cannot start.
@@ -222,6 +225,7 @@ impl CliError {
             | Self::Different { .. }
             | Self::RedisRefused { .. }
             | Self::TableExists { .. }
+            | Self::UnsafeChanges { .. }
             | Self::FolderExists { .. }
             | Self::RegionFolderExists { .. }
             | Self::ExportRefused { .. }

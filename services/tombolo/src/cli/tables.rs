@@ -28,8 +28,10 @@ pub(crate) enum TablesSubcommand {
     /// Create a table. Repeating the same definition changes nothing.
     #[command(visible_alias = "create")]
     Define(Define),
-    /// Change a table's strategy, function, indexes or defaults while it is in use.
+    /// Change a table's strategy, function, fields, indexes or defaults while it is in use.
     Alter(Alter),
+    /// Create the tables of a file, make the safe changes to those that exist, and name the others. Drops nothing.
+    Apply(Apply),
     /// Drop a table and all its items. At a terminal it asks first.
     Drop {
         /// The table's name.
@@ -63,6 +65,16 @@ pub(crate) struct Define {
     pub(crate) strategy: StrategyArgs,
 }
 
+/// A file of definitions.
+#[derive(Debug, Args)]
+pub(crate) struct Apply {
+    /// The definitions by table name, in JSON or TOML, or the JSON that `tombolo tables` prints. `-` is standard input.
+    pub(crate) file: String,
+    /// Show the changes, and make none.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+}
+
 /// The changes to a table. Everything else stays as it is.
 #[derive(Debug, Args)]
 pub(crate) struct Alter {
@@ -71,6 +83,9 @@ pub(crate) struct Alter {
     /// The default consistency of reads.
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<String>,
+    /// Declare further fields of a document, such as {"/views":{"type":"counter"}}.
+    #[arg(long, value_name = "JSON")]
+    pub(crate) fields: Option<String>,
     /// Drop an index. Repeat it for more.
     #[arg(long = "drop-index", value_name = "NAME")]
     pub(crate) dropped_indexes: Vec<String>,

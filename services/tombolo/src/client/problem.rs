@@ -40,6 +40,11 @@ impl ProblemReply {
         Self { status, text: text.filter(|_| details.is_some()), retry_after: None, details }
     }
 
+    /// The body, if a region answered.
+    pub(crate) fn body(&self) -> Option<&ProblemBody> {
+        self.details.as_deref()
+    }
+
     /// The stable code, if a region answered.
     pub(crate) fn code(&self) -> Option<&str> {
         self.details.as_deref().map(|details| &*details.code)

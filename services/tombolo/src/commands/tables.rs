@@ -1,6 +1,8 @@
-//! `tombolo tables` lists, shows, defines, alters and drops tables.
+//! `tombolo tables` lists, shows, defines, alters, applies and drops tables.
 
+mod apply;
 mod confirmation;
+mod file;
 mod schema;
 mod strategy;
 
@@ -55,6 +57,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result
             let reply = cx.client.send(call.json(alteration(alter)?.to_string()))?;
             show(cx, &reply, None)
         }
+        TablesSubcommand::Apply(arguments) => apply::run(cx, arguments),
         TablesSubcommand::Drop { name, yes } => {
             if !yes {
                 confirmation::confirm_drop(cx, name)?;
@@ -108,9 +111,12 @@ fn alteration(alter: &Alter) -> Result<Value, CliError> {
     if let Some(consistency) = &alter.consistency {
         body.insert("consistency".to_owned(), consistency.clone().into());
     }
+    if let Some(fields) = &alter.fields {
+        body.insert("fields".to_owned(), object("fields", fields)?.into());
+    }
     if body.is_empty() {
         let detail = "nothing to alter; pass --consistency, --function, --ttl, --index, --drop-index, \
-            --conflict-retention, --keep-history, --bytes-max, --strategy or a strategy option";
+            --fields, --conflict-retention, --keep-history, --bytes-max, --strategy or a strategy option";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
     Ok(body.into())

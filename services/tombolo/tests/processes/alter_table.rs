@@ -1,6 +1,8 @@
 //! A change to a table's default consistency is durable, and applies at the same log position in every
 //! region.
 
+mod apply;
+mod fields;
 mod schemas;
 
 use serde_json::json;
