@@ -235,7 +235,9 @@ impl<'a> Client<'a> {
         writes: &[ItemWrite],
         options: &WriteOptions,
     ) -> Result<Written, RequestError> {
-        let typed = || ItemRequest::Write { writes: writes.to_vec(), options: *options };
+        let region = self.region;
+        let typed =
+            || ItemRequest::Write { writes: write::for_peer(region, writes), options: *options };
         self.write_change(writes, options, &typed).await
     }
 

@@ -11,6 +11,7 @@ pub(crate) mod events;
 pub(crate) mod homes;
 pub(crate) mod links;
 pub(crate) mod members;
+pub(crate) mod redis_key;
 pub(crate) mod region;
 pub(crate) mod rehearsal;
 pub(crate) mod resolvers;

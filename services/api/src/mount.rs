@@ -8,6 +8,7 @@
 
 mod admission;
 mod caller;
+mod redis_edit;
 mod request;
 mod socket_logins;
 mod tables;
@@ -26,11 +27,13 @@ use tokio_util::either::Either;
 use tombolo_actors::RequestError;
 use tombolo_actors::metrics::{IntCounter, Page};
 use tombolo_bodies::region::RedisContestBody;
-use tombolo_replication::access::Grants;
+use tombolo_replication::access::{Grants, Principal};
+use tombolo_replication::request::Failure;
 use tombolo_tls::TlsStream;
 
 pub use self::admission::Admission;
 pub use self::caller::Caller;
+pub use self::redis_edit::RedisEdit;
 pub use self::request::MountRequest;
 pub use self::socket_logins::{SocketLogin, SocketLogins};
 pub use self::upgrade::ClientBytes;
@@ -92,6 +95,17 @@ pub trait SocketService: Debug + Send + Sync {
     /// Lists the databases of `grants` that need a home.
     fn contests(&self, _grants: &Grants) -> Vec<RedisContestBody> {
         Vec::new()
+    }
+
+    /// Changes one key for `principal`. Returns `None` if `table` is none of its databases.
+    fn edit_key(
+        &self,
+        _principal: Option<Arc<Principal>>,
+        _table: &str,
+        _key: &[u8],
+        _edit: &RedisEdit,
+    ) -> Option<LocalBoxFuture<'static, Result<(), Failure>>> {
+        None
     }
 
     /// Returns the counter of its clients' commands. They count as requests of applications.

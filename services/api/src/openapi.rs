@@ -33,6 +33,8 @@ mod parameters;
 #[cfg(test)]
 mod problems;
 #[cfg(test)]
+mod redis_key;
+#[cfg(test)]
 mod resolvers;
 #[cfg(test)]
 mod schemas;

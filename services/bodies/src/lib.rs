@@ -28,6 +28,7 @@ pub mod items;
 pub mod links;
 pub mod members;
 pub mod problem;
+pub mod redis;
 pub mod region;
 pub mod resolvers;
 pub mod series;

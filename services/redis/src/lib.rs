@@ -15,6 +15,7 @@ mod channels;
 mod clients;
 mod connection;
 mod contests;
+mod edit;
 mod error;
 mod events;
 mod frontend;
@@ -35,10 +36,11 @@ use tokio::task::{JoinHandle, spawn_local};
 use tombolo_actors::memory::Purpose;
 use tombolo_actors::metrics::{IntCounter, Page};
 use tombolo_actors::{ForwardHandler, RestrictedRegion};
-use tombolo_api::mount::{Admission, Fills, Resource, Socket, SocketService};
+use tombolo_api::mount::{Admission, Fills, RedisEdit, Resource, Socket, SocketService};
 use tombolo_bodies::region::RedisContestBody;
-use tombolo_redis_executor::{Combiner, Executor};
-use tombolo_replication::access::Grants;
+use tombolo_redis_executor::{Combiner, DATABASES, Executor, table_of};
+use tombolo_replication::access::{Grants, Principal};
+use tombolo_replication::request::Failure;
 
 use self::blocked::BlockedClients;
 use self::channels::{Channels, MessageMemory};
@@ -134,6 +136,18 @@ impl ServerState {
 impl SocketService for Redis {
     fn serve(self: Arc<Self>, socket: Socket, admission: Admission) -> LocalBoxFuture<'static, ()> {
         Box::pin(connection::serve(Arc::clone(&self.server), socket, admission))
+    }
+
+    fn edit_key(
+        &self,
+        principal: Option<Arc<Principal>>,
+        table: &str,
+        key: &[u8],
+        edit: &RedisEdit,
+    ) -> Option<LocalBoxFuture<'static, Result<(), Failure>>> {
+        let database = (0..DATABASES).find(|database| table_of(*database) == table)?;
+        let command = edit::command(key, edit);
+        Some(Box::pin(edit::run(Arc::clone(&self.server), principal, database, command)))
     }
 
     fn report_metrics(&self, page: &mut Page) {

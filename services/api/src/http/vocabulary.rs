@@ -57,7 +57,7 @@ pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
 /// The query parameters of all calls.
-pub(crate) const PARAMETERS: [&str; 29] = [
+pub(crate) const PARAMETERS: [&str; 30] = [
     "session",
     "consistency",
     "wait_ms",
@@ -81,6 +81,7 @@ pub(crate) const PARAMETERS: [&str; 29] = [
     "region",
     "kind",
     "ttl_ms",
+    "expires_at_ms",
     "reverse",
     "keys_only",
     "equal",
@@ -90,7 +91,8 @@ pub(crate) const PARAMETERS: [&str; 29] = [
 ];
 
 /// The parameters that releases before protocol 4 lack.
-pub(crate) const PROTOCOL_4_PARAMETERS: [&str; 4] = ["ttl_ms", "reverse", "keys_only", "equal"];
+pub(crate) const PROTOCOL_4_PARAMETERS: [&str; 5] =
+    ["ttl_ms", "expires_at_ms", "reverse", "keys_only", "equal"];
 
 /// The parameters that select a call's data.
 pub(crate) const SELECTORS: [&str; 7] = ["key", "table", "state", "prefix", "from", "to", "equal"];

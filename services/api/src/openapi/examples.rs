@@ -39,6 +39,10 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
     }
     let Some(definition) = definition else { return call };
     let define = command(Verb::Put, &format!("{base}/v1/tables/{table}"), Some((JSON, definition)));
+    if operation.route == Route::RedisKey {
+        let set = command(Verb::Put, &url.replace("redis-key", "item"), Some((JSON, r#""Alice""#)));
+        return format!("{define}\n{set}\n{call}");
+    }
     format!("{define}\n{call}")
 }
 
@@ -52,6 +56,7 @@ fn table(operation: &OperationSpec) -> (&'static str, Option<&'static str>) {
         (Route::Item | Route::ItemByQuery, Verb::Patch) => {
             ("visits", Some(r#"{"type":"counter"}"#))
         }
+        (Route::RedisKey, _) => ("redis-0", Some(r#"{"type":"redis"}"#)),
         (Route::Home, _) => ("orders", Some(LED)),
         _ => ("users", None),
     }
@@ -77,6 +82,7 @@ fn body_of(schema: &str) -> &'static str {
         "Value" => r#"{"name":"Alice"}"#,
         "Text" => "function resolve(writes) { return writes.find(w => !w.deleted).value; }",
         "Operations" => r#"{"increment":1}"#,
+        "RedisEdit" => r#"{"action":"expire","type":"string"}"#,
         "ExportRequest" => r#"{"cursor":null}"#,
         "ImportRequest" => r#"{"lines":[{"key":"alice","value":{"name":"Alice"}}]}"#,
         "Writes" => {

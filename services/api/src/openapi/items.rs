@@ -6,8 +6,8 @@ use super::operations::{
     BodySpec, JSON, MERGE_PATCH, OperationSpec, ResponseSpec, describe, empty, json, json_body,
 };
 use super::parameters::{
-    ACKS, CURRENT_VALUE, ETAG, INDEX_RANGE, ORDERED, PAGING, PREFER, PREFERENCE_APPLIED, Param,
-    RANGE, READ, READ_CONDITIONS, SCOPE, TTL, WRITE, WRITE_CONDITIONS,
+    ACKS, CURRENT_VALUE, ETAG, EXPIRES_AT, INDEX_RANGE, ORDERED, PAGING, PREFER,
+    PREFERENCE_APPLIED, Param, RANGE, READ, READ_CONDITIONS, SCOPE, TTL, WRITE, WRITE_CONDITIONS,
 };
 use super::problems::{
     BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, JSON_BODY, PATCH_ITEM, PUT_ITEM, READ_ITEM,
@@ -48,7 +48,7 @@ fn on_item(item: Route, history: Route, id_suffix: &str) -> Vec<OperationSpec> {
         describe(item, &id("put_item"), "items")
             .method(Verb::Put)
             .summary("Set an item's value")
-            .parameters(&[&[&PREFER, &TTL], &WRITE, &ORDERED, &WRITE_CONDITIONS])
+            .parameters(&[&[&PREFER, &TTL, &EXPIRES_AT], &WRITE, &ORDERED, &WRITE_CONDITIONS])
             .body(json_body(
                 "Any JSON value that the table's type accepts. `{\"floor\":0,\"value\":100}` creates a bounded counter.",
                 "Value",
@@ -60,7 +60,7 @@ fn on_item(item: Route, history: Route, id_suffix: &str) -> Vec<OperationSpec> {
         describe(item, &id("patch_item"), "items")
             .method(Verb::Patch)
             .summary("Update a counter, set, flag or document atomically. All but a bounded counter are created if absent")
-            .parameters(&[&[&PREFER, &TTL], &WRITE, &ORDERED, &WRITE_CONDITIONS])
+            .parameters(&[&[&PREFER, &TTL, &EXPIRES_AT], &WRITE, &ORDERED, &WRITE_CONDITIONS])
             .body(BodySpec {
                 meaning: "The operations. A document also takes a JSON merge patch.",
                 media: &[JSON, MERGE_PATCH],

@@ -7,7 +7,8 @@ use tombolo_replication::request::ErrorCode as Code;
 
 use super::parameters::{self, ON_EVERY_CALL, Param, ParamLocation};
 use super::{
-    access, changes, conflicts, console, entries, items, operators, resolvers, tables, whole,
+    access, changes, conflicts, console, entries, items, operators, redis_key, resolvers, tables,
+    whole,
 };
 use crate::http::route::{Property, Route, Variable, Verb};
 
@@ -148,6 +149,7 @@ pub(super) fn all() -> impl Iterator<Item = OperationSpec> {
         changes::operations(),
         conflicts::operations(),
         operators::operations(),
+        redis_key::operations(),
         resolvers::operations(),
         access::operations(),
         console::operations(),

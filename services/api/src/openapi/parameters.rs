@@ -147,6 +147,11 @@ pub(super) static FILTER: Param = in_query(
 pub(super) static FIELD: Param =
     in_query("field", "The JSON pointers of the fields to return, one parameter each.", texts);
 static PREFIX: Param = in_query("prefix", "Selects keys with this prefix.", text);
+pub(super) static EXPIRES_AT: Param = in_query(
+    "expires_at_ms",
+    "The item's deadline in ms since 1970, in place of `ttl_ms`.",
+    || ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(0)).build().into(),
+);
 pub(super) static TTL: Param = in_query(
     "ttl_ms",
     "The time after which the item expires, in ms. `none` clears the deadline. Without it a PUT takes the \
@@ -212,7 +217,7 @@ pub(super) static IDEMPOTENCY_KEY: Param = Param {
     ..header(
         "Idempotency-Key",
         "A request repeated with the same key takes effect once and gets the first response. \
-         Query parameters other than `ttl_ms` do not make it a different request.",
+         Query parameters other than `ttl_ms` and `expires_at_ms` do not make it a different request.",
     )
 };
 pub(super) static IDEMPOTENCY_TTL: Param = Param {

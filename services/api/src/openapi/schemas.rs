@@ -239,6 +239,8 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<TokensBody>(&mut all);
     add::<AuditBody>(&mut all);
     add::<ResolversBody>(&mut all);
+    add::<tombolo_bodies::redis::RedisKeyBody>(&mut all);
+    add::<crate::mount::RedisEdit>(&mut all);
     add::<RehearsalBody>(&mut all);
     add::<NewMember>(&mut all);
     add::<ProblemBody>(&mut all);

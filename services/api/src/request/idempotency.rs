@@ -45,7 +45,9 @@ pub(crate) fn read(
     let name = |target: &str| IdempotencyKeyHash(hash(&[method, target.as_bytes(), key]));
     let media = [u8::from(Media::declared(headers) == Media::MergePatch)];
     let conditions = [joined(headers, &IF_MATCH), joined(headers, &IF_NONE_MATCH)];
-    let ttl = Query(target.split_once('?').unwrap_or_default().1).get("ttl_ms")?;
+    let query = Query(target.split_once('?').unwrap_or_default().1);
+    let deadline = query.get("expires_at_ms")?.map(|ms| format!("at {ms}").into());
+    let ttl = query.get("ttl_ms")?.or(deadline);
     let parts = [
         &media,
         &*conditions[0],

@@ -341,6 +341,9 @@ fn check_parameters(query: Query<'_>, route: Route, verb: Verb) -> Result<(), Pr
 }
 
 fn misplaced_parameter(query: Query<'_>, route: Route, verb: Verb) -> Option<&'static str> {
+    if !matches!(route, Route::Item | Route::ItemByQuery) && query.has("expires_at_ms") {
+        return Some("expires_at_ms");
+    }
     let changes_table = route == Route::Table && !verb.is_safe();
     if changes_table && let Some(selector) = query.selector() {
         return Some(selector);
@@ -349,7 +352,7 @@ fn misplaced_parameter(query: Query<'_>, route: Route, verb: Verb) -> Option<&'s
         Route::Table if changes_table => &["ttl_ms", "after", "kind"],
         Route::Items => &["equal", "after", "kind"],
         Route::Export => &["cursor", "limit", "reverse", "keys_only", "equal", "after", "kind"],
-        Route::Import => &["ttl_ms", "after", "kind"],
+        Route::Import | Route::RedisKey => &["ttl_ms", "after", "kind"],
         Route::Rehearsal => &["kind"],
         Route::Events => &["after"],
         _ => &["after", "kind"],

@@ -91,6 +91,9 @@ async fn every_call_has_a_curl_example_that_works() {
             if id == "restore_conflict" {
                 // One region can make conflicts only in a `max` table, where the loser always loses.
                 assert_eq!(reply.problem()["code"], "would_lose_again");
+            } else if id == "edit_redis_key" && command.contains("PATCH") {
+                // This crate has no Redis server. The process tests make the edits.
+                assert_eq!(reply.problem()["code"], "wrong_type_operation");
             } else {
                 assert!(reply.status < 400, "{command}: {} {}", reply.status, reply.text());
             }

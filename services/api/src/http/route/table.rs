@@ -76,6 +76,8 @@ routes! {
 
     Home = admin("/v1/tables/{table}/home").get(State).post(Table(Operate))
         .with(&[NeedsData, PeersRead]);
+    RedisKey = admin("/v1/tables/{table}/redis-key").get(Scope(Read)).patch(Scope(Write))
+        .with(&[NeedsData, KeyInQuery, PeersRead]);
     Resolvers = admin("/v1/resolvers").get(Cluster(Administer)).with(&[NeedsData]);
     Resolver = admin("/v1/resolvers/{name}")
         .get(Cluster(Administer)).put(Cluster(Administer)).delete(Cluster(Administer))

@@ -10,8 +10,8 @@ use super::console_backend::ConsoleBackend;
 use super::{Api, ApiState};
 use crate::admin::links::{self, LinkAction};
 use crate::admin::{
-    agreement, audit, backups, cluster, digests, events, homes, members, region, rehearsal,
-    resolvers, settings, tokens, verify,
+    agreement, audit, backups, cluster, digests, events, homes, members, redis_key, region,
+    rehearsal, resolvers, settings, tokens, verify,
 };
 use crate::data::{changes, conflicts, entries, history, indexes, items, scan, tables, whole};
 use crate::http::route::{Route, Variable, Verb};
@@ -102,6 +102,10 @@ impl Api {
             Route::Members if is_read => Ok(members::list(cx)),
             Route::Members => Box::pin(members::add(cx, request)).await,
             Route::Member => Box::pin(members::remove(cx, request)).await,
+            Route::RedisKey if is_read => Box::pin(redis_key::get(cx, request)).await,
+            Route::RedisKey => {
+                Box::pin(redis_key::edit(cx, request, self.0.redis.as_deref())).await
+            }
             Route::Rehearsal => Box::pin(rehearsal::post(cx, request)).await,
             Route::Resolvers => Ok(resolvers::list(cx)),
             Route::Resolver if is_read => resolvers::get(cx, request),

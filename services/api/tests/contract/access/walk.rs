@@ -14,7 +14,7 @@ const STATE: &str = "monitor operate";
 const OPEN: &str = "nobody read write monitor operate";
 
 /// Methods, a path, and the callers beside `administer` who may make the call.
-const RULES: [(&str, &str, &str); 61] = [
+const RULES: [(&str, &str, &str); 63] = [
     ("GET", "/livez", OPEN),
     ("GET", "/readyz", OPEN),
     ("GET", "/", ANY),
@@ -42,6 +42,8 @@ const RULES: [(&str, &str, &str); 61] = [
     ("POST", "/v1/reads", "read"),
     ("POST", "/v1/tables/{table}/export", "read"),
     ("POST", "/v1/tables/{table}/import", "write"),
+    ("GET", "/v1/tables/{table}/redis-key", "read"),
+    ("PATCH", "/v1/tables/{table}/redis-key", "write"),
     ("GET", "/v1/changes", "read"),
     ("GET", "/v1/conflicts", "read"),
     // These need `read` and `write` together.
