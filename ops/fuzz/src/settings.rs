@@ -6,13 +6,15 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
+use tombolo_console::TypedTime;
 use tombolo_settings::{Settings, password_in_passfile};
 
 use crate::property::check_error;
 
 const MARK: &str = "#env ";
 
-/// Parses `bytes` as a settings file with its variables, and as libpq's password file.
+/// Parses `bytes` as a settings file with its variables, as libpq's password file, and as a time typed into the
+/// console with its zone in the next line.
 ///
 /// # Panics
 ///
@@ -23,6 +25,9 @@ pub fn settings(bytes: &[u8]) {
     }
     // Invalid UTF-8 never reaches the parser.
     let Ok(text) = core::str::from_utf8(bytes) else { return };
+    let (time, zone) = text.split_once('\n').unwrap_or((text, ""));
+    let read = |time: &str| TypedTime::parse(time, 1, 1_800_000_000_000, zone);
+    assert_eq!(read(time), read(&time.to_ascii_uppercase()), "the case changes a time");
     let path = Path::new("tombolo.toml");
     let settings = match Settings::parse(text, path, variables(text)) {
         Ok(settings) => settings,

@@ -1,5 +1,5 @@
 // Behaviour of every page: theme, times, copying and forms.
-// This file, live.js and charts.js are served as one script, in this order.
+// The scripts of this folder are served as one, which begins with this file.
 "use strict";
 
 const byId = (id) => document.getElementById(id);

@@ -16,7 +16,17 @@ macro_rules! bundle {
 
 /// The name, type and content of each file below `assets/`.
 static FILES: [(&str, &str, &str); 7] = [
-    ("console.js", SCRIPT, bundle!("assets/page.js", "assets/live.js", "assets/charts.js")),
+    (
+        "console.js",
+        SCRIPT,
+        bundle!(
+            "assets/page.js",
+            "assets/live.js",
+            "assets/charts.js",
+            "assets/items.js",
+            "assets/fields.js"
+        ),
+    ),
     (
         "vendor.js",
         SCRIPT,
@@ -34,7 +44,8 @@ static FILES: [(&str, &str, &str); 7] = [
             "assets/layout.css",
             "assets/components.css",
             "assets/cluster.css",
-            "assets/data.css"
+            "assets/data.css",
+            "assets/items.css"
         ),
     ),
     ("logo.svg", IMAGE, bundle!("assets/logo.svg")),

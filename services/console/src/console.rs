@@ -170,7 +170,7 @@ impl Console {
         let base = &url::base(&request.path);
         let alarms = AlarmBadge::read(cx).await;
         let layout = Layout { cx, page, alarms, base, events, notice, version: assets::version() };
-        ConsoleResponse::document(page.failure.as_ref().map_or(200, |it| it.status), &layout)
+        ConsoleResponse::document(page.status.unwrap_or(200), &layout)
     }
 }
 

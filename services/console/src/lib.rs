@@ -24,6 +24,7 @@ mod regions;
 mod security;
 #[cfg(test)]
 mod tests;
+mod time;
 mod url;
 mod view;
 
@@ -35,3 +36,4 @@ pub use data::difference::{FieldDifference, ValueDifference};
 pub use data::rehearsal::{RehearsedItem, RehearsedItemExt};
 pub use events::ENDED_EVENT;
 pub use http::{ConsoleRequest, ConsoleResponse, ResponseContent};
+pub use time::TypedTime;

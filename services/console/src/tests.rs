@@ -1,6 +1,7 @@
 //! Tests of whole pages, against a mock of a cluster with three regions.
 
 mod alarms;
+mod browser;
 mod capacity;
 mod causes;
 mod changes;

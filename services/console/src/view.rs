@@ -37,12 +37,13 @@ pub(crate) struct PageContent {
     /// Parameters that the updates get beside those of the request, each with a leading `&`.
     pub(crate) live_query: String,
     pub(crate) failure: Option<ShownError>,
+    /// The status, if it is not 200.
+    pub(crate) status: Option<u16>,
 }
 
 /// An error as a page shows it.
 #[derive(Debug)]
 pub(crate) struct ShownError {
-    pub(crate) status: u16,
     pub(crate) title: String,
     pub(crate) detail: String,
     pub(crate) code: Option<String>,
@@ -117,12 +118,19 @@ impl Rendered {
     pub(crate) fn failed(mut self, error: &Error) -> Self {
         if let Self::Page(page) = &mut self {
             page.failure = Some(ShownError {
-                status: error.status(),
                 title: error.title().to_owned(),
                 detail: error.to_string(),
                 code: error.code().map(str::to_owned),
                 caution: error.caution(),
             });
+        }
+        self.with_status(Some(error.status()))
+    }
+
+    /// Answers with the status of an error that the page itself shows.
+    pub(crate) fn with_status(mut self, status: Option<u16>) -> Self {
+        if let Self::Page(page) = &mut self {
+            page.status = status;
         }
         self
     }

@@ -15,7 +15,7 @@ fn a_document_is_created_patched_and_found_through_an_index() {
     tab.fill("[name=name]", "users");
     tab.fill("[name=type]", "document");
     tab.fill("[name=fields]", r#"{"/views":{"type":"counter"}}"#);
-    tab.fill("[name=ttl_ms]", "7200000");
+    tab.fill("[name=ttl_ms]", "2 hours");
     tab.see(".command", "--ttl 7200000ms");
     tab.follow("#submit", "");
     tab.see("#table-users", "Items expire after 2 h");
@@ -40,6 +40,7 @@ fn a_document_is_created_patched_and_found_through_an_index() {
 
     tab.follow("#items a.key", "bo");
     tab.see("#copy-us-east .expiry", "Expires at");
+    tab.click("#by-patch", "");
     tab.click("#patch-operations", "");
     tab.fill("#patch [name=value]", r#"{"increment":{"/views":2}}"#);
     tab.fill("#patch [name=ttl_ms]", "none");

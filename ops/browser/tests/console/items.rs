@@ -42,6 +42,7 @@ fn an_item_is_found_written_and_compared_between_regions() {
 
     cluster.isolate(ap);
     ap.put("users", "alice", &json!({"city": "Singapore"}));
+    tab.click("#switch-editor", "JSON");
     tab.fill("#edit [name=value]", r#"{"city": "Dublin"}"#);
     tab.see("#edit .command", "Dublin");
     tab.follow("#save", "");

@@ -5,6 +5,7 @@
 mod alarms;
 mod conflicts;
 mod documents;
+mod editors;
 mod failover;
 mod items;
 mod links;

@@ -2,6 +2,9 @@
 
 pub(super) mod decoded;
 
+use std::collections::BTreeMap;
+use std::fmt;
+
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
@@ -31,12 +34,39 @@ impl Json {
         Self(kept.map(|(letter, _)| letter).collect())
     }
 
+    /// The string with this content.
+    pub(super) fn text(content: &str) -> Self {
+        Self(serde_json::Value::from(content).to_string())
+    }
+
+    /// Reads a field that takes JSON, or else plain text.
+    pub(super) fn or_text(text: &str) -> Self {
+        Self::parse(text).unwrap_or_else(|_| Self::text(text))
+    }
+
+    pub(super) fn string(&self) -> Option<String> {
+        serde_json::from_str(&self.0).ok()
+    }
+
+    pub(super) fn members(&self) -> Option<BTreeMap<String, Self>> {
+        self.0.starts_with('{').then(|| serde_json::from_str(&self.0).ok())?
+    }
+
+    pub(super) fn elements(&self) -> Option<Vec<Self>> {
+        serde_json::from_str(&self.0).ok()
+    }
+
     pub(super) fn as_str(&self) -> &str {
         &self.0
     }
 
     pub(super) fn excerpt(&self) -> String {
         excerpt(&self.0)
+    }
+
+    /// Like [`Self::pretty`], without needless escapes.
+    pub(super) fn readable(&self) -> String {
+        Self(decoded::unescaped(&self.0)).pretty()
     }
 
     /// The whole value, one member a line.
@@ -65,6 +95,12 @@ impl Json {
     }
 }
 
+impl fmt::Display for Json {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
 impl Default for Json {
     fn default() -> Self {
         Self("null".to_owned())
@@ -75,6 +111,11 @@ impl<'de> Deserialize<'de> for Json {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         Ok(Self::compact(&Box::<RawValue>::deserialize(from)?))
     }
+}
+
+/// The JSON pointer of the member `name`.
+pub(super) fn child_pointer(parent: &str, name: &str) -> String {
+    format!("{parent}/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 
 /// The beginning of `text`, with an ellipsis if there is more.

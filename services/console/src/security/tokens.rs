@@ -12,12 +12,13 @@ use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::paging::{self, Paged};
 use crate::error::Error;
+use crate::time::{TypedTime, field};
 use crate::view::{NavSection, PageResult, Rendered};
 use crate::{format, url};
 
 const TOKENS: &str = "/v1/tokens";
 /// The optional fields that hold a number.
-const NUMBERS: [&str; 3] = ["expires_in_s", "requests_per_s_max", "connections_max"];
+const NUMBERS: [&str; 2] = ["requests_per_s_max", "connections_max"];
 
 #[derive(Template)]
 #[template(path = "security/tokens.html")]
@@ -138,7 +139,15 @@ fn body(cx: &Context) -> Result<Value, Error> {
         let refused = |_| Error::Input(format!("“{name}” must be a whole number."));
         body[name] = text.trim().parse::<u64>().map_err(refused)?.into();
     }
+    if let Some(seconds) = expires_in_s(cx)? {
+        body["expires_in_s"] = seconds.into();
+    }
     Ok(body)
+}
+
+fn expires_in_s(cx: &Context) -> Result<Option<u64>, Error> {
+    let left_ms = field::deadline(cx, "expires_in_s")?.and_then(TypedTime::left_ms);
+    Ok(left_ms.map(|ms| ms.div_ceil(1_000)))
 }
 
 pub(super) fn create_command(cx: &Context) -> ShellCommand {
@@ -152,6 +161,10 @@ pub(super) fn create_command(cx: &Context) -> ShellCommand {
     }
     if let Some(prefix) = cx.filled("key_prefix") {
         command = command.option("--key-prefix", prefix);
+    }
+    if let Some(seconds) = expires_in_s(cx).transpose() {
+        let seconds = seconds.map_or_else(|_| "SECONDS".to_owned(), |seconds| seconds.to_string());
+        command = command.option("--expires-in-s", seconds);
     }
     NUMBERS.into_iter().fold(command, |command, name| match cx.filled(name) {
         Some(text) => command.option(&format!("--{}", name.replace('_', "-")), text.trim()),

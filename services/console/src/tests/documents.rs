@@ -67,10 +67,10 @@ fn pages_show_progress_deadlines_and_paths_as_text() {
             ("tables", &["Building: 1,200 of 5,000 items", "expire after 1 min", "group shop"][..]),
             ("tables/edit?table=users", &["Building: 1,200 of 5,000 items", "id=\"fields\""]),
             ("tables/drop-index?table=users&index=by", &["--drop-index by"]),
-            ("items?index=by", &["expires <time", "Field 2 equals"]),
+            ("items?index=by", &["data-until=", "Field 2 equals"]),
             (
                 "items/item?table=users&key=k",
-                &["Expires at", "id=\"patch\"", "tombolo put users k"],
+                &["Expires at", "id=\"patch\"", "tombolo patch users k"],
             ),
             ("conflicts", &[]),
         ] {
@@ -120,6 +120,11 @@ fn forms_send_patches_deadlines_indexes_and_transactions() {
                 ITEM,
                 "version=v&value={}&patch=operations&ttl_ms=5",
                 "PATCH /v1/tables/users/item?key=k&ttl_ms=5 application/json {}",
+            ),
+            (
+                ITEM,
+                "version=v&value={}&ttl_ms=",
+                r#"PUT /v1/tables/users/item?key=k&expires_at_ms=1767323045000 application/json "v" {}"#,
             ),
             (
                 "tables/add-index?table=users",

@@ -16,10 +16,16 @@ fn a_binary_redis_value_is_labelled_and_not_offered_as_text_to_save() {
             "version": "v", "written_at": SINCE, "written_in": OWN,
         });
         mock.edit(OWN, "tables/users/item", |it| *it = item);
+        let key = json!({
+            "key": "k", "type": "string", "version": "v", "written_at": SINCE, "written_in": OWN,
+            "conflicts": 0, "bytes": 3, "length": 1, "start": 0,
+            "elements": [{"name": "", "value": r"\x80\x80\x80", "binary": true, "truncated": false}],
+        });
+        mock.edit(OWN, "tables/users/redis-key", |it| *it = key);
         let history = json!({"key": "k", "version": "v", "writes": [], "conflicts": []});
         mock.edit(OWN, "tables/users/item/history", |it| *it = history);
         let page = mock.page("/console/items/item?table=users&key=k").await;
-        assert_has(&page, &["string, base64", "Use a Redis client", "></textarea>"]);
-        assert_eq!(page.matches("gICA").count(), 1, "{page}");
+        assert_has(&page, &["String, 3 B", ">Binary<", r"\x80\x80\x80"]);
+        assert!(!page.contains("<textarea"), "{page}");
     });
 }

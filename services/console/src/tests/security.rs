@@ -18,7 +18,7 @@ fn a_new_token_omits_empty_fields_and_shows_its_secret_in_the_answer() {
     run(async {
         let mock = Mock::healthy();
         mock.edit(OWN, "tokens", |it| *it = json!({"id": "t2", "token": "s3cret"}));
-        let form = "name=ci&scopes=read&scopes=write&tables=a,+b*&key_prefix=&expires_in_s=60";
+        let form = "name=ci&scopes=read&scopes=write&tables=a,+b*&key_prefix=&expires_in_s=1+min";
         let response = mock.request("/console/tokens/new", Some(form)).await;
         assert_eq!((response.status, header(&response, "cache-control")), (200, "no-store"));
         let page = text(response);

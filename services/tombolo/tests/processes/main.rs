@@ -20,6 +20,7 @@ mod compatibility;
 mod conflict;
 mod conflict_log;
 mod connection_limits;
+mod console;
 mod custom_resolvers;
 mod demo;
 mod disks;

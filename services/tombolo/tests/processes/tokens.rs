@@ -15,6 +15,7 @@ mod indexes;
 mod provider;
 mod recovery;
 mod redis;
+mod redis_key;
 mod revocation;
 mod rooms;
 mod stale_keys;

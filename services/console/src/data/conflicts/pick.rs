@@ -17,7 +17,7 @@ use crate::data::model::{Conflict, ConflictExt, Item, item};
 use crate::data::ttl;
 use crate::error::Error;
 use crate::format;
-use crate::url::with_query;
+use crate::time::TypedTime;
 use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
@@ -42,9 +42,8 @@ pub(in crate::data) async fn write(cx: &Context) -> PageResult {
     let selected = &Selected::all(cx)?[0];
     let written = async {
         let picker = Picker::read(cx, selected).await?;
-        ttl::parse(picker.ttl())?;
         let target = item::target(&selected.table, &selected.key);
-        let call = AdminCall::new("PUT", with_query(&target, &[("ttl_ms", picker.ttl())]));
+        let call = AdminCall::new("PUT", ttl::with_parameter(&target, Some(picker.deadline()?)));
         let call = call.body("application/json", picker.value.as_str());
         cx.send(if_match(call, &selected.version)?).await
     };
@@ -79,12 +78,12 @@ impl<'a> Picker<'a> {
         Ok(Self { cx, filter: ConflictFilter::of(cx), conflict, item, combination, value, others })
     }
 
-    /// A write replaces the deadline, so the operator gives an expiring item a new one.
+    fn deadline(&self) -> Result<TypedTime, Error> {
+        Ok(ttl::typed(self.cx)?.unwrap_or(ttl::of(&self.item)))
+    }
+
     fn ttl(&self) -> &str {
-        match self.item.expires_at {
-            Some(_) => self.cx.param("ttl_ms").unwrap_or_default().trim(),
-            None => "none",
-        }
+        self.cx.param("ttl_ms").unwrap_or_default()
     }
 
     fn token(&self) -> String {
@@ -94,6 +93,6 @@ impl<'a> Picker<'a> {
     fn command(&self) -> ShellCommand {
         let Conflict { table, key, .. } = &self.conflict;
         let command = self.cx.command(&["put"]).arg(table).arg(key).arg(self.value.as_str());
-        ttl::with_option(command, self.ttl()).option("--if-match", &self.item.version)
+        ttl::with_option(command, self.deadline().ok()).option("--if-match", &self.item.version)
     }
 }

@@ -1,12 +1,14 @@
-//! One item: every region's copy side by side, and the writes behind its value.
+//! One item: its value and its editor, the other regions' copies, and the writes behind the value.
 
 use askama::Template;
 
-use super::write::ItemForm;
+use super::form::ItemForm;
+use super::redis::{self, RedisPage};
+use super::{explanation, merge};
 use crate::context::Context;
 use crate::data::difference::ValueDifference;
 use crate::data::key;
-use crate::data::model::{History, Item, ItemExt, Labelled, Table, item};
+use crate::data::model::{History, Item, ItemExt, Table, item};
 use crate::error::Error;
 use crate::url::with_query;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -19,12 +21,18 @@ const FIELDS: usize = 8;
 struct Detail<'a> {
     cx: &'a Context,
     draft: ItemForm<'a>,
-    /// The form of a patch, if the viewer may change this document.
+    /// The form of a patch, if the viewer may change this document or set.
     patch: Option<ItemForm<'a>>,
     item: Option<&'a Item>,
     /// The other regions, each with the URL of its copy.
     peers: Vec<(&'a str, String)>,
-    history: History,
+    /// The elements of a Redis key that has no text to edit whole.
+    elements: Option<RedisPage>,
+    /// A large Redis key is shown without its writes.
+    history: Option<History>,
+    may_write: bool,
+    /// The changes of others that the next save may overwrite, or nothing.
+    reviewed: String,
     conflicts_link: String,
     /// True if the item has changed since the operator typed the refused text.
     has_changed: bool,
@@ -34,6 +42,7 @@ struct Detail<'a> {
 #[template(path = "data/item_peer.html")]
 struct PeerCopy<'a> {
     region: &'a str,
+    table: &'a Table,
     copy: Result<Option<Item>, Error>,
     comparison: CopyComparison,
 }
@@ -79,61 +88,98 @@ impl CopyComparison {
     }
 }
 
-pub(in crate::data) async fn show(cx: &Context) -> PageResult {
+/// Shows the item. After a `refusal`, the form keeps what the operator typed.
+pub(in crate::data) async fn show(cx: &Context, refusal: Option<&Error>) -> PageResult {
     let table = Table::requested(cx).await?;
     let key = cx.required("key")?;
-    let item = item::read(cx, cx.region(), &table.name, key).await?;
-    let mut history = item::read_history(cx, &table.name, key).await?;
-    history.writes.sort_by_key(|write| !write.stands);
-    let mut draft = ItemForm::of(&table, key, item.as_ref());
-    let may_patch =
-        table.has_fields() && item.is_some() && cx.is_writable() && cx.may_write_items();
-    let mut patch = may_patch.then(|| ItemForm {
-        text: String::new(),
-        patch: "merge",
-        ..ItemForm::of(&table, key, item.as_ref())
-    });
-    let mut has_changed = false;
-    if cx.param("value").is_some() {
-        let refused = ItemForm::submitted(cx, &table);
-        if refused.patch.is_empty() {
-            has_changed = cx.param("version").is_some_and(|version| version != draft.version);
-            (draft.text, draft.floor, draft.ttl) = (refused.text, refused.floor, refused.ttl);
-        } else {
-            patch = Some(refused);
-        }
+    let (item, elements) = redis::read_bounded(cx, &table, key).await?;
+    let item = item.as_ref();
+    let is_large = elements.as_ref().is_some_and(RedisPage::is_large);
+    let mut history = None;
+    if !is_large {
+        let history = history.insert(item::read_history(cx, &table.name, key).await?);
+        history.writes.sort_by_key(|write| !write.stands);
     }
+    let draft = ItemForm::of(&table, key, item);
+    let may_write = cx.is_writable() && cx.may_write(&table.name, key);
+    let may_patch = may_write && draft.merges() && !table.has_strings();
+    let patch = may_patch.then(|| {
+        let mut patch = ItemForm::of(&table, key, None);
+        patch.text.clear();
+        patch.version = draft.version;
+        patch.patch = if table.has_fields() { "merge" } else { "add" };
+        patch
+    });
     let link = with_query(&draft.link("items/peer"), &[("version", draft.version)]);
     let peers = table.regions.iter().map(String::as_str).filter(|region| *region != cx.region());
-    let peers = peers.map(|region| (region, with_query(&link, &[("region", region)]))).collect();
-    let conflicts_link =
-        with_query("conflicts?state=all", &[("table", &table.name), ("key", &key::shown(key))]);
-    Rendered::page(
-        NavSection::Items,
-        "Item",
-        &Detail {
-            cx,
-            draft,
-            patch,
-            item: item.as_ref(),
-            peers,
-            history,
-            conflicts_link,
-            has_changed,
-        },
-    )
+    let mut page = Detail {
+        cx,
+        draft,
+        patch,
+        item,
+        peers: peers.map(|region| (region, with_query(&link, &[("region", region)]))).collect(),
+        elements: elements
+            .filter(|page| item.is_some_and(|item| page.is_binary() || !item.is_editable())),
+        history,
+        may_write,
+        reviewed: String::new(),
+        conflicts_link: with_query(
+            "conflicts?state=all",
+            &[("table", &table.name), ("key", &key::shown(key))],
+        ),
+        has_changed: false,
+    };
+    if let Some(refusal) = refusal.filter(|_| cx.param("value").is_some()) {
+        page.keep(ItemForm::submitted(cx, &table), refusal);
+    }
+    Rendered::page(NavSection::Items, "Item", &page)
+}
+
+impl<'a> Detail<'a> {
+    fn keep(&mut self, mut refused: ItemForm<'a>, refusal: &Error) {
+        if !refused.patch.is_empty() {
+            self.patch = Some(refused);
+            return;
+        }
+        let version = self.draft.version;
+        self.has_changed = refused.version != version && !refused.is_counter();
+        refused.version = version;
+        if self.item.is_none() {
+            refused.base = "";
+        }
+        if refusal.code() == Some(merge::CONTESTED) {
+            self.reviewed =
+                self.item.and_then(|item| merge::review(&refused, item)).unwrap_or_default();
+        }
+        self.draft = refused.keeping_deadline(self.item);
+    }
+
+    fn rule(&self) -> &'static str {
+        explanation::rule(self.draft.table, self.item)
+    }
+
+    fn is_permanent(&self) -> bool {
+        self.item.is_some() && self.draft.table.resolver == "first_write_wins"
+    }
 }
 
 /// The card with one peer's copy. It waits for the peer.
 pub(in crate::data) async fn peer(cx: &Context) -> PageResult {
-    let (region, table, key) = (cx.required("region")?, cx.required("table")?, cx.required("key")?);
-    let own = item::read(cx, cx.region(), table, key).await?;
-    let copy = item::read(cx, region, table, key).await;
+    let region = cx.required("region")?;
+    let table = &Table::requested(cx).await?;
+    let key = cx.required("key")?;
+    let (own, elements) = redis::read_bounded(cx, table, key).await?;
+    let copy = if elements.is_some_and(|page| page.is_large()) {
+        let page = redis::read_page(cx, region, &table.name, key, &[("limit", "1")]).await;
+        page.map(|page| page.map(|(item, _)| item))
+    } else {
+        item::read(cx, region, &table.name, key).await
+    };
     let comparison = match &copy {
         Ok(copy) => CopyComparison::of(cx.filled("version"), own.as_ref(), copy.as_ref()),
         Err(_) => CopyComparison::Unreachable,
     };
-    Rendered::fragment(&PeerCopy { region, copy, comparison })
+    Rendered::fragment(&PeerCopy { region, table, copy, comparison })
 }
 
 #[cfg(test)]

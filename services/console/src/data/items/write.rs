@@ -1,44 +1,36 @@
 //! Creating, changing and deleting an item.
 
-use askama::Template;
+use std::time::Duration;
 
-use super::detail;
+use askama::Template;
+use tombolo_bodies::tables::StrategyBody;
+
+use super::form::ItemForm;
+use super::merge::{self, SaveOutcome};
+use super::redis::{self, RedisType};
+use super::{detail, explanation};
 use crate::backend::AdminCall;
 use crate::command::ShellCommand;
 use crate::context::Context;
-use crate::data::condition::{explained, if_match, reworded};
-use crate::data::json::Json;
-use crate::data::model::{Item, ItemExt, Labelled, Table, item};
+use crate::data::condition::{changed, explained, if_match, reworded};
+use crate::data::key;
+use crate::data::model::{Item, ItemExt, Table, item};
 use crate::data::paging::with_filled;
-use crate::data::{key, ttl};
 use crate::error::Error;
 use crate::url::with_query;
 use crate::view::{NavSection, PageResult, Rendered};
 
-/// A command reads a longer value from a file.
-const INLINE_BYTES: usize = 1_000;
-
-/// A write as its form holds it.
-pub(super) struct ItemForm<'a> {
-    pub(super) table: &'a Table,
-    pub(super) key: String,
-    /// The new value, a patch, or the amount to add to a counter.
-    pub(super) text: String,
-    /// The floor of a new bounded counter; empty for the default.
-    pub(super) floor: &'a str,
-    /// The version that was shown; empty if there was no item.
-    pub(super) version: &'a str,
-    /// The time to live; empty for the default.
-    pub(super) ttl: &'a str,
-    /// `merge` or `operations` for the patch of a document, else empty.
-    pub(super) patch: &'a str,
-}
+/// The looks at this region's copy after a write at another home, and the pause between them.
+const ARRIVAL_LOOKS: usize = 10;
+const ARRIVAL_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Template)]
 #[template(path = "data/item_new.html")]
 struct NewItemPage<'a> {
     cx: &'a Context,
     draft: ItemForm<'a>,
+    /// The type of a new Redis key.
+    kind: &'static RedisType,
 }
 
 #[derive(Template)]
@@ -50,131 +42,81 @@ struct DeleteItemPage<'a> {
     command: ShellCommand,
 }
 
-impl<'a> ItemForm<'a> {
-    pub(super) fn of(table: &'a Table, key: &str, item: Option<&'a Item>) -> Self {
-        let edited = item.filter(|item| item.is_editable() && !table.takes_increments());
-        let value = edited.and_then(|item| item.values().pop());
-        let text = value.map(Json::pretty).unwrap_or_default();
-        let version = item.map_or("", |item| &item.version);
-        Self { table, key: key.to_owned(), text, floor: "", version, ttl: "", patch: "" }
+/// The submitted form, with the deadline that it keeps.
+async fn submitted<'a>(cx: &'a Context, table: &'a Table) -> Result<ItemForm<'a>, Error> {
+    let form = ItemForm::submitted(cx, table);
+    if !form.replaces() || !table.takes_deadlines() || !cx.may_read(&table.name, &form.key) {
+        return Ok(form);
     }
+    // A table of siblings takes any version, and would bring an expired item back for ever.
+    let item = redis::read_bounded(cx, table, &form.key).await?.0.ok_or_else(changed)?;
+    Ok(form.keeping_deadline(Some(&item)))
+}
 
-    /// The form of a new item has a typed key and no `version`. Other forms have the key in their URL.
-    pub(super) fn submitted(cx: &'a Context, table: &'a Table) -> Self {
-        let [key, text, floor, version, ttl, patch] =
-            ["key", "value", "floor", "version", "ttl_ms", "patch"]
-                .map(|name| cx.param(name).unwrap_or_default());
-        let key = if cx.param("version").is_some() { key.to_owned() } else { key::typed(key) };
-        Self {
-            table,
-            key,
-            text: text.to_owned(),
-            floor: floor.trim(),
-            version,
-            ttl: ttl.trim(),
-            patch,
+async fn save(cx: &Context) -> PageResult {
+    let table = Table::requested(cx).await?;
+    let form = submitted(cx, &table).await?;
+    if new_type(cx).edits_elements() {
+        redis::send(cx, &table.name, &form.key, "create").await?;
+    } else if !form.merges() {
+        cx.send(form.call(cx)?).await?;
+    } else if merge::save(cx, &form).await? == SaveOutcome::Unchanged {
+        return Rendered::done(form.link("items/item"), "There was no change to save.");
+    }
+    let notice = match table.resolver.as_str() {
+        "max" | "min" => &format!("The item was written. {}", table.rule()),
+        _ => "The item was written.",
+    };
+    done(cx, &table, &form.key, notice).await
+}
+
+/// Leads to the item's page. That shows this region's copy, which a write at another home reaches later.
+pub(super) async fn done(cx: &Context, table: &Table, key: &str, notice: &str) -> PageResult {
+    if !cx.may_read(&table.name, key) {
+        return Rendered::done(with_query("items", &[("table", &table.name)]), notice);
+    }
+    let link = with_filled(
+        &key::link(&table.name, key),
+        &[("cursor", cx.param("cursor").unwrap_or_default())],
+    );
+    let home = match &table.strategy {
+        StrategyBody::LeaderFollower { home, .. } if home != cx.region() => home,
+        _ => return Rendered::done(link, notice),
+    };
+    for _ in 0..ARRIVAL_LOOKS {
+        // The next page shows the error of a read.
+        let Ok((item, _)) = redis::read_bounded(cx, table, key).await else { break };
+        if item.as_ref().map(|item| item.version.as_str()) != cx.filled("version") {
+            return Rendered::done(link, notice);
         }
+        tokio::time::sleep(ARRIVAL_PAUSE).await;
     }
+    Rendered::done(
+        link,
+        format!("{notice} The home, {home}, has the change. This region may lack it still."),
+    )
+}
 
-    /// True if the write creates a bounded counter.
-    pub(super) fn creates_floor(&self) -> bool {
-        self.table.has_floors() && self.version.is_empty()
-    }
-
-    /// True if the write adds an amount.
-    pub(super) fn is_counter(&self) -> bool {
-        self.table.takes_increments() && !self.creates_floor()
-    }
-
-    fn is_patch(&self) -> bool {
-        self.is_counter() || !self.patch.is_empty()
-    }
-
-    /// The URL of the page `path` for this item.
-    pub(super) fn link(&self, path: &str) -> String {
-        with_query(path, &[("table", &self.table.name), ("key", &self.key)])
-    }
-
-    pub(super) fn command(&self, cx: &Context) -> ShellCommand {
-        let body = match self.body() {
-            Ok(body) if body.len() <= INLINE_BYTES => body,
-            Ok(_) => "@value.json".to_owned(),
-            Err(_) if self.is_counter() => r#"{"increment":AMOUNT}"#.to_owned(),
-            Err(_) if self.creates_floor() => r#"{"floor":FLOOR,"value":VALUE}"#.to_owned(),
-            Err(_) if self.is_patch() => "PATCH".to_owned(),
-            Err(_) => "VALUE".to_owned(),
-        };
-        let verb = if self.is_patch() { "patch" } else { "put" };
-        let key = if self.key.is_empty() { "KEY" } else { &self.key };
-        let command = cx.command(&[verb]).arg(&self.table.name).arg(key).arg(body);
-        let command = if self.patch == "merge" { command.flag("--merge") } else { command };
-        let command = ttl::with_option(command, self.ttl);
-        match self.version {
-            "" => command.flag("--if-absent"),
-            _ if self.is_patch() => command,
-            version => command.option("--if-match", version),
-        }
-    }
-
-    fn body(&self) -> Result<String, Error> {
-        let integer = |name: &str, text: &str| {
-            let refused = |_| Error::Input(format!("The {name} must be a 64-bit integer."));
-            text.trim().parse::<i64>().map_err(refused)
-        };
-        if self.creates_floor() {
-            let floor = if self.floor.is_empty() { 0 } else { integer("floor", self.floor)? };
-            Ok(format!(r#"{{"floor":{floor},"value":{}}}"#, integer("value", &self.text)?))
-        } else if self.is_counter() {
-            Ok(format!(r#"{{"increment":{}}}"#, integer("amount", &self.text)?))
-        } else {
-            Ok(Json::parse(&self.text)?.as_str().to_owned())
-        }
-    }
-
-    fn call(&self) -> Result<AdminCall, Error> {
-        let method = if self.is_patch() { "PATCH" } else { "PUT" };
-        let media =
-            if self.patch == "merge" { "application/merge-patch+json" } else { "application/json" };
-        let target =
-            with_filled(&item::target(&self.table.name, &self.key), &[("ttl_ms", self.ttl)]);
-        let call = AdminCall::new(method, target).body(media, self.body()?);
-        match self.version {
-            "" => Ok(call.header("if-none-match", "*")),
-            // A patch overwrites only what it names, and a busy item would fail every condition.
-            _ if self.is_patch() => Ok(call),
-            version => if_match(call, version),
-        }
-    }
-
-    async fn send(&self, cx: &Context) -> PageResult {
-        cx.send(self.call()?).await?;
-        let notice = match self.table.resolver.as_str() {
-            "max" | "min" => format!("The item was written. {}", self.table.rule()),
-            _ => "The item was written.".to_owned(),
-        };
-        if cx.may_read_items() {
-            return Rendered::done(self.link("items/item"), notice);
-        }
-        Rendered::done(with_query("items", &[("table", &self.table.name)]), notice)
-    }
+fn new_type(cx: &Context) -> &'static RedisType {
+    RedisType::of(cx.filled("type").unwrap_or("string"))
 }
 
 pub(in crate::data) async fn command(cx: &Context) -> Result<ShellCommand, Error> {
-    Ok(ItemForm::submitted(cx, &Table::requested(cx).await?).command(cx))
+    Ok(submitted(cx, &Table::requested(cx).await?).await?.command(cx))
 }
 
 pub(in crate::data) async fn create_form(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
     let title = format!("New item in {}", table.name);
-    Rendered::page(
-        NavSection::Items,
-        title,
-        &NewItemPage { cx, draft: ItemForm::submitted(cx, &table) },
-    )
+    let mut draft = ItemForm::submitted(cx, &table);
+    if cx.param("value").is_none() {
+        draft = ItemForm { ttl: draft.ttl, ..ItemForm::of(&table, &draft.key, None) };
+    }
+    Rendered::page(NavSection::Items, title, &NewItemPage { cx, draft, kind: new_type(cx) })
 }
 
 pub(in crate::data) async fn create(cx: &Context) -> PageResult {
-    match ItemForm::submitted(cx, &Table::requested(cx).await?).send(cx).await {
+    match save(cx).await {
         Err(error) => {
             let error = reworded(
                 error,
@@ -187,10 +129,10 @@ pub(in crate::data) async fn create(cx: &Context) -> PageResult {
     }
 }
 
-/// Writes an item. A refusal shows the present value above the operator's text.
+/// Writes an item. A refusal shows the present value with the operator's text.
 pub(in crate::data) async fn update(cx: &Context) -> PageResult {
-    match ItemForm::submitted(cx, &Table::requested(cx).await?).send(cx).await {
-        Err(error) => Rendered::refused(detail::show(cx).await, explained(error)),
+    match save(cx).await {
+        Err(error) => Rendered::refused(detail::show(cx, Some(&error)).await, explained(error)),
         done => done,
     }
 }
@@ -198,7 +140,7 @@ pub(in crate::data) async fn update(cx: &Context) -> PageResult {
 pub(in crate::data) async fn delete_form(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
     let key = cx.required("key")?;
-    let item = item::read(cx, cx.region(), &table.name, key).await?;
+    let (item, _) = redis::read_bounded(cx, &table, key).await?;
     let draft = ItemForm::of(&table, key, item.as_ref());
     let command =
         cx.command(&["delete"]).arg(&table.name).arg(key).option("--if-match", draft.version);
@@ -210,11 +152,14 @@ pub(in crate::data) async fn delete_form(cx: &Context) -> PageResult {
 }
 
 pub(in crate::data) async fn delete(cx: &Context) -> PageResult {
-    let (table, key) = (cx.required("table")?, cx.required("key")?);
-    let call =
-        if_match(AdminCall::new("DELETE", item::target(table, key)), cx.required("version")?)?;
+    let table = Table::requested(cx).await?;
+    let key = cx.required("key")?;
+    let call = if_match(
+        AdminCall::new("DELETE", item::target(&table.name, key)),
+        cx.required("version")?,
+    )?;
     match cx.send(call).await {
-        Ok(_) => Rendered::done(key::link(table, key), "The item was deleted."),
+        Ok(_) => done(cx, &table, key, "The item was deleted.").await,
         Err(error) => Rendered::refused(delete_form(cx).await, explained(error)),
     }
 }

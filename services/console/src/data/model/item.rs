@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::de::DeserializeOwned;
-use tombolo_bodies::conflicts::{
-    ConflictBody, ConflictSideBody, HistoryBody, HistoryWriteBody, ReplacedWriteBody,
-};
+use tombolo_bodies::conflicts::{ConflictBody, ConflictSideBody, HistoryBody, ReplacedWriteBody};
 use tombolo_bodies::items::ItemBody;
 
 use super::Table;
@@ -21,6 +19,9 @@ pub(in crate::data) type Item = ItemBody<Json>;
 pub(in crate::data) type History = HistoryBody<Json>;
 pub(in crate::data) type Conflict = ConflictBody<Json>;
 pub(in crate::data) type Replaced = ReplacedWriteBody<Json>;
+
+/// An item's page shows this much of a value.
+const SHOWN_CHARS_MAX: usize = 500_000;
 
 /// The REST target of an item.
 pub(in crate::data) fn target(table: &str, key: &str) -> String {
@@ -64,6 +65,8 @@ pub(in crate::data) trait ItemExt {
     fn is_editable(&self) -> bool;
     /// The value, or all siblings.
     fn values(&self) -> Vec<&Json>;
+    /// Those values for reading, each with the number of bytes that are left out. A plain string has no quotes.
+    fn shown_values(&self, table: &Table) -> Vec<(String, u64)>;
 }
 
 impl ItemExt for Item {
@@ -74,7 +77,19 @@ impl ItemExt for Item {
     }
 
     fn is_editable(&self) -> bool {
-        self.label().is_none_or(|label| label == "string")
+        self.label().is_none_or(|label| label == "string" && self.value.is_some())
+    }
+
+    fn shown_values(&self, table: &Table) -> Vec<(String, u64)> {
+        let shown = self.values().into_iter().map(|value| {
+            let plain = value.string().filter(|_| table.has_strings());
+            let mut text = plain.unwrap_or_else(|| value.readable());
+            let end = text.char_indices().nth(SHOWN_CHARS_MAX).map_or(text.len(), |(at, _)| at);
+            let omitted = text.len() - end;
+            text.truncate(end);
+            (text, omitted as u64)
+        });
+        shown.collect()
     }
 
     fn values(&self) -> Vec<&Json> {
@@ -102,28 +117,6 @@ pub(in crate::data) fn totals(history: &History) -> Option<&BTreeMap<String, Str
 
 pub(in crate::data) fn may_lack_writes(history: &History) -> bool {
     history.writes.len() >= HISTORY_ENTRIES
-}
-
-/// The effect of a write, in words.
-pub(in crate::data) fn summary(write: &HistoryWriteBody<Json>, table: &Table) -> String {
-    let effect = match &write.value {
-        Some(value) => match label(write.r#type.as_deref(), write.encoding.as_deref()) {
-            Some(label) => format!("{} ({label})", value.excerpt()),
-            None => value.excerpt(),
-        },
-        None if write.deleted => "deleted".to_owned(),
-        None if table.has_floors() => "created the counter".to_owned(),
-        None if table.is_redis() => "changed the key".to_owned(),
-        None => "changed the counter".to_owned(),
-    };
-    match element(&write.path) {
-        None => effect,
-        Some(_) if table.has_fields() || table.is_redis() => {
-            format!("{}: {effect}", shown_path(&write.path))
-        }
-        Some(element) if write.value.is_some() => format!("added {element}"),
-        Some(element) => format!("removed {element}"),
-    }
 }
 
 /// A conflict as pages show it.

@@ -99,9 +99,53 @@ impl Table {
         self.r#type.parse().is_ok_and(DataType::is_redis)
     }
 
-    /// False if no item of the data type can expire.
+    /// True if Redis commands reach the table, which has one of sixteen names.
+    pub(crate) fn is_database(&self) -> bool {
+        self.is_redis() && (0..16).any(|number| self.name == format!("redis-{number}"))
+    }
+
+    /// False if no item can expire, because of its type or because its winner is permanent.
     pub(crate) fn takes_deadlines(&self) -> bool {
-        !self.has_floors() && !self.r#type.parse().is_ok_and(DataType::is_synced)
+        !matches!(&*self.resolver, "first_write_wins" | "max" | "min")
+            && !self.has_floors()
+            && !self.r#type.parse().is_ok_and(DataType::is_synced)
+    }
+
+    /// True if a value that is put must be a string.
+    pub(crate) fn has_strings(&self) -> bool {
+        self.has_operation("insert") || self.is_redis()
+    }
+
+    /// True if a patch can change a part of a value.
+    pub(crate) fn merges_edits(&self) -> bool {
+        self.has_operation("insert") || self.has_operation("add")
+    }
+
+    /// The text with which the form of a new item begins.
+    pub(crate) fn empty_value(&self) -> &'static str {
+        match &*self.r#type {
+            "document" | "revisions" => "{}",
+            "set" => "[]",
+            "flag" => "true",
+            _ => "",
+        }
+    }
+
+    /// The data type in words.
+    pub(crate) fn type_name(&self) -> String {
+        self.r#type.replace('_', " ")
+    }
+
+    /// The pointer of each declared field, with `counter`, `set`, `register`, `max` or `min`.
+    pub(crate) fn field_types(&self) -> Vec<(String, String)> {
+        let fields = self.declared_fields().and_then(|fields| fields.members()).unwrap_or_default();
+        let typed = fields.into_iter().filter_map(|(pointer, declaration)| {
+            let members = declaration.members()?;
+            let word = |name: &str| members.get(name)?.string();
+            let rank = word("resolver").filter(|name| name == "max" || name == "min");
+            Some((pointer, rank.or(word("type"))?))
+        });
+        typed.collect()
     }
 
     /// True if the table has a custom resolver, or can move to one.

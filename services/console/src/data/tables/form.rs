@@ -11,8 +11,8 @@ use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::choice::{Choice, choices};
 use crate::data::model::Table;
-use crate::data::ttl;
 use crate::error::Error;
+use crate::time::field::duration;
 
 const DEFINITION: [&str; 4] = ["type", "resolver", "function", "consistency"];
 const LEADER_FOLLOWER: [&str; 5] = ["home", "group", "acks", "followers", "failover_after_ms"];
@@ -114,7 +114,7 @@ impl TableForm {
             body["strategy"][name] = match (name, text) {
                 ("ordered", "true" | "false") => (text == "true").into(),
                 ("home" | "group" | "acks" | "ordered" | "preset", _) => text.into(),
-                ("failover_after_ms", "off") => Value::Null,
+                ("failover_after_ms", _) => duration(name, text)?.into(),
                 _ => text.parse::<u64>().map_err(refused)?.into(),
             };
         }
@@ -122,11 +122,10 @@ impl TableForm {
             body["strategy"]["group"] = Value::Null;
         }
         if let Some(text) = self.0.get("ttl_ms") {
-            body["ttl_ms"] = ttl::parse(text)?;
+            body["ttl_ms"] = duration("ttl_ms", text)?.into();
         }
         if let Some(text) = self.0.get("conflict_retention_s") {
-            body["conflict_retention_s"] =
-                parse_optional(text, "retention of conflicts", "default")?;
+            body["conflict_retention_s"] = retention_s(text)?.into();
         }
         if let Some(text) = self.0.get("bytes_max") {
             body["bytes_max"] = parse_optional(text, "size of a cache", "none")?;
@@ -153,13 +152,19 @@ impl TableForm {
         let options = options
             .chain(self.leaves_group().then_some(("group", "")))
             .chain(self.filled(&["fields", "bytes_max"]));
-        let command = match self.get("conflict_retention_s") {
-            "" => command,
-            "default" => command.option("--conflict-retention", "default"),
-            seconds => command.option("--conflict-retention", format!("{seconds}s")),
-        };
-        options.fold(ttl::with_option(command, self.get("ttl_ms")), |command, (name, text)| {
-            command.option(&format!("--{}", name.replace('_', "-")), text)
+        let options = self.filled(&["conflict_retention_s", "ttl_ms"]).chain(options);
+        options.fold(command, |command, (name, text)| {
+            let time = |unit: &str, never: &str| match duration(name, text) {
+                Ok(Some(number)) => format!("{number}{unit}"),
+                Ok(None) => never.to_owned(),
+                Err(_) => text.to_owned(),
+            };
+            match name {
+                "conflict_retention_s" => command.option("--conflict-retention", time("s", text)),
+                "ttl_ms" => command.option("--ttl", time("ms", "none")),
+                "failover_after_ms" => command.option("--failover-after-ms", time("", "off")),
+                _ => command.option(&format!("--{}", name.replace('_', "-")), text),
+            }
         })
     }
 
@@ -184,6 +189,15 @@ impl TableForm {
     fn filled(&self, names: &'static [&'static str]) -> impl Iterator<Item = (&'static str, &str)> {
         names.iter().map(|&name| (name, self.get(name))).filter(|(_, text)| !text.is_empty())
     }
+}
+
+/// Reads the retention of conflicts, or `None` for the region's default.
+fn retention_s(text: &str) -> Result<Option<u64>, Error> {
+    if text == "default" {
+        return Ok(None);
+    }
+    let endless = || Error::Input("Conflicts are kept for a duration, or by “default”.".to_owned());
+    duration("conflict_retention_s", text)?.ok_or_else(endless).map(Some)
 }
 
 /// Reads a positive number, or null for the word `absent`.
@@ -262,6 +276,7 @@ mod tests {
     fn the_retention_of_conflicts_reaches_body_and_command() {
         for (fields, member, option) in [
             ("table=t conflict_retention_s=60", json!(60), "--conflict-retention 60s"),
+            ("table=t conflict_retention_s=1h30m", json!(5_400), "--conflict-retention 5400s"),
             ("table=t conflict_retention_s=default", Value::Null, "--conflict-retention default"),
         ] {
             assert_eq!(form(fields).body().unwrap().get("conflict_retention_s"), Some(&member));
