@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, test } from "node:test";
-import { Client, ConditionFailed, type Definition, type QueryOptions, type Write } from "tombolo";
+import { Client, ConditionFailed, type Definition, type QueryOptions, Refused, type Write } from "tombolo";
 import { demo, keys, take, until } from "./processes.js";
 
 const cluster = await demo();
@@ -142,6 +142,59 @@ void test("the feed continues a scan, and ends with its signal", async () => {
     await db.put(table, "a", 2);
     const { changes } = await db.changes(position, { table, latest: true });
     assert.equal(changes.length, 2);
+});
+
+void test("scans, queries and counts take a filter", async () => {
+    const table = await define({ indexes: { by_tag: { fields: ["/tag"] } } });
+    await db.batch(Array.from({ length: 50 }, (_, n) => ({ table, key: String(n), put: { n, tag: "7", x: "&ü" } })));
+    await until(async () => (await db.indexes(table))[0].state === "ready");
+    const filter = { n: { $gt: 48 }, x: "&ü" };
+    const options = { filter, fields: ["/n", "/x"] };
+    for (const items of [db.scan(table, options), db.query(table, "by_tag", { equal: ["7"], ...options })]) {
+        const values = (await take(items)).map((item) => item.value);
+        assert.deepEqual(values, [{ n: 49, x: "&ü" }]);
+    }
+    assert.equal(await db.count(table), 50);
+    assert.equal(await db.count(table, { from: "10", to: "15" }), 5);
+    assert.equal(await db.count(table, { index: "by_tag", equal: ["7"], filter }), 1);
+    await assert.rejects(db.count(table, { equal: ["7"] }), TypeError);
+    await assert.rejects(db.count(table, { filter: { owner: undefined } }), /"owner" in the filter/);
+});
+
+void test("the feed marks items that do not match", async () => {
+    const table = await define();
+    const { position } = await db.scanPage(table);
+    for (const n of [1, 2]) await db.put(table, String(n), { n, x: 0 });
+    const feed = db.follow(position, { table, filter: { n: 2 }, fields: ["/x"] });
+    const [one, two] = await take(feed, 2);
+    await feed.return();
+    assert.deepEqual([one.matches, one.value, two.value], [false, undefined, { x: 0 }]);
+});
+
+void test("ensureTable makes the safe changes and names the others", async () => {
+    const first = { type: "document" } as const;
+    const second = { ...first, fields: { "/votes": { type: "counter" } } };
+    await db.ensureTable("ensured", first);
+    const grown = await db.ensureTable("ensured", second);
+    assert.deepEqual([grown.fields?.["/votes"].type, await db.ensureTable("ensured", first)], ["counter", grown]);
+    const third = { ...second, ttl_ms: 1000, indexes: { by_n: { fields: ["/n"] } } };
+    const error = await db.ensureTable("ensured", third).catch((error: unknown) => error);
+    assert.ok(error instanceof Refused);
+    const unsafe = error.problem.differences?.map(({ member, detail }) => [member, error.message.includes(detail)]);
+    assert.deepEqual([unsafe, (await db.table("ensured")).indexes], [[["ttl_ms", true]], third.indexes]);
+});
+
+void test("a conflict is listed, read and settled", async () => {
+    const table = await define({ type: "register", resolver: "max" });
+    for (const key of ["a/b", "c"]) for (const value of [2, 1]) await db.put(table, key, value);
+    const [conflict, other] = await take(db.conflicts({ table, limit: 1 }));
+    assert.deepEqual([conflict.key, conflict.kept.value, conflict.lost.value], ["a/b", 2, 1]);
+    assert.deepEqual((await db.history(table, "a/b"))?.conflicts, [conflict]);
+    assert.equal((await db.settle(conflict, "dismiss")).state, "dismissed");
+    assert.equal((await db.conflict(conflict))?.state, "dismissed");
+    assert.deepEqual(await take(db.conflicts({ table, state: "open" })), [other]);
+    assert.equal((await db.settle(conflict, "undo")).state, "open");
+    assert.deepEqual([await db.conflict({ ...conflict, key: "c" }), await db.history(table, "absent")], [null, null]);
 });
 
 void test("Node trusts a private authority only if it is told to", async (context) => {

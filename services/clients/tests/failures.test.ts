@@ -18,6 +18,27 @@ await direct.defineTable("homed", { type: "counter", strategy });
 
 const behind = (faults: Fault[], options?: ClientOptions) => faulty(cluster.urls, faults, options);
 
+void test("a scan and a count go on beyond an empty page", async () => {
+    const page = (items: object[], next: string | null): Fault => {
+        return () => Promise.resolve(Response.json({ items, count: items.length, next }));
+    };
+    const pages = [page([{ key: "a" }], "1"), page([], "2"), page([{ key: "b" }], null)];
+    const { db } = behind([...pages, ...pages]);
+    assert.deepEqual([keys(await take(db.scan("notes"))), await db.count("notes")], [["a", "b"], 2]);
+});
+
+void test("ensureTable survives a lost refusal and a concurrent change", async () => {
+    await direct.defineTable("cache", { type: "register", ttl_ms: 1000 });
+    const overtake: Fault = async (send) => {
+        const refusal = await send();
+        await direct.alterTable("cache", { ttl_ms: 3000 });
+        return refusal;
+    };
+    const { db, regions } = behind([lose, overtake]);
+    assert.equal((await db.ensureTable("cache", { type: "register", ttl_ms: 3000 })).ttl_ms, 3000);
+    assert.deepEqual(regions, [0, 1, 1, 1]);
+});
+
 void test("a write that may have arrived is repeated in its region with its key", async () => {
     // The second request reads the table's strategy.
     const { db, regions, used } = behind([lose, pass, gateway, pass, refuse(503, "starting")]);

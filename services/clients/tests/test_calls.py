@@ -163,6 +163,39 @@ class Calls(unittest.TestCase):
         latest = self.db.changes(position, table=table, latest=True)["changes"]
         self.assertCountEqual([entry["key"] for entry in latest], ["a", "before"])
 
+    def test_scans_queries_and_counts_take_a_filter(self):
+        table = self.define(indexes={"by_tag": {"fields": ["/tag"]}})
+        self.db.batch({"table": table, "key": f"{n:04}", "put": {"n": n, "tag": "7", "x": "&ü"}} for n in range(50))
+        until(lambda: self.db.indexes(table)[0]["state"] == "ready")
+        last = {"n": {"$gt": 48}, "x": "&ü"}
+        options = {"filter": last, "fields": ["/n", "/x"]}
+        for items in (self.db.scan(table, **options), self.db.query(table, "by_tag", equal=["7"], **options)):
+            self.assertEqual([item["value"] for item in items], [{"n": 49, "x": "&ü"}])
+        self.assertEqual(self.db.count(table), 50)
+        self.assertEqual(self.db.count(table, from_="0010", to="0020"), 10)
+        self.assertEqual(self.db.count(table, index="by_tag", equal=["7"], filter=last), 1)
+        self.assertRaises(TypeError, self.db.count, table, equal=["7"])
+
+    def test_the_feed_marks_items_that_do_not_match(self):
+        table = self.define()
+        position = self.db.scan_page(table)["position"]
+        for n in (1, 2):
+            self.db.put(table, str(n), {"n": n, "x": 0})
+        one, two = itertools.islice(self.db.follow(position, table=table, filter={"n": 2}, fields=["/x"]), 2)
+        self.assertEqual((one["matches"], "value" in one, two["value"]), (False, False, {"x": 0}))
+
+    def test_ensure_table_makes_the_safe_changes_and_names_the_others(self):
+        first = {"type": "document"}
+        second = {**first, "fields": {"/votes": {"type": "counter"}}}
+        self.db.ensure_table("ensured", first)
+        grown = self.db.ensure_table("ensured", second)
+        self.assertEqual((list(grown["fields"]), self.db.ensure_table("ensured", first)), (["/votes"], grown))
+        third = {**second, "ttl_ms": 1000, "indexes": {"by_n": {"fields": ["/n"]}}}
+        error = self.refusal(self.db.ensure_table, "ensured", third)
+        [unsafe] = error.problem["differences"]
+        self.assertEqual((unsafe["member"], list(self.db.table("ensured")["indexes"])), ("ttl_ms", ["by_n"]))
+        self.assertIn(unsafe["detail"], str(error))
+
     def test_a_conflict_is_listed_read_and_settled(self):
         table = self.define(type="register", resolver="max")
         for key, value in itertools.product(("a/b", "c"), (2, 1)):

@@ -157,6 +157,21 @@ class LostAnswers(unittest.TestCase):
         self.assertEqual(db.patch("hits", "moved", ONE)["value"], 1)
         self.assertEqual((len(first.keys), len(second.keys)), (2, 1))
 
+    def test_a_scan_and_a_count_go_on_beyond_an_empty_page(self):
+        pages = [
+            {"status": 200, "items": items, "count": len(items), "next": cursor}
+            for items, cursor in [([{"key": "a"}], "1"), ([], "2"), ([{"key": "b"}], None)]
+        ]
+        db, _, _ = self.behind(*pages, *pages)
+        self.assertEqual(([item["key"] for item in db.scan("notes")], db.count("notes")), (["a", "b"], 2))
+
+    def test_ensure_table_survives_a_lost_refusal_and_a_concurrent_change(self):
+        self.db.define_table("cache", {"type": "register", "ttl_ms": 1000})
+        db, _, second = self.behind("lose")
+        second.faults.append(lambda: self.db.alter_table("cache", {"ttl_ms": 3000}))
+        self.assertEqual(db.ensure_table("cache", {"type": "register", "ttl_ms": 3000})["ttl_ms"], 3000)
+        self.assertEqual(len(second.keys), 3)
+
     def test_an_expired_position_ends_the_feed(self):
         # A position from another demo includes changes that no region of this one has.
         with demo("--regions", "us-east") as other, Client(other.urls) as db:
