@@ -1,19 +1,14 @@
-// A demo whose regions a test can cut off, kill and restart.
+// The cluster of `tombolo/testing`, with plain requests, and with faults that last for one piece of work.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { after } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import PouchDB from "pouchdb-core";
-import { kill, plainDemo, type Running } from "./processes.js";
+import { type ClusterOptions, startCluster, type TestCluster } from "tombolo/testing";
 
 export const [US, EU, AP] = [0, 1, 2];
 const NAMES = ["us-east", "eu-west", "ap-southeast"];
 const PATIENCE_MS = 60_000;
-
-// The runner ends a test that is overdue with SIGTERM, which would leave restarted regions behind.
-process.on("SIGTERM", () => process.exit(1));
 
 /** Repeats `check` until it passes. At the deadline it throws the last failure. */
 export async function eventually<T>(check: () => Promise<T> | T, patienceMs = PATIENCE_MS): Promise<T> {
@@ -42,27 +37,13 @@ export async function call<T>(method: string, url: string, body?: unknown, token
     return JSON.parse(text || "null") as T;
 }
 
-export class Cluster {
-    readonly urls: string[];
-    readonly #restarted: (() => Promise<unknown>)[] = [];
-
-    /** Starts three regions, which stop after the file's last test. */
-    static async start(...args: string[]): Promise<Cluster> {
-        const running = await plainDemo(...args);
-        const cluster = new Cluster(running, args.includes("--secure") ? running.said("token=") : undefined);
-        after(async () => {
-            await Promise.all(cluster.#restarted.map((stop) => stop()));
-            await running.stop();
-        });
-        return cluster;
-    }
-
-    private constructor(
-        readonly running: Running,
+/** Running regions, which may be of an earlier release. */
+export class Regions {
+    constructor(
+        readonly urls: string[],
+        readonly directory: string,
         readonly token?: string,
-    ) {
-        this.urls = running.urls;
-    }
+    ) {}
 
     api<T>(region: number, method: string, path: string, body?: unknown): Promise<T> {
         return call(method, this.urls[region] + path, body, this.token);
@@ -71,6 +52,19 @@ export class Cluster {
     admin<T>(region: number, method: string, path: string, body?: unknown): Promise<T> {
         const url = this.urls[region].replace(/\d+$/, (port) => String(Number(port) + 1));
         return call(method, url + path, body, this.token);
+    }
+}
+
+export class Cluster extends Regions {
+    /** Starts regions that stop after the file's last test. */
+    static async start(options?: ClusterOptions): Promise<Cluster> {
+        const running = await startCluster(options);
+        after(() => running.close());
+        return new Cluster(running);
+    }
+
+    private constructor(readonly running: TestCluster) {
+        super(running.urls, running.directory, running.token);
     }
 
     /** Waits for equal version vectors. The digests must then be equal at once. */
@@ -98,30 +92,16 @@ export class Cluster {
 
     /** Kills a region, runs `work`, and starts the region again. */
     async whileDead(region: number, work: () => unknown): Promise<void> {
-        await kill(this.running, region);
+        await this.running.kill(NAMES[region]);
         try {
             await work();
         } finally {
-            await this.#serve(region);
+            await this.running.restart(NAMES[region]);
         }
     }
 
     /** Kills a region and starts it again. */
     crash(region: number): Promise<void> {
         return this.whileDead(region, () => undefined);
-    }
-
-    async #serve(region: number): Promise<void> {
-        const settings = `${this.running.said("data=")}/${NAMES[region]}.toml`;
-        const child = spawn(process.env.TOMBOLO_BIN ?? "tombolo", ["serve", "--config", settings], {
-            env: { ...process.env, TOMBOLO__LOG__LEVEL: "error" },
-            stdio: ["ignore", "ignore", "inherit"],
-        });
-        process.on("exit", () => child.kill("SIGKILL"));
-        const ended = once(child, "exit");
-        this.#restarted.push(() => (child.kill("SIGKILL"), ended));
-        assert.ok(child.pid);
-        this.running.pids[region] = child.pid;
-        await eventually(async () => assert.ok((await send("GET", `${this.urls[region]}/readyz`)).ok));
     }
 }

@@ -1,18 +1,14 @@
-"""These tools break a demo: they kill regions, cut links and lose answers."""
+"""These tools break a demo: they pause links and lose answers."""
 
 import http.client
 import json
 import os
-import signal
-import socket
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
-from urllib.request import urlopen
 
 from demo import BINARY, Demo
 
@@ -39,38 +35,6 @@ def links(cluster: Demo, action: str, region: int) -> None:
     for peer in NAMES:
         if peer != NAMES[region]:
             tombolo(cluster, "links", action, peer, region=region)
-
-
-def kill(cluster: Demo, region: int) -> None:
-    """Kills a region, and waits until its port is closed."""
-    os.kill(cluster.pids[region], signal.SIGKILL)
-    until(lambda: not listens(cluster, region))
-
-
-@contextmanager
-def restarted(cluster: Demo, region: int) -> Iterator[None]:
-    """Runs a killed region again."""
-    command = [BINARY, "serve", "--config", f"{cluster.data}/{NAMES[region]}.toml"]
-    environment = os.environ | {"TOMBOLO__LOG__LEVEL": "error"}
-    with subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL) as process:
-        try:
-            until(lambda: is_ready(cluster, region))
-            yield
-        finally:
-            process.kill()
-
-
-def listens(cluster: Demo, region: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", urlsplit(cluster.urls[region]).port)) == 0
-
-
-def is_ready(cluster: Demo, region: int) -> bool:
-    try:
-        with urlopen(f"{cluster.urls[region]}/readyz"):
-            return True
-    except OSError:
-        return False
 
 
 class Proxy(ThreadingHTTPServer):

@@ -15,8 +15,8 @@ const LOST = { name: "Refused", code: "stale_replica", session_lost: true };
 const KEPT = { ...LOST, session_lost: false };
 
 // A definition waits this long for the region that is away.
-process.env.TOMBOLO__REPLICATION__DEFINITION_TIMEOUT_MS = "1500";
-const cluster = await Cluster.start();
+const settings = "replication.definition_timeout_ms = 1500";
+const cluster = await Cluster.start({ settings });
 const away = new Client(cluster.urls[US]);
 const near = new Client(cluster.urls[EU]);
 await near.defineTable("hits", { type: "counter" });

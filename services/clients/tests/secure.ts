@@ -1,4 +1,4 @@
-// A demo with TLS, tokens and an identity provider. Importing this module starts it.
+// A cluster with TLS, tokens and an identity provider. Importing this module starts it.
 
 import { generateKeyPairSync, sign } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -13,15 +13,14 @@ const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 20
 const folder = mkdtempSync(`${tmpdir()}/tombolo-jwks-`);
 process.on("exit", () => rmSync(folder, { recursive: true }));
 writeFileSync(`${folder}/jwks.json`, JSON.stringify({ keys: [publicKey.export({ format: "jwk" })] }));
-Object.assign(process.env, {
-    TOMBOLO__JWT__JWKS: `${folder}/jwks.json`,
-    TOMBOLO__JWT__ISSUER: ISSUER,
-    TOMBOLO__JWT__AUDIENCE: AUDIENCE,
-    TOMBOLO__JWT__KEY_PREFIX: "{sub}:",
-});
+const settings = `[jwt]
+jwks = "${folder}/jwks.json"
+issuer = "${ISSUER}"
+audience = "${AUDIENCE}"
+key_prefix = "{sub}:"`;
 
-export const cluster = await Cluster.start("--secure");
-globalAgent.options.ca = readFileSync(cluster.running.said("ca="));
+export const cluster = await Cluster.start({ tls: true, settings });
+globalAgent.options.ca = readFileSync(String(cluster.running.ca));
 
 /** Returns a JWT that may read and write the keys that begin with `user` and a colon. */
 export function jwt(user: string, lifetimeS = 3600): string {

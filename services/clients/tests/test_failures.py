@@ -5,10 +5,11 @@ import unittest
 from unittest import mock
 
 from tombolo import OutcomeUnknown, PositionExpired, Refused, Unreachable
+from tombolo.testing import start_cluster
 
 from clients import Client
 from demo import demo
-from faults import Proxy, kill, links, until
+from faults import Proxy, links, until
 
 ONE = {"increment": 1}
 HOME = {"mode": "leader_follower", "home": "us-east", "acks": "semi_sync"}
@@ -219,7 +220,7 @@ class LostAnswers(unittest.TestCase):
 
 class RegionDown(unittest.TestCase):
     def test_calls_pages_and_the_feed_go_on_in_the_next_region(self):
-        with demo("--secure", "--wan", "none") as cluster:
+        with start_cluster(tls=True) as cluster:
             db = self.enterContext(Client(cluster.urls, token=cluster.token, ca=cluster.ca))
             db.define_table("hits", {"type": "counter"})
             feed = db.follow(db.changes("now")["next"], table="hits")
@@ -227,7 +228,7 @@ class RegionDown(unittest.TestCase):
                 db.patch("hits", key, ONE, w=3)
             scan = db.scan("hits", limit=1)
             self.assertEqual((next(scan)["key"], next(feed)["key"]), ("a", "a"))
-            kill(cluster, 0)
+            cluster.kill("us-east")
             self.assertEqual(db.patch("hits", "d", ONE, w=2)["value"], 1)
             self.assertEqual([item["key"] for item in scan], list("bcd"))
             self.assertEqual([change["key"] for change in itertools.islice(feed, 3)], list("bcd"))

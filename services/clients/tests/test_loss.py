@@ -7,10 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from tombolo import OutcomeUnknown, Refused
+from tombolo.testing import start_cluster
 
 from clients import Client
 from demo import demo
-from faults import Proxy, kill, links, restarted, until
+from faults import Proxy, links, until
 
 ONE = {"increment": 1}
 HOME = {"mode": "leader_follower", "home": "eu-west", "acks": "async"}
@@ -172,10 +173,10 @@ class RegionCutOff(unittest.TestCase):
 
 class RegionKilled(unittest.TestCase):
     def test_eight_threads_write_through_the_loss_of_their_region(self):
-        cluster = self.enterContext(demo("--wan", "none"))
+        cluster = self.enterContext(start_cluster())
         db = self.enterContext(Client(cluster.urls, retry_s=1))
         db.define_table("hits", {"type": "counter"})
-        links(cluster, "pause", 0)
+        cluster.cut("us-east")
         is_dead = threading.Event()
         confirmed = []
         doubtful = {}
@@ -200,7 +201,7 @@ class RegionKilled(unittest.TestCase):
         with self.assertLogs("tombolo"), ThreadPoolExecutor(8) as threads:
             writers = threads.map(write, range(8))
             until(lambda: len(confirmed) >= 40)
-            kill(cluster, 0)
+            cluster.kill("us-east")
             is_dead.set()
             list(writers)
         self.assertEqual(reports, [("stale_replica", True)])
@@ -208,8 +209,8 @@ class RegionKilled(unittest.TestCase):
         def counts():
             return {item["key"]: item["value"] for item in db.scan("hits", consistency="quorum", r=3, wait_ms=10_000)}
 
-        with restarted(cluster, 0):
-            for error in doubtful.values():
-                error.repeat()
-            links(cluster, "resume", 0)
-            self.assertEqual(counts(), dict.fromkeys([*confirmed, *doubtful], 1))
+        cluster.restart("us-east")
+        for error in doubtful.values():
+            error.repeat()
+        cluster.heal()
+        self.assertEqual(counts(), dict.fromkeys([*confirmed, *doubtful], 1))

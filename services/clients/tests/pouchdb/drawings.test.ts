@@ -5,12 +5,11 @@ import { test } from "node:test";
 import { AP, Cluster, eventually } from "../cluster.js";
 import { assertSame, create, device, edit } from "./databases.js";
 
-Object.assign(process.env, {
-    TOMBOLO__HTTP__VALUE_BYTES_MAX: String(16 << 10),
-    TOMBOLO__ITEMS__ITEM_BYTES_MAX: String(64 << 10),
-    TOMBOLO__OVERLAY__COLLECTIONS_BYTES_MAX: String(2 << 20),
-});
-const cluster = await Cluster.start();
+const settings = `
+http.value_bytes_max = ${16 << 10}
+items.item_bytes_max = ${64 << 10}
+overlay.collections_bytes_max = ${2 << 20}`;
+const cluster = await Cluster.start({ settings });
 
 void test("a push fails while replaced drawings wait for an absent region, and arrives after its return", async () => {
     const [us, eu, ap] = await create(cluster, "drawings");

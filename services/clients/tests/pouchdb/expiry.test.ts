@@ -13,8 +13,8 @@ import { assertSame, create, type Database, device, documents, edit, LIVE, remot
 const RETENTION_MS = 4_000;
 /** An idle checkpoint expires within this time. */
 const PERIOD_MS = 2 * RETENTION_MS;
-process.env.TOMBOLO__CHANGES__CHECKPOINT_RETENTION_S = String(RETENTION_MS / 1_000);
-const cluster = await Cluster.start();
+const settings = `changes.checkpoint_retention_s = ${RETENTION_MS / 1_000}`;
+const cluster = await Cluster.start({ settings });
 
 /** Opens a database, and records the sequences from which its feed is read. */
 function observed(url: string): { db: Database; since: (string | null)[] } {

@@ -135,7 +135,9 @@ void test("a push that loses its region halfway ends in another", async () => {
     const phone = device();
     await phone.bulkDocs(documents("n", 200));
     const push = phone.replicate.to(eu, { batch_size: 20 });
-    void push.once("change", () => process.kill(cluster.running.pids[EU], "SIGSTOP"));
+    const { pid } = cluster.running.region("eu-west");
+    assert.ok(pid);
+    void push.once("change", () => process.kill(pid, "SIGSTOP"));
     const failed = assert.rejects(push);
     await new Promise((resolve) => void push.once("change", resolve));
     await cluster.whileDead(EU, async () => {
@@ -152,7 +154,11 @@ void test("live sync survives a killed region, whether the device moves or waits
     let region = AP;
     const [mover, waiter] = [device(), device()];
     const nearest = roaming("killed", () => region);
-    for (const sync of [mover.sync(nearest, LIVE), waiter.sync(ap, LIVE)]) context.after(() => sync.cancel());
+    const fixed = remote(ap.name);
+    // PouchDB calls `info` after each batch, to show its progress, and leaves a failure of that call unhandled.
+    const info = await ap.info();
+    for (const db of [nearest, fixed]) db.info = () => Promise.resolve(info);
+    for (const sync of [mover.sync(nearest, LIVE), waiter.sync(fixed, LIVE)]) context.after(() => sync.cancel());
     await mover.put({ _id: "before" });
     await eventually(() => waiter.get("before"));
     await cluster.whileDead(AP, async () => {
@@ -267,7 +273,7 @@ void test("a push brings back what its region lost with its disk", async () => {
             await push.store(`lost${n}`);
             push.cancel();
         }
-        await cluster.whileDead(EU, () => rm(`${cluster.running.said("data=")}/eu-west`, { recursive: true }));
+        await cluster.whileDead(EU, () => rm(`${cluster.directory}/eu-west`, { recursive: true }));
     });
     await cluster.converged();
     await phones[0].replicate.to(eu);

@@ -6,8 +6,7 @@ import { createInterface } from "node:readline";
 import { test, type TestContext } from "node:test";
 import { Redis } from "ioredis";
 import { createSentinel } from "redis";
-import { Cluster, EU, US } from "../cluster.js";
-import { kill } from "../processes.js";
+import { Cluster, EU } from "../cluster.js";
 
 /** Adds a member to the set `writers`, and returns the region that has answered. */
 type Writer = (phase: string) => Promise<string | undefined>;
@@ -52,7 +51,7 @@ void test("redis-py, ioredis and node-redis move to the next region by Sentinel 
     const writers = [redisPy(t), ioredis(t), await nodeRedis(t)];
     for (const write of writers) assert.equal(await write("before"), "us-east");
     await cluster.converged();
-    await kill(cluster.running, US);
+    await cluster.running.kill("us-east");
     for (const write of writers) assert.equal(await write("after"), "eu-west");
     const { value } = await cluster.api<{ value: string[] }>(EU, "GET", "/v1/tables/redis-0/items/writers");
     assert.equal(value.length, 2 * writers.length);

@@ -3,11 +3,14 @@
 //     TOMBOLO_BIN=LAST_RELEASE node build/tests/whole/record.js "$TOMBOLO_ROOT/services/clients/tests/whole/backup.tar.gz"
 
 import { execFileSync } from "node:child_process";
-import { test } from "node:test";
-import { Cluster } from "../cluster.js";
+import { after, test } from "node:test";
+import { Regions } from "../cluster.js";
+import { plainDemo } from "../processes.js";
 import { backUp, fill } from "./tables.js";
 
-const cluster = await Cluster.start("--regions", "us-east");
+const demo = await plainDemo("--regions", "us-east");
+after(demo.stop);
+const cluster = new Regions(demo.urls, demo.said("data="));
 
 await test("the backup is recorded", async () => {
     await fill(cluster);

@@ -2,7 +2,7 @@
 
 import { Redis } from "ioredis";
 import * as Y from "yjs";
-import { type Cluster, send, US } from "../cluster.js";
+import { type Regions, send, US } from "../cluster.js";
 import { device, remote } from "../pouchdb/databases.js";
 import { agree, Editor } from "../yjs/editors.js";
 
@@ -24,16 +24,16 @@ const PLAIN: Record<string, [object, string, string]> = {
 
 export const TABLES = [...Object.keys(PLAIN), "redis-0", "trips", "pads"];
 
-export const redisOf = (cluster: Cluster) => new Redis(Number(new URL(cluster.urls[US]).port) + 3, "127.0.0.1");
-export const tripsOf = (cluster: Cluster) => remote(`${cluster.urls[US]}/couch/trips`);
-export const editorOf = (cluster: Cluster) =>
+export const redisOf = (cluster: Regions) => new Redis(Number(new URL(cluster.urls[US]).port) + 3, "127.0.0.1");
+export const tripsOf = (cluster: Regions) => remote(`${cluster.urls[US]}/couch/trips`);
+export const editorOf = (cluster: Regions) =>
     new Editor(`${cluster.urls[US].replace("http", "ws")}/yjs/pads`, "pad").synced();
 
-export async function fill(cluster: Cluster): Promise<void> {
+export async function fill(cluster: Regions): Promise<void> {
     await Promise.all([fillPlain(cluster), fillRedis(cluster), fillTrips(cluster), fillPads(cluster)]);
 }
 
-async function fillPlain(cluster: Cluster): Promise<void> {
+async function fillPlain(cluster: Regions): Promise<void> {
     for (const [table, [definition, method, body]] of Object.entries(PLAIN)) {
         await cluster.api(US, "PUT", `/v1/tables/${table}`, definition);
         const write = async (body: string, condition: Record<string, string>) => {
@@ -48,7 +48,7 @@ async function fillPlain(cluster: Cluster): Promise<void> {
     }
 }
 
-async function fillRedis(cluster: Cluster): Promise<void> {
+async function fillRedis(cluster: Regions): Promise<void> {
     const redis = redisOf(cluster);
     await redis.set(BYTES, BYTES);
     await redis.set("", "");
@@ -64,7 +64,7 @@ async function fillRedis(cluster: Cluster): Promise<void> {
     await redis.quit();
 }
 
-async function fillTrips(cluster: Cluster): Promise<void> {
+async function fillTrips(cluster: Regions): Promise<void> {
     const revision = (_id: string, ids: string[], fields: object) => ({
         _id,
         _rev: `${ids.length}-${ids[0]}`,
@@ -83,7 +83,7 @@ async function fillTrips(cluster: Cluster): Promise<void> {
     await tripsOf(cluster).bulkDocs(revisions, { new_edits: false });
 }
 
-async function fillPads(cluster: Cluster): Promise<void> {
+async function fillPads(cluster: Regions): Promise<void> {
     await cluster.api(US, "PUT", "/v1/tables/pads", { type: "text" });
     const doc = new Y.Doc();
     doc.clientID = 1;
@@ -100,7 +100,7 @@ async function fillPads(cluster: Cluster): Promise<void> {
 }
 
 /** Returns all that the clients can read. */
-export async function read(cluster: Cluster): Promise<Record<string, unknown>> {
+export async function read(cluster: Regions): Promise<Record<string, unknown>> {
     const content: Record<string, unknown> = {
         redis: await readRedis(cluster),
         trips: await readTrips(cluster),
@@ -118,7 +118,7 @@ export async function read(cluster: Cluster): Promise<Record<string, unknown>> {
     return content;
 }
 
-async function readRedis(cluster: Cluster): Promise<unknown[]> {
+async function readRedis(cluster: Regions): Promise<unknown[]> {
     const commands: Record<string, string[]> = {
         string: ["GET"],
         hash: ["HGETALL"],
@@ -136,7 +136,7 @@ async function readRedis(cluster: Cluster): Promise<unknown[]> {
     return content;
 }
 
-async function readTrips(cluster: Cluster): Promise<unknown[]> {
+async function readTrips(cluster: Regions): Promise<unknown[]> {
     const phone = device();
     await phone.replicate.from(tripsOf(cluster));
     const content: unknown[] = [await tripsOf(cluster).get("may", { revs_info: true, conflicts: true })];
@@ -150,8 +150,8 @@ async function readTrips(cluster: Cluster): Promise<unknown[]> {
 }
 
 /** Takes a backup, and returns its folder. */
-export async function backUp(cluster: Cluster): Promise<string> {
-    const path = `${cluster.running.said("data=")}/backups/whole`;
+export async function backUp(cluster: Regions): Promise<string> {
+    const path = `${cluster.directory}/backups/whole`;
     await cluster.admin(US, "POST", "/v1/backups", { path });
     return path;
 }

@@ -9,8 +9,8 @@ import { Cluster, US } from "../cluster.js";
 import { agree } from "../yjs/editors.js";
 import { backUp, editorOf, fill, read, redisOf, TABLES, tripsOf } from "./tables.js";
 
-const source = await Cluster.start("--regions", "us-east");
-const target = await Cluster.start("--regions", "us-east");
+const source = await Cluster.start({ regions: ["us-east"] });
+const target = await Cluster.start({ regions: ["us-east"] });
 
 function run(cluster: Cluster, args: string[], input?: Buffer): Buffer {
     const options = { input, maxBuffer: Infinity, stdio: "pipe" } as const;
@@ -44,7 +44,7 @@ afterEach(() => Promise.all(TABLES.map((table) => target.api(US, "DELETE", `/v1/
 
 void test("each table returns from a backup of the last release", async () => {
     await fill(source);
-    const backup = `${target.running.said("data=")}/last-release`;
+    const backup = `${target.directory}/last-release`;
     mkdirSync(backup);
     execFileSync("tar", ["-xzf", "tests/whole/backup.tar.gz", "-C", backup]);
     restoreAll(backup);

@@ -6,8 +6,8 @@ import * as Y from "yjs";
 import { Cluster, EU, US } from "../cluster.js";
 import { Editor, Pads } from "./editors.js";
 
-Object.assign(process.env, { TOMBOLO__ITEMS__ITEM_BYTES_MAX: "65536", TOMBOLO__HTTP__VALUE_BYTES_MAX: "16384" });
-const cluster = await Cluster.start();
+const settings = "items.item_bytes_max = 65536\nhttp.value_bytes_max = 16384";
+const cluster = await Cluster.start({ settings });
 const pads = await Pads.define(cluster);
 
 function nested(levels: number, wrap: (inner: unknown) => unknown): unknown {

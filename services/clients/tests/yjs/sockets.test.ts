@@ -12,13 +12,13 @@ import { agree, Editor, Pads } from "./editors.js";
 const [SYNC, AWARENESS] = [0, 1];
 const [STATE_VECTOR, UPDATE] = [0, 2];
 
-// These end sooner than the time for a request's head, which is no setting.
-Object.assign(process.env, {
-    TOMBOLO__HTTP__KEEP_ALIVE_S: "3",
-    TOMBOLO__HTTP__BODY_TIMEOUT_MS: "3000",
-    TOMBOLO__HTTP__STALL_TIMEOUT_MS: "3000",
-});
-const cluster = await Cluster.start();
+// These times end sooner than that for a request's head, which is no setting.
+const settings = `[http]
+keep_alive_s = 3
+body_timeout_ms = 3000
+stall_timeout_ms = 3000
+cors_allow_origins = ["https://listed.example"]`;
+const cluster = await Cluster.start({ settings });
 const pads = await Pads.define(cluster);
 
 function message(kinds: number[], payload: ArrayLike<number>): Uint8Array {
@@ -47,8 +47,7 @@ void test("both protocols refuse a page of an unlisted origin", async () => {
         return responses.map(({ status }) => status);
     };
     for (const origin of ["https://other.example", "null"]) assert.deepEqual(await statuses(origin), [403, 403]);
-    // The demo lists the origins of its regions.
-    assert.deepEqual(await statuses(cluster.urls[EU]), [200, 404]);
+    assert.deepEqual(await statuses("https://listed.example"), [200, 404]);
 });
 
 void test("a table that is missing, of another type or dropped refuses the socket", async () => {

@@ -3,8 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Job, Queue, Worker } from "bullmq";
-import { AP, EU, eventually, US } from "../../cluster.js";
-import { kill } from "../../processes.js";
+import { AP, eventually, US } from "../../cluster.js";
 import { closing, database, HOMED, startWithHome } from "./setups.js";
 
 const JOBS = 10_000;
@@ -18,7 +17,7 @@ void test("BullMQ loses none of 10,000 jobs in a failover", async (t) => {
     const queue = closing(t, new Queue("jobs", { connection: database(cluster, US, HOMED), defaultJobOptions }));
     const ran: number[] = [];
     const run = async (job: Job<{ number: number }>) => {
-        if (ran.push(job.data.number) === JOBS / 4) await kill(cluster.running, EU);
+        if (ran.push(job.data.number) === JOBS / 4) await cluster.running.kill("eu-west");
     };
     const errors: string[] = [];
     for (const region of [US, AP]) {

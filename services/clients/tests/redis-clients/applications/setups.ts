@@ -24,8 +24,8 @@ export function url({ host, port, db }: Database): string {
     return `redis://${host}:${port}/${db}`;
 }
 
-export async function startWithHome(...args: string[]): Promise<Cluster> {
-    const cluster = await Cluster.start(...args);
+export async function startWithHome(regions?: string[]): Promise<Cluster> {
+    const cluster = await Cluster.start({ regions });
     const table = `/v1/tables/redis-${HOMED}`;
     const strategy = { mode: "leader_follower", home: "eu-west", acks: "semi_sync" };
     await cluster.api(US, "PUT", table, { type: "redis", consistency: "strong", strategy });
@@ -35,8 +35,8 @@ export async function startWithHome(...args: string[]): Promise<Cluster> {
 
 /** Starts both clusters. Returns a function that declares a test for each. `there` is never the home. */
 export async function startSetups(): Promise<(name: string, db: number, scenario: Scenario) => void> {
-    const one = await Cluster.start("--regions", "us-east");
-    const two = await startWithHome("--regions", "us-east,eu-west");
+    const one = await Cluster.start({ regions: ["us-east"] });
+    const two = await startWithHome(["us-east", "eu-west"]);
     const limit = { timeout: 90_000 };
     return (name, db, scenario) => {
         void test(`${name}, in one region`, limit, (t) => scenario(t, database(one, US, db), database(one, US, db)));
