@@ -11,9 +11,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
+use futures_util::future::try_join_all;
 use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 pub(crate) use credentials::{AsyncStream, ClientCredentials};
 use frame::ResponseOutline;
@@ -23,6 +24,7 @@ pub(crate) use pool::{ConnectionPool, TimedResponse};
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The initial capacity of the receive buffer.
 const RECEIVE_BYTES: usize = 4 << 10;
+const BATCH_ITEMS: usize = 1_000;
 
 #[derive(Debug)]
 pub(crate) struct KeepAliveConnection {
@@ -148,6 +150,33 @@ pub(crate) async fn call_as(
     called
         .unwrap_or_else(|_| Err(anyhow!("no answer within {CALL_TIMEOUT:?}")))
         .with_context(|| format!("{method} {server}{path}"))
+}
+
+/// Writes `items` keys and values in batches, over four connections. Repeats a batch that the region is too busy for.
+pub(crate) async fn fill(
+    server: SocketAddr,
+    table: &str,
+    items: u32,
+    item: fn(u32) -> (String, String),
+) -> anyhow::Result<()> {
+    let entry = |(key, value)| format!(r#"{{"table":"{table}","key":"{key}","put":{value}}}"#);
+    let write = |nth| async move {
+        let mut connection = KeepAliveConnection::open(server).await?;
+        for first in (0..items).step_by(BATCH_ITEMS).skip(nth).step_by(4) {
+            let entries: Vec<_> = (first..items).take(BATCH_ITEMS).map(item).map(entry).collect();
+            let body = format!(r#"{{"writes":[{}]}}"#, entries.join(","));
+            let request = request(server, "POST", "/v1/batch", Some(&body));
+            loop {
+                let answer = connection.exchange(request.as_bytes()).await?;
+                if !String::from_utf8_lossy(answer.body()).contains(r#""overloaded""#) {
+                    break answer.check()?;
+                }
+                sleep(Duration::from_millis(50)).await;
+            }
+        }
+        Ok(())
+    };
+    try_join_all((0..4).map(write)).await.map(drop)
 }
 
 #[cfg(test)]

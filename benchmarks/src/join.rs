@@ -21,8 +21,6 @@ use crate::run::{BenchRun, Benchmark};
 
 const REGIONS: [&str; 2] = ["us-east", "au-southeast"];
 const TABLE: &str = "users";
-const BATCH_ITEMS: u32 = 1_000;
-const FILL_CONNECTIONS: u32 = 4;
 const WRITE_CONNECTIONS: u32 = 32;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const JOIN_TIMEOUT: Duration = Duration::from_hours(1);
@@ -58,7 +56,7 @@ impl Benchmark for Options {
         recipient.process.kill();
         fs::remove_dir_all(&recipient.data_dir)?;
         report::progress(&format!("writing {} items", self.items));
-        try_join_all((0..FILL_CONNECTIONS).map(|nth| self.fill(donor.api, nth))).await?;
+        http::fill(donor.api, TABLE, self.items, |n| (key(n.into()), value(n.into()))).await?;
         donor.wait_at_rest().await?;
 
         report::progress("joining");
@@ -110,30 +108,6 @@ impl Benchmark for Options {
 }
 
 impl Options {
-    /// Writes the batches of connection `nth`, and repeats one that the region is too busy for.
-    async fn fill(&self, server: SocketAddr, nth: u32) -> anyhow::Result<()> {
-        let mut connection = KeepAliveConnection::open(server).await?;
-        let firsts = (nth * BATCH_ITEMS..self.items)
-            .step_by(usize::try_from(FILL_CONNECTIONS * BATCH_ITEMS)?);
-        for first in firsts {
-            let items = (first..self.items.min(first + BATCH_ITEMS)).map(u64::from);
-            let entry = |item| {
-                format!(r#"{{"table":"{TABLE}","key":"{}","put":{}}}"#, key(item), value(item))
-            };
-            let body =
-                format!(r#"{{"writes":[{}]}}"#, items.map(entry).collect::<Vec<_>>().join(","));
-            let request = http::request(server, "POST", "/v1/batch", Some(&body));
-            loop {
-                let answer = connection.exchange(request.as_bytes()).await?;
-                if !String::from_utf8_lossy(answer.body()).contains(r#""overloaded""#) {
-                    break answer.check()?;
-                }
-                sleep(POLL_INTERVAL).await;
-            }
-        }
-        Ok(())
-    }
-
     /// Overwrites items all over the table until the arrivals end. Returns the number of writes.
     async fn write(&self, server: SocketAddr, arrivals: &Arrivals) -> anyhow::Result<u64> {
         let mut connection = KeepAliveConnection::open(server).await?;

@@ -168,7 +168,7 @@ impl Trial {
     fn request(&self, server: SocketAddr, set: u32, ids: &[String]) -> String {
         let body = json!({ "add": ids }).to_string();
         let request = http::request(server, "PATCH", &self.path(set), Some(&body));
-        request.replacen("\r\n", "\r\nPrefer: return=minimal\r\n", 1)
+        http::with_header(&request, "Prefer", "return=minimal")
     }
 
     fn path(&self, set: u32) -> String {

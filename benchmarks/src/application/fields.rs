@@ -78,7 +78,7 @@ async fn update(server: SocketAddr, path: &str, fields: u32, nth: u32) -> anyhow
     for update in (0..UPDATES).filter(|update| update % CONNECTIONS == nth) {
         let body = format!(r#"{{"merge":{{"f{}":{update}}}}}"#, update % fields);
         let request = http::request(server, "PATCH", path, Some(&body));
-        let request = request.replacen("\r\n", "\r\nPrefer: return=minimal\r\n", 1);
+        let request = http::with_header(&request, "Prefer", "return=minimal");
         connection.exchange(request.as_bytes()).await?.check()?;
     }
     Ok(())
