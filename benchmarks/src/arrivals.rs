@@ -95,24 +95,21 @@ impl Arrivals {
 mod tests {
     use super::*;
 
-    #[test]
-    fn only_due_requests_are_handed_out_after_the_end() {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(async {
-            let interval = Duration::from_millis(1);
-            let arrivals = Arrivals::start(interval, Duration::ZERO, u64::MAX).unwrap();
-            // The third is due: so are the two before it.
-            arrivals.due.acquire_many(3).await.unwrap().forget();
-            arrivals.due.add_permits(3);
-            arrivals.end();
-            let ended = Instant::now();
-            let mut handed_out = 0;
-            while let Some(arrival) = arrivals.next().await {
-                assert!(arrival.intended <= ended);
-                assert_eq!(arrival.nth, handed_out);
-                handed_out += 1;
-            }
-            assert!(handed_out >= 3);
-        });
+    #[tokio::test]
+    async fn only_due_requests_are_handed_out_after_the_end() {
+        let interval = Duration::from_millis(1);
+        let arrivals = Arrivals::start(interval, Duration::ZERO, u64::MAX).unwrap();
+        // The third is due: so are the two before it.
+        arrivals.due.acquire_many(3).await.unwrap().forget();
+        arrivals.due.add_permits(3);
+        arrivals.end();
+        let ended = Instant::now();
+        let mut handed_out = 0;
+        while let Some(arrival) = arrivals.next().await {
+            assert!(arrival.intended <= ended);
+            assert_eq!(arrival.nth, handed_out);
+            handed_out += 1;
+        }
+        assert!(handed_out >= 3);
     }
 }

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use tokio::time::{Instant, sleep};
 use tombolo_harness::settings::cluster_settings;
 use tombolo_harness::{ProcessSession, free_address};
@@ -126,14 +126,8 @@ impl BenchCluster {
 
     /// Waits until the regions converge. Fails after `timeout`.
     pub(crate) async fn wait_converged(&self, timeout: Duration) -> anyhow::Result<()> {
-        let started = Instant::now();
-        while !self.is_converged().await? {
-            if started.elapsed() > timeout {
-                bail!("the regions did not converge within {timeout:?}");
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+        let converged = poll(POLL_INTERVAL, timeout, async || self.is_converged().await);
+        converged.await.context("the regions did not converge")
     }
 
     /// Waits until all regions have finished their background work.
@@ -183,4 +177,18 @@ impl BenchCluster {
         }
         Ok(())
     }
+}
+
+/// Checks every `interval` until `is_done`. Fails after `timeout`.
+pub(crate) async fn poll(
+    interval: Duration,
+    timeout: Duration,
+    mut is_done: impl AsyncFnMut() -> anyhow::Result<bool>,
+) -> anyhow::Result<()> {
+    let started = Instant::now();
+    while !is_done().await? {
+        ensure!(started.elapsed() < timeout, "gave up after {timeout:?}");
+        sleep(interval).await;
+    }
+    Ok(())
 }

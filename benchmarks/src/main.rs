@@ -200,15 +200,14 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn work_is_dropped_at_every_signal_that_ends_a_program() {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    #[tokio::test]
+    async fn work_is_dropped_at_every_signal_that_ends_a_program() {
         for signal in [Signal::INT, Signal::TERM, Signal::HUP, Signal::QUIT] {
             let work = async {
                 kill_process(getpid(), signal)?;
                 future::pending().await
             };
-            runtime.block_on(until_signal(work)).unwrap_err();
+            until_signal(work).await.unwrap_err();
         }
     }
 }

@@ -172,9 +172,8 @@ mod tests {
         assert!(shown(&[0.02, 0.9, 0.2]).ends_with("TOO BUSY: do not compare these figures"));
     }
 
-    #[test]
-    fn sides_alternate_and_results_keep_their_order() {
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    #[tokio::test]
+    async fn sides_alternate_and_results_keep_their_order() {
         let mut noise = MachineNoise { taken_again: REPEATS_MAX, ..Default::default() };
         let mut taken = Vec::new();
         for nth in 1..=2 {
@@ -182,7 +181,7 @@ mod tests {
                 taken.push(side);
                 Ok(10 * side)
             });
-            assert_eq!(runtime.block_on(round).unwrap(), [0, 10, 20]);
+            assert_eq!(round.await.unwrap(), [0, 10, 20]);
         }
         assert_eq!(taken, [0, 1, 2, 2, 1, 0]);
     }

@@ -4,14 +4,14 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use rustix::process::Signal;
 use serde::Serialize;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tombolo_harness::{ProcessSession, Tether, demo_command, without_settings};
 
-use crate::cluster::{BenchCluster, ServerProcess};
+use crate::cluster::{BenchCluster, ServerProcess, poll};
 use crate::http;
 use crate::report::GoalThreshold;
 use crate::run::{BenchRun, Benchmark};
@@ -119,12 +119,7 @@ async fn time_until(
     what: &str,
     shows: impl AsyncFn() -> anyhow::Result<bool>,
 ) -> anyhow::Result<Duration> {
-    while !shows().await? {
-        ensure!(
-            began.elapsed() < REACTION_TIMEOUT,
-            "{what} was not reported within {REACTION_TIMEOUT:?}"
-        );
-        sleep(POLL_INTERVAL).await;
-    }
+    let shown = poll(POLL_INTERVAL, REACTION_TIMEOUT, shows).await;
+    shown.with_context(|| format!("{what} was not reported"))?;
     Ok(began.elapsed())
 }

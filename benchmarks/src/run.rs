@@ -130,17 +130,16 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_debug_build_gives_no_report_that_could_be_published() {
+    #[tokio::test]
+    async fn a_debug_build_gives_no_report_that_could_be_published() {
         let folder = tempfile::tempdir().unwrap();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-        let run = |smoke| {
+        let run = async |smoke| {
             let json = Some(folder.path().join("a.json"));
             let binary = std::env::current_exe().ok();
-            runtime.block_on(BenchCommand { benchmark: Succeeds {}, json, binary, smoke }.run())
+            BenchCommand { benchmark: Succeeds {}, json, binary, smoke }.run().await
         };
-        assert_eq!(run(false).is_err(), cfg!(debug_assertions));
-        let done = run(true).unwrap();
+        assert_eq!(run(false).await.is_err(), cfg!(debug_assertions));
+        let done = run(true).await.unwrap();
         done.measured.unwrap();
         assert!(done.report.has_failed());
     }
@@ -155,15 +154,14 @@ mod tests {
         assert_eq!(folder.path().read_dir().unwrap().count(), 0);
     }
 
-    #[test]
-    fn a_failed_run_reports_its_results_and_error() {
+    #[tokio::test]
+    async fn a_failed_run_reports_its_results_and_error() {
         let folder = tempfile::tempdir().unwrap();
         let json = folder.path().join("a.json");
         let binary = std::env::current_exe().ok();
         let command =
             BenchCommand { benchmark: BreaksOff {}, json: Some(json.clone()), binary, smoke: true };
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-        let done = runtime.block_on(command.run()).unwrap();
+        let done = command.run().await.unwrap();
         assert_eq!(done.measured.unwrap_err().to_string(), "the disk is gone");
         let written = BenchReport::read(&json).unwrap();
         assert_eq!(written.goals, done.report.goals);

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::{define, key, value};
-use crate::cluster::{BenchCluster, BenchRegion};
+use crate::cluster::{BenchCluster, BenchRegion, poll};
 use crate::disk;
 use crate::http;
 use crate::pair::REGIONS;
@@ -35,13 +35,10 @@ pub(super) async fn measure(run: &mut BenchRun, items: u32) -> anyhow::Result<()
     })?;
     region.crash_and_start().await?;
     let began = Instant::now();
-    while region.metric("tombolo_items_forgotten_total").await? < items.into() {
-        ensure!(
-            began.elapsed() < COLLECTION_TIMEOUT,
-            "expired items are left after {COLLECTION_TIMEOUT:?}"
-        );
-        sleep(Duration::from_millis(200)).await;
-    }
+    let is_done =
+        async || Ok(region.metric("tombolo_items_forgotten_total").await? >= items.into());
+    let collected = poll(Duration::from_millis(200), COLLECTION_TIMEOUT, is_done);
+    collected.await.context("expired items are left")?;
     let took = began.elapsed();
     let left = settled_bytes(region).await?;
 

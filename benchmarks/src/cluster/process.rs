@@ -149,16 +149,15 @@ impl DerefMut for ServerProcess {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_failed_start_is_reported_with_the_log() {
+    #[tokio::test]
+    async fn a_failed_start_is_reported_with_the_log() {
         let folder = tempfile::tempdir().unwrap();
         let mut command = Command::new("sh");
         command.args(["-c", "echo the reason >&2; exit 3"]);
         let log = folder.path().join("log");
         let mut process = ServerProcess::start("it", &mut command, &log);
         let nobody = tombolo_harness::free_address();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let failure = runtime.block_on(process.wait_ready(nobody, "/")).unwrap_err();
+        let failure = process.wait_ready(nobody, "/").await.unwrap_err();
         assert_eq!(failure.to_string(), "it exited during startup: exit status: 3\nthe reason\n");
     }
 }

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use serde::Deserialize;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tombolo_harness::settings::listeners;
 use tombolo_harness::{
     ProcessSession, Tether, free_address, metric_in, serve_command, without_settings,
@@ -15,7 +15,7 @@ use tombolo_harness::{
 use tombolo_settings::LogLevel;
 use tombolo_settings::Settings;
 
-use super::{POLL_INTERVAL, ReportedVector, ServerProcess};
+use super::{POLL_INTERVAL, ReportedVector, ServerProcess, poll};
 use crate::binary::Binary;
 use crate::http::{self, ClientCredentials, KeepAliveConnection};
 
@@ -170,17 +170,9 @@ impl BenchRegion {
 
     /// Waits until no sealed layer remains.
     pub(crate) async fn wait_flushed(&self) -> anyhow::Result<()> {
-        let started = Instant::now();
-        while self.metric("tombolo_overlay_layers").await? > 1 {
-            if started.elapsed() > MATERIALIZE_TIMEOUT {
-                bail!(
-                    "{} did not flush its write buffers within {MATERIALIZE_TIMEOUT:?}",
-                    self.name
-                );
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+        let is_flushed = async || Ok(self.metric("tombolo_overlay_layers").await? <= 1);
+        let flushed = poll(POLL_INTERVAL, MATERIALIZE_TIMEOUT, is_flushed).await;
+        flushed.with_context(|| format!("{} did not flush its write buffers", self.name))
     }
 
     pub(crate) async fn links(&self) -> anyhow::Result<Vec<ReportedLink>> {

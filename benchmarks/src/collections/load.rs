@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use hdrhistogram::Histogram;
-use redis::{Client, Connection, Value, cmd};
+use redis::{Value, cmd};
 use tombolo_harness::throttle;
 
+use crate::peers::commands::connect;
 use crate::report::Percentiles;
 
 /// The elements in one command that fills a collection.
@@ -127,8 +128,4 @@ fn field(nth: u64) -> String {
 /// Returns distinct texts of 100 bytes.
 fn element(nth: u64) -> String {
     format!("{nth:020}").repeat(5)
-}
-
-fn connect(server: SocketAddr) -> anyhow::Result<Connection> {
-    Ok(Client::open(format!("redis://{server}"))?.get_connection()?)
 }

@@ -9,11 +9,11 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use serde::Deserialize;
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use tombolo_harness::{ProcessSession, Tether};
 
 use super::plan::{EndurancePlan, redis_address};
-use crate::cluster::{BenchCluster, ServerProcess};
+use crate::cluster::{BenchCluster, ServerProcess, poll};
 use crate::{binary, http, report};
 
 /// The timeout for preparing the users, and for their checks.
@@ -115,17 +115,9 @@ impl Users {
     }
 
     async fn wait_phase(&mut self, phase: &str) -> anyhow::Result<UserCounts> {
-        let began = Instant::now();
-        loop {
-            let counts = self.counts().await?;
-            if counts.phase == phase {
-                return Ok(counts);
-            }
-            ensure!(
-                began.elapsed() < PHASE_TIMEOUT,
-                "the users are not {phase} after {PHASE_TIMEOUT:?}"
-            );
-            sleep(POLL_INTERVAL).await;
-        }
+        let has_begun = async || Ok(self.counts().await?.phase == phase);
+        let begun = poll(POLL_INTERVAL, PHASE_TIMEOUT, has_begun).await;
+        begun.with_context(|| format!("the users are not {phase}"))?;
+        self.counts().await
     }
 }

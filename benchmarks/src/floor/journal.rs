@@ -84,14 +84,13 @@ fn write(file: &File, waiting: &Receiver<PendingAppend>) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn records_are_in_the_file_in_order_once_they_are_acknowledged() {
+    #[tokio::test]
+    async fn records_are_in_the_file_in_order_once_they_are_acknowledged() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("journal");
         let journal = FloorJournal::start(&path).unwrap();
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         for record in ["first", "second"] {
-            assert!(runtime.block_on(journal.append(Bytes::from(record))));
+            assert!(journal.append(Bytes::from(record)).await);
         }
         let mut bytes = [0; 20];
         File::open(&path).unwrap().read_exact_at(&mut bytes, 0).unwrap();

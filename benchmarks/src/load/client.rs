@@ -173,8 +173,8 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn answers_are_told_apart_however_they_arrive() {
+    #[tokio::test]
+    async fn answers_are_told_apart_however_they_arrive() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let server = listener.local_addr().unwrap();
         let serving = thread::spawn(move || {
@@ -186,16 +186,13 @@ mod tests {
                 stream.write_all(part).unwrap();
             }
         });
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(async {
-            let mut client = StoreClient::open(server, &StoreProtocol::Redis).await.unwrap();
-            client.put(KeyNumber(1), WriteNumber(1)).await.unwrap();
-            let value = client.value(KeyNumber(1)).await.unwrap();
-            assert_eq!(value, Some(serde_json::json!({ "n": 1 })));
-            assert_eq!(client.value(KeyNumber(2)).await.unwrap(), None);
-            let refusal = client.put(KeyNumber(1), WriteNumber(2)).await.unwrap_err();
-            assert_eq!(refusal.to_string(), "a request was refused: -ERR no");
-        });
+        let mut client = StoreClient::open(server, &StoreProtocol::Redis).await.unwrap();
+        client.put(KeyNumber(1), WriteNumber(1)).await.unwrap();
+        let value = client.value(KeyNumber(1)).await.unwrap();
+        assert_eq!(value, Some(serde_json::json!({ "n": 1 })));
+        assert_eq!(client.value(KeyNumber(2)).await.unwrap(), None);
+        let refusal = client.put(KeyNumber(1), WriteNumber(2)).await.unwrap_err();
+        assert_eq!(refusal.to_string(), "a request was refused: -ERR no");
         serving.join().unwrap();
     }
 }

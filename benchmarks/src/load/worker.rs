@@ -225,9 +225,8 @@ mod tests {
         assert!(counted.measures(now) && !counted.is_over(now + 1_000 * second));
     }
 
-    #[test]
-    fn only_an_until_killed_load_tolerates_a_disconnect() {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    #[tokio::test]
+    async fn only_an_until_killed_load_tolerates_a_disconnect() {
         let until_killed = LoadLength::UntilKilled { after: Duration::ZERO };
         for (length, is_expected) in [(until_killed, true), (LoadLength::Requests(9), false)] {
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -249,7 +248,7 @@ mod tests {
                 work: RequestKind::Fill,
                 length,
             };
-            let ended = LocalSet::new().block_on(&runtime, load.run_in(&StoreProtocol::Redis));
+            let ended = LocalSet::new().run_until(load.run_in(&StoreProtocol::Redis)).await;
             serving.join().unwrap();
             match ended {
                 Ok(outcome) => {

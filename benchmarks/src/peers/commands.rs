@@ -163,6 +163,6 @@ fn chunks(head: &str, each: &str, count: u64) -> impl Iterator<Item = Cmd> {
     })
 }
 
-fn connect(server: SocketAddr) -> anyhow::Result<Connection> {
+pub(crate) fn connect(server: SocketAddr) -> anyhow::Result<Connection> {
     Ok(Client::open(format!("redis://{server}"))?.get_connection()?)
 }
