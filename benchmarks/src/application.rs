@@ -65,7 +65,11 @@ impl Benchmark for Options {
 }
 
 /// Defines a table. A new cluster first has to record its protocol.
-async fn define(server: SocketAddr, table: &str, definition: &Value) -> anyhow::Result<()> {
+pub(crate) async fn define(
+    server: SocketAddr,
+    table: &str,
+    definition: &Value,
+) -> anyhow::Result<()> {
     let path = format!("/v1/tables/{table}");
     let deadline = Instant::now() + TIMEOUT;
     loop {

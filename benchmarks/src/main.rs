@@ -106,6 +106,8 @@ enum Measure {
     Redis(BenchCommand<peers::commands::Options>),
     /// Short scans, compared with those of Postgres.
     Scans(BenchCommand<peers::scans::Options>),
+    /// Filtered counts and scans, compared with those of Postgres.
+    Filters(BenchCommand<peers::filters::Options>),
     /// The CPU time of nine idle regions.
     Idle(BenchCommand<idle::Options>),
     /// The core workloads of YCSB, from several regions at once.
@@ -182,6 +184,7 @@ impl Measure {
             Self::Batches(command) => command.run().await,
             Self::Redis(command) => command.run().await,
             Self::Scans(command) => command.run().await,
+            Self::Filters(command) => command.run().await,
             Self::Idle(command) => command.run().await,
             Self::Workloads(command) => command.run().await,
             Self::Strategies(command) => command.run().await,

@@ -9,6 +9,7 @@ mod column;
 pub(crate) mod commands;
 mod couch;
 mod etcd;
+pub(crate) mod filters;
 mod installed;
 mod postgres;
 mod redis;

@@ -21,7 +21,7 @@ const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-
 const DRAIN: &str = "heal --linked-writes 1000 --seconds 4";
 /// The command lines to run. Sensitive ones run three times and are judged together. Round counts are even,
 /// so both orders of the sides occur equally often.
-const RUNS: [&str; 23] = [
+const RUNS: [&str; 24] = [
     WRITE,
     LATENCY,
     REDIS,
@@ -40,6 +40,7 @@ const RUNS: [&str; 23] = [
     DRAIN,
     "batches",
     "scans",
+    "filters",
     "idle",
     DRAIN,
     WRITE,
@@ -155,7 +156,10 @@ mod tests {
         assert_eq!(lines("").unwrap(), RUNS);
         assert_eq!(lines("heal").unwrap(), ["heal", DRAIN, DRAIN]);
         let refusal = lines("Heal").unwrap_err().to_string();
-        assert!(refusal.contains("one of: application, batches, growth, heal,"), "{refusal}");
+        assert!(
+            refusal.contains("one of: application, batches, filters, growth, heal,"),
+            "{refusal}"
+        );
     }
 
     #[test]

@@ -39,6 +39,14 @@ pub(crate) async fn execute(server: SocketAddr, sql: &str) -> anyhow::Result<()>
     done.map(drop).with_context(|| format!("cannot execute {sql}"))
 }
 
+/// Returns the one value that `sql` selects, over a connection of its own.
+pub(crate) async fn select(server: SocketAddr, sql: &str) -> anyhow::Result<Value> {
+    let mut query = BytesMut::new();
+    frontend::query(sql, &mut query)?;
+    let mut client = StoreClient::connect(server, Box::new(PostgresDialect::new()?)).await?;
+    PostgresDialect::new()?.value(client.exchange(&query).await?)
+}
+
 impl PostgresDialect {
     pub(super) fn new() -> anyhow::Result<Self> {
         let key = KeyNumber(0).to_string();
