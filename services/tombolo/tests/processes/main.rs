@@ -40,6 +40,7 @@ mod indexes;
 mod init;
 mod kill;
 mod linearizable;
+mod local_region;
 mod man_pages;
 mod manual;
 mod members;
