@@ -57,8 +57,13 @@ fn a_filter_judges_the_shown_value_of_every_type() {
         ("revisions", json!({"f": 1}), json!({"f": 2}), json!({"f": 1})),
     ] {
         a.define(table, table);
-        a.put(table, "yes", yes.clone());
-        a.put(table, "no", no);
+        for (key, value) in [("yes", yes.clone()), ("no", no)] {
+            if table == "counter" {
+                a.call("PATCH", &item(table, key), Some(&json!({"increment": value}))).expect(200);
+            } else {
+                a.put(table, key, value);
+            }
+        }
         cases.push((table, selector, yes));
     }
     for (table, selector, projected) in cases {

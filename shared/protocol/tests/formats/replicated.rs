@@ -221,7 +221,7 @@ fn an_uncontested_row_needs_no_decoding() {
     let declared = Schema { fields: Fields::parse(FIELDS).unwrap(), ..Schema::default() };
     for (data_type, resolver, schema) in [
         (DataType::Document, ResolverKind::Merge, declared),
-        (DataType::Register, ResolverKind::Max, Schema::default()),
+        (DataType::Register, ResolverKind::LastWriteWins, Schema::default()),
     ] {
         let ([leader, _], table) = leaders(data_type, resolver, schema);
         let mut site =

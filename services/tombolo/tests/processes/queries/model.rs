@@ -1,6 +1,7 @@
 //! A filtered listing equals the plain listing, filtered by a model that shares no code with the selector.
 
 use core::cmp::Ordering;
+use std::collections::BTreeMap;
 
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
@@ -10,7 +11,7 @@ use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
 use super::{all_pages, filter};
-use crate::support::{LocalCluster, LocalRegion};
+use crate::support::{LocalCluster, LocalRegion, eventually, item};
 
 const TABLES: [&str; 2] = ["register", "document"];
 
@@ -102,30 +103,30 @@ fn truth(selector: &Value, value: Option<&Value>) -> i8 {
 
 /// Puts, deletes and expires random items in both tables.
 fn write(region: &LocalRegion, count: usize, runner: &mut TestRunner) {
-    let entries =
-        btree_map(0..48_u8, (0..8, document()), count).new_tree(runner).unwrap().current();
+    let entries = vec((0..48_u8, (0..8, document())), count).new_tree(runner).unwrap().current();
+    let entries = BTreeMap::from_iter(entries);
     for table in TABLES {
         let writes = entries.iter().map(|(key, (kind, value))| match kind {
-            0 => json!({"table": table, "key": key.to_string(), "delete": true}),
             1 => json!({"table": table, "key": key.to_string(), "put": value, "ttl_ms": 1}),
             2 => json!({"table": table, "key": key.to_string(), "put": value, "ttl_ms": 3_600_000}),
             _ => json!({"table": table, "key": key.to_string(), "put": value}),
         });
         let body = json!({"writes": writes.collect::<Vec<_>>()});
         region.call("POST", "/v1/transactions", Some(&body)).expect(200);
+        for (key, _) in entries.iter().filter(|(_, (kind, _))| *kind == 0) {
+            region.call("DELETE", &item(table, &key.to_string()), None).expect(204);
+        }
     }
     let last = "/v1/tables/register/items/last";
     region.call("PUT", &format!("{last}?ttl_ms=2"), Some(&json!(0))).expect(201);
-    crate::support::eventually("the items have expired", || {
-        region.call("GET", last, None).status == 404
-    });
+    eventually("the items have expired", || region.call("GET", last, None).status == 404);
 }
 
 #[test]
 fn a_filtered_query_equals_a_filtered_scan() {
     let mut runner = TestRunner::new(ProptestConfig {
         failure_persistence: None,
-        ..ProptestConfig::with_cases(128)
+        ..ProptestConfig::with_cases(96)
     });
     let mut cluster = LocalCluster::start_alone(&|_| {});
     let indexes = json!({"i": {"fields": ["/sum"]}});
@@ -133,9 +134,10 @@ fn a_filtered_query_equals_a_filtered_scan() {
     let a = cluster.at_mut("a");
     a.define_as("register", &json!({"type": "register", "indexes": indexes}));
     a.define_as("document", &json!({"type": "document", "indexes": indexes, "fields": fields}));
-    write(a, 32, &mut runner);
+    write(a, 48, &mut runner);
     // The stop stores these rows, and later writes hide some of them.
     a.restart();
+    assert!(a.metric("tombolo_overlay_bytes") < 4_096.0);
     write(a, 12, &mut runner);
     let scans = TABLES.map(|table| (table, all_pages(a, &format!("{table}/items?")).items));
     let cases = (0..TABLES.len(), selector(), any::<[bool; 2]>(), 2..20_u8);
