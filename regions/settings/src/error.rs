@@ -124,6 +124,22 @@ pub enum SettingsError {
         /// The allowed values.
         allowed: String,
     },
+    /// One part of a value is at fault.
+    #[error("{key} ({origin}) is invalid: {fault}")]
+    InvalidPart {
+        /// The setting.
+        key: String,
+        /// The source of the value.
+        origin: Origin,
+        /// The part, and its fault.
+        fault: String,
+    },
+    /// A setting is given that the rules for JWTs replace.
+    #[error("{key} cannot be combined with jwt.rules; move it into the rules")]
+    BesideRules {
+        /// The setting.
+        key: &'static str,
+    },
     /// The value is in range, but too small for another setting.
     #[error("{key} = {given} must be at least {needed} ({beside}), because {reason}")]
     BelowDerivedMinimum {

@@ -19,6 +19,11 @@ pub(super) trait Field: Sized {
     /// Parses the value, or returns `None` if its type is wrong. Does not check ranges.
     fn parse(raw: &RawSetting<'_>, unit: Unit) -> Option<Self>;
 
+    /// Says which part of a refused value is at fault, if it has parts.
+    fn fault(_: &RawSetting<'_>) -> Option<String> {
+        None
+    }
+
     fn value(&self, unit: Unit) -> toml::Value;
 }
 

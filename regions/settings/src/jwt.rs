@@ -1,6 +1,8 @@
 //! `[jwt]` accepts the JWTs of an identity provider, and maps their claims to permissions.
 
 mod names;
+mod rules;
+mod template;
 
 use std::fmt;
 use std::net::IpAddr;
@@ -10,6 +12,9 @@ use std::str::FromStr;
 use tombolo_replication::access::{Scope, TablePattern};
 
 pub use self::names::{ProviderNames, ProviderTable};
+pub(super) use self::rules::RULES_KEY;
+pub use self::rules::{JwtRule, JwtRules};
+pub use self::template::{PrefixTemplate, PrefixTemplateError};
 use super::field::{words, written_as_text};
 use super::reference::Allowed;
 use super::section::{range, section};
@@ -17,6 +22,7 @@ use super::security::FILE;
 use super::web::host_and_port;
 use super::{SettingsError, WebTextError};
 
+const SCOPE_CLAIM: &str = "scope";
 const NAMES: Allowed = Allowed::Form("a string, or an array of 1 to 64 strings");
 const CLAIM: Allowed = Allowed::Form("the name of a claim, or an empty string for none");
 
@@ -46,15 +52,6 @@ pub enum JwtAlgorithm {
     EdDsa,
 }
 
-/// A key prefix with at most one claim in braces, such as `users/{sub}/`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct PrefixTemplate {
-    /// The text before the claim.
-    pub start: String,
-    /// The claim's name, and the text after it.
-    pub claim: Option<(String, String)>,
-}
-
 words!(JwtAlgorithm: Rs256 = "RS256", Rs384 = "RS384", Rs512 = "RS512", Ps256 = "PS256",
     Ps384 = "PS384", Ps512 = "PS512", Es256 = "ES256", Es384 = "ES384", EdDsa = "EdDSA");
 written_as_text!(KeySource, PrefixTemplate);
@@ -77,32 +74,55 @@ section! {
         /// The accepted signature algorithms.
         "algorithms" algorithms: Vec<JwtAlgorithm> [None] =
             vec![JwtAlgorithm::Rs256, JwtAlgorithm::Es256], Allowed::OneOf(JwtAlgorithm::WORDS);
-        /// The scopes that a JWT can have.
+        /// The scopes that a JWT can have, if there are no rules.
         "scopes" scopes: Vec<Scope> [None] = vec![Scope::Read, Scope::Write],
             Allowed::Form("a list of read, write, monitor, operate and administer");
-        /// The claims that pick among jwt.scopes. Without one, every JWT has them all.
-        "scopes_claim" scopes_claim: ProviderNames [None] = "scope".into(),
+        /// The claims that pick among jwt.scopes, or among a rule's. Without one, every JWT has them all.
+        "scopes_claim" scopes_claim: ProviderNames [None] = SCOPE_CLAIM.into(),
             Allowed::Form("the name of a claim, an array of 1 to 64 names, or an empty string for none");
         /// The scopes that the provider's names in those claims stand for. If any name is listed, no other counts.
         "scope_names" scope_names: ProviderTable<Scope> [None] = ProviderTable::default(),
             Allowed::Form(r#"a table of up to 64 quoted names, each with a scope or an array of scopes, such as `{ "Carts.Read" = "read" }`"#);
-        /// The tables that a JWT can use.
+        /// The tables that a JWT can use, if there are no rules.
         "tables" tables: Vec<TablePattern> [None] = "*".parse().into_iter().collect(),
             Allowed::Form("up to 64 table names, or starts of names followed by *");
-        /// The claim that picks among jwt.tables. Without one, every JWT has them all.
+        /// The claim that picks among jwt.tables, or among a rule's. Without one, every JWT has them all.
         "tables_claim" tables_claim: String [None] = String::new(), CLAIM;
-        /// The start of every key that a JWT can use.
+        /// The start of every key that a JWT can use, if there are no rules.
         "key_prefix" key_prefix: PrefixTemplate [None] = PrefixTemplate::default(),
-            Allowed::Form("a string with at most one claim in braces, such as users/{sub}/");
+            Allowed::Form("a string with claims in braces and text between them, such as users/{sub}/");
         /// The most requests a second that one subject may send to this region. 0 leaves it to the limit for tokens.
         "requests_per_s_max" requests_per_s_max: u32 [Count] = 1_000, range(0, 10_000_000);
         /// The most connections that one subject may hold to this region. 0 leaves it to the limit for tokens.
         "connections_max" connections_max: u32 [Count] = 100, range(0, 1_000_000);
+        /// The grants of a JWT, which add up. They replace jwt.scopes, jwt.tables and jwt.key_prefix.
+        "rules" rules: JwtRules [None] = JwtRules::default(),
+            Allowed::Form("up to 64 tables `[[jwt.rules]]`, each with `scopes`, and optionally `tables`, `key_prefix` and `when`");
     }
 }
 
 impl Jwt {
+    /// Returns true unless `scopes_claim` and `scope_names` have their defaults.
+    pub fn has_custom_scopes(&self) -> bool {
+        self.scopes_claim.0 != [SCOPE_CLAIM] || !self.scope_names.0.is_empty()
+    }
+
+    /// Beside rules, a single grant could be meant as a further rule, as their default or as their bound.
+    fn check_rules_stand_alone(&self) -> Result<(), SettingsError> {
+        let default = Self::default();
+        let single_grant = [
+            ("jwt.scopes", self.scopes != default.scopes),
+            ("jwt.tables", self.tables != default.tables),
+            ("jwt.key_prefix", self.key_prefix != default.key_prefix),
+        ];
+        match single_grant.into_iter().find(|(_, is_set)| *is_set && !self.rules.0.is_empty()) {
+            Some((key, _)) => Err(SettingsError::BesideRules { key }),
+            None => Ok(()),
+        }
+    }
+
     pub(super) fn check(&self, has_tokens: bool) -> Result<(), SettingsError> {
+        self.check_rules_stand_alone()?;
         // Otherwise every JWT would have all scopes, whatever the names say.
         if self.scopes_claim.0.is_empty() && !self.scope_names.0.is_empty() {
             return Err(SettingsError::NeededBy { key: "jwt.scopes_claim", by: "jwt.scope_names" });
@@ -146,29 +166,6 @@ impl fmt::Display for KeySource {
     }
 }
 
-impl FromStr for PrefixTemplate {
-    type Err = WebTextError;
-
-    fn from_str(text: &str) -> Result<Self, WebTextError> {
-        let template = match text.split(['{', '}']).collect::<Vec<_>>()[..] {
-            [start] => Self { start: start.into(), claim: None },
-            [start, claim, end] if !claim.is_empty() => {
-                Self { start: start.into(), claim: Some((claim.into(), end.into())) }
-            }
-            _ => return Err(WebTextError),
-        };
-        // This refuses braces in the wrong order.
-        (template.to_string() == text).then_some(template).ok_or(WebTextError)
-    }
-}
-
-impl fmt::Display for PrefixTemplate {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.start)?;
-        self.claim.iter().try_for_each(|(claim, end)| write!(f, "{{{claim}}}{end}"))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -182,16 +179,6 @@ mod tests {
             ["http://id.example/", "http://localhost@id.example/", "ftp://a/", "https://a/ b"]
         {
             assert_eq!(bad.parse::<KeySource>(), Err(WebTextError), "{bad}");
-        }
-    }
-
-    #[test]
-    fn a_template_has_at_most_one_claim() {
-        for good in ["", "all/", "{prefix}", "users/{sub}/"] {
-            assert_eq!(good.parse::<PrefixTemplate>().unwrap().to_string(), good);
-        }
-        for bad in ["{", "{}", "}a{", "{a{", "{a}{b}"] {
-            assert_eq!(bad.parse::<PrefixTemplate>(), Err(WebTextError), "{bad}");
         }
     }
 

@@ -70,7 +70,10 @@ pub use effective::EffectiveSetting;
 pub use error::{Origin, SettingsError};
 pub use field::CONFIG_DIR;
 pub use first_token::FirstToken;
-pub use jwt::{Jwt, JwtAlgorithm, KeySource, PrefixTemplate, ProviderNames, ProviderTable};
+pub use jwt::{
+    Jwt, JwtAlgorithm, JwtRule, JwtRules, KeySource, PrefixTemplate, PrefixTemplateError,
+    ProviderNames, ProviderTable,
+};
 pub use keyspace_events::{KeyspaceEvents, KeyspaceEventsError};
 pub use latency::{LatencyMatrix, Rtt};
 pub use listeners::{Http, Listen};

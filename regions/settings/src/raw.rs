@@ -27,6 +27,12 @@ impl<'a> RawSetting<'a> {
             Allowed::OneOf(_) | Allowed::Form(_) => true,
         };
         let value = if allowed { T::parse(self, fact.unit) } else { None };
+        if value.is_none()
+            && let Some(fault) = T::fault(self)
+        {
+            let origin = self.origin.clone();
+            return Err(SettingsError::InvalidPart { key: key.to_owned(), origin, fault });
+        }
         value.ok_or_else(|| match self.text() {
             // The error hides the URL, so it must say what is wrong with it.
             Some(text)

@@ -1,6 +1,7 @@
 //! This module renders settings as a TOML file that loads back unchanged, with or without comments.
 
 use super::cluster::{ClusterSettings, MemberSettings, REGIONS};
+use super::jwt::RULES_KEY;
 use super::reference::Fact;
 use super::section::Section;
 use super::{Settings, members};
@@ -78,7 +79,20 @@ impl RenderedFile {
 
     fn setting(&mut self, fact: &Fact, value: &toml::Value) {
         self.explain(fact);
-        self.assign(fact, value);
+        match value {
+            toml::Value::Array(rules) if fact.key == RULES_KEY => self.rules(rules),
+            _ => self.assign(fact, value),
+        }
+    }
+
+    /// Writes one table per rule, which ends the section. After `rules = []`, nobody could append one.
+    fn rules(&mut self, rules: &[toml::Value]) {
+        for rule in rules.iter().filter_map(toml::Value::as_table) {
+            self.line(&format!("\n[[{RULES_KEY}]]"));
+            for (name, value) in rule {
+                self.line(&format!("{name} = {value}"));
+            }
+        }
     }
 
     fn assign(&mut self, fact: &Fact, value: &toml::Value) {

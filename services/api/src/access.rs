@@ -10,6 +10,7 @@
 //! Without `security.tokens`, clients have no principal and their credentials are not read.
 
 pub(crate) mod credential;
+pub(crate) mod explain;
 pub(crate) mod jwks;
 mod jwt;
 mod limits;
@@ -32,6 +33,7 @@ use tombolo_settings::Settings;
 
 use self::credential::{Credential, bearer};
 use self::jwt::JwtVerifier;
+use self::jwt::rules::RuleResult;
 use self::limits::ClientLimiter;
 pub(crate) use self::limits::Usage;
 use self::logins::Logins;
@@ -42,6 +44,9 @@ use crate::request::{ApiRequest, Source};
 
 /// The longest delay of the answer to an invalid token, after many from one address.
 const GUESS_DELAY_MAX: Duration = Duration::from_millis(250);
+
+/// The usual start of a JWT: `{"` and a letter, in base64.
+const JWT_START: &str = "eyJ";
 
 #[derive(Debug)]
 pub(crate) struct Access {
@@ -183,8 +188,16 @@ impl Access {
     ) -> Result<Arc<Principal>, Problem> {
         match self.verifier_of(credential) {
             Some(jwt) => Box::pin(jwt.verify(credential)).await,
+            None if credential.starts_with(JWT_START) => {
+                Err(BadCredential::Jwt("is not accepted, because jwt.jwks is not set").into())
+            }
             None => verify_token(region, credential),
         }
+    }
+
+    /// Returns the result of each of `jwt.rules` for a verified credential. A token has none.
+    fn rule_results(&self, credential: &str) -> Result<Vec<RuleResult>, Problem> {
+        self.verifier_of(credential).map_or(Ok(Vec::new()), |jwt| jwt.rule_results(credential))
     }
 
     /// Returns `None` if `credential` can only be a token.

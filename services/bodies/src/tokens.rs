@@ -1,4 +1,6 @@
-//! These bodies answer `/v1/tokens`.
+//! These bodies answer `/v1/tokens` and `/v1/access/explain`.
+
+use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +26,10 @@ pub struct TokensBody {
 pub struct TokenBody {
     pub id: String,
     pub name: String,
+    /// All that the token may do.
+    #[serde(default)]
+    pub grants: Vec<GrantBody>,
+    /// Of the first grant, as are `tables` and `key_prefix`.
     pub scopes: Vec<String>,
     /// Null for all tables.
     #[cfg_attr(feature = "openapi", schema(required))]
@@ -42,4 +48,89 @@ pub struct TokenBody {
     pub requests_per_s_max: Option<u32>,
     #[cfg_attr(feature = "openapi", schema(required))]
     pub connections_max: Option<u32>,
+}
+
+impl TokenBody {
+    /// Returns the grants, also from a release that knows only one.
+    pub fn all_grants(&self) -> Vec<GrantBody> {
+        if !self.grants.is_empty() {
+            return self.grants.clone();
+        }
+        vec![GrantBody {
+            scopes: self.scopes.clone(),
+            tables: self.tables.clone(),
+            key_prefix: self.key_prefix.clone(),
+        }]
+    }
+}
+
+/// Some scopes, for some tables and keys.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Grant))]
+pub struct GrantBody {
+    pub scopes: Vec<String>,
+    /// Null for all tables.
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub tables: Option<Vec<String>>,
+    /// Null for all keys.
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub key_prefix: Option<String>,
+}
+
+/// Splits `SCOPES[:TABLES[:PREFIX]]`, such as `read,write:issues:acme/`. The region judges the parts.
+impl From<&str> for GrantBody {
+    fn from(text: &str) -> Self {
+        let list = |part: &str| part.split(',').map(|name| name.trim().to_owned()).collect();
+        let mut parts = text.splitn(3, ':');
+        Self {
+            scopes: list(parts.next().unwrap_or_default()),
+            tables: parts.next().map(list),
+            key_prefix: parts.next().map(str::to_owned),
+        }
+    }
+}
+
+impl fmt::Display for GrantBody {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let tables = self.tables.as_ref().map_or("*".to_owned(), |tables| tables.join(","));
+        write!(f, "{}:{tables}", self.scopes.join(","))?;
+        self.key_prefix.iter().try_for_each(|prefix| write!(f, ":{prefix}"))
+    }
+}
+
+/// The permissions of a token or a JWT.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Explanation))]
+pub struct ExplanationBody {
+    /// The token's name, or `jwt:` and a subject. Null if the region asks for no token.
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub principal: Option<String>,
+    pub grants: Vec<GrantBody>,
+    /// For a JWT, the result of each of `jwt.rules`, in their order.
+    pub rules: Vec<RuleResultBody>,
+    /// Null unless a call was given.
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub call: Option<CallVerdictBody>,
+}
+
+/// The result of one rule for one JWT.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = RuleResult))]
+pub struct RuleResultBody {
+    /// Empty if the rule does not apply.
+    pub grants: Vec<GrantBody>,
+    /// The reasons why it grants nothing, or less than it could.
+    pub reasons: Vec<String>,
+}
+
+/// The verdict of the checks of access on a call.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = CallVerdict))]
+pub struct CallVerdictBody {
+    /// The path that was judged. The slashes of a key are escaped in it.
+    pub path: String,
+    pub allowed: bool,
+    /// The reason for a refusal, or a remark on an allowed call.
+    #[cfg_attr(feature = "openapi", schema(required))]
+    pub detail: Option<String>,
 }

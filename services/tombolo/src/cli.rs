@@ -30,7 +30,7 @@ use tombolo_causality::RegionId;
 use tombolo_server::PageRegion;
 
 pub(crate) use self::access::{
-    AuditArgs, CertsArgs, CertsSubcommand, CreateToken, TokensArgs, TokensSubcommand,
+    AuditArgs, CertsArgs, CertsSubcommand, CreateToken, ExplainToken, TokensArgs, TokensSubcommand,
 };
 pub(crate) use self::backups::{Backup, BackupsArgs, Restore};
 pub(crate) use self::changes::Changes;
@@ -137,7 +137,7 @@ pub(crate) enum CliCommand {
     Counts,
     /// Show a running region's settings and where each value comes from.
     Settings,
-    /// List, create and revoke the tokens with which clients authenticate.
+    /// List, create, explain and revoke the tokens with which clients authenticate.
     Tokens(TokensArgs),
     /// List the operators' actions in all regions, and their refusals, newest first.
     Audit(AuditArgs),

@@ -170,6 +170,12 @@ impl CliClient {
         Ok(Self { agents: Default::default(), connections, ca, authorization, session })
     }
 
+    /// Sends `token` from now on.
+    pub(crate) fn use_token(&mut self, token: &TokenSource) -> Result<(), CliError> {
+        self.authorization = token.header()?;
+        Ok(())
+    }
+
     fn agent(&self, is_https: bool) -> Result<&Agent, CliError> {
         let slot = &self.agents[usize::from(is_https)];
         if let Some(agent) = slot.get() {

@@ -73,6 +73,9 @@ pub(crate) enum CliError {
     /// An examination has findings, which are already printed.
     #[error("found {errors} and {warnings}")]
     Unhealthy { errors: String, warnings: String },
+    /// An explained call would be refused. The reason is already printed.
+    #[error("the call would be refused (forbidden)")]
+    WouldBeRefused,
     /// An export cannot keep its items until it knows their columns.
     #[error("cannot use a temporary file in {} (set TMPDIR to use another directory): {source}", folder.display())]
     Temporary { folder: PathBuf, source: io::Error },
@@ -230,6 +233,7 @@ impl CliError {
             | Self::RegionFolderExists { .. }
             | Self::ExportRefused { .. }
             | Self::Unhealthy { .. }
+            | Self::WouldBeRefused
             | Self::FunctionFails { .. } => 4,
             Self::Advised { failure, .. } => failure.code(),
             Self::Unreachable { .. } | Self::Handshake { .. } | Self::RedisUnreachable { .. } => 5,

@@ -95,7 +95,8 @@ impl Client<'_> {
         Ok(self.own_options(options))
     }
 
-    pub(super) fn authorize_entry(&self, write: &ItemWrite) -> Result<(), RequestError> {
+    /// Checks that the client may make one write.
+    pub fn authorize_entry(&self, write: &ItemWrite) -> Result<(), RequestError> {
         let grants = self.grants()?;
         let key = write.key.as_str();
         // A check changes nothing, and tells no more than a read or a conditional write does.

@@ -76,7 +76,7 @@ fn begins_an_array(text: &str) -> bool {
     inside.is_some_and(|inside| inside.trim_start().starts_with(['"', '\'', ']']))
 }
 
-fn structured(raw: &RawSetting<'_>) -> Option<Value> {
+pub(super) fn structured(raw: &RawSetting<'_>) -> Option<Value> {
     match raw.text() {
         Some(text) => text.trim().parse().ok(),
         None => raw.value.clone().try_deserialize().ok(),
@@ -84,7 +84,7 @@ fn structured(raw: &RawSetting<'_>) -> Option<Value> {
 }
 
 /// Refuses an empty array, which could be meant as "nothing" or as "anything".
-fn one_or_more<T: FromStr>(value: &Value) -> Option<Vec<T>> {
+pub(super) fn one_or_more<T: FromStr>(value: &Value) -> Option<Vec<T>> {
     let elements = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
     if !(1..=ELEMENTS_MAX).contains(&elements.len()) {
         return None;
@@ -98,7 +98,7 @@ fn one_or_more<T: FromStr>(value: &Value) -> Option<Vec<T>> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::path::Path;
 
     use tombolo_replication::access::Scope;
@@ -106,7 +106,10 @@ mod tests {
     use crate::{Jwt, Settings, SettingsError};
 
     /// Loads the `lines` of `[jwt]`, and checks that the settings survive being written.
-    fn load(lines: &str, variable: Option<(&str, &str)>) -> Result<Jwt, SettingsError> {
+    pub(in crate::jwt) fn load(
+        lines: &str,
+        variable: Option<(&str, &str)>,
+    ) -> Result<Jwt, SettingsError> {
         let file = format!("region = {{ name = 'a', data_dir = '/a' }}\n[jwt]\n{lines}");
         let path = Path::new("a.toml");
         let variable =

@@ -7,9 +7,15 @@ use tombolo_settings::{SettingDoc, reference};
 
 use crate::us_east;
 
+/// A file states that it has no rules by having no `[[jwt.rules]]`.
+fn written_defaults() -> toml::Table {
+    let file = Settings::for_region(us_east(), "/data").to_toml();
+    file.replace("[jwt]\n", "[jwt]\nrules = []\n").parse().unwrap()
+}
+
 #[test]
 fn every_setting_is_in_the_reference_and_nothing_else_is() {
-    let written: toml::Table = Settings::for_region(us_east(), "/data").to_toml().parse().unwrap();
+    let written = written_defaults();
     let mut keys = BTreeSet::new();
     collect_keys(&written, "", &mut keys);
     let documented: BTreeSet<_> = reference().map(|doc| doc.key.to_owned()).collect();
@@ -38,7 +44,7 @@ fn collect_keys(table: &toml::Table, prefix: &str, keys: &mut BTreeSet<String>) 
 
 #[test]
 fn documented_defaults_are_those_of_a_region_that_is_given_nothing() {
-    let written: toml::Table = Settings::for_region(us_east(), "/data").to_toml().parse().unwrap();
+    let written = written_defaults();
     let mut without_default = Vec::new();
     for SettingDoc { key, default, .. } in reference() {
         let (section, name) = key.split_once('.').unwrap();

@@ -5,9 +5,9 @@
 
 pub(crate) mod key_set;
 mod public_key;
+mod verified;
 
 use core::convert::Infallible;
-use core::num::NonZeroUsize;
 use core::time::Duration;
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -17,18 +17,15 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Instant;
 
-use lru::LruCache;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tombolo_bodies::region::JwksBody;
-use tombolo_replication::access::Principal;
 use tombolo_settings::{Jwt, JwtAlgorithm, KeySource};
 use ureq::Agent;
 
 use self::key_set::{JWKS_BYTES_MAX, KeySet};
+use self::verified::VerifiedJwts;
 
-/// The most JWTs whose signatures need no second check.
-const VERIFIED_MAX: NonZeroUsize = NonZeroUsize::new(10_000).unwrap();
 /// The time between two readings of a URL. A file, and a URL that fails, are read every [`RETRY`].
 const REFRESH: Duration = Duration::from_mins(5);
 /// The shortest time between two readings, however many unknown keys arrive.
@@ -42,8 +39,8 @@ const OUTAGE_CAUSES_MAX: usize = 8;
 #[derive(Debug)]
 pub(super) struct TrustedKeys {
     pub(super) set: KeySet,
-    /// The principal and the end in s since 1970 of each JWT that these keys have verified, by its hash.
-    pub(super) verified: Mutex<LruCache<blake3::Hash, (Arc<Principal>, u64)>>,
+    /// The JWTs that these keys have verified.
+    pub(super) verified: Mutex<VerifiedJwts>,
     text: Vec<u8>,
 }
 
@@ -224,7 +221,7 @@ impl JwksUpdater {
             tracing::warn!("jwt.jwks: skipped {skipped}");
         }
         self.skipped.clone_from(&set.skipped);
-        let verified = Mutex::new(LruCache::sparse(VERIFIED_MAX));
+        let verified = Mutex::new(VerifiedJwts::new());
         Ok(Arc::new(TrustedKeys { set, verified, text }))
     }
 

@@ -4,6 +4,7 @@
 //! only after the provider has been asked, and has answered.
 
 mod claims;
+pub(crate) mod rules;
 
 use std::io;
 use std::sync::{Arc, PoisonError};
@@ -15,6 +16,7 @@ use tombolo_replication::access::{Principal, TokenRefusal};
 use tombolo_settings::{Jwt, KeySource};
 
 use self::claims::{Claims, OTHER_AUDIENCE, principal};
+use self::rules::RuleResult;
 use super::jwks::key_set::{KeySet, library_algorithms};
 use super::jwks::{Jwks, TrustedKeys};
 use super::signatures;
@@ -89,6 +91,12 @@ impl JwtVerifier {
         Ok(())
     }
 
+    /// Returns the result of each rule for a JWT that was verified.
+    pub(super) fn rule_results(&self, jwt: &str) -> Result<Vec<RuleResult>, Problem> {
+        let keys = self.keys.current().ok_or(Problem::KeysUnavailable)?;
+        Ok(rules::apply(&self.settings, &self.claims(&keys.set, jwt)?)?)
+    }
+
     fn verify_with(&self, keys: &TrustedKeys, jwt: &str) -> Result<Arc<Principal>, BadCredential> {
         let cache = || keys.verified.lock().unwrap_or_else(PoisonError::into_inner);
         let hash = blake3::hash(jwt.as_bytes());
@@ -146,7 +154,7 @@ fn explain(error: &ErrorKind) -> BadCredential {
         ErrorKind::ExpiredSignature => EXPIRED,
         ErrorKind::ImmatureSignature => BadCredential::Jwt("is not valid yet"),
         ErrorKind::InvalidAudience => OTHER_AUDIENCE,
-        ErrorKind::InvalidIssuer => BadCredential::Jwt("is from another issuer"),
+        ErrorKind::InvalidIssuer => BadCredential::Jwt("is from another issuer than jwt.issuer"),
         ErrorKind::MissingRequiredClaim(_) => BadCredential::Jwt("lacks exp, iss or sub"),
         _ => MALFORMED,
     }

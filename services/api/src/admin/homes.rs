@@ -157,7 +157,7 @@ fn note_move(request: &mut ApiRequest<'_>, to: RegionId, takeover: Takeover, is_
 }
 
 /// Parses a JSON object. Serde alone would also accept an array of the fields.
-pub(super) fn object<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+pub(crate) fn object<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     if !text.trim_start().starts_with('{') {
         return Err("expected a JSON object".to_owned());
     }

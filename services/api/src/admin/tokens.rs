@@ -8,10 +8,10 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{CACHE_CONTROL, HeaderValue};
 use serde::Deserialize;
 use tombolo_actors::NewToken;
-use tombolo_bodies::tokens::{NewTokenBody, TokenBody, TokensBody};
+use tombolo_bodies::tokens::{GrantBody, NewTokenBody, TokenBody, TokensBody};
 use tombolo_replication::Key;
 use tombolo_replication::access::{
-    Grant, Principal, RequestLimits, Scope, TablePattern, Token, TokenId,
+    Grant, Grants, Principal, RequestLimits, Scope, Scopes, TablePattern, Token, TokenId,
 };
 
 use super::homes::object;
@@ -31,9 +31,12 @@ pub(crate) struct TokenRequestBody {
     /// The holder's name in the audit log.
     #[cfg_attr(test, schema(min_length = 1, max_length = 256))]
     name: String,
-    /// Any of `read`, `write`, `monitor`, `operate` and `administer`.
+    /// Several grants, which add up. They replace `scopes`, `tables` and `key_prefix`.
     #[cfg_attr(test, schema(min_items = 1))]
-    scopes: Vec<String>,
+    grants: Option<Vec<GrantRequestBody>>,
+    /// Any of `read`, `write`, `monitor`, `operate` and `administer`. It is required without `grants`.
+    #[cfg_attr(test, schema(min_items = 1))]
+    scopes: Option<Vec<String>>,
     /// Names of tables, and starts of names followed by `*`. The default is all tables.
     #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
     tables: Option<Vec<String>>,
@@ -48,6 +51,21 @@ pub(crate) struct TokenRequestBody {
     /// The most connections to each region. The default is the region's setting.
     #[cfg_attr(test, schema(value_type = Option<u32>, minimum = 1))]
     connections_max: Option<NonZeroU32>,
+}
+
+/// One grant of a new token.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = GrantRequest))]
+#[serde(deny_unknown_fields, expecting = "a grant")]
+struct GrantRequestBody {
+    /// Any of `read`, `write`, `monitor`, `operate` and `administer`.
+    #[cfg_attr(test, schema(min_items = 1))]
+    scopes: Vec<String>,
+    /// Names of tables, and starts of names followed by `*`. The default is all tables.
+    #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
+    tables: Option<Vec<String>>,
+    /// The start of every key. The default is all keys.
+    key_prefix: Option<String>,
 }
 
 /// Answers `GET /v1/tokens`.
@@ -67,8 +85,7 @@ pub(crate) async fn create(
     let new = parse(request.json(cx).await?.as_str())
         .map_err(|detail| Problem::BadTokenRequest { detail })?;
     request.note("name", &new.name);
-    let scopes = new.grants.as_slice().iter().flat_map(|grant| grant.scopes.iter());
-    request.note("scopes", &scopes.map(Scope::name).collect::<Vec<_>>().join(","));
+    note_grants(request, new.grants.as_slice());
     let secret = cx.region.create_token(new).await?;
     let body = NewTokenBody { id: secret.id().to_string(), token: secret.reveal() };
     request.note("id", &body.id);
@@ -94,12 +111,55 @@ pub(crate) async fn revoke(
     Ok(cx.responses.no_content())
 }
 
+fn note_grants(request: &mut ApiRequest<'_>, grants: &[Grant]) {
+    let scopes: Scopes = grants.iter().flat_map(|grant| grant.scopes.iter()).collect();
+    request.note("scopes", &scopes.iter().map(Scope::name).collect::<Vec<_>>().join(","));
+    if grants.len() > 1 {
+        let texts: Vec<_> = grants.iter().map(|grant| grant_body(grant).to_string()).collect();
+        request.note("grants", &format!("{texts:?}"));
+    }
+}
+
 fn parse(text: &str) -> Result<NewToken, String> {
     let body: TokenRequestBody = object(text).map_err(|error| excerpt(&error))?;
-    let require = |holds: bool, rule: &str| if holds { Ok(()) } else { Err(rule.to_owned()) };
     let name_rule =
         format!("`name` needs 1 to {} bytes without control characters", Principal::NAME_BYTES_MAX);
     require(Principal::is_name(&body.name), &name_rule)?;
+    let grants = match (body.grants, body.scopes, body.tables, body.key_prefix) {
+        (Some(grants), None, None, None) => parse_grants(grants)?,
+        (None, Some(scopes), tables, key_prefix) => {
+            parse_grant(GrantRequestBody { scopes, tables, key_prefix })?.into()
+        }
+        (None, None, ..) => return Err("a token needs `scopes` or `grants`".to_owned()),
+        (Some(_), ..) => {
+            return Err(
+                "`grants` cannot be combined with `scopes`, `tables` or `key_prefix`".to_owned()
+            );
+        }
+    };
+    let lifetime_s = body.expires_in_s.map(NonZeroU64::get);
+    require(lifetime_s <= Some(LIFETIME_S_MAX), "`expires_in_s` exceeds 100 years; leave it out")?;
+    Ok(NewToken {
+        name: body.name,
+        grants,
+        limits: RequestLimits {
+            requests_per_s: body.requests_per_s_max,
+            connections: body.connections_max,
+        },
+        lifetime: lifetime_s.map(Duration::from_secs),
+    })
+}
+
+fn parse_grants(bodies: Vec<GrantRequestBody>) -> Result<Grants, String> {
+    require(!bodies.is_empty(), "`grants` is empty")?;
+    let mut grants = Vec::new();
+    for (index, body) in bodies.into_iter().enumerate() {
+        grants.push(parse_grant(body).map_err(|fault| format!("`grants[{index}]`: {fault}"))?);
+    }
+    Grants::new(grants).map_err(|error| format!("`grants`: {error}"))
+}
+
+fn parse_grant(body: GrantRequestBody) -> Result<Grant, String> {
     require(!body.scopes.is_empty(), "`scopes` is empty")?;
     let scopes: Vec<Scope> = parse_all(&body.scopes)?;
     let tables: Option<Vec<TablePattern>> = body.tables.as_deref().map(parse_all).transpose()?;
@@ -111,17 +171,11 @@ fn parse(text: &str) -> Result<NewToken, String> {
     )?;
     let key_prefix = body.key_prefix.unwrap_or_default();
     require(key_prefix.len() <= Key::BYTES_MAX, "`key_prefix` is longer than any key")?;
-    let lifetime_s = body.expires_in_s.map(NonZeroU64::get);
-    require(lifetime_s <= Some(LIFETIME_S_MAX), "`expires_in_s` exceeds 100 years; leave it out")?;
-    Ok(NewToken {
-        name: body.name,
-        grants: Grant { scopes: scopes.into_iter().collect(), tables, key_prefix }.into(),
-        limits: RequestLimits {
-            requests_per_s: body.requests_per_s_max,
-            connections: body.connections_max,
-        },
-        lifetime: lifetime_s.map(Duration::from_secs),
-    })
+    Ok(Grant { scopes: scopes.into_iter().collect(), tables, key_prefix })
+}
+
+fn require(holds: bool, rule: &str) -> Result<(), String> {
+    if holds { Ok(()) } else { Err(rule.to_owned()) }
 }
 
 fn parse_all<T: core::str::FromStr<Err: core::fmt::Display>>(
@@ -133,19 +187,30 @@ fn parse_all<T: core::str::FromStr<Err: core::fmt::Display>>(
         .collect()
 }
 
-fn token_body(token: &Token, now_ms: u64) -> Option<TokenBody> {
-    let issued = token.issued.as_ref()?;
-    let Principal { name, grants, limits, .. } = &*issued.principal;
-    let grant = grants.as_slice().first()?;
-    Some(TokenBody {
-        id: token.id.to_string(),
-        name: name.clone(),
+pub(crate) fn grant_body(grant: &Grant) -> GrantBody {
+    GrantBody {
         scopes: grant.scopes.iter().map(|scope| scope.name().to_owned()).collect(),
         tables: grant
             .tables
             .as_ref()
             .map(|all| all.iter().map(|pattern| pattern.as_str().to_owned()).collect()),
         key_prefix: Some(grant.key_prefix.clone()).filter(|prefix| !prefix.is_empty()),
+    }
+}
+
+fn token_body(token: &Token, now_ms: u64) -> Option<TokenBody> {
+    let issued = token.issued.as_ref()?;
+    let Principal { name, grants, limits, .. } = &*issued.principal;
+    // A union of the grants would claim more than the token may do.
+    let GrantBody { scopes, tables, key_prefix } =
+        grants.as_slice().first().map(grant_body).unwrap_or_default();
+    Some(TokenBody {
+        id: token.id.to_string(),
+        name: name.clone(),
+        grants: grants.as_slice().iter().map(grant_body).collect(),
+        scopes,
+        tables,
+        key_prefix,
         created_at: rfc3339::text(issued.at_ms),
         created_in: issued.region.as_str().to_owned(),
         expires_at: token.expires_at_ms.map(rfc3339::text),
@@ -160,6 +225,25 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn a_faulty_grant_is_refused_by_its_place() {
+        let read = json!({"scopes": ["read"]});
+        for (mut body, cause) in [
+            (json!({}), "`scopes` or `grants`"),
+            (json!({"grants": []}), "`grants` is empty"),
+            (json!({"grants": [read], "key_prefix": "a/"}), "cannot be combined"),
+            (json!({"grants": [read, {"scopes": []}]}), "`grants[1]`: `scopes` is empty"),
+            (json!({"grants": [{"scopes": ["read"], "prefix": "a/"}]}), "unknown field `prefix`"),
+            (json!({"grants": vec![&read; Grants::MAX + 1]}), "`grants`: "),
+        ] {
+            body["name"] = json!("a");
+            assert!(
+                parse(&body.to_string()).is_err_and(|detail| detail.contains(cause)),
+                "{cause}"
+            );
+        }
+    }
 
     #[test]
     fn a_request_is_refused_with_the_field_at_fault() {

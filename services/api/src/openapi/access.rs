@@ -16,7 +16,7 @@ pub(super) fn operations() -> Vec<OperationSpec> {
         describe(Route::Tokens, "create_token", "access")
             .method(Verb::Post)
             .summary("Issue a token that holds in every region")
-            .body(json_body("The token's name, grant and limits.", "TokenRequest"))
+            .body(json_body("The token's name, grants and limits.", "TokenRequest"))
             .reply(json(
                 201,
                 "The token is durable here, and known to every region that answers.",
@@ -34,6 +34,12 @@ pub(super) fn operations() -> Vec<OperationSpec> {
             .summary("Revoke a token; a region that is cut off honours it until it hears of that")
             .reply(empty(204, "The token is revoked."))
             .codes(&[Code::NoSuchToken, Code::TooManyTokens, Code::StorageFailed]),
+        describe(Route::Explain, "explain_access", "access")
+            .summary("Say what a token or a JWT may do, and why a call would be refused")
+            .body(json_body("The token and the call. Both are optional.", "ExplainRequest"))
+            .reply(json(200, "The grants, the rules' results, and the verdict.", "Explanation"))
+            .problems(&[JSON_BODY])
+            .codes(&[Code::BadTokenRequest, Code::NoSuchToken]),
         describe(Route::Audit, "list_audit", "access")
             .summary("List the operators' actions in all regions, and their refusals, newest first")
             .parameters(&[&AUDIT])

@@ -95,6 +95,7 @@ fn body_of(schema: &str) -> &'static str {
         "FailoverRequest" => r#"{"from":"us-east","to":"eu-west"}"#,
         "BackupRequest" => r#"{"path":"/var/backups/tombolo/monday"}"#,
         "TokenRequest" => r#"{"name":"shop","scopes":["read","write"],"tables":["users"]}"#,
+        "ExplainRequest" => r#"{"call":{"method":"PUT","path":"/v1/tables/users/items/alice"}}"#,
         "NewMember" => r#"{"region":"sa-east","replication":"127.0.0.1:7433"}"#,
         _ => "",
     }

@@ -43,7 +43,7 @@ const TAGS: [(&str, &str); 8] = [
     ("region", "Inspect and maintain this region"),
     ("links", "Manage the links to other regions"),
     ("members", "Manage the cluster's members"),
-    ("access", "Issue and revoke tokens, and read the audit log"),
+    ("access", "Issue, explain and revoke tokens, and read the audit log"),
     ("pages", "Browse the API reference and the console"),
 ];
 

@@ -22,7 +22,7 @@ use tombolo_bodies::resolvers::{RehearsalBody, ResolversBody};
 use tombolo_bodies::series::SeriesBody;
 use tombolo_bodies::settings::SettingsBody;
 use tombolo_bodies::tables::{CountsBody, IndexBody, IndexesBody, TablesBody};
-use tombolo_bodies::tokens::{NewTokenBody, TokensBody};
+use tombolo_bodies::tokens::{ExplanationBody, NewTokenBody, TokensBody};
 use tombolo_bodies::whole::{ExportPageBody, ImportBody};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
@@ -31,6 +31,7 @@ use utoipa::openapi::schema::Schema;
 use utoipa::{PartialSchema, ToSchema};
 
 use super::{parameters, whole};
+use crate::access::explain::ExplainRequestBody;
 use crate::admin::backups;
 use crate::admin::cluster;
 use crate::admin::homes;
@@ -237,6 +238,8 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<tokens::TokenRequestBody>(&mut all);
     add::<NewTokenBody>(&mut all);
     add::<TokensBody>(&mut all);
+    add::<ExplainRequestBody>(&mut all);
+    add::<ExplanationBody>(&mut all);
     add::<AuditBody>(&mut all);
     add::<ResolversBody>(&mut all);
     add::<tombolo_bodies::redis::RedisKeyBody>(&mut all);

@@ -2,6 +2,7 @@
 
 mod confinement;
 mod ending;
+mod explain;
 mod jwt;
 mod limits;
 mod login;

@@ -87,8 +87,8 @@ async fn a_revoked_token_still_counts_among_the_records() {
         limits: RequestLimits::default(),
         lifetime: None,
     };
-    tokens.create(new()).await.unwrap();
-    let revoked = tokens.create(new()).await.unwrap();
+    running.region().create_token(new()).await.unwrap();
+    let revoked = running.region().create_token(new()).await.unwrap();
     tokens.revoke(revoked.id()).await.unwrap();
     for (name, used, limit) in [("tokens", 1, 10_000), ("token_records", 2, 100_000)] {
         let resource = resource(&running, name).await;

@@ -4,7 +4,7 @@
 
 use askama::Template;
 use serde_json::{Value, json};
-use tombolo_bodies::tokens::{NewTokenBody, TokenBody, TokensBody};
+use tombolo_bodies::tokens::{GrantBody, NewTokenBody, TokenBody, TokensBody};
 use tombolo_replication::access::Scope;
 
 use crate::backend::AdminCall;
@@ -122,18 +122,42 @@ fn tables(cx: &Context) -> Option<Vec<&str>> {
     Some(cx.filled("tables")?.split([',', ' ']).filter(|name| !name.is_empty()).collect())
 }
 
-fn body(cx: &Context) -> Result<Value, Error> {
+/// All grants of a form that lists further ones, or else none.
+fn several_grants(cx: &Context) -> Vec<GrantBody> {
+    let lines = cx.param("grants").unwrap_or_default().lines().map(str::trim);
+    let mut grants: Vec<_> = lines.filter(|line| !line.is_empty()).map(GrantBody::from).collect();
+    let has_first = ["scopes", "tables", "key_prefix"].iter().any(|name| cx.filled(name).is_some());
+    if has_first && !grants.is_empty() {
+        let owned = |names: Vec<&str>| names.into_iter().map(str::to_owned).collect();
+        let first = GrantBody {
+            scopes: owned(cx.params("scopes")),
+            tables: tables(cx).map(owned),
+            key_prefix: cx.filled("key_prefix").map(str::to_owned),
+        };
+        grants.insert(0, first);
+    }
+    grants
+}
+
+fn single_grant(cx: &Context) -> Result<Value, Error> {
     let scopes = cx.params("scopes");
     if scopes.is_empty() {
         return Err(Error::Input("Choose at least one scope.".to_owned()));
     }
-    let mut body = json!({"name": cx.required("name")?.trim(), "scopes": scopes});
+    let mut body = json!({"scopes": scopes});
     if let Some(tables) = tables(cx) {
         body["tables"] = tables.into();
     }
     if let Some(prefix) = cx.filled("key_prefix") {
         body["key_prefix"] = prefix.into();
     }
+    Ok(body)
+}
+
+fn body(cx: &Context) -> Result<Value, Error> {
+    let grants = several_grants(cx);
+    let mut body = if grants.is_empty() { single_grant(cx)? } else { json!({"grants": grants}) };
+    body["name"] = cx.required("name")?.trim().into();
     for name in NUMBERS {
         let Some(text) = cx.filled(name) else { continue };
         let refused = |_| Error::Input(format!("“{name}” must be a whole number."));
@@ -151,16 +175,21 @@ fn expires_in_s(cx: &Context) -> Result<Option<u64>, Error> {
 }
 
 pub(super) fn create_command(cx: &Context) -> ShellCommand {
-    let scopes = cx.params("scopes").join(",");
-    let mut command = cx
-        .command(&["tokens", "create"])
-        .arg(cx.filled("name").map_or("NAME", str::trim))
-        .option("--scopes", if scopes.is_empty() { "SCOPES" } else { &scopes });
-    if let Some(tables) = tables(cx) {
-        command = command.option("--tables", tables.join(","));
+    let mut command =
+        cx.command(&["tokens", "create"]).arg(cx.filled("name").map_or("NAME", str::trim));
+    let grants = several_grants(cx);
+    if grants.is_empty() {
+        let scopes = cx.params("scopes").join(",");
+        command = command.option("--scopes", if scopes.is_empty() { "SCOPES" } else { &scopes });
+        if let Some(tables) = tables(cx) {
+            command = command.option("--tables", tables.join(","));
+        }
+        if let Some(prefix) = cx.filled("key_prefix") {
+            command = command.option("--key-prefix", prefix);
+        }
     }
-    if let Some(prefix) = cx.filled("key_prefix") {
-        command = command.option("--key-prefix", prefix);
+    for grant in grants {
+        command = command.option("--grant", grant.to_string());
     }
     if let Some(seconds) = expires_in_s(cx).transpose() {
         let seconds = seconds.map_or_else(|_| "SECONDS".to_owned(), |seconds| seconds.to_string());

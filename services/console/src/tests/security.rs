@@ -42,6 +42,23 @@ fn a_new_token_omits_empty_fields_and_shows_its_secret_in_the_answer() {
 }
 
 #[test]
+fn further_grants_join_the_first_and_are_all_listed() {
+    run(async {
+        let mock = Mock::healthy();
+        let form = "name=ci&scopes=read&grants=write:a,b:al:1%0D%0A%0D%0A";
+        let grants = json!([{"scopes": ["read"], "tables": null, "key_prefix": null},
+            {"scopes": ["write"], "tables": ["a", "b"], "key_prefix": "al:1"}]);
+        mock.request("/console/tokens/new", Some(form)).await;
+        let body: Value = serde_json::from_slice(&mock.calls.lock().unwrap()[0].body).unwrap();
+        assert_eq!(body, json!({"name": "ci", "grants": grants}));
+        let command = mock.page(&format!("/console/tokens/command?{form}")).await;
+        assert_has(&command, &["--grant", "read:*", "write:a,b:al:1"]);
+        mock.edit(OWN, "tokens", |answer| answer["tokens"][0]["grants"] = grants);
+        assert_has(&mock.page("/console/tokens").await, &["all tables", "a, b", "al:1"]);
+    });
+}
+
+#[test]
 fn a_bad_form_creates_no_token_and_keeps_its_input() {
     run(async {
         let mock = Mock::healthy();

@@ -4,6 +4,7 @@ use core::num::{NonZeroU32, NonZeroU64};
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, value_parser};
+use tombolo_bodies::tokens::GrantBody;
 use tombolo_causality::RegionId;
 use tombolo_settings::ClusterId;
 
@@ -20,6 +21,11 @@ pub(crate) enum TokensSubcommand {
     List,
     /// Create a token that holds in every region, and print it. It is never shown again.
     Create(CreateToken),
+    /// Say what a token or a JWT may do, and why a call is refused. The call is not made.
+    ///
+    /// For example: `tombolo tokens explain @alice.jwt PUT /v1/tables/issues/items/acme%2F1`. It exits with 4 if
+    /// the credential is invalid, or the call is refused.
+    Explain(ExplainToken),
     /// Revoke a token. A region that is cut off honours it until it hears of that.
     Revoke {
         /// The token's id.
@@ -48,7 +54,13 @@ pub(crate) struct CreateToken {
     /// The holder's name in the audit log.
     pub(crate) name: String,
     /// Any of read, write, monitor, operate and administer.
-    #[arg(long, alias = "scope", required = true, value_delimiter = ',', value_name = "A,B")]
+    #[arg(
+        long,
+        alias = "scope",
+        required_unless_present = "grants",
+        value_delimiter = ',',
+        value_name = "A,B"
+    )]
     pub(crate) scopes: Vec<String>,
     /// Names of tables, and starts of names followed by *. The default is all tables.
     #[arg(long, alias = "table", value_delimiter = ',', value_name = "A,B*")]
@@ -56,6 +68,9 @@ pub(crate) struct CreateToken {
     /// The start of every key that the token may use.
     #[arg(long, value_name = "PREFIX")]
     pub(crate) key_prefix: Option<String>,
+    /// One of several grants, such as `read,write:issues:acme/`. Repeat it, in place of the three options above.
+    #[arg(long = "grant", conflicts_with_all = ["scopes", "tables", "key_prefix"], value_name = "SCOPES:TABLES:PREFIX")]
+    pub(crate) grants: Vec<GrantBody>,
     /// The time until the token expires. By default it never does.
     #[arg(long, value_name = "S")]
     pub(crate) expires_in_s: Option<NonZeroU64>,
@@ -65,6 +80,18 @@ pub(crate) struct CreateToken {
     /// The most connections to each region.
     #[arg(long, value_name = "N")]
     pub(crate) connections_max: Option<NonZeroU32>,
+}
+
+/// The arguments of `tombolo tokens explain`.
+#[derive(Debug, Args)]
+pub(crate) struct ExplainToken {
+    /// A token, a JWT, or @FILE with one. An administrator can give a token's name or id. The default is --token.
+    pub(crate) credential: Option<String>,
+    /// The method and the path of a REST call.
+    pub(crate) call: Vec<String>,
+    /// The body of that call, if it is a transaction, a batch or a read of several items.
+    #[arg(long, value_name = "JSON|@FILE")]
+    pub(crate) body: Option<String>,
 }
 
 /// The arguments of `tombolo audit`.

@@ -1,6 +1,8 @@
-//! `tombolo tokens` lists, creates and revokes tokens.
+//! `tombolo tokens` lists, creates, explains and revokes tokens.
 //!
 //! A new token stands alone on standard output, so that a script can keep it. Remarks go to standard error.
+
+mod explain;
 
 use std::path::Path;
 use std::sync::mpsc::sync_channel;
@@ -10,7 +12,7 @@ use std::time::Duration;
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde_json::json;
 use tombolo_actors::NewToken;
-use tombolo_bodies::tokens::{NewTokenBody, TokenBody, TokensBody};
+use tombolo_bodies::tokens::{GrantBody, NewTokenBody, TokensBody};
 use tombolo_replication::access::{Grants, Principal, RequestLimits, TokenId};
 use tombolo_server::logging::print_note;
 use tombolo_storage::{token_file, with_causes};
@@ -30,6 +32,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TokensArgs) -> Result
     match &arguments.action {
         None | Some(TokensSubcommand::List) => reports::print(cx, PATH, tabulate),
         Some(TokensSubcommand::Create(arguments)) => create(cx, arguments),
+        Some(TokensSubcommand::Explain(arguments)) => explain::run(cx, arguments),
         Some(TokensSubcommand::Revoke { id }) => {
             // Of a pasted token, even a damaged one, only the id goes into the path, which is logged.
             let id = id.split('_').find(|part| part.parse::<TokenId>().is_ok()).unwrap_or(id);
@@ -51,27 +54,49 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TokensArgs) -> Result
 
 fn tabulate(TokensBody { tokens }: TokensBody) -> Grid<6> {
     let mut grid = Grid::new(["ID", "NAME", "SCOPES", "TABLES", "KEY PREFIX", "EXPIRES"]);
-    for TokenBody { id, name, scopes, tables, key_prefix, expires_at, expired, .. } in tokens {
-        let tables = tables.map_or("*".to_owned(), |tables| tables.join(","));
-        let expires =
-            expires_at.unwrap_or("never".to_owned()) + if expired { " (expired)" } else { "" };
-        let cells =
-            [id, name, scopes.join(","), tables, key_prefix.unwrap_or("-".to_owned()), expires];
-        grid.row(cells.map(|cell| plain(&cell)));
+    for token in tokens {
+        let remark = if token.expired { " (expired)" } else { "" };
+        let expires = format!("{}{remark}", token.expires_at.as_deref().unwrap_or("never"));
+        for grant in token.all_grants() {
+            let [scopes, tables, prefix] = grant_cells(&grant);
+            grid.row([
+                plain(&token.id),
+                plain(&token.name),
+                scopes,
+                tables,
+                prefix,
+                plain(&expires),
+            ]);
+        }
     }
     grid
 }
 
+fn grant_cells(GrantBody { scopes, tables, key_prefix }: &GrantBody) -> [String; 3] {
+    let list = |names: &[String]| {
+        if names.is_empty() { "(none)".to_owned() } else { plain(&names.join(",")) }
+    };
+    [
+        list(scopes),
+        tables.as_deref().map_or("*".to_owned(), list),
+        plain(key_prefix.as_deref().unwrap_or("-")),
+    ]
+}
+
 fn create(cx: &mut CommandContext<'_>, arguments: &CreateToken) -> Result<(), CliError> {
-    let body = json!({
+    let mut body = json!({
         "name": arguments.name,
-        "scopes": arguments.scopes,
         "tables": arguments.tables,
         "key_prefix": arguments.key_prefix,
         "expires_in_s": arguments.expires_in_s,
         "requests_per_s_max": arguments.requests_per_s_max,
         "connections_max": arguments.connections_max,
     });
+    if arguments.grants.is_empty() {
+        body["scopes"] = json!(arguments.scopes);
+    } else {
+        body["grants"] = json!(arguments.grants);
+    }
     let admin = cx.options.admin();
     let reply = cx
         .client

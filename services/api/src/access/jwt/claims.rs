@@ -4,12 +4,14 @@ use core::num::NonZeroU32;
 
 use serde_json::{Map, Value};
 use tombolo_replication::Key;
-use tombolo_replication::access::{Grant, Principal, RequestLimits, Scope, TablePattern};
+use tombolo_replication::access::{Grant, Grants, Principal, RequestLimits, Scope, TablePattern};
 use tombolo_settings::{Jwt, PrefixTemplate};
 
+use super::rules::{self, TOO_MANY_GRANTS};
 use crate::problem::BadCredential;
 
-pub(super) const OTHER_AUDIENCE: BadCredential = BadCredential::Jwt("is for another audience");
+pub(super) const OTHER_AUDIENCE: BadCredential =
+    BadCredential::Jwt("is for another audience than jwt.audience");
 
 pub(super) type Claims = Map<String, Value>;
 
@@ -31,7 +33,7 @@ pub(super) fn check(settings: &Jwt, claims: &Claims) -> Result<(), BadCredential
     Ok(())
 }
 
-fn is_among(value: &Value, accepted: &[String]) -> bool {
+pub(super) fn is_among(value: &Value, accepted: &[String]) -> bool {
     match value {
         Value::String(text) => accepted.contains(text),
         Value::Bool(_) | Value::Number(_) => accepted.contains(&value.to_string()),
@@ -45,40 +47,48 @@ pub(super) fn principal(settings: &Jwt, claims: &Claims) -> Result<Principal, Ba
     let subject = claims.get("sub").and_then(Value::as_str).filter(|it| !it.is_empty());
     let id = subject.map(|subject| format!("jwt:{subject}")).filter(|id| Principal::is_name(id));
     let id = id.ok_or(BadCredential::Jwt("has an empty, long or unprintable subject"))?;
-    let scopes = settings
-        .scopes
-        .iter()
-        .copied()
-        .filter(|scope| has_scope(settings, claims, *scope))
-        .collect();
-    let tables = match words(claims, &settings.tables_claim) {
-        None => settings.tables.clone(),
-        Some(named) => {
-            let named: Vec<TablePattern> = named.iter().filter_map(|it| it.parse().ok()).collect();
-            let both =
-                named.iter().flat_map(|one| settings.tables.iter().filter_map(|it| it.meet(one)));
-            both.cloned().collect()
-        }
+    let grants = if settings.rules.0.is_empty() {
+        single_grant(settings, claims)?.into()
+    } else {
+        let results = rules::apply(settings, claims)?;
+        let grants = results.into_iter().flat_map(|result| result.grants);
+        Grants::new(grants.collect()).map_err(|_| TOO_MANY_GRANTS)?
     };
-    if tables.len() > Grant::TABLES_MAX {
-        return Err(BadCredential::Jwt("names too many tables"));
-    }
-    let key_prefix = key_prefix(&settings.key_prefix, claims);
-    let key_prefix =
-        key_prefix.ok_or(BadCredential::Jwt("lacks a fitting claim for jwt.key_prefix"))?;
     let limits = RequestLimits {
         requests_per_s: NonZeroU32::new(settings.requests_per_s_max),
         connections: NonZeroU32::new(settings.connections_max),
     };
-    Ok(Principal {
-        name: id.clone(),
-        id,
-        grants: Grant { scopes, tables: Some(tables), key_prefix }.into(),
-        limits,
+    Ok(Principal { name: id.clone(), id, grants, limits })
+}
+
+/// Returns the grant of settings without rules.
+fn single_grant(settings: &Jwt, claims: &Claims) -> Result<Grant, BadCredential> {
+    let scopes =
+        settings.scopes.iter().copied().filter(|scope| has_scope(settings, claims, *scope));
+    Ok(Grant {
+        scopes: scopes.collect(),
+        tables: Some(picked_tables(settings, claims, &settings.tables)?),
+        key_prefix: key_prefix(&settings.key_prefix, claims)?,
     })
 }
 
-fn has_scope(settings: &Jwt, claims: &Claims, scope: Scope) -> bool {
+/// Returns those of `allowed` that `jwt.tables_claim` picks.
+pub(super) fn picked_tables(
+    settings: &Jwt,
+    claims: &Claims,
+    allowed: &[TablePattern],
+) -> Result<Vec<TablePattern>, BadCredential> {
+    let Some(named) = words(claims, &settings.tables_claim) else { return Ok(allowed.to_vec()) };
+    let named: Vec<TablePattern> = named.iter().filter_map(|word| word.parse().ok()).collect();
+    let both = named.iter().flat_map(|one| allowed.iter().filter_map(|other| other.meet(one)));
+    let tables: Vec<_> = both.cloned().collect();
+    if tables.len() > Grant::TABLES_MAX {
+        return Err(BadCredential::Jwt("names too many tables"));
+    }
+    Ok(tables)
+}
+
+pub(super) fn has_scope(settings: &Jwt, claims: &Claims, scope: Scope) -> bool {
     let sources = &settings.scopes_claim.0;
     let names = &settings.scope_names.0;
     let means_scope = |word: &str| match names.get(word) {
@@ -90,7 +100,7 @@ fn has_scope(settings: &Jwt, claims: &Claims, scope: Scope) -> bool {
 }
 
 /// Returns the claim `name`. If no claim has that whole name, any of its dots may lead into an object.
-fn claim<'a>(claims: &'a Claims, name: &str) -> Option<&'a Value> {
+pub(super) fn claim<'a>(claims: &'a Claims, name: &str) -> Option<&'a Value> {
     claims.get(name).or_else(|| {
         let mut dots = name.match_indices('.');
         dots.find_map(|(dot, _)| claim(claims.get(&name[..dot])?.as_object()?, &name[dot + 1..]))
@@ -106,21 +116,26 @@ fn words<'a>(claims: &'a Claims, name: &str) -> Option<Vec<&'a str>> {
     })
 }
 
-fn key_prefix(
-    PrefixTemplate { start, claim: named }: &PrefixTemplate,
-    claims: &Claims,
-) -> Option<String> {
-    let prefix = match named {
-        None => start.clone(),
-        Some((name, end)) => {
-            let value = claim(claims, name)?.as_str().filter(|value| !value.is_empty())?;
-            // Otherwise the keys of `al/x` would lie among those of `al`.
-            let is_closed =
-                end.is_empty() || format!("{value}{end}").find(end) == Some(value.len());
-            is_closed.then(|| format!("{start}{value}{end}"))?
+fn key_prefix(template: &PrefixTemplate, claims: &Claims) -> Result<String, BadCredential> {
+    let mut prefix = template.start.clone();
+    for (name, end) in &template.claims {
+        let value = claim(claims, name).and_then(Value::as_str).filter(|value| !value.is_empty());
+        let value = value.ok_or(BadCredential::Jwt(
+            "needs a string for each claim in jwt.key_prefix; only jwt.rules take arrays and numbers",
+        ))?;
+        let part = format!("{value}{end}");
+        // Otherwise the keys of `al/x` would lie among those of `al`.
+        if !end.is_empty() && part.find(end) != Some(value.len()) {
+            return Err(BadCredential::Jwt(
+                "has a claim that holds its separator in jwt.key_prefix",
+            ));
         }
-    };
-    (prefix.len() <= Key::BYTES_MAX).then_some(prefix)
+        prefix.push_str(&part);
+    }
+    if prefix.len() > Key::BYTES_MAX {
+        return Err(BadCredential::Jwt("makes jwt.key_prefix longer than any key"));
+    }
+    Ok(prefix)
 }
 
 #[cfg(test)]
@@ -166,9 +181,7 @@ mod tests {
             [("Shop Admin", &[Scope::Read][..]), ("shop admin", &[]), ("write", &[])]
         {
             let claims = json!({"sub": "al", "access": {"shop.example": {"roles": [role]}}});
-            let grant =
-                principal(&settings, claims.as_object().unwrap()).unwrap().grants.as_slice()[0]
-                    .clone();
+            let grant = single_grant(&settings, claims.as_object().unwrap()).unwrap();
             assert_eq!(grant.scopes.iter().collect::<Vec<_>>(), scopes, "{role}");
         }
     }

@@ -71,6 +71,7 @@ routes! {
     ConflictDismiss = api("/v1/conflicts/{id}/dismiss").post(Settle).with(&[NeedsData]);
     ConflictUndo = api("/v1/conflicts/{id}/undo").post(Settle).with(&[NeedsData]);
     Region = api("/v1/region").get(State);
+    Explain = api("/v1/access/explain").post(Any).with(&[ChangesNothing]);
     Live = api("/livez").get(Open);
     Ready = api("/readyz").get(Open);
 

@@ -8,6 +8,7 @@ use tombolo_datatypes::SettleAction;
 
 use super::console_backend::ConsoleBackend;
 use super::{Api, ApiState};
+use crate::access::explain;
 use crate::admin::links::{self, LinkAction};
 use crate::admin::{
     agreement, audit, backups, cluster, digests, events, homes, members, redis_key, region,
@@ -117,6 +118,7 @@ impl Api {
                 let id = request.path_value(Variable::Token).unwrap_or_default();
                 Box::pin(tokens::revoke(cx, request, id)).await
             }
+            Route::Explain => Box::pin(explain::post(cx, request, access)).await,
             Route::Audit => Box::pin(audit::list(cx, request)).await,
             Route::Failover => Box::pin(homes::fail_over_all(cx, request)).await,
             Route::Promotion => Box::pin(agreement::promote(cx)).await,

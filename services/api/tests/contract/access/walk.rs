@@ -14,7 +14,7 @@ const STATE: &str = "monitor operate";
 const OPEN: &str = "nobody read write monitor operate";
 
 /// Methods, a path, and the callers beside `administer` who may make the call.
-const RULES: [(&str, &str, &str); 63] = [
+const RULES: [(&str, &str, &str); 64] = [
     ("GET", "/livez", OPEN),
     ("GET", "/readyz", OPEN),
     ("GET", "/", ANY),
@@ -24,6 +24,7 @@ const RULES: [(&str, &str, &str); 63] = [
     ("GET", "/console", ANY),
     ("GET", "/console.js", ANY),
     ("GET POST", "/console/{page}", ANY),
+    ("POST", "/v1/access/explain", ANY),
     ("GET", "/v1/tables", ANY),
     ("GET", "/v1/tables/{table}", ANY),
     ("PUT PATCH DELETE", "/v1/tables/{table}", ""),

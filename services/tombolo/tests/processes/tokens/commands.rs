@@ -44,6 +44,12 @@ fn a_secure_demo_serves_https_and_its_token_manages_others() {
     let help = String::from_utf8(help).unwrap();
     assert!(help.contains("TOMBOLO_TOKEN") && !help.contains(secret(&token)), "{help}");
 
+    let member = run(&token, "tokens create al --grant read:a --grant write:a,b:al:").out;
+    assert_eq!(run(&token, "tokens").out.matches(id(&member)).count(), 2);
+    run(&token, "tokens explain al PUT /v1/tables/b/items/al:1").expect(0);
+    let call = format!("tokens explain {} PUT /v1/tables/a/items/bo:1", member.trim_end());
+    assert!(run(&token, &call).expect(4).out.contains("bo:1 is refused"));
+
     assert!(run(app, "tokens list").expect(4).errors.contains("forbidden"));
     run(&token, "tokens revoke nobody").expect(3);
     // A pasted token may lack its first letter.

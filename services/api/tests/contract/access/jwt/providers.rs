@@ -11,8 +11,10 @@ use serde_json::{Value, json};
 use tombolo_settings::{Jwt, Settings};
 
 use super::{BASE64, Secured, SigningKey, publish};
+use crate::access::explain::{explain, is_allowed};
 
 const PAGE: &str = include_str!("../../../../../../docs/use-with/identity-providers.md");
+const RULES_PAGE: &str = include_str!("../../../../../../docs/build/rules.md");
 const USER: &str = "7d1c0a52-3f4e-4b6a-9c1d-2e8f5a6b7c90";
 
 // The statuses of a read and a write of the user's own item.
@@ -23,7 +25,11 @@ const REFUSED: [u16; 2] = [401, 401];
 
 /// Returns the first settings below `heading`.
 fn documented(heading: &str) -> Jwt {
-    let (_, section) = PAGE.split_once(&format!("\n## {heading}\n")).unwrap();
+    documented_in(PAGE, heading)
+}
+
+fn documented_in(page: &str, heading: &str) -> Jwt {
+    let (_, section) = page.split_once(&format!("\n## {heading}\n")).unwrap();
     let block = section.split("```").nth(1).unwrap().strip_prefix("toml").unwrap();
     let file = format!("region = {{ name = 'a', data_dir = '/a' }}\nsecurity.tokens = true{block}");
     Settings::parse(&file, Path::new(heading), []).unwrap().jwt
@@ -201,4 +207,38 @@ async fn supabase_lets_in_neither_guests_nor_its_shared_secret() {
         (key.sign_message(&message("HS256", &claims)), REFUSED),
     ];
     check(documented("Supabase"), &keys, &format!("{USER}:"), &cases).await;
+}
+
+#[actix_rt::test]
+async fn under_the_manuals_rules_members_read_their_organization_and_write_their_own_keys() {
+    let (jwks, _) = publish(json!({"keys": [rsa_jwk(&json!({}))]}).to_string());
+    let jwt = Jwt { jwks, ..documented_in(RULES_PAGE, "Members and admins") };
+    let secured = Secured::start_with(|settings| settings.jwt = jwt).await;
+    secured.root.define("issues", r#"{"type":"document"}"#).await;
+    let claims = json!({"iss": "https://id.example/", "aud": "tombolo", "sub": "alice", "org": "acme", "role": "member"});
+    let user = |changes: &Value| {
+        secured.anonymous().at(secured.running.api).bearing(&rs256(&changed(&claims, changes)))
+    };
+    for (changes, method, key, expected) in [
+        (json!({}), "GET", "acme/bob/1", true),
+        (json!({}), "PUT", "acme/alice/1", true),
+        (json!({}), "PUT", "acme/bob/1", false),
+        (json!({}), "GET", "globex/alice/1", false),
+        (json!({"role": "admin"}), "PUT", "acme/bob/1", true),
+        (json!({"role": "admin"}), "PUT", "globex/bob/1", false),
+        (json!({"org": ["acme", "globex"]}), "PUT", "globex/alice/1", true),
+        (json!({"org": "acme/bob", "role": "admin"}), "PUT", "acme/bob/1", false),
+        (json!({"org": null}), "GET", "acme/alice/1", false),
+        (json!({"scope": "read"}), "PUT", "acme/alice/1", false),
+    ] {
+        let path = format!("/v1/tables/issues/items/{key}");
+        assert_eq!(
+            is_allowed(&user(&changes), method, &path, "{}").await,
+            expected,
+            "{changes} {key}"
+        );
+    }
+    let answer = explain(&user(&json!({})), json!({})).await.json();
+    assert!(RULES_PAGE.contains(answer["rules"][2]["reasons"][0].as_str().unwrap()), "{answer}");
+    secured.stop().await;
 }

@@ -1,0 +1,187 @@
+//! The rules turn a JWT's claims into grants: `{org}/{teams}/` gives `acme/red/` and `acme/blue/`.
+//!
+//! Users often choose the names in their claims. The organization `acme/red` must not get that team's keys, so a value
+//! that holds a separator gives no prefix. A rule that does not fit grants nothing, and the others still apply.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use tombolo_replication::Key;
+use tombolo_replication::access::{Grant, Grants, Scope, Scopes};
+use tombolo_settings::{Jwt, JwtRule};
+
+use super::claims::{Claims, claim, has_scope, is_among, picked_tables};
+use crate::problem::{BadCredential, excerpt};
+
+pub(super) const TOO_MANY_GRANTS: BadCredential =
+    BadCredential::Jwt("gets too many key prefixes from jwt.rules; its arrays must be shorter");
+
+/// The result of one rule for one JWT.
+#[derive(Debug)]
+pub(crate) struct RuleResult {
+    pub(crate) grants: Vec<Grant>,
+    /// The reasons why it grants less than it could. The holder may read them, so they name no value of `when`.
+    pub(crate) reasons: Vec<String>,
+}
+
+/// One rule while it is applied.
+struct Evaluation<'a> {
+    settings: &'a Jwt,
+    rule: &'a JwtRule,
+    claims: &'a Claims,
+    reasons: Vec<String>,
+}
+
+/// Returns the result of each rule.
+pub(super) fn apply(settings: &Jwt, claims: &Claims) -> Result<Vec<RuleResult>, BadCredential> {
+    let claimed = claimed_scopes(settings, claims);
+    let mut results = Vec::new();
+    let mut room = Grants::MAX;
+    for rule in &settings.rules.0 {
+        let mut evaluation = Evaluation { settings, rule, claims, reasons: Vec::new() };
+        let grants = evaluation.grants(claimed)?;
+        room = room.checked_sub(grants.len()).ok_or(TOO_MANY_GRANTS)?;
+        results.push(RuleResult { grants, reasons: evaluation.reasons });
+    }
+    Ok(results)
+}
+
+/// Returns the scopes to which the JWT confines itself.
+fn claimed_scopes(settings: &Jwt, claims: &Claims) -> Scopes {
+    let named: Scopes =
+        Scope::ALL.into_iter().filter(|scope| has_scope(settings, claims, *scope)).collect();
+    // Most providers send no `scope`, or one such as `openid email`, which says nothing about this store.
+    let is_silent = named == Scopes::default() && !settings.has_custom_scopes();
+    if is_silent { Scopes::of(Scope::Administer) } else { named }
+}
+
+impl<'a> Evaluation<'a> {
+    fn grants(&mut self, claimed: Scopes) -> Result<Vec<Grant>, BadCredential> {
+        if !self.meets_conditions() {
+            return Ok(Vec::new());
+        }
+        let scopes = self.scopes(claimed);
+        let tables = picked_tables(self.settings, self.claims, &self.rule.tables)?;
+        if !self.rule.tables.iter().all(|table| tables.contains(table)) {
+            let name = &self.settings.tables_claim;
+            self.reasons.push(format!("the claim {name:?} leaves out tables of the rule"));
+        }
+        if scopes == Scopes::default() || tables.is_empty() {
+            return Ok(Vec::new());
+        }
+        let grant = |key_prefix| Grant { scopes, tables: Some(tables.clone()), key_prefix };
+        Ok(self.prefixes()?.into_iter().map(grant).collect())
+    }
+
+    fn meets_conditions(&mut self) -> bool {
+        for (name, accepted) in &self.rule.when.0 {
+            let Some(value) = self.claim(name) else { return false };
+            if !is_among(value, accepted) {
+                let value = excerpt(&value.to_string());
+                self.reasons.push(format!("`when` does not accept {value} for the claim {name:?}"));
+                return false;
+            }
+        }
+        true
+    }
+
+    fn scopes(&mut self, claimed: Scopes) -> Scopes {
+        let granted: Scopes = self.rule.scopes.iter().copied().collect();
+        let mut lacking = granted.iter().filter(|scope| !claimed.allows(*scope));
+        let Some(scope) = lacking.next() else { return granted };
+        let name = self.settings.scopes_claim.0.join("\" or \"");
+        self.reasons.push(format!("the claim \"{name}\" does not give the scope {scope}"));
+        claimed.iter().filter(|scope| granted.allows(*scope)).collect()
+    }
+
+    /// Returns one prefix for each combination of the claims' values.
+    fn prefixes(&mut self) -> Result<Vec<String>, BadCredential> {
+        let template = &self.rule.key_prefix;
+        let values: Vec<_> = template.claims.iter().map(|(name, _)| self.values(name)).collect();
+        match values.iter().map(BTreeSet::len).fold(1, usize::saturating_mul) {
+            0 => return Ok(Vec::new()),
+            count if count > Grants::MAX => return Err(TOO_MANY_GRANTS),
+            _ => {}
+        }
+        let mut prefixes = vec![template.start.clone()];
+        let mut is_too_long = false;
+        for ((_, end), values) in template.claims.iter().zip(&values) {
+            for start in std::mem::take(&mut prefixes) {
+                for value in values {
+                    if start.len() + value.len() + end.len() <= Key::BYTES_MAX {
+                        prefixes.push(format!("{start}{value}{end}"));
+                    } else {
+                        is_too_long = true;
+                    }
+                }
+            }
+        }
+        if is_too_long {
+            self.reasons.push("the claims make a prefix longer than any key".to_owned());
+        }
+        Ok(prefixes)
+    }
+
+    /// Returns the values of a claim that may stand in a prefix.
+    fn values(&mut self, name: &str) -> BTreeSet<String> {
+        let mut values = BTreeSet::new();
+        let Some(value) = self.claim(name) else { return values };
+        let elements = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        let separators = self.separators(name);
+        let mut unfit = elements.is_empty().then_some((value, "is empty"));
+        for element in elements {
+            match prefix_part(element, &separators) {
+                Ok(part) => drop(values.insert(part)),
+                Err(fault) => unfit = unfit.or(Some((element, fault))),
+            }
+        }
+        if let Some((value, fault)) = unfit {
+            let value = excerpt(&value.to_string());
+            self.reasons.push(format!("the value {value} of the claim {name:?} {fault}"));
+        }
+        values
+    }
+
+    /// Returns the characters that follow the claim in any rule for these tables. Beside `{org}/`, the rule
+    /// `{org}:` must not take `acme/x` either.
+    fn separators(&self, name: &str) -> Vec<char> {
+        let shares_table = |other: &JwtRule| {
+            other
+                .tables
+                .iter()
+                .any(|theirs| self.rule.tables.iter().any(|own| own.meet(theirs).is_some()))
+        };
+        let mut separators = Vec::new();
+        for other in &self.settings.rules.0 {
+            let uses = other.key_prefix.claims.iter().filter(|(used, _)| used == name);
+            for separator in uses.filter_map(|(_, end)| end.chars().next()) {
+                if !separators.contains(&separator) && shares_table(other) {
+                    separators.push(separator);
+                }
+            }
+        }
+        separators
+    }
+
+    fn claim(&mut self, name: &str) -> Option<&'a Value> {
+        let value = claim(self.claims, name);
+        if value.is_none() {
+            self.reasons.push(format!("the JWT has no claim {name:?}"));
+        }
+        value
+    }
+}
+
+fn prefix_part(value: &Value, separators: &[char]) -> Result<String, &'static str> {
+    let part = match value {
+        Value::String(text) if text.is_empty() => return Err("is empty"),
+        Value::String(text) => text.clone(),
+        // A larger number is rounded, so that two tenants could get the same one.
+        Value::Number(number) if number.is_i64() || number.is_u64() => number.to_string(),
+        _ => return Err("is neither a string nor a whole number"),
+    };
+    if part.contains(separators) { Err("holds a separator") } else { Ok(part) }
+}
+
+#[cfg(test)]
+mod tests;
