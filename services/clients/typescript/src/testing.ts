@@ -5,7 +5,7 @@
 /// <reference types="node" />
 
 import { spawn } from "node:child_process";
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./shapes.js";
@@ -69,7 +69,7 @@ function supervise(binary: string): Supervisor {
     });
     // A write fails only if the process has ended, and `ended` gives the cause.
     child.stdin.on("error", () => undefined);
-    const handles = [child, child.stdout as Socket];
+    const handles = child.stdout instanceof Socket ? [child, child.stdout] : [child];
     let calls = 0;
 
     async function keepingAlive<T>(promise: Promise<T>): Promise<T> {
