@@ -107,7 +107,7 @@ fn every_operator_pays_for_a_large_value() {
         (json!({"l": {"$elemMatch": {"$lt": 0}}}), "/l/$elemMatch/$lt"),
         (json!({"o": {"$keyMapMatch": {"$eq": "b"}}}), "/o/$keyMapMatch"),
     ] {
-        let selector = Selector::parse(&json!({"$or": vec![term; 20]}).to_string()).unwrap();
+        let selector = Selector::parse(&json!({"$or": vec![term; 16]}).to_string()).unwrap();
         let error = selector.matches(&value, &mut Steps::with_item_max(20_000)).unwrap_err();
         assert!(error.place.ends_with(&format!("{place}\"")), "{error:?}");
     }
