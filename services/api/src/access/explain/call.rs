@@ -92,7 +92,12 @@ impl CallBody {
             request.path_value(Variable::Key).is_some() || route.has(Property::KeyInQuery);
         match (route, rule, &self.body) {
             (_, Rule::Scope(scope), _) if names_item => {
-                grants.check(scope, &table, request.key(cx)?.as_str())?;
+                let key = request.key(cx)?;
+                grants.check(scope, &table, key.as_str())?;
+                // A Redis command reads the key that it writes.
+                if route == Route::RedisKey {
+                    grants.check(Scope::Read, &table, key.as_str())?;
+                }
             }
             (Route::Changes | Route::Conflicts, Rule::Scope(scope), _) => {
                 if let Some(table) = request.query().non_empty("table")? {

@@ -30,18 +30,20 @@ pub(super) async fn is_allowed(caller: &Caller, method: &str, path: &str, body: 
 /// Returns the path and the body of a call on that item.
 fn fill(template: &str, table: &str, key: &str) -> (String, String) {
     let path = template.replace("{table}", table).replace("{key}", key).replace(['{', '}'], "");
-    let (query, body) =
-        match template.trim_start_matches("/v1/").trim_start_matches("tables/{table}/") {
-            "item" | "item/history" => (format!("?key={key}"), json!({"set": {"/a": 1}})),
-            "items/{key}" => (String::new(), json!({"set": {"/a": 1}})),
-            "changes" | "conflicts" | "digests" => (format!("?table={table}"), Value::Null),
-            "reads" => (String::new(), json!({"reads": [{"table": table, "key": key}]})),
-            "transactions" | "batch" | "batch/dry-run" => {
-                let read = json!({"table": "issues", "key": "acme/0", "check": true});
-                (String::new(), json!({"writes": [read, {"table": table, "key": key, "put": {}}]}))
-            }
-            _ => (String::new(), Value::Null),
-        };
+    let (query, body) = match template
+        .trim_start_matches("/v1/")
+        .trim_start_matches("tables/{table}/")
+    {
+        "item" | "item/history" | "redis-key" => (format!("?key={key}"), json!({"set": {"/a": 1}})),
+        "items/{key}" => (String::new(), json!({"set": {"/a": 1}})),
+        "changes" | "conflicts" | "digests" => (format!("?table={table}"), Value::Null),
+        "reads" => (String::new(), json!({"reads": [{"table": table, "key": key}]})),
+        "transactions" | "batch" | "batch/dry-run" => {
+            let read = json!({"table": "issues", "key": "acme/0", "check": true});
+            (String::new(), json!({"writes": [read, {"table": table, "key": key, "put": {}}]}))
+        }
+        _ => (String::new(), Value::Null),
+    };
     (path + &query, if body.is_null() { String::new() } else { body.to_string() })
 }
 
@@ -72,6 +74,10 @@ async fn the_verdict_on_every_call_is_that_of_the_real_call() {
         let mut calls = items.map(|(table, key)| fill(template, table, key)).to_vec();
         calls.dedup();
         for method in operations.as_object().unwrap().keys() {
+            // This call checks its key in the Redis server, which these regions lack.
+            if method == "patch" && template.ends_with("/redis-key") {
+                continue;
+            }
             for (path, body) in &calls {
                 verdicts.push(is_allowed(&member, &method.to_uppercase(), path, body).await);
             }
