@@ -58,7 +58,7 @@ use tombolo_storage::View;
 pub use self::access::GrantedKey;
 pub use self::answer::Answered;
 use self::call::{ClientCall, Served};
-pub use self::changes::Subscription;
+pub use self::changes::{FeedSelection, Selected, Subscription};
 pub use self::commands::{Commands, Executed};
 pub use self::dry_run::AcceptedWrite;
 pub use self::local_documents::LocalDocuments;

@@ -112,6 +112,8 @@ pub struct ChangeBody<V> {
     /// True if the table was dropped. Such a change has no key.
     #[serde(default)]
     pub dropped: bool,
+    /// False if the item fails the request's filter. Such a change has no value.
+    pub matches: Option<bool>,
     pub key: Option<String>,
     /// The type of a Redis value.
     pub r#type: Option<String>,

@@ -9,7 +9,7 @@ mod cursor;
 use core::time::Duration;
 
 use tombolo_causality::VersionVector;
-use tombolo_datatypes::WriteId;
+use tombolo_datatypes::{Projection, Selector, WriteId};
 
 pub use self::builder::BatchBuilder;
 pub use self::cursor::{FeedCursor, Gap};
@@ -56,6 +56,10 @@ pub struct FeedQuery {
     pub wait: Duration,
     /// The items that get one entry for several changes.
     pub one_entry: OneEntry,
+    /// The condition under which an entry shows its value.
+    pub filter: Option<Selector>,
+    /// The members that a value keeps, or `None` for all.
+    pub fields: Option<Projection>,
 }
 
 /// One page of the feed.
@@ -67,6 +71,9 @@ pub struct FeedPage {
     pub next: VersionVector,
     /// False if the page covers all changes that the region had when the call began.
     pub has_more: bool,
+    /// The time by which the region judges deadlines. Only a page of [`OneEntry::PerItem`] that has no more has it.
+    /// That page shows its items exactly as of `next`.
+    pub time_ms: Option<u64>,
 }
 
 /// One changed item, or one dropped table.
@@ -80,6 +87,8 @@ pub struct FeedEntry {
     pub written: WriteId,
     /// The item as of the change or later, or `None` if the change dropped the table.
     pub item: Option<Item>,
+    /// True if the item exists and fails the query's filter. It then has no value.
+    pub is_unmatched: bool,
 }
 
 /// The entries that one consumer wants and may read.

@@ -4,18 +4,21 @@
 //! call: a position, a session or a read level makes it wait until it has their changes.
 
 mod page;
+mod selection;
 
 use std::sync::Arc;
 
 use tokio::time::{Instant, timeout_at};
+use tombolo_causality::VersionVector;
 use tombolo_protocol::Probe;
 use tombolo_replication::access::Scope;
-use tombolo_replication::feed::{FeedBatch, FeedFilter, FeedPage, FeedQuery, Since};
+use tombolo_replication::feed::{FeedBatch, FeedFilter, FeedPage, FeedQuery, OneEntry, Since};
 use tombolo_replication::read_level::ReadSource;
 use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Consistency, TableDefinition};
 
-use self::page::LoadedPage;
+use self::page::{Extension, LoadedPage};
+pub use self::selection::{FeedSelection, Selected};
 use super::call::Served;
 use super::{Client, find_table};
 use crate::error::{RequestError, RouteError};
@@ -45,15 +48,44 @@ impl Client<'_> {
         guarantees: Guarantees,
     ) -> Result<FeedPage, RequestError> {
         let region = self.region;
+        let wait = async |_: &FeedFilter, position: &mut VersionVector| {
+            region.await_changes(position).await
+        };
+        self.changes_with(query, guarantees, wait).await
+    }
+
+    /// Works like [`Self::changes`], and calls `wait` for a change after a position. That may move the position past
+    /// changes that the filter leaves out, and must be cancel safe.
+    pub async fn changes_with(
+        &mut self,
+        query: &FeedQuery,
+        guarantees: Guarantees,
+        wait: impl AsyncFn(&FeedFilter, &mut VersionVector) -> Result<(), RequestError>,
+    ) -> Result<FeedPage, RequestError> {
+        let region = self.region;
         let deadline = Instant::now() + query.wait;
         let known = Arc::clone(region.view().vector());
         let (filter, first) = self.begin_feed(query, guarantees).await?;
-        let (batch, _permit) = await_entries(region, first, &filter, query.limit, deadline).await?;
-        // A page that ends early may owe an entry which has moved beyond `known`.
-        let end = batch.next.clone();
-        let LoadedPage { entries, next, .. } = self.load_page(batch).await?;
+        let limit = query.limit;
+        let (batch, _permit) =
+            await_entries(region, first, &filter, limit, &known, deadline, wait).await?;
+        let is_latest = query.one_entry == OneEntry::PerItem;
+        let extension =
+            (is_latest && batch.next.descends(&known)).then_some(Extension { filter, limit });
+        let now_ms = self.context.expiry_ms(region);
+        let mut page = self.load_page(batch, extension).await?;
+        if let Some(selection) = FeedSelection::of(query) {
+            page.select(region, selection).await?;
+        }
+        let LoadedPage { entries, next, goal, .. } = page;
         region.metrics().feed_entries.inc_by(entries.len() as u64);
-        Ok(FeedPage { entries, has_more: next != end || !next.descends(&known), next })
+        let has_more = !next.descends(&goal) || !next.descends(&known);
+        Ok(FeedPage {
+            entries,
+            next,
+            has_more,
+            time_ms: (is_latest && !has_more).then_some(now_ms),
+        })
     }
 
     /// Begins a stream of the feed. The guarantees hold for its start.
@@ -131,21 +163,24 @@ async fn await_entries(
     mut batch: FeedBatch,
     filter: &Arc<FeedFilter>,
     limit: usize,
+    known: &VersionVector,
     deadline: Instant,
+    wait: impl AsyncFn(&FeedFilter, &mut VersionVector) -> Result<(), RequestError>,
 ) -> Result<(FeedBatch, Option<ConsumerPermit>), RequestError> {
     let mut reads = 1;
     let mut permit = None;
     let mut pacer = FramePacer::default();
     while batch.changes.is_empty() {
         let is_late = Instant::now() >= deadline;
-        if batch.next.descends(region.view().vector()) {
+        // A busy region has new changes after every read, so a call waits once it has those of its start.
+        if batch.next.descends(region.view().vector()) || (!is_late && batch.next.descends(known)) {
             if is_late {
                 break;
             }
             if permit.is_none() {
                 permit = Some(region.consumer_permit()?);
             }
-            let Ok(changed) = timeout_at(deadline, region.await_changes(&batch.next)).await else {
+            let Ok(changed) = timeout_at(deadline, wait(filter, &mut batch.next)).await else {
                 break;
             };
             changed?;

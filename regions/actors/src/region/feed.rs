@@ -22,6 +22,7 @@ use crate::status::feed_status::FeedExtent;
 
 /// The least wait before changes count as lost. The peers' reports of them may be on their way.
 const LOSS_WAIT: Duration = Duration::from_secs(1);
+const RELEASED: &str = "this region no longer has the changes since then";
 
 /// A permit for one stream, or for one request that waits for an entry.
 #[derive(Debug)]
@@ -130,7 +131,7 @@ impl Region {
             })
         });
         let batch = read.await.map_err(|_| SubmitError::Stopping)??;
-        batch.map_err(|Gap| self.expired("this region no longer has the changes since then"))
+        batch.map_err(|Gap| self.expired(RELEASED))
     }
 
     /// Returns the current view, unless a state transfer may have left it incomplete.
@@ -222,6 +223,26 @@ impl Region {
                     })
                     && members.removed().iter().all(|removed| removed.region != replica.region)
         })
+    }
+
+    /// Reads the changes from `since` up to `view`, as [`Self::read_feed`] does. It blocks.
+    pub(crate) fn read_feed_until(
+        &self,
+        since: &VersionVector,
+        view: &View,
+        filter: &FeedFilter,
+        limit: usize,
+    ) -> Result<FeedBatch, RequestError> {
+        let batch = self.0.feed.reader.read(FeedRead {
+            since: Some(since),
+            until: view.vector(),
+            everywhere: &self.applied_everywhere(),
+            catalog: view.catalog(),
+            filter,
+            limit,
+            bytes_max: u64::MAX,
+        })?;
+        batch.map_err(|Gap| self.expired(RELEASED))
     }
 
     fn expired(&self, cause: &'static str) -> RequestError {

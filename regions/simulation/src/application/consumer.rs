@@ -76,12 +76,11 @@ impl<'a> Consumer<'a> {
             return true;
         };
         let query = FeedQuery {
-            table: None,
-            prefix: String::new(),
             since: Since::After(since.clone()),
             limit: self.random.pick([1, 4, 100]),
             wait: Duration::from_millis(self.random.pick([0, 100])),
             one_entry: self.random.pick([OneEntry::PerText, OneEntry::PerItem]),
+            ..FeedQuery::default()
         };
         let read = self
             .application

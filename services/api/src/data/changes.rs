@@ -2,6 +2,7 @@
 
 mod entry_json;
 mod shared_batch;
+mod shared_entry;
 mod stream;
 mod tail;
 
@@ -11,14 +12,17 @@ use actix_web::HttpResponse;
 use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use tokio::sync::watch;
-use tombolo_actors::{Client, SubmitError};
+use tombolo_actors::{Client, FeedSelection, SubmitError};
+use tombolo_causality::VersionVector;
 use tombolo_protocol::{DecodeError, decode_version, encode_version};
-use tombolo_replication::feed::{FeedPage, FeedQuery, OneEntry, Since};
+use tombolo_replication::feed::{FeedFilter, FeedPage, FeedQuery, OneEntry, Since};
 
+use self::entry_json::Subject;
 use self::stream::EventStream;
 use self::tail::FeedTail;
 use super::scan;
 use crate::http::long_body::JsonBody;
+use crate::http::rfc3339;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -44,7 +48,7 @@ impl FeedStreams {
     }
 }
 
-/// Answers `GET /v1/changes?table=&prefix=&since=&limit=&wait_ms=&latest=`.
+/// Answers `GET /v1/changes?table=&prefix=&filter=&field=&since=&limit=&wait_ms=&latest=`.
 pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -58,13 +62,19 @@ pub(crate) async fn get(
     let mut client = Client::new(&cx.region, &mut request.context);
     if is_stream {
         let subscription = client.subscribe(&query, guarantees).await?;
-        let stream = EventStream::new(cx.region.clone(), subscription, streams)?;
+        let selection = FeedSelection::of(&query);
+        let stream =
+            Box::pin(EventStream::open(cx.region.clone(), subscription, selection, streams))
+                .await?;
         return Ok(stream_reply(cx, request.method, stream));
     }
     let mut is_stopping = streams.stop_signal();
+    let wait = async |filter: &FeedFilter, position: &mut VersionVector| {
+        streams.tail.join(&cx.region).await_entry(filter, position).await
+    };
     let page = tokio::select! {
         biased;
-        page = client.changes(&query, guarantees) => page?,
+        page = client.changes_with(&query, guarantees, wait) => page?,
         _ = is_stopping.wait_for(|it| *it), if !query.wait.is_zero() => {
             return Err(SubmitError::Stopping.into());
         }
@@ -96,6 +106,8 @@ fn query(request: &ApiRequest<'_>, is_stream: bool, wait: Duration) -> Result<Fe
         limit: scan::limit(query)?,
         wait: query.number("wait_ms")?.map_or(Duration::ZERO, |_| wait),
         one_entry: if query.flag("latest")? { OneEntry::PerItem } else { OneEntry::PerText },
+        filter: scan::filter(query)?,
+        fields: scan::fields(query)?,
     })
 }
 
@@ -111,17 +123,22 @@ fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<JsonBody, Problem> {
             body.push(b',');
         }
         entry_json::begin(&mut body, &encode_version(&entry.position)?);
-        entry_json::finish(
-            &mut body,
-            &cx.region,
-            &entry.table,
-            entry.written,
-            entry.item.as_ref(),
-        )?;
+        let subject = match &entry.item {
+            Some(item) if entry.is_unmatched => Subject::Unmatched(item),
+            Some(item) => Subject::Item(item),
+            None => Subject::DroppedTable,
+        };
+        entry_json::finish(&mut body, &cx.region, &entry.table, entry.written, subject)?;
     }
     let next = encode_version(&page.next)?;
     let more = if page.has_more { ",\"more\":true" } else { "" };
-    body.extend_from_slice(format!("],\"next\":\"{next}\"{more}}}").as_bytes());
+    body.extend_from_slice(format!("],\"next\":\"{next}\"{more}").as_bytes());
+    if let Some(time_ms) = page.time_ms {
+        body.extend_from_slice(b",\"time\":\"");
+        body.extend_from_slice(&rfc3339::format(time_ms));
+        body.push(b'"');
+    }
+    body.push(b'}');
     Ok(body)
 }
 

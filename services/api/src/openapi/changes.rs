@@ -8,7 +8,9 @@ use tombolo_replication::request::ErrorCode as Code;
 use utoipa::ToSchema;
 
 use super::operations::{OperationSpec, describe, json};
-use super::parameters::{LIMIT, Param, READ, TABLE_IN_QUERY, boolean, header, in_query, text};
+use super::parameters::{
+    FIELD, FILTER, LIMIT, Param, READ, TABLE_IN_QUERY, boolean, header, in_query, text,
+};
 use super::problems::{BEHIND, GUARANTEES, READ_ROWS, TABLE_QUERY};
 use super::schemas::items::{RedisEncoding, RedisType, Sibling, yes};
 use crate::http::route::Route;
@@ -16,7 +18,7 @@ use crate::http::route::Route;
 /// The schema of a page. The response that has it can also be a stream.
 pub(super) const PAGE: &str = "Changes";
 
-static SELECTION: [&Param; 6] = [
+static SELECTION: [&Param; 8] = [
     &TABLE_IN_QUERY,
     &in_query("prefix", "Selects keys with this prefix.", text),
     &in_query(
@@ -25,6 +27,8 @@ static SELECTION: [&Param; 6] = [
          that the region has.",
         text,
     ),
+    &FILTER,
+    &FIELD,
     &LIMIT,
     &in_query(
         "latest",
@@ -46,7 +50,7 @@ pub(super) fn operations() -> Vec<OperationSpec> {
                 PAGE,
             ))
             .problems(&[GUARANTEES, BEHIND, TABLE_QUERY, READ_ROWS])
-            .codes(&[Code::BadPosition, Code::PositionExpired, Code::ValueTooLarge]),
+            .codes(&[Code::BadPosition, Code::FilterTooCostly, Code::PositionExpired, Code::ValueTooLarge]),
     ]
 }
 
@@ -60,10 +64,14 @@ pub(super) struct Changes {
     /// True if the page ends before the present. Such a page may be empty.
     #[schema(required = false, schema_with = yes)]
     more: bool,
+    /// With `latest` and without `more`: the time by which the region judges `expires_at`.
+    #[schema(required = false, format = DateTime)]
+    time: String,
 }
 
 /// A changed item as of that change or later, or a dropped table.
 #[derive(Serialize, ToSchema)]
+#[expect(clippy::struct_excessive_bools, reason = "they are members of the answer")]
 struct ChangeEntry {
     /// The position to resume from. Inside a transaction, it repeats that transaction.
     position: String,
@@ -73,6 +81,15 @@ struct ChangeEntry {
     /// The time of the change, by that region's hybrid clock.
     #[schema(format = DateTime)]
     written_at: String,
+    /// The item's `written_at` in a read, if its value is not from this change.
+    #[schema(required = false, format = DateTime)]
+    value_written_at: String,
+    /// The item's `written_in` in a read, if its value is not from this change.
+    #[schema(required = false)]
+    value_written_in: String,
+    /// False if the item exists and does not match `filter`. The entry then has no value.
+    #[schema(required = false)]
+    matches: bool,
     /// The item's key. The entry of a dropped table has none.
     #[schema(required = false)]
     key: String,

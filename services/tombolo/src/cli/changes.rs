@@ -11,6 +11,12 @@ pub(crate) struct Changes {
     /// Include only keys with this prefix.
     #[arg(long, value_name = "TEXT")]
     pub(crate) prefix: Option<String>,
+    /// Print values only of the items that match this selector, such as '{"status":"open"}'.
+    #[arg(long, value_name = "SELECTOR")]
+    pub(crate) filter: Option<String>,
+    /// Print only this field of each value, such as /title. Repeat it for several.
+    #[arg(long, value_name = "POINTER")]
+    pub(crate) field: Vec<String>,
     /// Start after this position, or at the present.
     #[arg(long, value_name = "POSITION|now")]
     pub(crate) since: Option<String>,

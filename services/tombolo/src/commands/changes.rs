@@ -60,12 +60,17 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Changes) -> Result<()
 }
 
 fn resource(arguments: &Changes, since: Option<&str>, remaining: u64) -> RestTarget {
-    let (table, prefix) = (arguments.table.as_deref(), arguments.prefix.as_deref());
+    let table = arguments.table.as_deref();
+    let prefix = arguments.prefix.as_deref();
+    let filter = arguments.filter.as_deref();
     let mut page =
         RestTarget::at("/v1/changes").with("limit", &remaining.min(PAGE_ENTRIES).to_string());
-    for (name, value) in [("table", table), ("prefix", prefix), ("since", since)] {
+    for (name, value) in
+        [("table", table), ("prefix", prefix), ("filter", filter), ("since", since)]
+    {
         page = value.iter().fold(page, |page, value| page.with(name, value));
     }
+    page = arguments.field.iter().fold(page, |page, field| page.with("field", field));
     if arguments.latest { page.with("latest", "true") } else { page }
 }
 
@@ -93,12 +98,13 @@ fn wait_for(cx: &CommandContext<'_>, page: &RestTarget) -> Result<RestReply, Cli
 }
 
 fn row(reply: &RestReply, entry: &str) -> Result<[String; 6], CliError> {
-    let ChangeBody::<&RawValue> { table, dropped, region, written_at, .. } = reply.parse(entry)?;
+    let ChangeBody::<&RawValue> { table, dropped, matches, region, written_at, .. } =
+        reply.parse(entry)?;
     let [key, kind, value] = if dropped {
         ["-", "", "(table dropped)"].map(str::to_owned)
     } else {
         let [key, .., kind, value] = item_row::row(reply.parse(entry)?, ValueLength::Brief);
-        [key, kind, value]
+        [key, kind, if matches == Some(false) { "(does not match)".to_owned() } else { value }]
     };
     Ok([plain(&table), key, plain(&written_at), plain(&region), kind, value])
 }

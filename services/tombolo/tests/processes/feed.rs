@@ -1,5 +1,6 @@
 //! The change feed misses nothing, in whichever region a consumer reads it.
 
+mod filter;
 mod latest;
 mod retention;
 mod streams;

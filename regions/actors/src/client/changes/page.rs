@@ -6,11 +6,14 @@
 use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
+use tombolo_datatypes::Steps;
 use tombolo_memory::Meter;
-use tombolo_replication::feed::{Changed, FeedBatch, FeedEntry};
+use tombolo_replication::Catalog;
+use tombolo_replication::feed::{Changed, FeedBatch, FeedEntry, FeedFilter};
 use tombolo_replication::request::ItemValue;
 use tombolo_storage::View;
 
+use super::{FeedSelection, Selected};
 use crate::client::Client;
 use crate::client::folds::Renderings;
 use crate::error::RequestError;
@@ -30,37 +33,75 @@ pub(super) struct LoadedPage {
     pub(super) entries: Vec<FeedEntry>,
     /// The position after them.
     pub(super) next: VersionVector,
+    /// The position that a page must reach, or else it owes entries.
+    pub(super) goal: VersionVector,
     /// The number of entries up to the end of each change.
     ends: Vec<usize>,
+    catalog: Arc<Catalog>,
+}
+
+/// The read that brings a batch up to the view of its items. Otherwise an item could show a later transaction, whose
+/// other items the page lacks.
+#[derive(Clone)]
+pub(super) struct Extension {
+    pub(super) filter: Arc<FeedFilter>,
+    pub(super) limit: usize,
 }
 
 impl Client<'_> {
     /// Returns the first changes of `batch` that fit a page, with their present items.
-    pub(super) async fn load_page(&mut self, batch: FeedBatch) -> Result<LoadedPage, RequestError> {
+    pub(super) async fn load_page(
+        &mut self,
+        batch: FeedBatch,
+        extension: Option<Extension>,
+    ) -> Result<LoadedPage, RequestError> {
         if batch.changes.is_empty() {
-            return Ok(LoadedPage { entries: Vec::new(), next: batch.next, ends: Vec::new() });
+            return Ok(LoadedPage::empty(&batch, &self.region.view()));
         }
         let batch = Arc::new(batch);
         self.metered(FEED_PAGE_BYTES_MAX, async |client| {
-            client.try_load_page(Arc::clone(&batch)).await
+            client.try_load_page(Arc::clone(&batch), extension.clone()).await
         })
         .await
     }
 
-    async fn try_load_page(&mut self, batch: Arc<FeedBatch>) -> Result<LoadedPage, RequestError> {
+    async fn try_load_page(
+        &mut self,
+        batch: Arc<FeedBatch>,
+        extension: Option<Extension>,
+    ) -> Result<LoadedPage, RequestError> {
         let meter = self.meter();
         let region = self.region.clone();
         let permit = region.0.feed.read_permits.acquire().await?;
         let view = region.feed_view()?;
         self.context.session.record_read(view.vector());
         let expiry_ms = self.context.view_expiry_ms;
-        let read = move || LoadedPage::read(&region, &view, expiry_ms, &batch, &meter);
+        let read = move || match extension {
+            Some(Extension { filter, limit }) if !batch.next.descends(view.vector()) => {
+                let batch = region.read_feed_until(&batch.start, &view, &filter, limit)?;
+                let (mut page, renderings) =
+                    LoadedPage::read(&region, &view, expiry_ms, &batch, &meter)?;
+                page.goal.join(view.vector());
+                Ok((page, renderings))
+            }
+            _ => LoadedPage::read(&region, &view, expiry_ms, &batch, &meter),
+        };
         let (page, renderings) = run_blocking(permit, read).await??;
         page.resolve(self, renderings).await
     }
 }
 
 impl LoadedPage {
+    fn empty(batch: &FeedBatch, view: &View) -> Self {
+        Self {
+            entries: Vec::new(),
+            next: batch.next.clone(),
+            goal: batch.next.clone(),
+            ends: Vec::new(),
+            catalog: Arc::clone(view.catalog()),
+        }
+    }
+
     /// Reads the items from `view`, and returns the work that their values still need. It may block.
     fn read(
         region: &Region,
@@ -102,42 +143,83 @@ impl LoadedPage {
                 bytes += ENTRY_BYTES;
                 if change_start > 0 && bytes > FEED_PAGE_BYTES_MAX {
                     entries.truncate(change_start);
-                    return Ok((Self { entries, next: change.before.clone(), ends }, renderings));
+                    let next = change.before.clone();
+                    return Ok((
+                        Self { entries, next, ends, ..Self::empty(batch, view) },
+                        renderings,
+                    ));
                 }
                 if bytes > FEED_CHANGE_BYTES_MAX {
                     return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
                 }
                 meter.add(bytes - bytes_before)?;
                 let position = change.before.clone();
-                entries.push(FeedEntry { position, table, written, item });
+                entries.push(FeedEntry { position, table, written, item, is_unmatched: false });
             }
             if let Some(last) = entries[change_start..].last_mut() {
                 last.position = after;
                 ends.push(entries.len());
             }
         }
-        Ok((Self { entries, next: batch.next.clone(), ends }, renderings))
+        Ok((Self { entries, ends, ..Self::empty(batch, view) }, renderings))
     }
 
     /// Gives the items their values, and leaves out the changes that then no longer fit.
     async fn resolve(
-        self,
+        mut self,
         client: &mut Client<'_>,
         renderings: Renderings,
     ) -> Result<Self, RequestError> {
-        let Self { mut entries, next, mut ends } = self;
-        let in_first_change = ends.first().copied().unwrap_or(0);
-        let items = entries
+        let in_first_change = self.ends.first().copied().unwrap_or(0);
+        let items = self
+            .entries
             .iter_mut()
             .enumerate()
             .filter_map(|(index, entry)| Some((index, entry.item.as_mut()?)));
         let resolved = renderings.resolve(client, items, in_first_change, FEED_CHANGE_BYTES_MAX);
-        let Some(fitting) = resolved.await? else { return Ok(Self { entries, next, ends }) };
-        ends.retain(|end| *end <= fitting);
-        let Some(&end) = ends.last() else {
+        let Some(fitting) = resolved.await? else { return Ok(self) };
+        let Some(&end) = self.ends.iter().rfind(|end| **end <= fitting) else {
             return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
         };
-        entries.truncate(end);
-        Ok(Self { next: entries[end - 1].position.clone(), entries, ends })
+        self.truncate(end);
+        Ok(self)
+    }
+
+    /// Applies a filter and fields. The page ends with the change by which they have taken the steps of one item.
+    pub(super) async fn select(
+        &mut self,
+        region: &Region,
+        mut selection: FeedSelection,
+    ) -> Result<(), RequestError> {
+        let mut start = 0;
+        let mut steps = 0;
+        for &end in &self.ends {
+            if steps >= Steps::ITEM_MAX {
+                self.truncate(start);
+                break;
+            }
+            for entry in &mut self.entries[start..end] {
+                let Some(item) = &mut entry.item else { continue };
+                let Some(table) = self.catalog.by_id(&item.id.table) else { continue };
+                match selection.select(region, item, table.shape.data_type).await? {
+                    Selected::Whole => {}
+                    Selected::Projected(projected) => *item = *projected,
+                    Selected::Unmatched => {
+                        item.value = None;
+                        entry.is_unmatched = true;
+                    }
+                }
+            }
+            steps += selection.end_change();
+            start = end;
+        }
+        Ok(())
+    }
+
+    /// Keeps the first `count` entries, with which a change ends.
+    fn truncate(&mut self, count: usize) {
+        self.ends.retain(|end| *end <= count);
+        self.entries.truncate(count);
+        self.next = self.entries[count - 1].position.clone();
     }
 }

@@ -18,12 +18,15 @@ use futures_util::stream;
 use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
-use tombolo_actors::{ConsumerPermit, Region, SubmitError, Subscription, find_table};
+use tombolo_actors::{
+    ConsumerPermit, FeedSelection, Region, SubmitError, Subscription, find_table,
+};
 use tombolo_causality::VersionVector;
 use tombolo_protocol::encode_version;
 use tombolo_replication::feed::{BatchBuilder, FeedFilter, Since};
 
-use super::shared_batch::{RenderedEntry, SharedBatch};
+use super::shared_batch::SharedBatch;
+use super::shared_entry::RenderedEntry;
 use super::tail::{BATCH_ENTRIES, NextChanges, TailReader};
 use super::{FeedStreams, entry_json};
 use crate::problem::Problem;
@@ -39,6 +42,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct EventStream {
     region: Region,
     filter: Arc<FeedFilter>,
+    selection: Option<FeedSelection>,
     tail: TailReader,
     /// The position before `sending`.
     position: VersionVector,
@@ -63,20 +67,30 @@ struct Sending {
 }
 
 impl EventStream {
-    pub(super) fn new(
+    pub(super) async fn open(
         region: Region,
         Subscription { filter, first, permit }: Subscription,
+        mut selection: Option<FeedSelection>,
         streams: &FeedStreams,
     ) -> Result<Self, Problem> {
+        let first = SharedBatch::new(first)?;
+        // A stream that a costly filter has ended resumes at that change, and must get the error as a status.
+        if let (Some(selection), Some(change)) = (&mut selection, first.changes.first()) {
+            for entry in &change.entries {
+                entry.render(&region, None, Some(selection)).await?;
+            }
+            selection.end_change();
+        }
         let mut checks = interval_at(Instant::now() + CHECK_INTERVAL, CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut stream = Self {
             tail: streams.tail.join(&region),
             region,
             filter,
+            selection,
             position: first.start.clone(),
             distinct_until: VersionVector::new(),
-            sending: Some(Sending::new(SharedBatch::new(first)?, false)),
+            sending: Some(Sending::new(first, false)),
             large: None,
             chunk: Vec::new(),
             sent_at: Instant::now(),
@@ -97,7 +111,7 @@ impl EventStream {
             is_between_events.set(stream.large.is_none());
             Some(match stream.next_chunk().await {
                 Ok(chunk) => (Ok::<_, Infallible>(chunk), Some((stream, is_between_events))),
-                Err(problem) => (Ok(last_comment(&problem)), None),
+                Err(problem) => (Ok(stream.last_chunk(&problem)), None),
             })
         });
         reply.set_body(BoxBody::new(BodyStream::new(chunks)))
@@ -138,6 +152,12 @@ impl EventStream {
         self.check()?;
         self.sent_at = Instant::now();
         Ok(core::mem::take(&mut self.chunk).into())
+    }
+
+    /// Returns the events before a failure, unless the last is incomplete, and the comment that names it.
+    fn last_chunk(&self, problem: &Problem) -> Bytes {
+        let events = if self.large.is_none() { &self.chunk[..] } else { &[] };
+        [events, &last_comment(problem)[..]].concat().into()
     }
 
     /// Begins the shared `batch`. If the waiting batches repeat an item, begins one of its own that covers them.
@@ -201,12 +221,22 @@ impl EventStream {
             let mut wanted = entries.filter(|(_, it)| is_new && self.filter.matches(&it.changed));
             let Some((nth, entry)) = wanted.next() else {
                 (sending.change, sending.entry) = (sending.change + 1, 0);
+                if let Some(selection) = &mut self.selection {
+                    selection.end_change();
+                }
                 continue;
             };
             let position = if wanted.next().is_some() { &change.before } else { &change.after };
             let cache = Some(&self.tail.cache).filter(|_| sending.is_shared);
-            if let Some(rendered) = entry.render(&self.region, cache).await? {
-                self.add_event(position, rendered);
+            match entry.render(&self.region, cache, self.selection.as_mut()).await {
+                Ok(Some(rendered)) => self.add_event(position, rendered),
+                Ok(None) => {}
+                Err(problem) => {
+                    // The consumer's next request begins with this change.
+                    self.position.join(&change.position);
+                    self.add_keep_alive()?;
+                    return Err(problem);
+                }
             }
             sending.entry = nth + 1;
             if self.chunk.len() >= CHUNK_BYTES || self.large.is_some() {

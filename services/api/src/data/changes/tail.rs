@@ -1,6 +1,6 @@
-//! The tail reads and decodes the newest changes once, for all streams that are up to date.
+//! The tail reads and decodes the newest changes once, for all streams that are up to date and all long polls.
 //!
-//! Its task runs only while a stream is open. It never waits for a stream: one that falls behind its batches
+//! Its task runs only while one of them is open. It never waits for a stream: one that falls behind its batches
 //! reads the journal by itself.
 
 use std::collections::VecDeque;
@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
-use tombolo_actors::Region;
+use tombolo_actors::{Region, RequestError, SubmitError};
 use tombolo_causality::VersionVector;
+use tombolo_replication::feed::FeedFilter;
 
 use super::shared_batch::SharedBatch;
 use crate::problem::Problem;
@@ -77,6 +78,28 @@ impl FeedTail {
         *slot = Arc::downgrade(&running);
         let cache = Arc::clone(&running.borrow().cache);
         TailReader { recent: watch::Receiver::clone(&running), cache, _running: running }
+    }
+}
+
+impl TailReader {
+    /// Moves `position` on until a change may concern `filter`, so that other changes cost a long poll no read. Cancel safe.
+    pub(super) async fn await_entry(
+        mut self,
+        filter: &FeedFilter,
+        position: &mut VersionVector,
+    ) -> Result<(), RequestError> {
+        loop {
+            let next = self.recent.borrow_and_update().after(position);
+            match next {
+                NextChanges::Shared(batch) if !batch.concerns(filter, position) => {
+                    position.join(&batch.next);
+                }
+                NextChanges::Shared(_) | NextChanges::Journal => return Ok(()),
+                NextChanges::Nothing => {
+                    self.recent.changed().await.map_err(|_| SubmitError::Stopping)?
+                }
+            }
+        }
     }
 }
 

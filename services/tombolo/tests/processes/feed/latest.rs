@@ -67,3 +67,30 @@ fn a_stream_that_falls_behind_skips_the_repeats() {
     assert!(seen.len() < CHANGES, "{seen:?}");
     assert_eq!(seen.last(), Some(&json!(CHANGES)));
 }
+
+#[test]
+fn a_page_that_reaches_the_present_has_a_time_and_only_whole_transactions() {
+    const RING: usize = 50;
+    let cluster = alone(&|_| {});
+    let a = cluster.at("a");
+    let mut consumer = FeedConsumer::from_now(a);
+    let put =
+        |key: usize, n: u8| json!({"table": "notes", "key": (key % RING).to_string(), "put": n});
+    std::thread::scope(|scope| {
+        // Each transaction passes a 1 on to the next key.
+        scope.spawn(|| {
+            for at in 0..200 {
+                let writes = json!({"writes": [put(at, 0), put(at + 1, 1)]});
+                a.call("POST", "/v1/transactions", Some(&writes)).expect(200);
+            }
+            a.put("notes", "end", 0);
+        });
+        while !consumer.items.contains_key("notes/end") {
+            let page = consumer.page(a, "latest=true&limit=8&wait_ms=10000");
+            assert_eq!(page["time"].is_string(), page["more"].is_null());
+            if page["more"].is_null() {
+                assert_eq!(consumer.items.values().filter_map(Value::as_u64).sum::<u64>(), 1);
+            }
+        }
+    });
+}

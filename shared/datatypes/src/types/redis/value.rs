@@ -23,6 +23,11 @@ pub enum Value<'a> {
 }
 
 impl DataType {
+    /// Returns true if `json` is from [`ItemState::summary_above`]. No other Redis value is null.
+    pub fn is_summary(self, json: &JsonText) -> bool {
+        self == Self::Redis && json.as_str().ends_with(r#","value":null}"#)
+    }
+
     /// Splits an item's JSON around the part that answers show as `value`. Only a Redis key has more than that.
     pub fn split_shown(self, json: &JsonText) -> (&str, &str, &str) {
         const NAME: &str = r#""value":"#;
