@@ -36,10 +36,12 @@ from ._shapes import (
     ScanOptions,
     SettleOptions,
     Table,
+    WatchOptions,
     Write,
     WriteOptions,
     Written,
 )
+from ._watch import watch
 
 FOLLOW_WAIT_MS = 5000
 
@@ -167,6 +169,10 @@ class Calls:
             for change in page["changes"]:
                 yield change
             since = page["next"]
+
+    def watch(self, table: str, **options: Unpack[WatchOptions]) -> AsyncGenerator[list[Item], None]:
+        """Yields the result of a query, and then each new one. It follows writes and expiry, from any region."""
+        return watch(self._cluster, table, options)
 
     async def conflicts_page(self, **options: Unpack[ConflictsOptions]) -> Conflicts:
         """Returns one page of the conflicts, each with its winning and its losing write."""

@@ -166,6 +166,7 @@ class Client(BaseClient[str]):
     count = blocking(Calls.count)
     changes = blocking(Calls.changes)
     follow = blocking_iterator(Calls.follow)
+    watch = blocking_iterator(Calls.watch)
     conflicts_page = blocking(Calls.conflicts_page)
     conflicts = blocking_iterator(Calls.conflicts)
     conflict = blocking(Calls.conflict)

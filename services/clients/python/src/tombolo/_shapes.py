@@ -98,6 +98,9 @@ class Change(TypedDict):
     siblings: NotRequired[list[Any]]
     deleted: NotRequired[Literal[True]]
     dropped: NotRequired[Literal[True]]
+    # The item's `written_at` and `written_in`, if its value is not from this change.
+    value_written_at: NotRequired[str]
+    value_written_in: NotRequired[str]
     # False if the item does not match the `filter`. The entry then has no value.
     matches: NotRequired[Literal[False]]
     expires_at: NotRequired[str]
@@ -108,6 +111,10 @@ class Changes(TypedDict):
 
     changes: list[Change]
     next: str
+    # True if the page ends before the present.
+    more: NotRequired[Literal[True]]
+    # With `latest` and without `more`: the time by which the region judges `expires_at`.
+    time: NotRequired[str]
 
 
 class PastWrite(TypedDict, total=False):
@@ -338,6 +345,20 @@ class CountOptions(ReadOptions, total=False):
     from_: Any
     to: Any
     cursor: str | None
+
+
+class WatchOptions(TypedDict, total=False):
+    """A range of keys, or with `index` a range of that index. `limit` is the most items of a result."""
+
+    prefix: str
+    filter: Selector | None
+    fields: Sequence[str] | None
+    index: str | None
+    equal: list[Any] | tuple[Any, ...]
+    from_: Any
+    to: Any
+    reverse: bool
+    limit: int | None
 
 
 class ConflictsOptions(ReadOptions, total=False):

@@ -1,0 +1,153 @@
+"""A watch runs a query, and keeps its result current with long polls of the change feed.
+
+It asks only while its consumer waits. So nothing piles up behind a slow consumer, whose next result is the latest.
+A page of the feed without `more` shows all its items as of one moment, so the list then has only whole transactions.
+"""
+
+import logging
+import math
+import random
+import time
+from collections.abc import AsyncGenerator, Mapping
+from dataclasses import replace
+from datetime import datetime
+from typing import Any
+
+from . import _requests
+from ._cluster import PAUSE_S_MAX, Cluster
+from ._errors import PositionExpired, Refused, TomboloError, is_stale, is_transient
+from ._live_list import LiveList
+from ._shapes import Item, WatchOptions
+
+PAGE_ITEMS = 1000
+POLL_MS = 5000
+# The least time between two steps, so that a burst of writes shares one.
+STEP_INTERVAL_S = 0.025
+# A result of several pages is shown after this many runs, even if writes have overlapped each of them.
+RUNS_MAX = 3
+
+
+async def watch(cluster: Cluster, table: str, options: WatchOptions) -> AsyncGenerator[list[Item], None]:
+    query = {name: value for name, value in options.items() if value is not None}
+    if unknown := query.keys() - WatchOptions.__optional_keys__:
+        raise TypeError(f"watch takes no option {min(unknown)!r}")
+    if "equal" in query and "index" not in query:
+        raise TypeError("equal needs an index")
+    limit = query.get("limit", 1)
+    if not isinstance(limit, int) or limit < 1:
+        raise ValueError("limit must be a whole number, at least 1")
+    watcher = Watcher(cluster, table, query)
+    shown = None
+    while True:
+        next_step_at = time.monotonic() + STEP_INTERVAL_S
+        try:
+            items = await watcher.step()
+        except TomboloError as error:
+            if not watcher.recover(error):
+                raise
+            logging.getLogger("tombolo").warning("The watch of %s is interrupted: %s", table, error)
+            await cluster.runtime.sleep(PAUSE_S_MAX * random.random() / 2)
+            continue
+        if items is not None and items != shown:
+            shown = items
+            yield list(items)
+        await cluster.runtime.sleep(max(0, next_step_at - time.monotonic()))
+
+
+class Watcher:
+    """The list of one watch, and its place in the feed."""
+
+    def __init__(self, cluster: Cluster, table: str, query: Mapping[str, Any]) -> None:
+        self._cluster = cluster
+        self._table = table
+        self._query = query
+        self._list: LiveList | None = None
+        self._position = ""
+        # False if the next poll must answer at once.
+        self._may_wait = False
+        # The runs of the query since the last result.
+        self._runs = 0
+        # The region's clock less the monotonic one. Until it is known, every deadline is due for a poll.
+        self._clock_offset_s = math.inf
+        self._has_answer = False
+
+    async def step(self) -> list[Item] | None:
+        """Runs the query, or polls once. Returns the result if it is fit to show."""
+        is_whole = await (self._poll(self._list) if self._list else self._run())
+        self._has_answer = True
+        self._may_wait = is_whole
+        if not is_whole or not self._list:
+            return None
+        self._runs = 0
+        return self._list.items
+
+    def recover(self, error: TomboloError) -> bool:
+        """Prepares the step after a failed one. Returns false if the error ends the watch."""
+        self._may_wait = False
+        status = error.status if isinstance(error, Refused) else None
+        # A JWT may expire during a poll. The next call asks for the current one, whose grants may differ.
+        may_renew = status == 401 and self._has_answer
+        if may_renew:
+            self._has_answer = False
+        is_change_too_large = status == 413 and self._list is not None
+        # The session covers all that was shown, so it keeps a new run from going back in time.
+        if may_renew or is_change_too_large or isinstance(error, PositionExpired) or is_stale(error):
+            self._list = None
+            return True
+        return is_transient(error)
+
+    async def _run(self) -> bool:
+        options = {**self._query, "consistency": "session"}
+        index = options.pop("index", None)
+        limit = options.get("limit", math.inf)
+        # An item that moves in an index may be on two pages.
+        items: dict[str, Item] = {}
+        is_one_view = True
+        while True:
+            options["limit"] = min(PAGE_ITEMS, limit - len(items))
+            if index is None:
+                call = _requests.scan(self._table, options)
+            else:
+                call = _requests.query(self._table, index, options)
+            page = await self._cluster.call(replace(call, reports_loss=False))
+            if "cursor" not in options:
+                self._position = page["position"]
+            is_one_view &= page["position"] == self._position
+            for item in page["items"]:
+                items.setdefault(item["key"], item)
+            if page["next"] is None or len(items) >= limit:
+                break
+            options["cursor"] = page["next"]
+        self._list = LiveList(self._query, list(items.values()), is_cut=page["next"] is not None)
+        self._runs += 1
+        return is_one_view or self._runs >= RUNS_MAX
+
+    async def _poll(self, live: LiveList) -> bool:
+        options = {name: self._query.get(name) for name in ("prefix", "filter", "fields")}
+        options.update(table=self._table, latest=True, limit=PAGE_ITEMS, consistency="session")
+        call = _requests.changes(self._position, {**options, "wait_ms": self._wait_ms(live)})
+        page = await self._cluster.call(replace(call, reports_loss=False))
+        if any(change.get("dropped") for change in page["changes"]):
+            detail = f'Table "{self._table}" was dropped'
+            raise Refused(
+                {"status": 404, "code": "no_such_table", "detail": detail, "outcome": "not_applied", "retryable": False}
+            )
+        self._position = page["next"]
+        # Only a page that reaches the present has a time. Before that, an extension of a deadline may still come.
+        now_s = -math.inf
+        if "time" in page:
+            now_s = datetime.fromisoformat(page["time"]).timestamp()
+            self._clock_offset_s = now_s - time.monotonic()
+        if live.apply(page["changes"], now_s) == "current":
+            return not page.get("more")
+        self._list = None
+        return False
+
+    def _wait_ms(self, live: LiveList) -> int | None:
+        """Returns the wait of a poll, which ends at the next deadline. Without one, the poll answers at once."""
+        if not self._may_wait:
+            return None
+        if live.deadline_s == math.inf:
+            return POLL_MS
+        left_s = live.deadline_s - time.monotonic() - self._clock_offset_s
+        return min(math.ceil(1000 * left_s), POLL_MS) if left_s > 0 else None
