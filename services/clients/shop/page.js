@@ -1,7 +1,6 @@
 // The page reads the stock from the regions, and sends all else to the shop's server.
 
 import { Client } from "tombolo";
-import { watch } from "./live.js";
 
 /**
  * @typedef {{ name: string, cents: number, left: number }} Product
@@ -23,8 +22,9 @@ function showError(error) {
     byId("error").textContent = String(error);
 }
 
-/** @param {Map<string, unknown>} stock */
-function showStock(stock) {
+/** @param {import("tombolo").Item[]} products */
+function showStock(products) {
+    const stock = new Map(products.map(({ key, value }) => [key, value]));
     const rows = /** @type {HTMLTableSectionElement} */ (byId("stock"));
     const old = new Map([...rows.rows].map((row) => [row.dataset.key, row]));
     for (const [key, row] of old) if (!stock.has(key ?? "")) row.remove();
@@ -107,7 +107,12 @@ byId("checkout").onclick = () => act("checkout");
 act("show");
 
 const regions = /** @type {string[]} */ (await json(await fetch("/regions.json")));
-const showConnection = (/** @type {boolean} */ isOpen) => {
+const onConnection = (/** @type {boolean} */ isOpen) => {
     byId("connection").textContent = isOpen ? "live" : "reconnecting";
 };
-watch(new Client(regions), "stock", showStock, showConnection).catch(showError);
+const db = new Client(regions);
+try {
+    for await (const products of db.watch({ table: "stock", onConnection })) showStock(products);
+} catch (error) {
+    showError(error);
+}

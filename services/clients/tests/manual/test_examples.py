@@ -19,7 +19,8 @@ from demo import BINARY, demo
 
 ROOT = Path(os.environ["TOMBOLO_ROOT"])
 CLIENTS = ROOT / "services/clients"
-TUTORIAL = ROOT / "docs/build/tutorial.md"
+# These pages show excerpts of an application, which has its own tests.
+APPLICATIONS = {ROOT / "docs/build/tutorial.md": CLIENTS / "tracker", ROOT / "docs/build/shop.md": CLIENTS / "shop"}
 # The examples for operators need more than a demo.
 PARTS = ("start", "concepts", "build", "use-with", "reference")
 TIMEOUT_S = 120
@@ -148,7 +149,7 @@ class Examples(unittest.TestCase):
         self.assertEqual(result.stdout.splitlines(), re.findall(r"(?:print|console\.log)\(.*(?:  #| //) (.*)", code))
 
     def test_each_program_prints_what_its_comments_say(self):
-        shown = [page for page in pages() if page != TUTORIAL]
+        shown = [page for page in pages() if page not in APPLICATIONS]
         programs = [(page, language) for page in shown for language in PRELUDES if blocks(page, language)]
         self.assertTrue(programs)
         programs += [(CLIENTS / "python/README.md", "python"), (CLIENTS / "typescript/README.md", "js")]
@@ -157,10 +158,11 @@ class Examples(unittest.TestCase):
                 self.assertTrue(blocks(page, language))
                 self.run_program(language, "".join(blocks(page, language)))
 
-    def test_each_excerpt_of_the_tutorial_is_in_the_shop(self):
-        for language, pattern in (("python", "*.py"), ("js", "*.js")):
-            code = "".join(path.read_text() for path in (CLIENTS / "shop").glob(pattern))
-            self.assertTrue(blocks(TUTORIAL, language))
-            for excerpt in blocks(TUTORIAL, language):
+    def test_each_excerpt_is_in_its_application(self):
+        for page, folder in APPLICATIONS.items():
+            code = "".join(path.read_text() for path in folder.iterdir() if path.is_file())
+            excerpts = blocks(page, "(?:python|js|json|toml)")
+            self.assertTrue(excerpts)
+            for excerpt in excerpts:
                 is_found = any(textwrap.indent(excerpt, " " * width) in code for width in range(0, 13, 2))
-                self.assertTrue(is_found, f"the shop lacks this excerpt:\n{excerpt}")
+                self.assertTrue(is_found, f"the {folder.name} lacks this excerpt:\n{excerpt}")
