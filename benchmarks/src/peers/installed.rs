@@ -49,7 +49,8 @@ impl StorePrograms {
         tether: Tether,
     ) -> anyhow::Result<Command> {
         let mut command = tether.command(self.program(program)?);
-        command.current_dir(folder);
+        // Cargo sets this for the compiler, and it would change the memory of Redis.
+        command.current_dir(folder).env_remove("MALLOC_CONF");
         Ok(command)
     }
 }
