@@ -208,16 +208,19 @@ async fn a_bulk_whose_stubs_fill_a_plan_continues_in_the_next() {
 #[actix_rt::test]
 async fn a_long_body_is_refused_before_it_is_sent() {
     with_database(async |db| {
-        for (line, mebibytes, error) in [
+        let cases = [
             ("PUT /a", 64, "too_large"),
             ("POST /_bulk_docs", 1_024, "too_large"),
             ("POST /_revs_diff", 4, "too_large"),
             ("PUT /a/f", 16, "attachment_too_large"),
-        ] {
+        ];
+        // Each connection lingers for seconds.
+        join_all(cases.map(|(line, mebibytes, error)| async move {
             let refusal = db.send(line, (mebibytes << 20) + 1, "").await;
             assert_eq!(refusal.status, 413);
             assert_eq!(refusal.body["error"], error);
-        }
+        }))
+        .await;
     })
     .await;
 }

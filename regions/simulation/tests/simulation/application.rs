@@ -18,13 +18,6 @@ fn an_application_sees_whole_transactions_exact_indexes_and_every_change() {
 }
 
 #[test]
-fn one_seed_gives_one_world_of_the_application() {
-    let mut plan = WorldPlan::application(4);
-    (plan.regions, plan.run_ms) = (3, 10_000);
-    assert_eq!(run(&plan).trace, run(&plan).trace);
-}
-
-#[test]
 fn sessions_and_feed_positions_outlive_a_home_that_never_returns() {
     let mut plan = WorldPlan::with_lost_home(1);
     (plan.regions, plan.run_ms) = (3, 12_000);

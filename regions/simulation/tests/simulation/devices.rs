@@ -34,8 +34,3 @@ fn regions_keep_every_acknowledged_revision_and_edit() {
         assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
     }
 }
-
-#[test]
-fn one_seed_gives_one_world_of_devices() {
-    assert_eq!(run(&small(4)).trace, run(&small(4)).trace);
-}

@@ -21,8 +21,3 @@ fn stock_keeps_its_floor_and_regions_resolve_conflicts_alike() {
         assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
     }
 }
-
-#[test]
-fn one_seed_gives_one_world_of_stock() {
-    assert_eq!(run(&small(4)).trace, run(&small(4)).trace);
-}

@@ -1,15 +1,44 @@
-//! `tombolo simulate` is deterministic, and refuses seeds that are out of range.
+//! `tombolo simulate` is deterministic, passes its scenarios, and refuses seeds that are out of range.
+
+use tombolo_simulation::Scenario;
 
 use crate::support::CliRun;
 
+/// Runs a world that must keep all guarantees, and returns its report.
+fn simulate(seed: u64, options: &[&str]) -> String {
+    let seed = seed.to_string();
+    CliRun::standalone(&[&["simulate", "--seed", &seed], options].concat()).expect(0).out
+}
+
+fn trace(seed: u64, options: &[&str]) -> String {
+    simulate(seed, options).lines().find_map(|line| line.strip_prefix("trace ")).unwrap().to_owned()
+}
+
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    let trace = |seed: &str| {
-        let shown = CliRun::standalone(&["simulate", "--seed", seed, "--minutes", "1"]).expect(0);
-        shown.out.lines().find_map(|line| line.strip_prefix("trace ")).unwrap().to_owned()
-    };
-    assert_eq!(trace("7"), trace("7"));
-    assert_ne!(trace("7"), trace("8"));
+    let options = ["--minutes", "1"];
+    let first = trace(7, &options);
+    assert_eq!(first, trace(7, &options));
+    assert_ne!(first, trace(8, &options));
+}
+
+#[test]
+fn one_seed_gives_one_world_of_each_workload() {
+    for (workload, run_ms) in
+        [("--application", "10000"), ("--devices", "12000"), ("--stock", "15000")]
+    {
+        let options = [workload, "--run-ms", run_ms];
+        assert_eq!(trace(4, &options), trace(4, &options), "{workload}");
+    }
+}
+
+#[test]
+fn every_scenario_reaches_its_goal_and_breaks_nothing() {
+    for scenario in Scenario::all() {
+        let mut reports = (1..=30).map(|seed| simulate(seed, &["--scenario", scenario.name]));
+        let is_reached = reports.any(|report| !report.contains("missed the scenario's goal"));
+        assert!(is_reached, "{}", scenario.name);
+    }
 }
 
 #[test]
