@@ -23,6 +23,8 @@ const SELECTOR_PATTERNS_MAX: usize = 16;
 const REGEX_BYTES_MAX: usize = 32 << 10;
 /// The approximate size of one of its states.
 const REGEX_STATE_BYTES: usize = 32;
+/// The most capturing groups of all patterns, each times the states of its pattern. A search keeps 32 bytes for each.
+const REGEX_CAPTURES_MAX: usize = 32_768;
 /// The part of a name that an error shows.
 const SHOWN_NAME_BYTES: usize = 48;
 
@@ -38,6 +40,7 @@ struct SelectorParser {
     terms: usize,
     names: usize,
     patterns: usize,
+    captures: usize,
 }
 
 /// Parses a valid JSON text without white space.
@@ -50,6 +53,7 @@ pub(super) fn parse(json: &str, dialect: Dialect) -> Parsed<Condition> {
         terms: 0,
         names: 0,
         patterns: 0,
+        captures: 0,
     };
     let term = match json {
         "{}" => all(Vec::new()),
@@ -201,6 +205,11 @@ impl SelectorParser {
         } else {
             pattern.len()
         };
+        self.captures += (regex.captures_len() - 1) * steps_per_byte;
+        if self.captures > REGEX_CAPTURES_MAX {
+            let cause = "too many capturing groups; begin them with (?: instead";
+            return Err(self.bad_argument("$regex", cause.to_owned()));
+        }
         Ok(Test::Regex { regex, steps_per_byte })
     }
 

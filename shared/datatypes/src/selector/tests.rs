@@ -82,6 +82,7 @@ fn a_malformed_or_oversized_selector_is_refused() {
         (json!({"$or": vec![json!({}); 1_000]}), "more than 1000 fields"),
         (json!({".".repeat(4_000): 1}), "more than 4000 names"),
         (json!({"$or": vec![json!({"a": {"$regex": ""}}); 17]}), "more than 16 patterns"),
+        (json!({"a": {"$regex": "()".repeat(129)}}), "too many capturing groups"),
         (json!({"a": "x".repeat(32 << 10)}), "more than 32768 bytes at line 1, column 32769"),
     ] {
         let reason = refusal(&selector.to_string());
