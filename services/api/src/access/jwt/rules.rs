@@ -97,7 +97,7 @@ impl<'a> Evaluation<'a> {
     /// Returns one prefix for each combination of the claims' values.
     fn prefixes(&mut self) -> Result<Vec<String>, BadCredential> {
         let template = &self.rule.key_prefix;
-        let values: Vec<_> = template.claims.iter().map(|(name, _)| self.values(name)).collect();
+        let values: Vec<_> = (0..template.claims.len()).map(|place| self.values(place)).collect();
         match values.iter().map(BTreeSet::len).fold(1, usize::saturating_mul) {
             0 => return Ok(Vec::new()),
             count if count > Grants::MAX => return Err(TOO_MANY_GRANTS),
@@ -122,12 +122,13 @@ impl<'a> Evaluation<'a> {
         Ok(prefixes)
     }
 
-    /// Returns the values of a claim that may stand in a prefix.
-    fn values(&mut self, name: &str) -> BTreeSet<String> {
+    /// Returns the values that may stand for the claim at this place of the prefix.
+    fn values(&mut self, place: usize) -> BTreeSet<String> {
+        let (name, _) = &self.rule.key_prefix.claims[place];
         let mut values = BTreeSet::new();
         let Some(value) = self.claim(name) else { return values };
         let elements = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-        let separators = self.separators(name);
+        let separators = self.separators(name, place);
         let mut unfit = elements.is_empty().then_some((value, "is empty"));
         for element in elements {
             match prefix_part(element, &separators) {
@@ -142,9 +143,9 @@ impl<'a> Evaluation<'a> {
         values
     }
 
-    /// Returns the characters that follow the claim in any rule for these tables. Beside `{org}/`, the rule
-    /// `{org}:` must not take `acme/x` either.
-    fn separators(&self, name: &str) -> Vec<char> {
+    /// Returns the characters that follow the claim, or its place, in any rule for these tables. Beside `{org}/`, the
+    /// rules `{org}:` and `{guest}:` must not take `acme/x` either.
+    fn separators(&self, name: &str, place: usize) -> Vec<char> {
         let shares_table = |other: &JwtRule| {
             other
                 .tables
@@ -153,8 +154,10 @@ impl<'a> Evaluation<'a> {
         };
         let mut separators = Vec::new();
         for other in &self.settings.rules.0 {
-            let uses = other.key_prefix.claims.iter().filter(|(used, _)| used == name);
-            for separator in uses.filter_map(|(_, end)| end.chars().next()) {
+            let starts_alike = other.key_prefix.start == self.rule.key_prefix.start;
+            let claims = other.key_prefix.claims.iter().enumerate();
+            let uses = claims.filter(|(at, (used, _))| used == name || starts_alike && *at == place);
+            for separator in uses.filter_map(|(_, (_, end))| end.chars().next()) {
                 if !separators.contains(&separator) && shares_table(other) {
                     separators.push(separator);
                 }

@@ -52,6 +52,8 @@ fn an_unfit_claim_grants_nothing_while_other_rules_apply() {
 fn a_separator_counts_in_all_rules_of_its_table() {
     let rules = reading("t*", "{org}/") + &reading("t", "{org}:") + &reading("u", "{org}:");
     assert_eq!(granted(&rules, &json!({"org": "acme/x"})), "read:u:acme/x:");
+    let rules = reading("t", "{org}/") + &reading("t", "{guest}:");
+    assert_eq!(granted(&rules, &json!({"guest": ["acme/x", "b"]})), "read:t:b:");
 }
 
 #[test]
