@@ -26,7 +26,7 @@ use crate::cluster::members::MemberCalls;
 use crate::cluster::tables::TableCalls;
 use crate::error::StartError;
 use crate::folding::Folding;
-use crate::host::permits::ReadPermits;
+use crate::host::permits::{FairPermits, ReadPermits};
 use crate::host::supervisor::Supervisor;
 use crate::host::{clock, watch};
 use crate::peers::forwarding::ForwardHandlers;
@@ -114,7 +114,7 @@ pub(crate) fn parts(
         members: MemberCalls { catalog_order },
         handlers: ForwardHandlers::default(),
         verifier: Verifier::new().0,
-        filter_permits: ReadPermits::for_filters(shares),
+        filter_permits: FairPermits::for_filters(shares),
         scan_permits: ReadPermits::for_pages(shares),
         // No request waits for other regions here.
         wait_permits: Arc::new(Semaphore::new(0)),

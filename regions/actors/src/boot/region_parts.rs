@@ -21,7 +21,7 @@ use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
 use crate::folding::Folding;
-use crate::host::permits::ReadPermits;
+use crate::host::permits::{FairPermits, ReadPermits};
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
 use crate::leader::LeaderActor;
@@ -75,7 +75,7 @@ pub(crate) struct RegionParts {
     pub(crate) wait_permits: Arc<Semaphore>,
     pub(crate) scan_permits: ReadPermits,
     /// The permits for long work of filters, so that it takes none from other reads.
-    pub(crate) filter_permits: ReadPermits,
+    pub(crate) filter_permits: FairPermits,
     pub(crate) feed: FeedParts,
     pub(crate) folding: Folding,
     pub(crate) supervisor: Supervisor,

@@ -2,7 +2,7 @@
 //!
 //! The check comes before any look-up, so a refusal does not tell whether a table or a key exists.
 
-use tombolo_datatypes::Operation;
+use tombolo_datatypes::{Operation, Selector};
 use tombolo_replication::access::{Grants, Principal, Scope};
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::read_router::Hop;
@@ -36,6 +36,14 @@ impl GrantedKey {
 }
 
 impl ClientContext {
+    /// Names the owner of a filter's long work: the principal, or else the filter itself.
+    pub(super) fn filter_owner<'a>(&'a self, filter: Option<&'a Selector>) -> &'a str {
+        match &self.principal {
+            Some(principal) => &principal.id,
+            None => filter.map_or("", Selector::as_str),
+        }
+    }
+
     /// Returns the principal's grants, or those of everything if there is no principal.
     pub fn grants(&self) -> &Grants {
         grants_of(self.principal.as_deref())

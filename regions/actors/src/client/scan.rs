@@ -92,7 +92,8 @@ impl Client<'_> {
         let page = PageBuilder::new(table, range.clone(), now_ms, self.meter());
         let reader = Box::new(PageReader::new(view, granted, page));
         let order = reader.key_order();
-        let (page, next) = self.read_in_stages(reader, stage).await?;
+        let owner = self.context.filter_owner(range.filter.as_ref());
+        let (page, next) = self.read_in_stages(reader, stage, owner).await?;
         let page = self.resolve_page(page).await?;
         // A table with a function or with texts has no index, so a page that is cut is in key order.
         let cut = page.cut_after.map(|last| ScanCursor::after(&order, last.as_str().as_bytes()));
@@ -113,10 +114,15 @@ impl Client<'_> {
         &self,
         mut reader: Box<PageReader>,
         mut stage: ScanStage,
+        owner: &str,
     ) -> Result<(PageBuilder, Option<ScanCursor>), RequestError> {
-        let mut permits = &self.region.0.scan_permits;
+        let mut is_long_query = false;
         loop {
-            let permit = permits.acquire().await?;
+            let permit = if is_long_query {
+                self.region.0.filter_permits.acquire(owner).await?
+            } else {
+                self.region.0.scan_permits.acquire().await?
+            };
             let read = move || (reader.read(stage), reader);
             let end;
             (end, reader) = if stage == ScanStage::Worker {
@@ -127,9 +133,7 @@ impl Client<'_> {
             if let StageEnd::Done(next) = end? {
                 return Ok((reader.into_page(), next));
             }
-            if stage == ScanStage::Brief {
-                permits = &self.region.0.filter_permits;
-            }
+            is_long_query = stage == ScanStage::Brief;
             stage = ScanStage::Last;
         }
     }
@@ -144,7 +148,8 @@ impl Client<'_> {
         if !page.has_candidates() {
             return Ok(page);
         }
-        let permit = self.region.0.filter_permits.acquire().await?;
+        let owner = self.context.filter_owner(page.range.filter.as_ref());
+        let permit = self.region.0.filter_permits.acquire(owner).await?;
         Box::pin(run_blocking(permit, move || page.judge_candidates().map(|()| page))).await?
     }
 

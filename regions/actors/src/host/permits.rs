@@ -2,7 +2,8 @@
 //! left.
 
 use core::time::Duration;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread::available_parallelism;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -35,20 +36,48 @@ impl ReadPermits {
         Self::new(shares.pages.min(CONCURRENT_PAGES))
     }
 
-    /// Creates the permits for long work of filters. It may take half of the cores.
-    pub fn for_filters(shares: MemoryShares) -> Self {
-        // A simulated world must not depend on its machine.
-        let cores =
-            if super::is_simulated() { 1 } else { available_parallelism().map_or(1, usize::from) };
-        Self::new((cores / 2).clamp(1, CONCURRENT_PAGES).min(shares.pages))
-    }
-
     /// Waits for a permit. Fails with `overloaded` after the timeout.
     pub async fn acquire(&self) -> Result<OwnedSemaphorePermit, SubmitError> {
         match timeout(self.wait, Arc::clone(&self.free).acquire_owned()).await {
             Ok(permit) => permit.map_err(|_| SubmitError::Stopping),
             Err(_) => Err(SubmitError::Overloaded),
         }
+    }
+}
+
+/// Permits for which each owner has one place in the queue. So its many calls wait behind each other.
+#[derive(Debug)]
+pub(crate) struct FairPermits {
+    shared: ReadPermits,
+    places: Mutex<BTreeMap<String, Weak<ReadPermits>>>,
+}
+
+impl FairPermits {
+    /// Creates the permits for long work of filters. It may take half of the cores.
+    pub(crate) fn for_filters(shares: MemoryShares) -> Self {
+        // A simulated world must not depend on its machine.
+        let cores =
+            if super::is_simulated() { 1 } else { available_parallelism().map_or(1, usize::from) };
+        let count = (cores / 2).clamp(1, CONCURRENT_PAGES).min(shares.pages);
+        Self { shared: ReadPermits::new(count), places: Mutex::default() }
+    }
+
+    /// Waits for the owner's place, and then for a permit.
+    pub(crate) async fn acquire(&self, owner: &str) -> Result<OwnedSemaphorePermit, SubmitError> {
+        let place = self.place(owner);
+        let _taken = place.acquire().await?;
+        self.shared.acquire().await
+    }
+
+    fn place(&self, owner: &str) -> Arc<ReadPermits> {
+        let mut places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(place) = places.get(owner).and_then(Weak::upgrade) {
+            return place;
+        }
+        places.retain(|_, place| place.strong_count() > 0);
+        let place = Arc::new(ReadPermits::new(1));
+        places.insert(owner.to_owned(), Arc::downgrade(&place));
+        place
     }
 }
 
@@ -75,5 +104,20 @@ mod tests {
         assert!(matches!(permits.acquire().await, Err(SubmitError::Overloaded)));
         drop(first);
         assert!(permits.acquire().await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn an_owner_with_many_calls_has_one_place_in_the_queue() {
+        let permits = FairPermits { shared: ReadPermits::new(1), places: Mutex::default() };
+        let served = Mutex::new(String::new());
+        let call = async |owner: &str| {
+            let _permit = permits.acquire(owner).await.unwrap();
+            served.lock().unwrap().push_str(owner);
+            tokio::task::yield_now().await;
+        };
+        tokio::join!(call("a"), call("a"), call("a"), call("a"), call("b"));
+        assert_eq!(*served.lock().unwrap(), "aabaa");
+        call("c").await;
+        assert_eq!(permits.places.lock().unwrap().len(), 1);
     }
 }
