@@ -15,8 +15,8 @@ pub use self::operation::{EditError, TextEdit, TextOperation};
 pub use self::updates::{TextUpdate, TextUpdates, UpdateKind};
 use crate::{
     Basis, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed,
-    Effect, Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError,
-    Path, Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
+    Effect, Footprint, ItemLimits, ItemState, JsonText, Live, Operation, OperationError, Patch,
+    PatchError, Path, Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 /// A text's updates, and the writes that decide whether it exists.
@@ -101,6 +101,11 @@ impl DataType {
     /// True if its items are Yjs documents.
     pub fn is_text(self) -> bool {
         self == Self::Text
+    }
+
+    /// True if `json` stands for a text that exceeds the region's memory.
+    pub fn is_unrendered(self, json: &JsonText) -> bool {
+        self.is_text() && json.as_str() == "null"
     }
 }
 

@@ -28,6 +28,8 @@ impl Item {
     ) -> Result<bool, CostlyFilter> {
         let matches = match &self.value {
             None => Ok(false),
+            // An item that cannot be judged must not vanish unseen.
+            Some(ItemValue::Json(text, _)) if data_type.is_unrendered(text) => Ok(true),
             Some(ItemValue::Json(text, _)) => {
                 selector.matches(data_type.split_shown(text).1, steps)
             }
