@@ -134,7 +134,8 @@ function convertedSource(node, type) {
   if (type === "text" && !node.children && node.source !== "null") return JSON.stringify(node.source);
   const content = node.source.slice(1, -1);
   const isNumber = type === "number" && new RegExp(`^${JSON_NUMBER}$`).test(content);
-  return isNumber ? content : EMPTY_VALUES[type];
+  const isTrue = type === "boolean" && content === "true";
+  return isNumber || isTrue ? content : EMPTY_VALUES[type];
 }
 
 function memberList(node, names, declared) {

@@ -141,6 +141,12 @@ impl<'a> Detail<'a> {
             self.patch = Some(refused);
             return;
         }
+        // The item shows the edit already, and a second save would add to its counters again.
+        if refused.table.has_fields()
+            && matches!(refusal, Error::Refused(problem) if problem.outcome == "applied_locally")
+        {
+            return;
+        }
         let version = self.draft.version;
         self.has_changed = refused.version != version && !refused.is_counter();
         refused.version = version;

@@ -200,8 +200,9 @@ impl<'a> ItemForm<'a> {
         let call = AdminCall::new(method, self.target(cx)?).body(media, self.body()?);
         match self.version {
             "" => Ok(call.header("if-none-match", "*")),
-            // A patch overwrites only what it names, and a busy item would fail every condition.
-            _ if self.is_patch() => Ok(call),
+            // A patch overwrites only what it names, and a busy item would fail a condition on its version.
+            // It must not create an expired item anew, without the deadline.
+            _ if self.is_patch() => Ok(call.header("if-match", "*")),
             version => if_match(call, version),
         }
     }

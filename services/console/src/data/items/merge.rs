@@ -56,7 +56,16 @@ pub(super) fn review(form: &ItemForm<'_>, item: &Item) -> Option<String> {
     if !form.table.has_fields() {
         return Some(item.version.clone());
     }
-    Some(field_changes(form, item.value.as_ref(), &form.table.field_types()).ok()?.review())
+    // A save may compare the fields in either way.
+    let declared = form.table.field_types();
+    let typed = field_changes(form, item.value.as_ref(), &declared).ok()?;
+    let plain = field_changes(form, item.value.as_ref(), &as_plain(declared)).ok()?;
+    Some(format!("{},{}", typed.review(), plain.review()))
+}
+
+/// Takes their types from declared fields, so that a save sets them.
+fn as_plain(declared: Vec<(String, String)>) -> Vec<(String, String)> {
+    declared.into_iter().map(|(pointer, _)| (pointer, String::new())).collect()
 }
 
 fn field_changes(
@@ -83,7 +92,8 @@ async fn save_document(cx: &Context, form: &ItemForm<'_>) -> Result<SaveOutcome,
         let changes = field_changes(form, item.value.as_ref(), &declared)?;
         let names =
             changes.contested.iter().map(|(pointer, _)| pointer.as_str()).collect::<Vec<_>>();
-        if !names.is_empty() && cx.param("reviewed") != Some(&changes.review()) {
+        let mut reviewed = cx.param("reviewed").unwrap_or_default().split(',');
+        if !names.is_empty() && !reviewed.any(|review| review == changes.review()) {
             return Err(contested(&format!(
                 "Someone else has changed {} too, so nothing was written. Save again to overwrite that change.",
                 format::abridge(&names)
@@ -97,9 +107,7 @@ async fn save_document(cx: &Context, form: &ItemForm<'_>) -> Result<SaveOutcome,
                 if error.code() == Some("wrong_type_operation")
                     && declared.iter().any(|(_, name)| !name.is_empty()) =>
             {
-                for (_, data_type) in &mut declared {
-                    data_type.clear();
-                }
+                declared = as_plain(declared);
             }
             outcome => return outcome,
         }
