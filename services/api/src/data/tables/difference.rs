@@ -1,7 +1,7 @@
 //! Versions 2 and 3 of an application both bring a table up to their definitions, at every start and in any order.
 //!
 //! So a change is safe only if it adds: a field, an index, or time and room for data. Such changes never undo one
-//! another. Whatever the table has beyond a definition is kept. This module alone has these rules; clients follow it.
+//! another. Fields and indexes beyond a definition are kept. This module alone has these rules; clients follow it.
 
 use std::collections::BTreeSet;
 
