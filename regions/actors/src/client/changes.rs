@@ -74,7 +74,7 @@ impl Client<'_> {
             (is_latest && batch.next.descends(&known)).then_some(Extension { filter, limit });
         let now_ms = self.context.expiry_ms(region);
         let mut page = self.load_page(batch, extension).await?;
-        if let Some(selection) = FeedSelection::of(query) {
+        if let Some(selection) = FeedSelection::of(query, self.context) {
             page.select(region, selection).await?;
         }
         let LoadedPage { entries, next, goal, .. } = page;

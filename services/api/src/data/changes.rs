@@ -62,7 +62,7 @@ pub(crate) async fn get(
     let mut client = Client::new(&cx.region, &mut request.context);
     if is_stream {
         let subscription = client.subscribe(&query, guarantees).await?;
-        let selection = FeedSelection::of(&query);
+        let selection = FeedSelection::of(&query, &request.context);
         let stream =
             Box::pin(EventStream::open(cx.region.clone(), subscription, selection, streams))
                 .await?;

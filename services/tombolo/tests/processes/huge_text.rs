@@ -53,6 +53,8 @@ fn a_text_beyond_the_memory_bound_is_refused_openly_and_kept() {
     // Readers of lists go on. No text can have the value that they get.
     let scanned = a.get("/v1/tables/docs/items?limit=1");
     assert_eq!(column(&scanned["items"], "value"), json!([null]));
+    let filtered = a.get("/v1/tables/docs/items?limit=1&filter=%7B%22$eq%22:%22x%22%7D");
+    assert_eq!(filtered["items"], scanned["items"]);
     consumer.catch_up(a, "");
     assert_eq!(json!(consumer.items), json!({"docs/huge": null, "docs/later": "short"}));
     assert_eq!(events.entry().unwrap().get("value"), Some(&Value::Null));

@@ -8,6 +8,7 @@ use tombolo_datatypes::{DataType, Projection, Selector, Steps};
 use tombolo_replication::feed::FeedQuery;
 use tombolo_replication::request::{CostlyFilter, Item, ItemValue};
 
+use crate::client::ClientContext;
 use crate::error::RequestError;
 use crate::host::permits::run_blocking;
 use crate::region::Region;
@@ -24,6 +25,8 @@ const SHORT_BYTES: usize = 256 << 10;
 pub struct FeedSelection {
     filter: Option<Selector>,
     fields: Option<Projection>,
+    /// The owner of its long work.
+    owner: String,
     change_steps: usize,
     /// The steps since other tasks last had a turn.
     turn_steps: usize,
@@ -42,13 +45,17 @@ pub enum Selected {
 
 impl FeedSelection {
     /// Returns `None` if `query` wants all items whole.
-    pub fn of(FeedQuery { filter, fields, .. }: &FeedQuery) -> Option<Self> {
+    pub fn of(
+        FeedQuery { filter, fields, .. }: &FeedQuery,
+        client: &ClientContext,
+    ) -> Option<Self> {
         if filter.is_none() && fields.is_none() {
             return None;
         }
         Some(Self {
             filter: filter.clone(),
             fields: fields.clone(),
+            owner: client.filter_owner(filter.as_ref()).to_owned(),
             change_steps: 0,
             turn_steps: 0,
         })
@@ -86,7 +93,7 @@ impl FeedSelection {
             self.turn_steps += steps;
             return Ok(selected);
         }
-        let permit = region.0.filter_permits.acquire().await?;
+        let permit = region.0.filter_permits.acquire(&self.owner).await?;
         let selection = self.clone();
         let item = item.clone();
         let applied =

@@ -156,7 +156,8 @@ impl<'a> Evaluation<'a> {
         for other in &self.settings.rules.0 {
             let starts_alike = other.key_prefix.start == self.rule.key_prefix.start;
             let claims = other.key_prefix.claims.iter().enumerate();
-            let uses = claims.filter(|(at, (used, _))| used == name || starts_alike && *at == place);
+            let uses =
+                claims.filter(|(at, (used, _))| used == name || starts_alike && *at == place);
             for separator in uses.filter_map(|(_, (_, end))| end.chars().next()) {
                 if !separators.contains(&separator) && shares_table(other) {
                     separators.push(separator);
