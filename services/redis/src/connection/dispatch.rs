@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use tokio::time::Instant;
 use tombolo_keyspace::{Command, KeyAccess, KeyCopy, check_arity};
-use tombolo_redis_executor::{DATABASES, Invocation, Unit, error_reply};
+use tombolo_redis_executor::{DATABASES, Invocation, Unit, error_reply, table_of};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply};
 
@@ -96,7 +96,14 @@ impl RedisConnection<'_> {
         }
         if matches!(&request, AdmittedRequest::Data(invocation) if invocation.command.access == KeyAccess::Write)
         {
-            self.client.context.grants().check_some_table(Scope::Write).map_err(error_reply)?;
+            let grants = self.client.context.grants();
+            grants.check_some_table(Scope::Write).map_err(error_reply)?;
+            let database = self.multi.as_ref().map_or(self.client.database, |multi| multi.selected);
+            let table = table_of(database);
+            // Later, this refusal would also hit the reads of the same pipeline.
+            if grants.allows_some_key(Scope::Read, table) {
+                grants.check_some_key(Scope::Write, table).map_err(error_reply)?;
+            }
         }
         // In a transaction `PUBSUB` runs after the writes, which is too late to refuse it.
         if let ("pubsub", AdmittedRequest::Other(_, words)) = (name, &request) {

@@ -21,7 +21,7 @@ pub(super) struct Multi {
     repeated_scripts: RepeatedScripts,
     others: Vec<QueuedCommand>,
     /// The database after the queued commands.
-    selected: usize,
+    pub(super) selected: usize,
     /// The database of the invocations.
     database: Option<usize>,
     /// The reply to `EXEC`, if the transaction has failed. It then keeps no commands.
