@@ -9,6 +9,7 @@ mod custom_resolvers;
 mod entries;
 mod feed;
 mod forwarding;
+mod grants;
 mod groups;
 mod guards;
 mod indexes;

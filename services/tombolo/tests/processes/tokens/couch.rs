@@ -11,11 +11,11 @@ use crate::support::{LocalRegion, connect};
 /// The end of a chunked answer that is whole.
 const LAST_CHUNK: &str = "\r\n0\r\n\r\n";
 
-struct OpenRequest(BufReader<TcpStream>);
+pub(super) struct OpenRequest(BufReader<TcpStream>);
 
 impl OpenRequest {
     /// Sends a request without the last `withheld_bytes` of its body.
-    fn begin(
+    pub(super) fn begin(
         region: &LocalRegion,
         token: &str,
         line: &str,
@@ -35,7 +35,7 @@ impl OpenRequest {
     }
 
     /// Reads up to the first line that holds `text`, and returns that line.
-    fn line_with(&mut self, text: &str) -> String {
+    pub(super) fn line_with(&mut self, text: &str) -> String {
         self.0.by_ref().lines().map(Result::unwrap).find(|line| line.contains(text)).unwrap()
     }
 

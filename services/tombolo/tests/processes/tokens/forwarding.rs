@@ -85,6 +85,11 @@ fn no_token_is_issued_while_a_member_runs_an_earlier_release() {
     assert_refused(&refused, 503, "upgrade_needed");
     assert_eq!(refused.body["detail"], "Tokens need a newer release in b");
     assert_eq!(refused.body["regions"], json!(["b"]));
+    let request = json!({"name": "early", "grants": [{"scopes": ["read"]}, {"scopes": ["write"]}]});
+    let refused = a.send_admin("POST", "/v1/tokens", Some(&request));
+    assert_refused(&refused, 503, "upgrade_needed");
+    // The recorded protocol decides on several grants.
+    assert_eq!(refused.body["detail"], "The request needs a newer release in b; upgrade first");
     assert!(!a.call_admin("GET", "/v1/tokens").text().contains("early"));
     let refused = crate::functions::install(a, "early", "function resolve() {}");
     assert_refused(&refused, 503, "upgrade_needed");
