@@ -21,6 +21,7 @@ mod profiles;
 mod pruning;
 mod redis;
 pub(crate) mod stock;
+mod watcher;
 
 use core::time::Duration;
 use std::sync::{Arc, mpsc};
@@ -43,6 +44,7 @@ use self::consumer::Consumer;
 use self::devices::Devices;
 use self::editors::Editors;
 use self::stock::Shop;
+use self::watcher::Watcher;
 use crate::Random;
 use crate::api::SimulatedApi;
 use crate::clients::short_key;
@@ -91,6 +93,8 @@ impl Application<'_> {
         self.open_bank(&mut random).await?;
         self.define_profiles(&mut random).await?;
         let mut consumer = Consumer::new(self, random.next_u64());
+        let mut watchers = Watcher::all(self);
+        let watching = join_all(watchers.iter_mut().map(Watcher::follow));
         let seeds: Vec<_> =
             (0..plan.regions * plan.clients_per_region).map(|_| random.next_u64()).collect();
         let clients =
@@ -99,13 +103,14 @@ impl Application<'_> {
         let (unconfirmed, ..) = try_join5(
             async { Ok(join_all(clerks).await) },
             try_join_all(clients),
-            consumer.follow(),
+            try_join(consumer.follow(), async { Ok(watching.await) }),
             self.hold_leases(random.next_u64()),
             self.operate(random.next_u64()),
         )
         .await?;
         self.check_bank_serves().await?;
         self.use_versions(unconfirmed.into_iter().flatten().collect()).await?;
+        try_join_all(watchers.iter_mut().map(Watcher::finish)).await?;
         consumer.finish().await
     }
 

@@ -173,6 +173,7 @@ counted! {
         ConversionsAdded => "two conversions of a plain value added up",
         PlainValueLost => "plain value lost to a newly declared counter",
         ChangeConsumed => "entry of the change feed consumed",
+        UnmatchedWatched => "watcher told that an item does not match",
         PositionExpired => "consumer scanned again",
         VoidVersionRefused => "void version refused after a collection",
         LeaseRenewed => "lease renewed beside strong reads",

@@ -12,7 +12,12 @@ fn an_application_sees_whole_transactions_exact_indexes_and_every_change() {
         assert_eq!(outcome.violation, None, "seed {seed}");
         coverage.add(&outcome.coverage);
     }
-    for goal in [PathKind::Transferred, PathKind::IndexCompared, PathKind::ChangeConsumed] {
+    for goal in [
+        PathKind::Transferred,
+        PathKind::IndexCompared,
+        PathKind::ChangeConsumed,
+        PathKind::UnmatchedWatched,
+    ] {
         assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
     }
 }
