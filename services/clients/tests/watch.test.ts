@@ -116,7 +116,9 @@ void test("a watch outlives a JWT, and ends if no valid one follows", async () =
 
 void test("a watch ends on an abort, a bad query, a costly filter and a dropped table", async () => {
     const stop = new AbortController();
-    const aborting = behind((url) => void (url.includes("/changes") && setTimeout(() => stop.abort())));
+    const aborting = behind((url): undefined => {
+        if (url.includes("/changes")) setTimeout(() => stop.abort());
+    });
     assert.deepEqual(await take(aborting.watch({ table, prefix: "none", signal: stop.signal })), [[]]);
     await assert.rejects(db.watch({ table, limit: 0 }).next(), TypeError);
     await assert.rejects(db.watch({ table, filter: { $no: 1 } }).next(), { code: "bad_parameter" });
