@@ -10,7 +10,6 @@
 //! Without `security.tokens`, clients have no principal and their credentials are not read.
 
 pub(crate) mod credential;
-pub(crate) mod explain;
 pub(crate) mod jwks;
 mod jwt;
 mod limits;
@@ -33,7 +32,7 @@ use tombolo_settings::Settings;
 
 use self::credential::{Credential, bearer};
 use self::jwt::JwtVerifier;
-use self::jwt::rules::RuleResult;
+pub(crate) use self::jwt::rules::RuleResult;
 use self::limits::ClientLimiter;
 pub(crate) use self::limits::Usage;
 use self::logins::Logins;
@@ -196,7 +195,7 @@ impl Access {
     }
 
     /// Returns the result of each of `jwt.rules` for a verified credential. A token has none.
-    fn rule_results(&self, credential: &str) -> Result<Vec<RuleResult>, Problem> {
+    pub(crate) fn rule_results(&self, credential: &str) -> Result<Vec<RuleResult>, Problem> {
         self.verifier_of(credential).map_or(Ok(Vec::new()), |jwt| jwt.rule_results(credential))
     }
 

@@ -8,6 +8,7 @@ pub(crate) mod console;
 pub(crate) mod counts;
 pub(crate) mod digests;
 pub(crate) mod events;
+pub(crate) mod explain;
 pub(crate) mod homes;
 pub(crate) mod links;
 pub(crate) mod members;

@@ -31,9 +31,9 @@ use utoipa::openapi::schema::Schema;
 use utoipa::{PartialSchema, ToSchema};
 
 use super::{parameters, whole};
-use crate::access::explain::ExplainRequestBody;
 use crate::admin::backups;
 use crate::admin::cluster;
+use crate::admin::explain::ExplainRequestBody;
 use crate::admin::homes;
 use crate::admin::tokens;
 use crate::http::vocabulary;

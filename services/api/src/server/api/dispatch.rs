@@ -8,11 +8,10 @@ use tombolo_datatypes::SettleAction;
 
 use super::console_backend::ConsoleBackend;
 use super::{Api, ApiState};
-use crate::access::explain;
 use crate::admin::links::{self, LinkAction};
 use crate::admin::{
-    agreement, audit, backups, cluster, digests, events, homes, members, redis_key, region,
-    rehearsal, resolvers, settings, tokens, verify,
+    agreement, audit, backups, cluster, digests, events, explain, homes, members, redis_key,
+    region, rehearsal, resolvers, settings, tokens, verify,
 };
 use crate::data::{changes, conflicts, entries, history, indexes, items, scan, tables, whole};
 use crate::http::route::{Route, Variable, Verb};

@@ -15,10 +15,10 @@ use tombolo_replication::access::{Principal, Scope, Token};
 use tombolo_replication::request::ErrorCode;
 
 use self::call::CallBody;
-use super::credential::bearer;
-use super::{Access, RuleResult};
-use crate::admin::homes::object;
-use crate::admin::tokens::grant_body;
+use super::homes::object;
+use super::tokens::grant_body;
+use crate::access::credential::bearer;
+use crate::access::{Access, RuleResult};
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
