@@ -49,7 +49,6 @@ impl StorePrograms {
         tether: Tether,
     ) -> anyhow::Result<Command> {
         let mut command = tether.command(self.program(program)?);
-        // Cargo sets this for the compiler, and it would change the memory of Redis.
         command.current_dir(folder).env_remove("MALLOC_CONF");
         Ok(command)
     }

@@ -42,7 +42,6 @@ fn every_invariant_holds_under_all_faults() {
 }
 
 #[test]
-#[ignore = "it takes minutes: `ops/check many-worlds` runs it, and a process test runs the optimized build"]
 fn every_scenario_reaches_its_goal_and_breaks_nothing() {
     for scenario in Scenario::all() {
         let (summary, missed) = direct(scenario, 1);
