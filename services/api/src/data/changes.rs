@@ -59,10 +59,10 @@ pub(crate) async fn get(
     let is_stream = is_connected && accepts_events(request.headers);
     let guarantees = request.read_guarantees(cx)?;
     let query = query(request, is_stream, guarantees.wait)?;
+    let selection = FeedSelection::of(&query, &request.context);
     let mut client = Client::new(&cx.region, &mut request.context);
     if is_stream {
         let subscription = client.subscribe(&query, guarantees).await?;
-        let selection = FeedSelection::of(&query, &request.context);
         let stream =
             Box::pin(EventStream::open(cx.region.clone(), subscription, selection, streams))
                 .await?;

@@ -88,13 +88,13 @@ fn no_page_explains_an_item_by_another_type_or_strategy() {
         let history = json!({"key": "k", "version": "v", "writes": [write], "conflicts": []});
         mock.edit(OWN, "tables/users/item/history", |body| *body = history);
         mock.edit(OWN, "tables/users/item", |body| {
-            *body = json!({"key": "k", "value": "", "version": "v"})
+            *body = json!({"key": "k", "value": "", "version": "v"});
         });
         for data_type in DataType::ALL.into_iter().filter(|data_type| !data_type.is_redis()) {
             for resolver in ResolverKind::for_type(data_type) {
                 let names = [data_type.name(), resolver.name()];
                 mock.edit(OWN, "tables/users", |table| {
-                    [table["type"], table["resolver"]] = names.map(Value::from)
+                    [table["type"], table["resolver"]] = names.map(Value::from);
                 });
                 let page = mock.page("/console/items/item?table=users&key=k").await;
                 assert!(
