@@ -43,7 +43,7 @@ impl Backend for Region {
         let (status, body) = match call.target.split('?').next().unwrap() {
             "/v1/tables/t" => (200, table),
             "/v1/tables" => (200, json!({"tables": [table]})),
-            "/v1/tables/t/item" => (200, json!({"key": KEY, "value": 1, "version": "v1"})),
+            "/v1/tables/t/item" => (200, json!({"key": KEY, "value": 1, "version": "v2"})),
             "/v1/tables/t/items" => (200, json!({"items": [], "next": "on"})),
             "/v1/tables/t/item/history" => {
                 (200, json!({"key": "k", "version": "v1", "writes": [], "conflicts": conflicts}))

@@ -49,7 +49,7 @@ fn an_unconfirmed_table_is_a_success_only_if_it_is_in_effect() {
 }
 
 #[test]
-fn picked_fields_need_the_previewed_version_and_a_new_deadline() {
+fn picked_fields_need_the_previewed_version_and_keep_the_deadline() {
     run(async {
         let mock = Mock::healthy();
         let side = |n| json!({"value": {"a": n, "b": n}, "region": OWN, "written_at": SINCE});
@@ -65,9 +65,9 @@ fn picked_fields_need_the_previewed_version_and_a_new_deadline() {
         mock.edit(OWN, "tables/users/item", |it| *it = item);
         mock.edit(OWN, "conflicts", |it| *it = json!({"conflicts": []}));
         let target = "/console/conflicts/pick?conflict=id=1%26table=users%26key=k%26version=";
-        assert_has(&mock.page(target).await, &["closes 1 other open conflict", "Time to live"]);
+        assert_has(&mock.page(target).await, &["closes 1 other open conflict", "Expires"]);
         for (version, ttl, status) in
-            [("", "9", 400), ("v1", "9", 412), ("v2", "", 400), ("v2", "9", 303)]
+            [("", "9", 400), ("v1", "9", 412), ("v2", "", 303), ("v2", "9", 303)]
         {
             let form = format!("field-1=lost&ttl_ms={ttl}");
             assert_eq!(
@@ -75,7 +75,8 @@ fn picked_fields_need_the_previewed_version_and_a_new_deadline() {
                 status
             );
         }
-        assert_eq!(mock.changes(), ["PUT /v1/tables/users/item?key=k&ttl_ms=9"]);
-        assert_eq!(mock.bodies(), [r#"{"a":1,"b":2}"#]);
+        let put = |deadline| format!("PUT /v1/tables/users/item?key=k&{deadline}");
+        assert_eq!(mock.changes(), ["expires_at_ms=1767323045000", "ttl_ms=9"].map(put));
+        assert_eq!(mock.bodies(), [r#"{"a":1,"b":2}"#; 2]);
     });
 }
