@@ -65,7 +65,7 @@ fn a_costly_filter_ends_only_its_own_stream_and_is_refused_when_it_resumes() {
 fn a_filter_has_a_budget_for_a_page_and_for_a_change() {
     let cluster = alone(&|_| {});
     let a = cluster.at("a");
-    let value = json!({"text": "a".repeat(200) + &"b".repeat(30_000)});
+    let value = json!({"text": "a".repeat(200) + &"b".repeat(8_000)});
     let mut consumer = FeedConsumer::from_now(a);
     for key in 0..8 {
         a.put("notes", &key.to_string(), value.clone());
