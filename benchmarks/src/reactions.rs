@@ -119,7 +119,7 @@ async fn time_until(
     what: &str,
     shows: impl AsyncFn() -> anyhow::Result<bool>,
 ) -> anyhow::Result<Duration> {
-    let shown = poll(POLL_INTERVAL, REACTION_TIMEOUT, shows).await;
-    shown.with_context(|| format!("{what} was not reported"))?;
+    let found = poll(POLL_INTERVAL, REACTION_TIMEOUT, shows).await;
+    found.with_context(|| format!("{what} was not reported"))?;
     Ok(began.elapsed())
 }
