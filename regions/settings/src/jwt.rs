@@ -95,7 +95,7 @@ section! {
         "requests_per_s_max" requests_per_s_max: u32 [Count] = 1_000, range(0, 10_000_000);
         /// The most connections that one subject may hold to this region. 0 leaves it to the limit for tokens.
         "connections_max" connections_max: u32 [Count] = 100, range(0, 1_000_000);
-        /// The grants of a JWT, which add up. They replace jwt.scopes, jwt.tables and jwt.key_prefix.
+        /// The grants of a JWT, which add up. They replace the scopes, tables and key prefix of this section.
         "rules" rules: JwtRules [None] = JwtRules::default(),
             Allowed::Form("up to 64 tables `[[jwt.rules]]`, each with `scopes`, and optionally `tables`, `key_prefix` and `when`");
     }
