@@ -248,10 +248,10 @@ impl TrackingTable {
             return;
         }
         let tables = databases.iter().map(|database| table_of(*database));
-        let flushed: Vec<_> =
+        let emptied: Vec<_> =
             tables.map(|table| (table, flusher.prefixes(Scope::Write, table))).collect();
         self.invalidate_granted(|grants| {
-            flushed.iter().any(|(table, keys)| grants.prefixes(Scope::Read, table).overlaps(keys))
+            emptied.iter().any(|(table, keys)| grants.prefixes(Scope::Read, table).overlaps(keys))
         });
     }
 

@@ -27,7 +27,8 @@ impl<'a> OpenForm<'a> {
     fn find(region: &'a LocalRegion, page: &str, mark: &str) -> Self {
         let mut forms =
             page.split("<form").skip(1).map(|rest| rest.split("</form>").next().unwrap());
-        Self { region, html: forms.find(|form| form.contains(mark)).expect(page).to_owned() }
+        let form = forms.find(|form| form.contains(mark)).unwrap_or_else(|| panic!("{page}"));
+        Self { region, html: form.to_owned() }
     }
 
     fn open(region: &'a LocalRegion, table: &str, key: &str, mark: &str) -> Self {

@@ -96,7 +96,7 @@ impl TailReader {
                 }
                 NextChanges::Shared(_) | NextChanges::Journal => return Ok(()),
                 NextChanges::Nothing => {
-                    self.recent.changed().await.map_err(|_| SubmitError::Stopping)?
+                    self.recent.changed().await.map_err(|_| SubmitError::Stopping)?;
                 }
             }
         }

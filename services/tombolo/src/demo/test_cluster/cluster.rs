@@ -193,8 +193,8 @@ impl TestCluster {
             let is_new = named.insert(self.process(end)?.region.name);
             ensure!(is_new && named.len() <= 2, "a link joins two different regions");
         }
-        let names = || self.plan.regions.iter().map(|region| region.name);
-        let pairs = names().flat_map(|from| names().map(move |to| (from, to)));
+        let regions = || self.plan.regions.iter().map(|region| region.name);
+        let pairs = regions().flat_map(|from| regions().map(move |to| (from, to)));
         Ok(pairs
             .filter(|(from, to)| from < to && named.iter().all(|end| end == from || end == to))
             .collect())

@@ -148,7 +148,7 @@ fn every_route_allows_what_one_grant_allows_and_nothing_else() {
                 Settlement if !has("read", table, key) => assert_eq!(status, 404, "{call}"),
                 _ if !need.is_met(table, key) => assert_eq!(status, 403, "{call}"),
                 Key(_) | Settlement if fits_the_table => {
-                    assert!(status < 400, "{call}")
+                    assert!(status < 400, "{call}");
                 }
                 // The call may lack its body or its index, or not fit a register with the resolver `max`.
                 _ => assert!(status < 500 && ![401, 403].contains(&status), "{call}"),
