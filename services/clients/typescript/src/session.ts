@@ -26,7 +26,8 @@ export class Session {
     #turn: Promise<unknown> = Promise.resolve();
 
     constructor(text: string) {
-        this.add(headerText(text));
+        // No real token is that long. A huge one would break the connection, which counts as an outage for all users.
+        for (const token of headerText(text).split(",")) this.add(token.slice(0, HEADER_BYTES_MAX));
     }
 
     toString(): string {

@@ -31,7 +31,8 @@ class Session:
 
     def __init__(self, runtime: Runtime, text: str) -> None:
         self.era = 0
-        self._tokens = _split(header_text(text))
+        # No real token is that long. A huge one would break the connection, which counts as an outage for all users.
+        self._tokens = {token[:HEADER_BYTES_MAX]: None for token in _split(header_text(text))}
         self._has_unreported_loss = False
         self._changing = PerProcess(threading.Lock)
         # Held while a call asks regions for shorter or new tokens. No other starts meanwhile.
