@@ -49,11 +49,11 @@ async function add(page: Page, title: string, label = "bug"): Promise<void> {
 const row = (page: Page, title: string) => page.locator("li", { hasText: title });
 const press = (page: Page, title: string, name: string) => row(page, title).getByRole("button", { name }).click();
 
-/** Runs the tutorial's command that begins with `start`. */
-function follow(start: string) {
-    const lines = readFileSync(`${root}/docs/build/tutorial.md`, "utf8").split("\n");
-    const command = lines.find((line) => line.startsWith(start))?.replace("http://127.0.0.1:8400", site);
-    assert.ok(command, start);
+/** Runs the tutorial's block of shell commands that contains `words`. */
+function follow(words: string) {
+    const blocks = readFileSync(`${root}/docs/build/tutorial.md`, "utf8").match(/(?<=```sh\n)[^`]+/g);
+    const command = blocks?.find((block) => block.includes(words))?.replace("http://127.0.0.1:8400", site);
+    assert.ok(command, words);
     const script = `tombolo() { "$TOMBOLO_BIN" "$@"; }; export ${tracker.said("export ")}; ${command}`;
     return spawnSync("bash", ["-c", script], { cwd: root, encoding: "utf8" });
 }
@@ -86,7 +86,7 @@ void test("an admin closes any issue, and a member only his own", async () => {
 
     const explained = follow("tombolo tokens explain");
     assert.equal(explained.status, 4, explained.stderr);
-    assert.match(explained.stdout, /acme\/bob\//);
+    assert.match(explained.stdout + explained.stderr, /"acme\/ann\/1".*"acme\/bob\/"/);
 });
 
 void test("the rules hold without the page", async () => {

@@ -76,7 +76,7 @@ async fn an_unknown_parameter_is_refused_with_the_known_ones() {
     let running = Running::with_tables().await;
     let item = "/v1/tables/reg/items/k";
     for (method, path, read) in [
-        ("PUT", item, "ttl_ms, w, timeout_ms, consistency, wait_ms, scope, session"),
+        ("PUT", item, "ttl_ms, expires_at_ms, w, timeout_ms, consistency, wait_ms, scope, session"),
         ("DELETE", item, "w, timeout_ms, consistency, wait_ms, scope, session"),
         ("GET", item, "consistency, max_staleness_ms, wait_ms, r, timeout_ms, session"),
         ("HEAD", item, ""),

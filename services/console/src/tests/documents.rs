@@ -114,12 +114,12 @@ fn forms_send_patches_deadlines_indexes_and_transactions() {
             (
                 ITEM,
                 "version=v&value={}&patch=merge&ttl_ms=",
-                "PATCH /v1/tables/users/item?key=k application/merge-patch+json {}",
+                "PATCH /v1/tables/users/item?key=k application/merge-patch+json * {}",
             ),
             (
                 ITEM,
                 "version=v&value={}&patch=operations&ttl_ms=5",
-                "PATCH /v1/tables/users/item?key=k&ttl_ms=5 application/json {}",
+                "PATCH /v1/tables/users/item?key=k&ttl_ms=5 application/json * {}",
             ),
             (
                 ITEM,

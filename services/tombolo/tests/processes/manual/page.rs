@@ -75,7 +75,7 @@ pub(super) fn curl_request<'a>(words: &[&'a str]) -> (&'a str, u16, &'a str) {
     let url = words.iter().find_map(|word| port_and_target(word));
     let url = url.unwrap_or_else(|| panic!("{words:?} has no URL with a port"));
     let (port, target) = url.trim_end_matches('"').split_at(url.find('/').unwrap());
-    let has_body = words.contains(&"-d") || words.contains(&"--json");
+    let has_body = (words.contains(&"-d") || words.contains(&"--json")) && !words.contains(&"-G");
     let method = option_values(words, "-X").pop().unwrap_or(if has_body { "POST" } else { "GET" });
     (method, port.parse().unwrap(), target)
 }
