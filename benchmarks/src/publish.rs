@@ -17,7 +17,7 @@ use crate::report::{BenchReport, progress, write_file};
 use crate::run::{BenchRun, Benchmark};
 
 /// The command lines to run. `heal` has no rounds of its own, so it is repeated.
-const RUNS: [&str; 17] = [
+const RUNS: [&str; 16] = [
     "write --connections 1,64 --seconds 3 --rounds 6",
     "heal",
     "latency",
@@ -33,7 +33,6 @@ const RUNS: [&str; 17] = [
     "growth --items 10000,1000000,10000000 --updates 10 --rounds 10 --only-goals",
     "batches",
     "scans",
-    "filters",
     "idle",
 ];
 

@@ -72,7 +72,7 @@ pub struct FeedPage {
     /// False if the page covers all changes that the region had when the call began.
     pub has_more: bool,
     /// The time by which the region judges deadlines. Only a page of [`OneEntry::PerItem`] that has no more has it.
-    /// That page shows its items exactly as of `next`.
+    /// Such a page shows its items exactly as of `next`.
     pub time_ms: Option<u64>,
 }
 
