@@ -17,6 +17,7 @@ mod procedures;
 mod pruner;
 mod redis_cache;
 mod staleness;
+mod start;
 mod sweep;
 mod texts;
 mod transfers;
@@ -28,28 +29,22 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use actix::{Handler, Message};
-use futures_util::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{BatchEntries, SlicedBatch, TableCommand, WriteCommand};
 use tombolo_replication::{ItemKey, Key, TableId};
-use tombolo_resolvers::Engine;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::LastBackups;
-use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
-use tombolo_storage::{Candidate, Exhausted, Lease, Prefetched, View};
-use tombolo_tls::Tls;
+use tombolo_storage::{Exhausted, Lease, Prefetched, View};
 
-use crate::boot;
+use crate::boot::process::Process;
 use crate::boot::region_parts::RegionParts;
-use crate::boot::storage::Storage;
 use crate::cluster::catalog_order::ConfirmationScope;
 use crate::cluster::homes::Homes;
 use crate::cluster::tables::TableAnswer;
-use crate::error::{StartError, SubmitError, TableError};
-use crate::folding::NoEngine;
+use crate::error::{SubmitError, TableError};
 use crate::host::{clock, node};
 use crate::leader::{
     AnsweredSlice, LeaderActor, Recall, StopLeader, Submit, SubmitSlice, Ticket, WriteAnswer,
@@ -73,69 +68,6 @@ pub use self::waits::{Routed, WaitPermit};
 pub struct Region(pub(crate) Arc<RegionParts>);
 
 impl Region {
-    /// Opens the region's directory, checks its identity, and starts its actors. `engine` runs the functions of
-    /// custom resolvers.
-    ///
-    /// Runs in an actix system, which must outlive the region.
-    pub async fn start(
-        settings: Settings,
-        tls: Tls,
-        engine: Arc<dyn Engine>,
-    ) -> Result<Self, StartError> {
-        let disk =
-            boot::retry_while_exhausted(async || Ok(RealDisk::open(&settings.region.data_dir)?));
-        let disk = disk.await?;
-        Candidate::refuse_directory(&disk)?;
-        Self::boot(Storage::local(Arc::new(disk)), settings, tls, engine).await
-    }
-
-    /// Starts the region in the database of `lease`, and fails when that ends. A failed start releases it.
-    pub async fn start_leased(
-        lease: Arc<Lease>,
-        settings: Settings,
-        tls: Tls,
-        engine: Arc<dyn Engine>,
-    ) -> Result<Self, StartError> {
-        let start = async {
-            Self::boot(Storage::leased(Arc::clone(&lease)).await?, settings, tls, engine).await
-        };
-        let started = start.await;
-        if started.is_err() {
-            node::release(lease).await;
-        }
-        started
-    }
-
-    /// Without the box, each crate that starts a region would compile all of this again.
-    fn boot(
-        storage: Storage,
-        settings: Settings,
-        tls: Tls,
-        engine: Arc<dyn Engine>,
-    ) -> LocalBoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(async {
-            let parts = Box::pin(boot::start(storage, settings, tls, engine)).await?;
-            let region = Self(Arc::new(parts)).with_escrow().with_pruner().with_evictor();
-            region.date_feed().await;
-            Ok(region)
-        })
-    }
-
-    /// Starts a region on the given disk, such as a simulated one. It refuses every function.
-    pub async fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
-        Self::start_with(disk, settings, Arc::new(NoEngine)).await
-    }
-
-    /// Starts a region on the given disk and with the given engine.
-    pub async fn start_with(
-        disk: Arc<dyn Disk>,
-        settings: Settings,
-        engine: Arc<dyn Engine>,
-    ) -> Result<Self, StartError> {
-        let tls = Tls::load(&settings)?;
-        Self::boot(Storage::local(disk), settings, tls, engine).await
-    }
-
     /// The lease, if the region's storage is a database.
     pub fn lease(&self) -> Option<&Arc<Lease>> {
         self.0.replicas.health.lease.as_ref()
@@ -149,6 +81,11 @@ impl Region {
     /// The replica that authors this region's writes.
     pub fn replica(&self) -> ReplicaId {
         self.0.identity.replica
+    }
+
+    /// The parts that it shares with the other spaces of its process.
+    pub fn process(&self) -> &Process {
+        &self.0.process
     }
 
     /// The region's settings.

@@ -9,5 +9,6 @@ pub(crate) mod membership_view;
 pub mod metrics;
 pub(crate) mod observer;
 pub(crate) mod redis_usage;
+pub(crate) mod spaces;
 pub(crate) mod text_status;
 pub(crate) mod transfer_status;

@@ -46,6 +46,7 @@ mod rules;
 mod s3;
 mod section;
 mod security;
+mod space;
 mod storage;
 mod web;
 
@@ -86,6 +87,7 @@ pub use region::RegionSettings;
 pub use replication::Replication;
 pub use s3::{S3AddressError, S3Endpoint, S3Url};
 pub use security::{Listener, Security, TlsMode, TlsSettings};
+pub use space::SpaceIdentity;
 pub use storage::{Changes, Clock, Items, Journal, Leader, Overlay, Requests, State};
 pub use web::{Admin, HostName, OtlpEndpoint, Telemetry, WebOrigin, WebTextError};
 
@@ -141,6 +143,8 @@ pub struct Settings {
     pub log: Log,
     /// The export of traces.
     pub telemetry: Telemetry,
+    /// The space for which these settings were derived. `None` stands for `default`.
+    pub space: Option<SpaceIdentity>,
     origins: Origins,
 }
 
@@ -214,6 +218,7 @@ impl Settings {
             replication: Replication::default(),
             log: Log::default(),
             telemetry: Telemetry::default(),
+            space: None,
             origins: Origins::default(),
         }
     }

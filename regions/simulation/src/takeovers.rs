@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::join;
 use tokio::time::sleep;
-use tombolo_actors::{Node, Region};
+use tombolo_actors::{Node, Process, Region};
 use tombolo_replication::Strategy;
 use tombolo_storage::database::MemoryDatabase;
 use tombolo_tls::Tls;
@@ -62,7 +62,9 @@ impl Pair {
             let (lease, ()) = join(node.acquire(), stop).await;
             let tls = Tls::load(&settings).unwrap();
             let engine = Arc::new(SimulatedEngine);
-            Region::start_leased(lease.unwrap(), settings, tls, engine).await.unwrap()
+            Region::start_leased(lease.unwrap(), Process::new(&settings, tls), settings, engine)
+                .await
+                .unwrap()
         })]);
         self.cluster.regions[0] = started.remove(0);
     }

@@ -33,6 +33,7 @@ pub mod region;
 pub mod resolvers;
 pub mod series;
 pub mod settings;
+pub mod spaces;
 pub mod tables;
 pub mod tokens;
 pub mod whole;

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::yield_now;
 use tombolo_actors::memory::Purpose;
-use tombolo_actors::{NewToken, Region};
+use tombolo_actors::{NewToken, Process, Region};
 use tombolo_api::Listeners;
 use tombolo_causality::RegionId;
 use tombolo_couch::{Couch, CouchMetrics};
@@ -60,7 +60,8 @@ async fn with_settings(change: fn(&mut Settings), test: impl AsyncFnOnce(&Db)) {
     let admin = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = api.local_addr().unwrap();
     let gate = tombolo_api::open(&settings, &tls, Listeners { api, admin, redis: None }).unwrap();
-    let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
+    let region =
+        Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)).await.unwrap();
     let couch = Couch::new(&region.restricted());
     let metrics = Arc::clone(&couch.metrics);
     let servers = gate.serve(region.clone(), vec![Box::new(couch)], None).unwrap();

@@ -16,7 +16,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, bail};
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use tokio::time::{sleep, timeout};
-use tombolo_actors::{Impairment, Region, StartError, Witness};
+use tombolo_actors::{Impairment, Process, Region, StartError, Witness};
 use tombolo_api::mount::{Mount, SocketService};
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
 use tombolo_couch::Couch;
@@ -147,7 +147,7 @@ async fn serve(
     let directory = settings.region.data_dir.clone();
     let gate = tombolo_api::open(&settings, &tls, listeners)?;
     let started = tokio::select! {
-        started = Region::start(settings, tls, Arc::new(QuickJs)) => Some(started),
+        started = Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)) => Some(started),
         () = signals.next() => None,
     };
     let region = match started {

@@ -48,6 +48,7 @@ pub mod request;
 pub mod retention;
 mod schema;
 pub mod shipper;
+pub mod space;
 mod span_context;
 pub mod state_transfer;
 mod strategy;

@@ -13,8 +13,8 @@ use tombolo_agreement::VoterRecord;
 use tombolo_resolvers::Engine;
 use tombolo_settings::Settings;
 use tombolo_storage::{Follower, Identity, StorageError, token_file};
-use tombolo_tls::Tls;
 
+use super::process::Process;
 use super::region_parts::{FeedParts, RegionParts};
 use super::threads::Threads;
 use super::wiring::Wiring;
@@ -45,8 +45,8 @@ use crate::texts::Texts;
 /// Creates the parts with the current view and tokens of `follower`. The caller keeps both up to date.
 pub(crate) fn parts(
     follower: &Follower,
+    process: Process,
     settings: Settings,
-    tls: Tls,
     engine: Arc<dyn Engine>,
     (published, current_until): (watch::Receiver<u64>, watch::Receiver<Instant>),
 ) -> Result<RegionParts, StartError> {
@@ -60,7 +60,7 @@ pub(crate) fn parts(
     let membership = Arc::new(MembershipView::new(&settings, Arc::clone(&views)));
     let membership_status =
         Arc::new(MembershipStatus::new(own.region, disk.clone(), membership.clone(), None));
-    let links = Arc::new(Links::new(own.region, tls));
+    let links = Arc::new(Links::new(own.region, process.tls.clone()));
     let metrics = Arc::new(RegionMetrics::default());
     let transfer = TransferStatus::new(None).0;
     let disk_space = Arc::default();
@@ -137,6 +137,7 @@ pub(crate) fn parts(
         observer_slot,
         published,
         threads,
+        process,
         settings,
     })
 }

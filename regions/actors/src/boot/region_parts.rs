@@ -16,6 +16,7 @@ use tombolo_storage::{DiskSpace, FeedReader, Identity, TransitionSlot, View};
 use super::threads::Threads;
 use crate::access::audit::Audit;
 use crate::access::tokens::Tokens;
+use crate::boot::process::Process;
 use crate::cluster::homes::Homes;
 use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
@@ -43,6 +44,7 @@ use crate::texts::Texts;
 
 #[derive(Debug)]
 pub(crate) struct RegionParts {
+    pub(crate) process: Process,
     pub(crate) settings: Settings,
     pub(crate) identity: Identity,
     pub(crate) started_at_ms: u64,

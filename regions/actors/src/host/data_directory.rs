@@ -50,7 +50,7 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
     })
 }
 
-fn memory_budget(settings: &Settings) -> MemoryBudget {
+pub(crate) fn memory_budget(settings: &Settings) -> MemoryBudget {
     let shares = settings.memory_shares();
     MemoryBudget::new(shares.budget_bytes)
         .with_cap(Purpose::Arriving, shares.arriving_bytes)

@@ -91,8 +91,8 @@ impl Nodes {
         let signals = (published.subscribe(), current_until.subscribe());
         let parts = boot::follower::parts(
             &follower,
+            self.process.clone(),
             self.settings.clone(),
-            self.tls.clone(),
             engine,
             signals,
         )?;

@@ -9,8 +9,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tombolo_settings::Settings;
 use tombolo_storage::database::{ConnectionCounts, DatabaseError};
 use tombolo_storage::{NodeRecord, Registry};
-use tombolo_tls::Tls;
 
+use crate::boot::process::Process;
 use crate::error::StartError;
 use crate::host::node::Node;
 use crate::host::{self, clock, watch};
@@ -30,7 +30,7 @@ pub struct Nodes {
     pub metrics: NodeMetrics,
     pub(super) node: Node,
     pub(super) settings: Settings,
-    pub(super) tls: Tls,
+    pub(super) process: Process,
     own: Mutex<NodeRecord>,
     own_changed: Notify,
     known: watch::Sender<KnownNodes>,
@@ -61,7 +61,7 @@ struct KnownNodes {
 
 impl Nodes {
     /// Describes `node`. The listeners in `settings` must have their real ports.
-    pub fn new(node: Node, settings: Settings, tls: Tls) -> Result<Self, StartError> {
+    pub fn new(node: Node, process: Process, settings: Settings) -> Result<Self, StartError> {
         let machine = std::fs::read_to_string("/proc/sys/kernel/hostname");
         let machine = machine.as_deref().map_or("localhost", str::trim);
         let address = |listener: SocketAddr| match (&settings.storage.node_host, listener.port()) {
@@ -85,7 +85,7 @@ impl Nodes {
         let own = Mutex::new(own);
         let own_changed = Notify::new();
         let known = watch::Sender::default();
-        Ok(Self { metrics, node, settings, tls, own, own_changed, known })
+        Ok(Self { metrics, node, settings, process, own, own_changed, known })
     }
 
     /// The node's settings.
@@ -97,7 +97,7 @@ impl Nodes {
     pub fn own(&self) -> NodeRecord {
         NodeRecord {
             id: self.node.id(),
-            certificate: self.tls.https_fingerprint(),
+            certificate: self.process.tls.https_fingerprint(),
             ..self.record().clone()
         }
     }

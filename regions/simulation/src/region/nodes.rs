@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use tombolo_actors::host::enter;
-use tombolo_actors::{Node, Region, StartError};
+use tombolo_actors::{Node, Process, Region, StartError};
 use tombolo_settings::Settings;
 use tombolo_storage::Follower;
 use tombolo_storage::database::MemoryDatabase;
@@ -65,7 +65,13 @@ impl SimulatedNodes {
             current.replace(Some(node.clone()));
             let lease = node.acquire().await?;
             let tls = Tls::load(&settings)?;
-            Region::start_leased(lease, settings, tls, Arc::new(SimulatedEngine)).await
+            Region::start_leased(
+                lease,
+                Process::new(&settings, tls),
+                settings,
+                Arc::new(SimulatedEngine),
+            )
+            .await
         }
     }
 

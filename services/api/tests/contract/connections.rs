@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tombolo_actors::Region;
+use tombolo_actors::{Process, Region};
 use tombolo_api::{Listeners, open};
 use tombolo_causality::RegionId;
 use tombolo_functions::QuickJs;
@@ -127,7 +127,8 @@ async fn the_startup_gate_answers_until_the_region_runs() {
             assert_eq!(starting.header("tombolo-session"), Some("abc"));
         }
     }
-    let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
+    let region =
+        Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)).await.unwrap();
     let serving = waiting.serve(region.clone(), Vec::new(), None).unwrap();
     for listener in addresses {
         assert_eq!(call(listener, "GET", "/readyz", "", "").await.json()["status"], "ready");

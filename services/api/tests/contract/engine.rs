@@ -5,7 +5,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tombolo_actors::{Node, Region};
+use tombolo_actors::{Node, Process, Region};
 use tombolo_functions::QuickJs;
 use tombolo_postgres::Postgres;
 use tombolo_settings::Settings;
@@ -33,7 +33,7 @@ pub(crate) async fn start(settings: Settings) -> Region {
     let tls = Tls::load(&settings).unwrap();
     let engine = Arc::new(QuickJs);
     if settings.storage.url.is_none() {
-        return Region::start(settings, tls, engine).await.unwrap();
+        return Region::start(Process::new(&settings, tls), settings, engine).await.unwrap();
     }
     // All tests use the same names, so each data directory chooses a schema of its own.
     let file = settings.region.data_dir.join("schema");
@@ -44,5 +44,12 @@ pub(crate) async fn start(settings: Settings) -> Region {
     apart.cluster.id = fs::read_to_string(file).unwrap().parse().unwrap();
     let directory = Arc::new(RealDisk::open(&settings.region.data_dir).unwrap());
     let node = Node::new(Arc::new(Postgres::new(&apart).unwrap()), directory, &settings).unwrap();
-    Region::start_leased(node.acquire().await.unwrap(), settings, tls, engine).await.unwrap()
+    Region::start_leased(
+        node.acquire().await.unwrap(),
+        Process::new(&settings, tls),
+        settings,
+        engine,
+    )
+    .await
+    .unwrap()
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::future::LocalBoxFuture;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::net::TcpStream;
-use tombolo_actors::Region;
+use tombolo_actors::{Process, Region};
 use tombolo_api::mount::{Admission, Socket, SocketService};
 use tombolo_api::{Listeners, open};
 use tombolo_functions::QuickJs;
@@ -71,7 +71,8 @@ async fn a_socket_has_the_rights_and_limits_of_its_token_until_the_server_stops(
         "-LOADING The region is starting"
     );
 
-    let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
+    let region =
+        Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)).await.unwrap();
     let servers = starting.serve(region.clone(), Vec::new(), Some(Arc::new(Calls))).unwrap();
     let mut clients = [Client::connect(address).await, Client::connect(address).await];
     for (nth, line, reply) in [

@@ -17,7 +17,7 @@ use anyhow::{Context as _, anyhow, bail};
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
-use tombolo_actors::{Node, Nodes, Region, StartError};
+use tombolo_actors::{Node, Nodes, Process, Region, StartError};
 use tombolo_api::{Listeners, NodeServers};
 use tombolo_functions::QuickJs;
 use tombolo_postgres::NodeDatabase;
@@ -42,7 +42,7 @@ struct Roles {
     node: Node,
     nodes: Arc<Nodes>,
     servers: NodeServers,
-    tls: Tls,
+    process: Process,
     backups: Schedule,
     pages: Option<DemoPages>,
     has_announced: Cell<bool>,
@@ -71,7 +71,8 @@ pub(super) async fn run(
     settings.listen.admin = listeners.admin.local_addr()?;
     settings.listen.redis =
         listeners.redis.as_ref().map(std::net::TcpListener::local_addr).transpose()?;
-    let nodes = Arc::new(Nodes::new(node.clone(), settings, tls.clone())?);
+    let process = Process::new(&settings, tls.clone());
+    let nodes = Arc::new(Nodes::new(node.clone(), process.clone(), settings)?);
     let servers =
         NodeServers::new(tombolo_api::open(nodes.settings(), &tls, listeners)?, Arc::clone(&nodes));
     let leaving = Notify::new();
@@ -80,7 +81,7 @@ pub(super) async fn run(
         node,
         nodes: Arc::clone(&nodes),
         servers,
-        tls,
+        process,
         backups,
         pages,
         has_announced: Cell::new(false),
@@ -111,8 +112,8 @@ impl Roles {
             self.nodes.metrics.leases.inc();
             let start = Region::start_leased(
                 Arc::clone(&lease),
+                self.process.clone(),
                 settings.clone(),
-                self.tls.clone(),
                 Arc::new(QuickJs),
             );
             let started = tokio::select! {

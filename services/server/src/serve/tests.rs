@@ -19,7 +19,8 @@ pub(super) fn with_region<T>(
     let listeners = Listeners { api, admin, redis: None };
     actix::System::new().block_on(async {
         let gate = tombolo_api::open(&settings, &tls, listeners).unwrap();
-        let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
+        let region =
+            Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)).await.unwrap();
         let (mounts, redis) = mounts(&region, None);
         let servers = gate.serve(region.clone(), mounts, redis).unwrap();
         let result = test(&region, &servers, client).await;

@@ -1,6 +1,6 @@
 //! The tests hand in the time before which a checkpoint is idle, so none depends on a speed.
 
-use tombolo_actors::{ConfirmationScope, Region};
+use tombolo_actors::{ConfirmationScope, Process, Region};
 use tombolo_functions::QuickJs;
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::{Consistency, Strategy, TableName, TableShape};
@@ -24,7 +24,8 @@ async fn with_table(test: impl AsyncFnOnce(&TestTable)) {
     let mut settings = Settings::for_region("a".parse().unwrap(), directory.path());
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
     let tls = Tls::load(&settings).unwrap();
-    let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
+    let region =
+        Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)).await.unwrap();
     let operation = TableOperation::Define(TableShape {
         data_type: DataType::Revisions,
         resolver: ResolverKind::for_type(DataType::Revisions)[0],

@@ -1,0 +1,150 @@
+//! A space is a set of tables with its own regions and its own log. The catalog of `default` lists the others.
+//!
+//! A region's part of a space is its *copy*. An operator begins each change of a copy, and a report ends it:
+//!
+//! ```text
+//!  founding ─┬─ report ─▶ member ── operator ─▶ leaving ── report ─▶ erasing ── report ─▶ erased
+//!  joining ──┘               └──────── the space is dropped ────────────▲
+//! ```
+
+mod name;
+
+use tombolo_causality::RegionId;
+
+pub use self::name::{SpaceId, SpaceName, SpaceNameError};
+
+/// The spaces of a cluster, without `default`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Spaces {
+    /// The number of changes to the list.
+    pub version: u64,
+    /// The spaces in the order of their creation, with the dropped ones.
+    pub all: Vec<Space>,
+}
+
+/// One space.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Space {
+    /// Its id.
+    pub id: SpaceId,
+    /// Its name. Only dropped spaces can share one.
+    pub name: SpaceName,
+    /// Its first members, in their order. They never change.
+    pub founders: Vec<RegionId>,
+    /// At most one copy for each region.
+    pub copies: Vec<SpaceCopy>,
+    /// The outsider that votes in its agreement.
+    pub witness: Option<RegionId>,
+    /// The answer of outsiders.
+    pub outside: Outside,
+    /// True once it is dropped.
+    pub is_dropped: bool,
+}
+
+/// The way in which a region outside a space treats requests for it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Outside {
+    /// It passes them to the nearest member.
+    #[default]
+    Relay,
+    /// It names the members, so no data passes through it.
+    Refuse,
+}
+
+/// One region's part of a space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SpaceCopy {
+    /// The region.
+    pub region: RegionId,
+    /// Its state.
+    pub state: CopyState,
+    /// The version of the list that gave it this state. So a late report cannot end a later state.
+    pub since: u64,
+}
+
+/// The stage of a copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyState {
+    /// The region has not reported its first start. Only now may it begin without data.
+    Founding,
+    /// It copies the data of the members.
+    Joining,
+    /// It serves the space.
+    Member,
+    /// It takes no writes, and ships its last ones.
+    Leaving,
+    /// It must erase its copy.
+    Erasing,
+    /// It has confirmed that.
+    Erased,
+}
+
+/// A process's report on its part in one space.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopyReport {
+    /// The space.
+    pub space: SpaceId,
+    /// The state of this process's part.
+    pub status: CopyStatus,
+    /// The copies, as they are listed, whose states this process has seen end.
+    pub finished: Vec<SpaceCopy>,
+}
+
+/// The state of a process's part in one space.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CopyStatus {
+    /// It does not serve yet.
+    Starting,
+    /// It runs the space's leader, or its witness.
+    Serving,
+    /// Another node holds the lease.
+    Standby,
+    /// It has stopped because its copy ends.
+    Stopped,
+    /// It has failed for this cause, and tries again.
+    Failed(String),
+}
+
+impl Spaces {
+    /// The most spaces beside `default`.
+    pub const MAX: usize = 16;
+
+    /// Returns the spaces that are not dropped.
+    pub fn live(&self) -> impl Iterator<Item = &Space> {
+        self.all.iter().filter(|space| !space.is_dropped)
+    }
+
+    /// Returns the live space of this name.
+    pub fn named(&self, name: SpaceName) -> Option<&Space> {
+        self.live().find(|space| space.name == name)
+    }
+
+    /// Returns the space with this id, also if it is dropped.
+    pub fn get(&self, id: SpaceId) -> Option<&Space> {
+        self.all.iter().find(|space| space.id == id)
+    }
+}
+
+impl Space {
+    /// Returns the copy of `region`.
+    pub fn copy(&self, region: RegionId) -> Option<SpaceCopy> {
+        self.copies.iter().copied().find(|copy| copy.region == region)
+    }
+
+    /// Returns the regions that take the requests of applications.
+    pub fn serving(&self) -> impl Iterator<Item = RegionId> {
+        self.copies.iter().filter(|copy| copy.state.serves()).map(|copy| copy.region)
+    }
+}
+
+impl CopyState {
+    /// Returns true if the copy takes the requests of applications.
+    pub fn serves(self) -> bool {
+        matches!(self, Self::Founding | Self::Member)
+    }
+
+    /// Returns true if the region runs its copy.
+    pub fn runs(self) -> bool {
+        !matches!(self, Self::Erasing | Self::Erased)
+    }
+}
