@@ -4,16 +4,16 @@
 //! whether an operator has asked for it. A region of an earlier release, or from a backup, has no such row.
 
 use tombolo_settings::Settings;
-use tombolo_storage::database::{DatabaseError, Selection, Space};
+use tombolo_storage::database::{Area, DatabaseError, Selection};
 
 use crate::Postgres;
 use crate::connection::{SqlConnection, column};
 use crate::pool::Lane;
 use crate::schema::{Creation, SqlSchema, Survey};
 
-/// The row's key in [`Space::Nodes`].
+/// The row's key in [`Area::Nodes`].
 const FOUNDING_KEY: &[u8] = &[0, 1];
-/// The key of the first chunk of the file `identity`, in [`Space::Records`].
+/// The key of the first chunk of the file `identity`, in [`Area::Records`].
 const IDENTITY_KEY: &[u8] = b"identity\0\0\0\0\0\0\0\0\0";
 /// The same key of the file `restoring`, which `tombolo restore` removes last.
 const RESTORING_KEY: &[u8] = b"restoring\0\0\0\0\0\0\0\0\0";
@@ -87,7 +87,7 @@ impl SqlConnection {
     pub(crate) fn founding(&self) -> Result<Option<Founding>, DatabaseError> {
         // A founder writes the row before the identity.
         let has_identity = self.has_identity()?;
-        let Some(value) = self.value(Space::Nodes, FOUNDING_KEY)? else {
+        let Some(value) = self.value(Area::Nodes, FOUNDING_KEY)? else {
             return Ok(has_identity.then_some(Founding { at_ms: 0, founder: Founder::Node }));
         };
         let (time, founder) = match value.split_first_chunk() {
@@ -115,15 +115,15 @@ impl SqlConnection {
     }
 
     pub(crate) fn is_half_restored(&self) -> Result<bool, DatabaseError> {
-        Ok(self.value(Space::Records, RESTORING_KEY)?.is_some())
+        Ok(self.value(Area::Records, RESTORING_KEY)?.is_some())
     }
 
     fn has_identity(&self) -> Result<bool, DatabaseError> {
-        Ok(self.value(Space::Records, IDENTITY_KEY)?.is_some())
+        Ok(self.value(Area::Records, IDENTITY_KEY)?.is_some())
     }
 
-    fn value(&self, space: Space, key: &[u8]) -> Result<Option<Vec<u8>>, DatabaseError> {
-        let mut page = self.read(space, Selection::Keys(&[key.to_vec()]), 1)?;
+    fn value(&self, area: Area, key: &[u8]) -> Result<Option<Vec<u8>>, DatabaseError> {
+        let mut page = self.read(area, Selection::Keys(&[key.to_vec()]), 1)?;
         Ok(page.entries.pop().map(|(_, value)| value))
     }
 }

@@ -27,8 +27,8 @@ use std::time::Duration;
 
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
-    ConnectionCounts, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page,
-    Selection, Space, TransactionIds, WriteSet,
+    Area, ConnectionCounts, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord,
+    Page, Selection, TransactionIds, WriteSet,
 };
 
 use crate::connection::LOCK_WAIT;
@@ -84,17 +84,17 @@ impl Postgres {
 impl DatabaseReader for Postgres {
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
-        let lane = match space {
-            Space::Nodes => Lane::Lease,
-            Space::Journal | Space::Records => Lane::Read,
-            Space::State => Lane::StateRead,
+        let lane = match area {
+            Area::Nodes => Lane::Lease,
+            Area::Journal | Area::Records => Lane::Read,
+            Area::State => Lane::StateRead,
         };
         let connection = self.pool.take(lane)?;
-        connection.outwait_locks(LOCK_WAIT, || connection.read(space, selection, bytes_max))
+        connection.outwait_locks(LOCK_WAIT, || connection.read(area, selection, bytes_max))
     }
 }
 
@@ -114,37 +114,37 @@ impl Database for Postgres {
 
     fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         let connection = self.pool.take(Lane::Append)?;
-        FencedWrite { connection: &connection, fence, space: Space::Journal, idle_max: self.lease }
+        FencedWrite { connection: &connection, fence, area: Area::Journal, idle_max: self.lease }
             .append(entries)
     }
 
     fn commit(
         &self,
         fence: Fence<'_>,
-        space: Space,
+        area: Area,
         revision: u64,
         batch: &WriteSet,
     ) -> Result<(), DatabaseError> {
-        let lane = match space {
-            Space::Nodes => Lane::Lease,
-            Space::Journal | Space::Records => Lane::Write,
-            Space::State => Lane::StateWrite,
+        let lane = match area {
+            Area::Nodes => Lane::Lease,
+            Area::Journal | Area::Records => Lane::Write,
+            Area::State => Lane::StateWrite,
         };
         if lane == Lane::Lease {
             self.pool.check_enough_for_holder()?;
             self.pool.reserve_for(self.lease);
         }
         let idle_max =
-            if space == Space::State { self.lease.max(STATE_IDLE_MIN) } else { self.lease };
+            if area == Area::State { self.lease.max(STATE_IDLE_MIN) } else { self.lease };
         let connection = self.pool.take(lane)?;
-        FencedWrite { connection: &connection, fence, space, idle_max }.commit(revision, batch)
+        FencedWrite { connection: &connection, fence, area, idle_max }.commit(revision, batch)
     }
 
     fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError> {
         let connection = self.pool.take(Lane::Write)?;
         match value {
-            Some(value) => connection.upsert(Space::Nodes, &[(key.into(), value.into())])?,
-            None => return connection.delete(Space::Nodes, &[key.into()]),
+            Some(value) => connection.upsert(Area::Nodes, &[(key.into(), value.into())])?,
+            None => return connection.delete(Area::Nodes, &[key.into()]),
         }
         drop(connection);
         self.pool.resize();

@@ -13,8 +13,8 @@ use std::sync::{Arc, Mutex};
 use tombolo_settings::Settings;
 use tombolo_storage::database::DatabaseError::{self, Fenced, Refused, Unavailable};
 use tombolo_storage::database::{
-    ConnectionCounts, Database, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection,
-    Space, TransactionIds, WriteSet,
+    Area, ConnectionCounts, Database, DatabaseReader, Fence, KeyValue, LeaseRecord, Page,
+    Selection, TransactionIds, WriteSet,
 };
 use tombolo_storage::disk::{CopyOnWriteDisk, Disk};
 use tombolo_storage::{KnownRegion, StorageError, with_causes};
@@ -200,11 +200,11 @@ impl NodeDatabase {
 impl DatabaseReader for NodeDatabase {
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
-        self.call(|| self.postgres.read(space, selection, bytes_max))
+        self.call(|| self.postgres.read(area, selection, bytes_max))
     }
 }
 
@@ -233,11 +233,11 @@ impl Database for NodeDatabase {
     fn commit(
         &self,
         fence: Fence<'_>,
-        space: Space,
+        area: Area,
         revision: u64,
         writes: &WriteSet,
     ) -> Result<(), DatabaseError> {
-        self.write(|| self.postgres.commit(fence, space, revision, writes))
+        self.write(|| self.postgres.commit(fence, area, revision, writes))
     }
 
     fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError> {

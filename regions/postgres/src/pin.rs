@@ -7,7 +7,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use tombolo_storage::database::{DatabaseError, DatabaseReader, Page, Selection, Space};
+use tombolo_storage::database::{Area, DatabaseError, DatabaseReader, Page, Selection};
 
 use crate::connection::lock;
 use crate::failure;
@@ -37,13 +37,13 @@ impl Pin {
 impl DatabaseReader for Pin {
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
         let connection = lock(&self.0);
         let page = connection.outwait_locks(PINNED_LOCK_WAIT, || {
-            let page = read_checked(&connection, space, selection, bytes_max);
+            let page = read_checked(&connection, area, selection, bytes_max);
             connection.send(UNLOCK);
             page
         });
@@ -56,16 +56,16 @@ impl DatabaseReader for Pin {
 /// rewriting `ALTER TABLE` hide them. The snapshot still shows the table's former file in the catalog.
 fn read_checked(
     connection: &Pooled,
-    space: Space,
+    area: Area,
     selection: Selection<'_>,
     bytes_max: usize,
 ) -> Result<Page, DatabaseError> {
-    let page = connection.read(space, selection, bytes_max)?;
+    let page = connection.read(area, selection, bytes_max)?;
     let has_found_nothing = page.entries.is_empty() && !matches!(selection, Selection::Keys([]));
     if !has_found_nothing || !connection.dialect().has_postgres_storage() {
         return Ok(page);
     }
-    let table = format!("{}.{}", connection.schema, table(space));
+    let table = format!("{}.{}", connection.schema, table(area));
     let find = format!(
         "SELECT 1 FROM pg_catalog.pg_class WHERE oid = $1::text::regclass \
          AND relfilenode <> pg_relation_filenode(oid) AND (SELECT key FROM {table} ORDER BY key LIMIT 1) IS NULL"

@@ -3,7 +3,7 @@
 //! So a read is one statement. Its result has a row for each entry, and one more with only the revision.
 
 use tokio_postgres::Row;
-use tombolo_storage::database::{DatabaseError, LeaseRecord, Page, Selection, Space};
+use tombolo_storage::database::{Area, DatabaseError, LeaseRecord, Page, Selection};
 
 use crate::connection::{SqlConnection, column};
 use crate::failure;
@@ -20,12 +20,12 @@ impl SqlConnection {
     /// Reads one page. The server visits all selected rows, but fetches large values only up to `bytes_max`.
     pub(crate) fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
         let schema = &self.schema;
-        let table = table(space);
+        let table = table(area);
         let is_descending = matches!(selection, Selection::Range { is_descending: true, .. });
         let order = if is_descending { "ORDER BY key DESC" } else { "ORDER BY key" };
         let sql = |condition: &str| {

@@ -1,9 +1,9 @@
 //! Several regions may share a database, so each has a schema of its own, such as `tombolo_shop_eu-west`:
 //!
 //! ```text
-//! nodes, journal, records, state (key, value)   one table for each space
+//! nodes, journal, records, state (key, value)   one table for each area
 //! spaces (space, holder, revision)              the fences; a transfer changes all four holders
-//! locks (space)                                 a row lock orders the commits of a space
+//! locks (space)                                 a row lock orders the commits of an area
 //! version (version)                             written last
 //! ```
 
@@ -15,7 +15,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use tombolo_settings::Settings;
-use tombolo_storage::database::{DatabaseError, Space};
+use tombolo_storage::database::{Area, DatabaseError};
 
 pub(crate) use self::survey::Survey;
 use crate::connection::{SqlConnection, column};
@@ -26,13 +26,13 @@ const TABLES: [&str; 7] = ["version", "spaces", "locks", "nodes", "journal", "re
 /// The room for a cluster's id in a schema's name. The server truncates a name to 63 bytes.
 const CLUSTER_BYTES: usize = 30;
 
-/// Returns the name of a space's table, and of its rows in `spaces` and `locks`.
-pub(crate) fn table(space: Space) -> &'static str {
-    match space {
-        Space::Nodes => "nodes",
-        Space::Journal => "journal",
-        Space::Records => "records",
-        Space::State => "state",
+/// Returns the name of an area's table, and of its rows in `spaces` and `locks`.
+pub(crate) fn table(area: Area) -> &'static str {
+    match area {
+        Area::Nodes => "nodes",
+        Area::Journal => "journal",
+        Area::Records => "records",
+        Area::State => "state",
     }
 }
 

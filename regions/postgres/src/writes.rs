@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use tombolo_storage::database::{DatabaseError, Fence, KeyValue, LeaseRecord, Space, WriteSet};
+use tombolo_storage::database::{Area, DatabaseError, Fence, KeyValue, LeaseRecord, WriteSet};
 
 use crate::connection::{LOCK_WAIT, SqlConnection, column};
 use crate::pool::Pooled;
@@ -57,15 +57,11 @@ impl SqlConnection {
         self.confirm()
     }
 
-    pub(crate) fn upsert(
-        &self,
-        space: Space,
-        mut entries: &[KeyValue],
-    ) -> Result<(), DatabaseError> {
+    pub(crate) fn upsert(&self, area: Area, mut entries: &[KeyValue]) -> Result<(), DatabaseError> {
         let sql = format!(
             "INSERT INTO {}.{} SELECT key, value FROM {ENTRIES} {REPLACE}",
             self.schema,
-            table(space)
+            table(area)
         );
         while !entries.is_empty() {
             let Chunk { keys, values } = first_chunk(entries);
@@ -75,9 +71,9 @@ impl SqlConnection {
         self.confirm()
     }
 
-    pub(crate) fn delete(&self, space: Space, keys: &[Vec<u8>]) -> Result<(), DatabaseError> {
+    pub(crate) fn delete(&self, area: Area, keys: &[Vec<u8>]) -> Result<(), DatabaseError> {
         let sql =
-            format!("DELETE FROM {}.{} WHERE key = ANY($1::bytea[])", self.schema, table(space));
+            format!("DELETE FROM {}.{} WHERE key = ANY($1::bytea[])", self.schema, table(area));
         for keys in keys.chunks(CHUNK_ROWS) {
             self.query(&sql, &[&keys])?;
         }
@@ -85,9 +81,9 @@ impl SqlConnection {
     }
 
     /// Deletes the keys in `range`, with one statement for each chunk.
-    fn clear(&self, space: Space, range: &Range<Vec<u8>>) -> Result<(), DatabaseError> {
+    fn clear(&self, area: Area, range: &Range<Vec<u8>>) -> Result<(), DatabaseError> {
         let schema = &self.schema;
-        let table = table(space);
+        let table = table(area);
         let find = format!(
             "SELECT key FROM {schema}.{table} WHERE key >= $1 AND key < $2 ORDER BY key LIMIT 1 OFFSET {CHUNK_ROWS}"
         );
@@ -106,11 +102,11 @@ impl SqlConnection {
     }
 }
 
-/// The effect of a write on the revision of its space.
+/// The effect of a write on the revision of its area.
 #[derive(Clone, Copy)]
 enum RevisionChange {
     Keep,
-    /// The space must have the revision before this one. After an attempt without an answer, it may have this one.
+    /// The area must have the revision before this one. After an attempt without an answer, it may have this one.
     AdvanceTo(u64),
 }
 
@@ -118,7 +114,7 @@ enum RevisionChange {
 pub(crate) struct FencedWrite<'a> {
     pub(crate) connection: &'a Pooled,
     pub(crate) fence: Fence<'a>,
-    pub(crate) space: Space,
+    pub(crate) area: Area,
     /// The silence after which the server rolls back, and so frees the rows for the next holder.
     pub(crate) idle_max: Duration,
 }
@@ -129,7 +125,7 @@ impl FencedWrite<'_> {
         let Self { connection, fence, .. } = self;
         let Chunk { keys, values } = first_chunk(entries);
         if keys.len() < entries.len() {
-            return self.run(RevisionChange::Keep, &|| connection.upsert(self.space, entries));
+            return self.run(RevisionChange::Keep, &|| connection.upsert(self.area, entries));
         }
         let sql = format!(
             "WITH fence AS ({} FOR SHARE), \
@@ -149,17 +145,17 @@ impl FencedWrite<'_> {
     }
 
     pub(crate) fn commit(&self, revision: u64, batch: &WriteSet) -> Result<(), DatabaseError> {
-        let Self { connection, space, .. } = *self;
+        let Self { connection, area, .. } = *self;
         self.run(RevisionChange::AdvanceTo(revision), &|| {
             for range in &batch.cleared {
-                connection.clear(space, range)?;
+                connection.clear(area, range)?;
             }
-            connection.delete(space, &batch.removed)?;
-            connection.upsert(space, &batch.written)
+            connection.delete(area, &batch.removed)?;
+            connection.upsert(area, &batch.written)
         })
     }
 
-    /// Commits `edit` if the fence holds, and if the space's revision fits.
+    /// Commits `edit` if the fence holds, and if the area's revision fits.
     fn run(
         &self,
         revision: RevisionChange,
@@ -179,7 +175,7 @@ impl FencedWrite<'_> {
     ) -> Result<(), DatabaseError> {
         let Self { connection, fence, .. } = self;
         let schema = &connection.schema;
-        let table = table(self.space);
+        let table = table(self.area);
         let holder = fence.holder.cast_signed();
         // `REINDEX` stops writers and then waits for readers, so a reader that turned into a writer would deadlock.
         let lock_tables = if connection.dialect().has_postgres_storage() {
@@ -217,7 +213,7 @@ impl FencedWrite<'_> {
     /// Returns a query that has a row if the fence holds. `holder` and `key` name its parameters, such as `$1`.
     fn fence_query(&self, holder: &str, key: &str) -> String {
         let schema = &self.connection.schema;
-        let table = table(self.space);
+        let table = table(self.area);
         format!(
             "SELECT 1 FROM {schema}.spaces WHERE space = '{table}' AND holder = {holder} \
              AND (octet_length({key}::bytea) = 0 OR EXISTS (SELECT 1 FROM {schema}.journal WHERE key >= {key}::bytea))"

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 use tombolo_actors::host::is_simulated;
 use tombolo_storage::database::{
-    Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, MemoryDatabase, Page,
-    Selection, Space, WriteSet,
+    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, MemoryDatabase,
+    Page, Selection, WriteSet,
 };
 
 use crate::Random;
@@ -150,25 +150,25 @@ impl SimulatedDatabase {
 impl DatabaseReader for SimulatedDatabase {
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
-        self.call(|| self.memory.read(space, selection, bytes_max))
+        self.call(|| self.memory.read(area, selection, bytes_max))
     }
 }
 
 impl DatabaseReader for Pin {
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
         if is_simulated() && lock(&self.faults).restarts != self.restarts {
             return injected();
         }
-        self.pinned.read(space, selection, bytes_max)
+        self.pinned.read(area, selection, bytes_max)
     }
 }
 
@@ -195,14 +195,14 @@ impl Database for SimulatedDatabase {
     fn commit(
         &self,
         fence: Fence<'_>,
-        space: Space,
+        area: Area,
         revision: u64,
         batch: &WriteSet,
     ) -> Result<(), DatabaseError> {
         let (holder, key) = self.own(fence)?;
         let batch = batch.clone();
         self.write(Box::new(move |memory| {
-            memory.commit(Fence { holder, journal_key: &key }, space, revision, &batch)
+            memory.commit(Fence { holder, journal_key: &key }, area, revision, &batch)
         }))
     }
 

@@ -1,4 +1,4 @@
-//! A database holds one region's storage for all of its nodes: ordered spaces of keys, behind a fence.
+//! A database holds one region's storage for all of its nodes: ordered areas of keys, behind a fence.
 //!
 //! An engine implements [`Database`], and knows nothing of journals or items. Every call blocks, makes one attempt
 //! and ends in bounded time. It may come from any thread, also from one that runs tokio. The caller repeats a failed
@@ -18,7 +18,7 @@ pub use self::memory::MemoryDatabase;
 
 /// An ordered map of byte strings. It has a revision, which starts at 0 and counts its commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Space {
+pub enum Area {
     /// The rows that nodes [announce](Database::announce). Its commits renew the lease.
     Nodes,
     /// The journal's frames and segment heads.
@@ -29,8 +29,8 @@ pub enum Space {
     State,
 }
 
-impl Space {
-    /// All spaces.
+impl Area {
+    /// All areas.
     pub const ALL: [Self; 4] = [Self::Nodes, Self::Journal, Self::Records, Self::State];
 }
 
@@ -42,7 +42,7 @@ pub type KeyValue = (Vec<u8>, Vec<u8>);
 pub struct LeaseRecord {
     /// The holder's random id, or 0 if the lease is free.
     pub holder: u64,
-    /// The revision of [`Space::Nodes`].
+    /// The revision of [`Area::Nodes`].
     pub revision: u64,
 }
 
@@ -93,7 +93,7 @@ pub enum Selection<'a> {
 /// The result of a read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
-    /// The revision of the space in which the entries were found.
+    /// The revision of the area in which the entries were found.
     pub revision: u64,
     /// The entries, in the order of the selection.
     pub entries: Vec<KeyValue>,
@@ -101,10 +101,10 @@ pub struct Page {
 
 /// The read side of a database.
 pub trait DatabaseReader: Send + Sync + Debug {
-    /// Reads from one state of `space`. The page ends with the entry that brings its values to `bytes_max`.
+    /// Reads from one state of `area`. The page ends with the entry that brings its values to `bytes_max`.
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError>;
@@ -123,16 +123,16 @@ pub trait Database: DatabaseReader {
     /// Inserts or replaces `entries` in the journal, and leaves its revision.
     fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError>;
 
-    /// Applies `writes` and sets the revision. It is fenced unless `space` is at `revision` or at the one before.
+    /// Applies `writes` and sets the revision. It is fenced unless `area` is at `revision` or at the one before.
     fn commit(
         &self,
         fence: Fence<'_>,
-        space: Space,
+        area: Area,
         revision: u64,
         writes: &WriteSet,
     ) -> Result<(), DatabaseError>;
 
-    /// Writes or removes an entry of [`Space::Nodes`]. It needs no lease, and leaves the revision.
+    /// Writes or removes an entry of [`Area::Nodes`]. It needs no lease, and leaves the revision.
     fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError>;
 
     /// Returns a reader of the database as it is now. Once a read has failed, all later ones may.

@@ -3,7 +3,7 @@
 //! Even `CREATE SCHEMA IF NOT EXISTS` needs a right on the whole database. So a creation sends only the statements that
 //! are needed, and a refusal quotes the one that an administrator must run.
 
-use tombolo_storage::database::{DatabaseError, Space};
+use tombolo_storage::database::{Area, DatabaseError};
 
 use super::{SqlSchema, VERSION, table};
 use crate::connection::{SqlConnection, column};
@@ -80,7 +80,7 @@ impl SqlSchema {
              {create} {self}.spaces (space text PRIMARY KEY, holder bigint NOT NULL, revision bigint NOT NULL); \
              {create} {self}.locks (space text PRIMARY KEY)"
         )];
-        for table in Space::ALL.map(table) {
+        for table in Area::ALL.map(table) {
             statements.push(format!(
                 "{create} {self}.{table} (key bytea NOT NULL, value bytea NOT NULL, PRIMARY KEY (key{order}))"
             ));
@@ -98,13 +98,13 @@ impl SqlSchema {
 
     /// Returns the statements that make empty tables usable.
     pub(crate) fn first_rows(&self) -> String {
-        let spaces = Space::ALL.map(table).map(|table| {
+        let areas = Area::ALL.map(table).map(|table| {
             format!(
                 "INSERT INTO {self}.spaces VALUES ('{table}', 0, 0) ON CONFLICT DO NOTHING; \
                  INSERT INTO {self}.locks VALUES ('{table}') ON CONFLICT DO NOTHING"
             )
         });
-        let spaces = spaces.join("; ");
-        format!("{spaces}; INSERT INTO {self}.version VALUES ({VERSION}) ON CONFLICT DO NOTHING")
+        let areas = areas.join("; ");
+        format!("{areas}; INSERT INTO {self}.version VALUES ({VERSION}) ON CONFLICT DO NOTHING")
     }
 }

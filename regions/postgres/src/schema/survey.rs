@@ -1,7 +1,7 @@
 //! A restore brings a schema back in many transactions and in any order, so no single row shows its end.
 //!
 //! For example, `pg_restore --jobs` may fill `version` long before `state`. But it fills each table at once, and a
-//! region leaves no space empty that has had a commit. So `spaces` tells which tables must have rows.
+//! region leaves no area empty that has had a commit. So `spaces` tells which tables must have rows.
 //!
 //! Each statement here reads one table, so a survey cannot deadlock with a restore.
 
@@ -61,8 +61,8 @@ impl SqlSchema {
         }
         let needs_rows = |table: &&str| {
             // A transfer of the lease writes no row. But a holder renews it before it creates the journal.
-            let space = if *table == "nodes" { "journal" } else { table };
-            revisions.get(space) != Some(&0)
+            let area = if *table == "nodes" { "journal" } else { table };
+            revisions.get(area) != Some(&0)
         };
         let unfilled = empty.into_iter().find(needs_rows);
         Ok(unfilled

@@ -8,7 +8,7 @@ use tombolo_postgres::{Founded, NodeDatabase, Postgres};
 use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
-    Database as _, DatabaseError, Selection, Space, WriteSet, contract,
+    Area, Database as _, DatabaseError, Selection, WriteSet, contract,
 };
 use tombolo_storage::disk::RealDisk;
 
@@ -21,12 +21,12 @@ fn node(settings: &Settings, directory: &TempDir) -> NodeDatabase {
     NodeDatabase::new(settings, Arc::new(RealDisk::open(directory.path()).unwrap())).unwrap()
 }
 
-/// Takes the lease of a new region, and gives each space a row.
+/// Takes the lease of a new region, and gives each area a row.
 fn fill(node: &NodeDatabase) {
     node.transfer(node.lease().unwrap(), FENCE.holder).unwrap();
     let row = WriteSet { written: vec![(vec![9], vec![9])], ..WriteSet::default() };
-    for space in Space::ALL {
-        node.commit(FENCE, space, 1, &row).unwrap();
+    for area in Area::ALL {
+        node.commit(FENCE, area, 1, &row).unwrap();
     }
 }
 
@@ -58,7 +58,7 @@ fn nodes_wait_for_every_part_of_a_restore() {
 
     // A pin delays no operator, and does not outlive the data.
     let pin = running.pin().unwrap();
-    let read_pinned = || pin.read(Space::State, Selection::Keys(&[]), 1);
+    let read_pinned = || pin.read(Area::State, Selection::Keys(&[]), 1);
     read_pinned().unwrap();
     query(&server, &format!("SET lock_timeout = '20s'; DROP SCHEMA {SCHEMA} CASCADE"));
     read_pinned().unwrap_err();
@@ -79,7 +79,7 @@ fn nodes_wait_for_every_part_of_a_restore() {
 
     // The node misses the start of each restore, and any table may come last.
     for table in TABLES {
-        running.commit(FENCE, Space::Nodes, 2, &WriteSet::default()).unwrap();
+        running.commit(FENCE, Area::Nodes, 2, &WriteSet::default()).unwrap();
         assert_eq!(running.lease().unwrap().revision, 2);
         query(
             &server,

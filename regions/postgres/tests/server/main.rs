@@ -11,7 +11,7 @@ use tombolo_postgres::Postgres;
 use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
-    Database as _, DatabaseError, DatabaseReader as _, Fence, LeaseRecord, Selection, Space,
+    Area, Database as _, DatabaseError, DatabaseReader as _, Fence, LeaseRecord, Selection,
     WriteSet, contract,
 };
 use tombolo_tls::{Authority, Validity};
@@ -104,7 +104,7 @@ fn a_write_succeeds_only_with_a_standby() {
     standby.crash().unwrap();
 
     let append = || database.append(FENCE, &[(vec![1], vec![2])]);
-    let commit = || database.commit(FENCE, Space::State, 1, &WriteSet::default());
+    let commit = || database.commit(FENCE, Area::State, 1, &WriteSet::default());
     let cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name = 'tombolo'";
     thread::scope(|scope| {
         for write in [scope.spawn(append), scope.spawn(commit)] {
@@ -117,7 +117,7 @@ fn a_write_succeeds_only_with_a_standby() {
         let repeated = scope.spawn(append);
         assert!(database.pin().unwrap_err().to_string().contains("all 12 connections"));
         assert!(repeated.join().unwrap().unwrap_err().to_string().contains("no answer in 10 s"));
-        database.read(Space::State, Selection::Keys(&[]), 1).unwrap();
+        database.read(Area::State, Selection::Keys(&[]), 1).unwrap();
         drop(pins);
     });
     standby.start().unwrap();
@@ -139,14 +139,14 @@ fn a_stalled_commit_delays_no_transfer_and_is_fenced_by_it() {
     server.query(stall).unwrap();
     let batch = WriteSet { written: vec![(vec![1], vec![2])], ..WriteSet::default() };
     thread::scope(|scope| {
-        let commit = scope.spawn(|| database.commit(FENCE, Space::State, 1, &batch));
+        let commit = scope.spawn(|| database.commit(FENCE, Area::State, 1, &batch));
         let stalled = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
         eventually(|| server.query(stalled).unwrap() == "1");
         database.append(FENCE, &batch.written).unwrap();
         database.transfer(database.lease().unwrap(), 2).unwrap();
         assert_eq!(commit.join().unwrap(), Err(DatabaseError::Fenced));
     });
-    assert_eq!(database.read(Space::State, Selection::Keys(&[vec![1]]), 1).unwrap().entries, []);
+    assert_eq!(database.read(Area::State, Selection::Keys(&[vec![1]]), 1).unwrap().entries, []);
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn sessions_that_ended_while_idle_are_replaced_but_a_pin_is_not() {
     server.start().unwrap();
     assert_eq!(database.lease(), lease);
     for _ in 0..2 {
-        let read = pin.read(Space::State, Selection::Keys(&[]), 1);
+        let read = pin.read(Area::State, Selection::Keys(&[]), 1);
         assert!(matches!(read, Err(DatabaseError::Unavailable(_))), "{read:?}");
     }
 }
@@ -170,13 +170,13 @@ fn threads_share_a_pin_which_ends_without_another_call() {
     let database = holder(&settings(&server.url()));
     let written: Vec<_> = (0..4).map(|key| (vec![key], vec![key; 1 << 20])).collect();
     let batch = WriteSet { written, ..WriteSet::default() };
-    database.commit(FENCE, Space::State, 1, &batch).unwrap();
+    database.commit(FENCE, Area::State, 1, &batch).unwrap();
     let pin = database.pin().unwrap();
     thread::scope(|scope| {
         for (key, value) in &batch.written {
             scope.spawn(|| {
                 let keys = [key.clone()];
-                let page = pin.read(Space::State, Selection::Keys(&keys), 1).unwrap();
+                let page = pin.read(Area::State, Selection::Keys(&keys), 1).unwrap();
                 assert!(page.entries == [(key.clone(), value.clone())]);
             });
         }

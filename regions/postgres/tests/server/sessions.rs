@@ -6,7 +6,7 @@ use tombolo_postgres::Postgres;
 use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
-    Database as _, DatabaseError, DatabaseReader, KeyValue, Selection, Space, WriteSet, contract,
+    Area, Database as _, DatabaseError, DatabaseReader, KeyValue, Selection, WriteSet, contract,
 };
 
 use crate::{FENCE, eventually, holder, settings};
@@ -28,15 +28,15 @@ fn rows(value: u8) -> Vec<KeyValue> {
     vec![(vec![1], vec![value])]
 }
 
-/// Replaces the one row of `space` with its new revision.
-fn write(database: &Postgres, space: Space, revision: u8) -> Result<(), DatabaseError> {
+/// Replaces the one row of `area` with its new revision.
+fn write(database: &Postgres, area: Area, revision: u8) -> Result<(), DatabaseError> {
     let writes =
         WriteSet { cleared: vec![vec![]..vec![9]], removed: vec![], written: rows(revision) };
-    database.commit(FENCE, space, revision.into(), &writes)
+    database.commit(FENCE, area, revision.into(), &writes)
 }
 
 fn read(reader: &dyn DatabaseReader, key: u8) -> Result<Vec<KeyValue>, DatabaseError> {
-    Ok(reader.read(Space::State, Selection::Keys(&[vec![key]]), 1)?.entries)
+    Ok(reader.read(Area::State, Selection::Keys(&[vec![key]]), 1)?.entries)
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn calls_wait_for_a_connection_and_leave_one_to_the_lease() {
     let refused = limited_role(&server, 4);
     for (settings, cause) in [(&bounded, "raise storage.connections_max"), (&refused, "53300")] {
         let database = holder(settings);
-        write(&database, Space::Nodes, 2).unwrap();
+        write(&database, Area::Nodes, 2).unwrap();
         let pins = [database.pin().unwrap(), database.pin().unwrap()];
         let error = database.pin().unwrap_err().to_string();
         assert!(error.contains("all 4 connections") && error.contains(cause), "{error}");
@@ -143,7 +143,7 @@ fn maintenance_waits_for_no_pin_and_deadlocks_with_no_commit() {
     let server = Server::new().unwrap();
     server.query("ALTER ROLE postgres SET lock_timeout = '1min'").unwrap();
     let database = holder(&settings(&server.url()));
-    write(&database, Space::State, 1).unwrap();
+    write(&database, Area::State, 1).unwrap();
     let pin = database.pin().unwrap();
     assert_eq!(read(&*pin, 1), Ok(rows(1)));
 
@@ -155,7 +155,7 @@ fn maintenance_waits_for_no_pin_and_deadlocks_with_no_commit() {
     );
     server.query(&stall).unwrap();
     thread::scope(|scope| {
-        scope.spawn(|| write(&database, Space::State, 2).unwrap());
+        scope.spawn(|| write(&database, Area::State, 2).unwrap());
         let stalled = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
         eventually(|| server.query(stalled).unwrap() == "1");
         server.query(&format!("REINDEX TABLE {SCHEMA}.spaces")).unwrap();

@@ -12,7 +12,7 @@ use tombolo_replication::idempotency::LedgerLimits;
 use super::restoring::MARKER;
 use super::{BackupManifest, CHUNK_BYTES, RestoreError, is_half_restored};
 use crate::collections::{CollectionCache, Retention};
-use crate::database::{Space, WriteSet, pages};
+use crate::database::{Area, WriteSet, pages};
 use crate::disk::Disk;
 use crate::journal::RemoteJournal;
 use crate::keys::byte_range::ByteRange;
@@ -58,12 +58,12 @@ pub fn load(
 fn clear_state(lease: &Lease) -> Result<(), StorageError> {
     let mut rest = ByteRange::all();
     loop {
-        let mut page = pages::first_page(lease, Space::State, &rest, pages::PAGE_ENTRIES)?;
+        let mut page = pages::first_page(lease, Area::State, &rest, pages::PAGE_ENTRIES)?;
         let Some((last, _)) = page.entries.last() else { return Ok(()) };
         rest.pass(last);
         let removed = page.entries.into_iter().map(|(key, _)| key).collect();
         lease.commit(
-            Space::State,
+            Area::State,
             &mut page.revision,
             &WriteSet { removed, ..WriteSet::default() },
         )?;

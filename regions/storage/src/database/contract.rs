@@ -7,7 +7,7 @@ use std::sync::mpsc;
 use std::thread;
 
 use super::{
-    Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection, Space,
+    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection,
     WriteSet,
 };
 
@@ -77,27 +77,27 @@ fn succeeds(write: &dyn Fn() -> Result<(), DatabaseError>) -> Outcome {
     ensure(lands(write)?, "a write whose condition holds is not fenced")
 }
 
-fn all(reader: &dyn DatabaseReader, space: Space) -> Result<Page, DatabaseError> {
-    reader.read(space, EVERYTHING, usize::MAX)
+fn all(reader: &dyn DatabaseReader, area: Area) -> Result<Page, DatabaseError> {
+    reader.read(area, EVERYTHING, usize::MAX)
 }
 
 fn entries(keys: &[&[u8]], value: &[u8]) -> Vec<KeyValue> {
     keys.iter().map(|key| (key.to_vec(), value.to_vec())).collect()
 }
 
-/// Replaces all entries of `space`, and returns its new revision.
+/// Replaces all entries of `area`, and returns its new revision.
 fn fill(
     database: &dyn Database,
-    space: Space,
+    area: Area,
     written: &[KeyValue],
 ) -> Result<u64, ContractViolation> {
-    let revision = database.read(space, Selection::Keys(&[]), 1)?.revision + 1;
+    let revision = database.read(area, Selection::Keys(&[]), 1)?.revision + 1;
     let writes = WriteSet {
         cleared: vec![vec![]..vec![0xFF; 9]],
         removed: vec![],
         written: written.to_vec(),
     };
-    succeeds(&|| database.commit(HOLDER, space, revision, &writes)).map(|()| revision)
+    succeeds(&|| database.commit(HOLDER, area, revision, &writes)).map(|()| revision)
 }
 
 /// Runs `background` on another thread while `foreground` runs.
@@ -114,12 +114,12 @@ fn race(
 
 fn lease(database: &dyn Database) -> Outcome {
     ensure(database.lease()? == LeaseRecord::default(), "a new region's lease is free")?;
-    for space in Space::ALL {
-        ensure(all(database, space)? == Page::default(), "a new region is empty")?;
+    for area in Area::ALL {
+        ensure(all(database, area)? == Page::default(), "a new region is empty")?;
     }
     let holder = HOLDER.holder;
     succeeds(&|| database.transfer(LeaseRecord::default(), holder))?;
-    succeeds(&|| database.commit(HOLDER, Space::Nodes, 2, &WriteSet::default()))?;
+    succeeds(&|| database.commit(HOLDER, Area::Nodes, 2, &WriteSet::default()))?;
     for stale in [LeaseRecord { holder, revision: 1 }, LeaseRecord { holder: 0, revision: 2 }] {
         ensure(!lands(&|| database.transfer(stale, 7))?, "a stale transfer is fenced")?;
     }
@@ -131,7 +131,7 @@ fn lease(database: &dyn Database) -> Outcome {
 
 fn reads(database: &dyn Database) -> Outcome {
     let stored = entries(&[b"", b"\0", b"\0\0", b"B", b"a", b"\x80"], b"\0\xFF");
-    let revision = fill(database, Space::State, &stored)?;
+    let revision = fill(database, Area::State, &stored)?;
     let range = |is_descending, limit| Selection::Range {
         start: b"\0",
         end: b"\x80",
@@ -153,16 +153,16 @@ fn reads(database: &dyn Database) -> Outcome {
         let page =
             Page { revision, entries: found.iter().map(|nth| stored[*nth].clone()).collect() };
         ensure(
-            database.read(Space::State, selection, bytes_max)? == page,
+            database.read(Area::State, selection, bytes_max)? == page,
             "a page has the selected entries in byte order",
         )
     })
 }
 
 fn edits(database: &dyn Database) -> Outcome {
-    for space in Space::ALL {
+    for area in Area::ALL {
         let revision =
-            fill(database, space, &entries(&[b"a", b"b", b"c", b"d", b"e", b"f"], b"old"))? + 1;
+            fill(database, area, &entries(&[b"a", b"b", b"c", b"d", b"e", b"f"], b"old"))? + 1;
         let writes = WriteSet {
             cleared: vec![b"a".to_vec()..b"c".to_vec()],
             removed: vec![b"d".to_vec(), b"e".to_vec()],
@@ -171,9 +171,9 @@ fn edits(database: &dyn Database) -> Outcome {
         let mut page = Page { revision, entries: writes.written.clone() };
         page.entries.insert(1, (b"c".to_vec(), b"old".to_vec()));
         for _ in 0..2 {
-            succeeds(&|| database.commit(HOLDER, space, revision, &writes))?;
+            succeeds(&|| database.commit(HOLDER, area, revision, &writes))?;
             ensure(
-                all(database, space)? == page,
+                all(database, area)? == page,
                 "a commit and its repetition leave the same entries",
             )?;
         }
@@ -182,44 +182,41 @@ fn edits(database: &dyn Database) -> Outcome {
 }
 
 fn fences(database: &dyn Database) -> Outcome {
-    let space = Space::Journal;
+    let area = Area::Journal;
     let old = entries(&[b"m"], b"old");
-    let revision = fill(database, space, &old)?;
+    let revision = fill(database, area, &old)?;
     let writes = WriteSet { written: entries(&[b"m", b"z"], b"new"), ..WriteSet::default() };
     for fence in [Fence { holder: 7, ..HOLDER }, Fence { journal_key: b"n", ..HOLDER }] {
         ensure(!lands(&|| database.append(fence, &writes.written))?, "an append is fenced")?;
         ensure(!lands(&|| database.append(fence, &[]))?, "an empty append is fenced")?;
         ensure(
-            !lands(&|| database.commit(fence, space, revision + 1, &writes))?,
+            !lands(&|| database.commit(fence, area, revision + 1, &writes))?,
             "a commit is fenced",
         )?;
     }
     for wrong in [revision - 1, revision + 2] {
         ensure(
-            !lands(&|| database.commit(HOLDER, space, wrong, &writes))?,
+            !lands(&|| database.commit(HOLDER, area, wrong, &writes))?,
             "another revision is fenced",
         )?;
     }
-    ensure(
-        all(database, space)? == Page { revision, entries: old },
-        "fenced writes leave nothing",
-    )?;
+    ensure(all(database, area)? == Page { revision, entries: old }, "fenced writes leave nothing")?;
     for journal_key in [b"m", b"n"] {
         succeeds(&|| database.append(Fence { journal_key, ..HOLDER }, &writes.written))?;
     }
     ensure(
-        all(database, space)? == Page { revision, entries: writes.written },
+        all(database, area)? == Page { revision, entries: writes.written },
         "an append replaces entries and leaves the revision",
     )
 }
 
 fn announcements(database: &dyn Database) -> Outcome {
-    let revision = fill(database, Space::Nodes, &[])?;
+    let revision = fill(database, Area::Nodes, &[])?;
     for value in [Some(&b"1"[..]), Some(b"2"), None, None] {
         succeeds(&|| database.announce(b"a", value))?;
         let entries = value.map(|value| entries(&[b"a"], value)).unwrap_or_default();
         ensure(
-            all(database, Space::Nodes)? == Page { revision, entries },
+            all(database, Area::Nodes)? == Page { revision, entries },
             "an announcement changes only its entry",
         )?;
     }
@@ -227,13 +224,13 @@ fn announcements(database: &dyn Database) -> Outcome {
 }
 
 fn pins(database: &dyn Database) -> Outcome {
-    for space in Space::ALL {
-        let before = all(database, space)?;
+    for area in Area::ALL {
+        let before = all(database, area)?;
         let pin = database.pin()?;
-        let revision = fill(database, space, &entries(&[b"later"], b""))?;
-        ensure(all(&*pin, space)? == before, "a pin misses later commits")?;
+        let revision = fill(database, area, &entries(&[b"later"], b""))?;
+        ensure(all(&*pin, area)? == before, "a pin misses later commits")?;
         drop(pin);
-        ensure(all(database, space)?.revision == revision, "other reads see them")?;
+        ensure(all(database, area)?.revision == revision, "other reads see them")?;
     }
     Ok(())
 }
@@ -241,22 +238,22 @@ fn pins(database: &dyn Database) -> Outcome {
 /// An engine with uncertain clocks cannot tell whether a commit just after a pin came before it. It may then fail
 /// the pin's read, or move its snapshot. Nothing repeats such a read, so this check does not either.
 fn racing_pins(database: &dyn Database) -> Outcome {
-    let space = Space::State;
+    let area = Area::State;
     let rows = |round: u8| entries(&[&[0], &[1, round], &[0xFF]], &[round]);
-    let first = Page { revision: fill(database, space, &rows(0))?, entries: rows(0) };
+    let first = Page { revision: fill(database, area, &rows(0))?, entries: rows(0) };
     let oldest = database.pin()?;
     let mut latest = first.clone();
     for round in 1..=RACING_PINS {
         let pin = database.pin()?;
         let is_kept = || {
-            ensure(all(&*pin, space)? == latest, "a pin has all earlier commits, and no later one")
+            ensure(all(&*pin, area)? == latest, "a pin has all earlier commits, and no later one")
         };
         // In every other round, the pin's first read follows the commit.
-        race(&mut || fill(database, space, &rows(round)).map(drop), &mut || {
+        race(&mut || fill(database, area, &rows(round)).map(drop), &mut || {
             (0..round % 2 * 5).try_for_each(|_| is_kept())
         })?;
         is_kept()?;
-        ensure(all(&*oldest, space)? == first, "a pin outlasts many commits and later pins")?;
+        ensure(all(&*oldest, area)? == first, "a pin outlasts many commits and later pins")?;
         latest = Page { revision: latest.revision + 1, entries: rows(round) };
     }
     Ok(())
@@ -266,23 +263,23 @@ fn large_writes(database: &dyn Database) -> Outcome {
     let mut written: Vec<_> =
         (0..5_000_u32).map(|nth| (nth.to_be_bytes().to_vec(), vec![1; 100])).collect();
     written.extend(entries(&[&[1; 1_100], b"a"], &vec![2; 5 << 20]));
-    let empty = fill(database, Space::State, &[])?;
+    let empty = fill(database, Area::State, &[])?;
     let ends = [vec![0; 4], 4_999_u32.to_be_bytes().to_vec()];
-    race(&mut || fill(database, Space::State, &written).map(drop), &mut || {
+    race(&mut || fill(database, Area::State, &written).map(drop), &mut || {
         (0..500).try_for_each(|_| {
-            let page = database.read(Space::State, Selection::Keys(&ends), usize::MAX)?;
+            let page = database.read(Area::State, Selection::Keys(&ends), usize::MAX)?;
             ensure(
                 [(empty, 0), (empty + 1, 2)].contains(&(page.revision, page.entries.len())),
                 "a read sees all of a commit or nothing",
             )
         })
     })?;
-    fill(database, Space::Journal, &[])?;
+    fill(database, Area::Journal, &[])?;
     succeeds(&|| database.append(HOLDER, &written))?;
-    for space in [Space::State, Space::Journal] {
-        ensure(all(database, space)?.entries == written, "all entries are stored")?;
-        fill(database, space, &[])?;
-        ensure(all(database, space)?.entries.is_empty(), "a large range is cleared")?;
+    for area in [Area::State, Area::Journal] {
+        ensure(all(database, area)?.entries == written, "all entries are stored")?;
+        fill(database, area, &[])?;
+        ensure(all(database, area)?.entries.is_empty(), "a large range is cleared")?;
     }
     Ok(())
 }
@@ -305,9 +302,9 @@ fn racing_transfers(database: &dyn Database) -> Outcome {
 
 fn racing_writes(database: &dyn Database) -> Outcome {
     for round in 0..TAKEOVERS {
-        let space = if round % 4 == 0 { Space::State } else { Space::Journal };
+        let area = if round % 4 == 0 { Area::State } else { Area::Journal };
         let lease = database.lease()?;
-        let before = all(database, space)?;
+        let before = all(database, area)?;
         let fence = Fence { holder: lease.holder, ..HOLDER };
         let mut acknowledged = before.entries;
         let mut seen = Page::default();
@@ -318,9 +315,9 @@ fn racing_writes(database: &dyn Database) -> Outcome {
             for nth in 1..=u8::MAX {
                 let writes =
                     WriteSet { written: entries(&[&[round, nth]], b""), ..WriteSet::default() };
-                if !lands(&|| match space {
-                    Space::Journal => database.append(fence, &writes.written),
-                    _ => database.commit(fence, space, before.revision + u64::from(nth), &writes),
+                if !lands(&|| match area {
+                    Area::Journal => database.append(fence, &writes.written),
+                    _ => database.commit(fence, area, before.revision + u64::from(nth), &writes),
                 })? {
                     break;
                 }
@@ -333,14 +330,14 @@ fn racing_writes(database: &dyn Database) -> Outcome {
             // The channel closes after the first write.
             started.iter().for_each(drop);
             succeeds(&|| database.transfer(lease, lease.holder + 1))?;
-            seen = all(database, space)?;
+            seen = all(database, area)?;
             Ok(())
         })?;
         ensure(
             seen.entries.starts_with(&acknowledged),
             "the new holder sees every acknowledged write",
         )?;
-        ensure(all(database, space)? == seen, "nothing changes after the transfer")?;
+        ensure(all(database, area)? == seen, "nothing changes after the transfer")?;
     }
     Ok(())
 }

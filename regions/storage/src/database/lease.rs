@@ -21,7 +21,7 @@ use tombolo_causality::Incarnation;
 pub use self::candidate::Candidate;
 use crate::StorageError;
 use crate::database::{
-    Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection, Space,
+    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection,
     TransactionIds, WriteSet,
 };
 use crate::disk::Disk;
@@ -68,7 +68,7 @@ pub(crate) struct Renewal {
 impl Renewal {
     /// Returns the last renewal and the lease's revision.
     pub(crate) fn read(database: &dyn Database) -> Result<(Self, u64), DatabaseError> {
-        let page = database.read(Space::Nodes, Selection::Keys(&[RENEWAL_KEY.to_vec()]), 1)?;
+        let page = database.read(Area::Nodes, Selection::Keys(&[RENEWAL_KEY.to_vec()]), 1)?;
         let renewal = page.entries.first().and_then(|(_, value)| Self::decode(value));
         Ok((renewal.unwrap_or_default(), page.revision))
     }
@@ -200,7 +200,7 @@ impl Lease {
         let renewal =
             Renewal { duration: self.options.duration, revision, incarnation, journal_key };
         let fence = Fence { holder: self.holder, journal_key: &renewal.journal_key };
-        let result = self.database.commit(fence, Space::Nodes, revision, &renewal.to_writes());
+        let result = self.database.commit(fence, Area::Nodes, revision, &renewal.to_writes());
         let mut status = self.status();
         match &result {
             Ok(()) => {
@@ -258,11 +258,11 @@ impl Lease {
     /// Commits `writes` after `revision`, and advances that.
     pub(crate) fn commit(
         &self,
-        space: Space,
+        area: Area,
         revision: &mut u64,
         writes: &WriteSet,
     ) -> Result<(), DatabaseError> {
-        self.write(&|fence| self.database.commit(fence, space, *revision + 1, writes))?;
+        self.write(&|fence| self.database.commit(fence, area, *revision + 1, writes))?;
         *revision += 1;
         Ok(())
     }
@@ -338,11 +338,11 @@ impl Lease {
 impl DatabaseReader for Lease {
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
-        self.retry(|_| self.database.read(space, selection, bytes_max))
+        self.retry(|_| self.database.read(area, selection, bytes_max))
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use super::{
-    Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection, Space,
+    Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection,
     WriteSet,
 };
 
@@ -26,12 +26,12 @@ struct Pin {
 #[derive(Clone, Debug, Default)]
 struct DatabaseContent {
     holder: u64,
-    /// Copies share a space until it is written.
-    spaces: [Arc<SpaceContent>; Space::ALL.len()],
+    /// Copies share an area until it is written.
+    areas: [Arc<AreaContent>; Area::ALL.len()],
 }
 
 #[derive(Clone, Debug, Default)]
-struct SpaceContent {
+struct AreaContent {
     revision: u64,
     entries: BTreeMap<Arc<[u8]>, Arc<[u8]>>,
 }
@@ -61,21 +61,21 @@ impl MemoryDatabase {
 
 impl DatabaseContent {
     fn lease(&self) -> LeaseRecord {
-        LeaseRecord { holder: self.holder, revision: self.spaces[Space::Nodes as usize].revision }
+        LeaseRecord { holder: self.holder, revision: self.areas[Area::Nodes as usize].revision }
     }
 
-    fn space(&mut self, space: Space) -> &mut SpaceContent {
-        Arc::make_mut(&mut self.spaces[space as usize])
+    fn area(&mut self, area: Area) -> &mut AreaContent {
+        Arc::make_mut(&mut self.areas[area as usize])
     }
 
     fn check(&self, fence: Fence<'_>) -> Result<(), DatabaseError> {
-        let last = self.spaces[Space::Journal as usize].entries.keys().next_back();
+        let last = self.areas[Area::Journal as usize].entries.keys().next_back();
         let has_journal = last.map_or(&[][..], |key| key) >= fence.journal_key;
         if self.holder == fence.holder && has_journal { Ok(()) } else { Err(DatabaseError::Fenced) }
     }
 }
 
-impl SpaceContent {
+impl AreaContent {
     fn write(&mut self, entries: &[KeyValue]) {
         self.entries.extend(entries.iter().map(|(key, value)| (key[..].into(), value[..].into())));
     }
@@ -84,12 +84,12 @@ impl SpaceContent {
 impl DatabaseReader for MemoryDatabase {
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
         let content = self.lock();
-        let SpaceContent { revision, entries } = &*content.spaces[space as usize];
+        let AreaContent { revision, entries } = &*content.areas[area as usize];
         let found: Vec<_> = match selection {
             Selection::Keys(keys) => {
                 keys.iter().filter_map(|key| entries.get_key_value(&key[..])).collect()
@@ -120,14 +120,14 @@ impl DatabaseReader for MemoryDatabase {
 impl DatabaseReader for Pin {
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
         if self.server.strong_count() == 0 {
             return Err(DatabaseError::Unavailable("it was restored".to_owned()));
         }
-        self.copy.read(space, selection, bytes_max)
+        self.copy.read(area, selection, bytes_max)
     }
 }
 
@@ -142,44 +142,44 @@ impl Database for MemoryDatabase {
             return Err(DatabaseError::Fenced);
         }
         content.holder = holder;
-        content.space(Space::Nodes).revision += 1;
+        content.area(Area::Nodes).revision += 1;
         Ok(())
     }
 
     fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         let mut content = self.lock();
         content.check(fence)?;
-        content.space(Space::Journal).write(entries);
+        content.area(Area::Journal).write(entries);
         Ok(())
     }
 
     fn commit(
         &self,
         fence: Fence<'_>,
-        space: Space,
+        area: Area,
         revision: u64,
         writes: &WriteSet,
     ) -> Result<(), DatabaseError> {
         let mut content = self.lock();
         content.check(fence)?;
-        let space = content.space(space);
-        if !(space.revision..=space.revision + 1).contains(&revision) {
+        let area = content.area(area);
+        if !(area.revision..=area.revision + 1).contains(&revision) {
             return Err(DatabaseError::Fenced);
         }
-        space.revision = revision;
+        area.revision = revision;
         for range in &writes.cleared {
-            space.entries.retain(|key, _| !(&range.start[..]..&range.end[..]).contains(&&**key));
+            area.entries.retain(|key, _| !(&range.start[..]..&range.end[..]).contains(&&**key));
         }
         for key in &writes.removed {
-            space.entries.remove(&key[..]);
+            area.entries.remove(&key[..]);
         }
-        space.write(&writes.written);
+        area.write(&writes.written);
         Ok(())
     }
 
     fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError> {
         let mut content = self.lock();
-        let entries = &mut content.space(Space::Nodes).entries;
+        let entries = &mut content.area(Area::Nodes).entries;
         match value {
             Some(value) => entries.insert(key.into(), value.into()),
             None => entries.remove(key),

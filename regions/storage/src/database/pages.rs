@@ -2,7 +2,7 @@
 
 use tombolo_replication::index::Direction;
 
-use super::{DatabaseError, DatabaseReader, KeyValue, Page, Selection, Space};
+use super::{Area, DatabaseError, DatabaseReader, KeyValue, Page, Selection};
 use crate::keys::byte_range::ByteRange;
 
 /// The entries of a scan's first page. It serves a client's page of the default size.
@@ -22,24 +22,24 @@ impl Page {
 /// Reads up to `limit` entries of `range`.
 pub(crate) fn first_page(
     reader: &dyn DatabaseReader,
-    space: Space,
+    area: Area,
     range: &ByteRange,
     limit: usize,
 ) -> Result<Page, DatabaseError> {
     let (start, end) = range.ends();
     let is_descending = range.direction() == Direction::Descending;
-    reader.read(space, Selection::Range { start, end, is_descending, limit }, PAGE_BYTES)
+    reader.read(area, Selection::Range { start, end, is_descending, limit }, PAGE_BYTES)
 }
 
 /// Reads the entries that exist among `keys`, which are distinct and ascend.
 pub(crate) fn get(
     reader: &dyn DatabaseReader,
-    space: Space,
+    area: Area,
     mut keys: &[Vec<u8>],
 ) -> Result<Vec<KeyValue>, DatabaseError> {
     let mut found = Vec::new();
     while !keys.is_empty() {
-        let page = reader.read(space, Selection::Keys(keys), PAGE_BYTES)?;
+        let page = reader.read(area, Selection::Keys(keys), PAGE_BYTES)?;
         keys = match page.entries.last() {
             Some((last, _)) if page.is_full() => &keys[keys.partition_point(|key| key <= last)..],
             _ => &[],
@@ -49,15 +49,15 @@ pub(crate) fn get(
     Ok(found)
 }
 
-/// Returns the revision of `space`.
-pub(crate) fn revision(reader: &dyn DatabaseReader, space: Space) -> Result<u64, DatabaseError> {
-    Ok(reader.read(space, Selection::Keys(&[]), PAGE_BYTES)?.revision)
+/// Returns the revision of `area`.
+pub(crate) fn revision(reader: &dyn DatabaseReader, area: Area) -> Result<u64, DatabaseError> {
+    Ok(reader.read(area, Selection::Keys(&[]), PAGE_BYTES)?.revision)
 }
 
 /// Iterates over the entries of `range`, up to the first error.
 pub(crate) fn scan(
     reader: &dyn DatabaseReader,
-    space: Space,
+    area: Area,
     range: ByteRange,
 ) -> impl Iterator<Item = Result<KeyValue, DatabaseError>> {
     let mut rest = Some(range);
@@ -66,7 +66,7 @@ pub(crate) fn scan(
     core::iter::from_fn(move || {
         if entries.len() == 0 {
             let mut range = rest.take()?;
-            let page = match first_page(reader, space, &range, limit) {
+            let page = match first_page(reader, area, &range, limit) {
                 Ok(page) => page,
                 Err(error) => return Some(Err(error)),
             };

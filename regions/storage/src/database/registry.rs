@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 
-use crate::database::{Database, DatabaseError, KeyValue, Selection, Space};
+use crate::database::{Area, Database, DatabaseError, KeyValue, Selection};
 
 /// The first byte of an entry's key. It is the number of the format.
 const FORMAT: u8 = 1;
@@ -104,7 +104,7 @@ impl Registry {
             is_descending: false,
             limit: NODES_MAX,
         };
-        for entry in self.database.read(Space::Nodes, all, NODES_MAX * ENTRY_BYTES)?.entries {
+        for entry in self.database.read(Area::Nodes, all, NODES_MAX * ENTRY_BYTES)?.entries {
             let since = before.get(&entry).copied().unwrap_or(now);
             match serde_json::from_slice::<Announcement>(&entry.1) {
                 Ok(stored) if now - since < Duration::from_millis(stored.ttl_ms) => {

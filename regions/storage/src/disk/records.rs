@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::{Disk, DiskFile};
 use crate::Lease;
-use crate::database::{DatabaseError, DatabaseReader, Space, WriteSet, pages};
+use crate::database::{Area, DatabaseError, DatabaseReader, WriteSet, pages};
 use crate::keys::byte_range::ByteRange;
 use crate::records::audit;
 
@@ -68,13 +68,13 @@ impl RecordDisk {
         ranges: &[ByteRange],
     ) -> Result<bool, DatabaseError> {
         let mut stored = lock(&self.0.stored);
-        let revision = pages::revision(reader, Space::Records)?;
+        let revision = pages::revision(reader, Area::Records)?;
         if revision == stored.revision {
             return Ok(false);
         }
         let mut files = BTreeMap::<String, Arc<Vec<u8>>>::new();
         for entry in
-            ranges.iter().flat_map(|range| pages::scan(reader, Space::Records, range.clone()))
+            ranges.iter().flat_map(|range| pages::scan(reader, Area::Records, range.clone()))
         {
             let (key, chunk) = entry?;
             let name = String::from_utf8_lossy(key.split(|byte| *byte == 0).next().unwrap_or(&key));
@@ -110,7 +110,7 @@ impl RecordDisk {
                 .extend(changed.map(|(number, chunk)| (key(name, number), chunk.to_vec())));
         }
         if !writes.is_empty() {
-            lease.commit(Space::Records, &mut stored.revision, &writes)?;
+            lease.commit(Area::Records, &mut stored.revision, &writes)?;
         }
         stored.files = files;
         Ok(())

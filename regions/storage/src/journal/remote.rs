@@ -11,7 +11,7 @@ use super::preparer::Preparation;
 use super::rows::{self, FrameRows, frame_key, head_key, start_of};
 use super::view::JournalView;
 use super::{AppendError, JournalOptions, JournalPosition, JournalReader, JournalStore, Preparer};
-use crate::database::{DatabaseError, DatabaseReader, Space, WriteSet};
+use crate::database::{Area, DatabaseError, DatabaseReader, WriteSet};
 use crate::{Lease, StorageError};
 
 /// The journal of the holder.
@@ -54,7 +54,7 @@ impl RemoteJournal {
         };
         let writes =
             WriteSet { written: vec![rows::encode_head(1, 0, head)], ..WriteSet::default() };
-        Ok(lease.commit(Space::Journal, &mut revision, &writes)?)
+        Ok(lease.commit(Area::Journal, &mut revision, &writes)?)
     }
 
     pub(crate) fn open(
@@ -97,7 +97,7 @@ impl JournalStore for RemoteJournal {
             // With a revision, no late attempt can bring back the head of a deleted segment.
             Some(head) => {
                 let writes = WriteSet { written: vec![head, frame], ..WriteSet::default() };
-                self.lease.commit(Space::Journal, &mut self.deletion.revision(), &writes)
+                self.lease.commit(Area::Journal, &mut self.deletion.revision(), &writes)
             }
         };
         appended.map_err(|error| failure(error, at.segment))?;
@@ -162,7 +162,7 @@ impl Preparation for SegmentDeletion {
         let writes =
             WriteSet { cleared: vec![head_key(0)..head_key(end), frames], ..WriteSet::default() };
         self.lease
-            .commit(Space::Journal, &mut revision, &writes)
+            .commit(Area::Journal, &mut revision, &writes)
             .map_err(|error| failure(error, end))?;
         self.first_stored.store(end, Ordering::Relaxed);
         Ok(true)

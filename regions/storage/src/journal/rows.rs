@@ -18,7 +18,7 @@ use super::reader::FrameSource;
 use super::view::{FrameLocation, JournalView};
 use super::{JournalPosition, ReadError, SegmentInfo, StoredFrame};
 use crate::StorageError;
-use crate::database::{DatabaseReader, KeyValue, Space, pages};
+use crate::database::{Area, DatabaseReader, KeyValue, pages};
 use crate::keys::byte_range::ByteRange;
 
 const HEAD: u8 = 0;
@@ -81,7 +81,7 @@ pub(super) fn last_frame(
     position: JournalPosition,
 ) -> Result<(Option<StoredFrame>, u64), StorageError> {
     let frames = ByteRange::new(frame_key(position)..vec![FRAME + 1], Direction::Descending);
-    let mut page = pages::first_page(reader, Space::Journal, &frames, 1)?;
+    let mut page = pages::first_page(reader, Area::Journal, &frames, 1)?;
     let Some(row) = page.entries.pop() else { return Ok((None, page.revision)) };
     let frame = decode_frame(row).ok_or(ReadError::FrameDamaged { position })?;
     Ok((Some(frame), page.revision))
@@ -95,7 +95,7 @@ pub(super) fn view(
     let heads = ByteRange::new(head_key(0)..head_key(end.segment + 1), Direction::Ascending);
     let mut segments = Vec::<SegmentInfo>::new();
     let lost = || StorageError::Lost { what: "journal" };
-    for entry in pages::scan(reader, Space::Journal, heads) {
+    for entry in pages::scan(reader, Area::Journal, heads) {
         let (key, value) = entry?;
         let segment = number(&key, 1).ok_or_else(lost)?;
         let previous_end = number(&value, 0).ok_or_else(lost)?;
@@ -126,8 +126,7 @@ impl FrameSource for FrameRows {
         if self.ahead.front().is_none_or(|frame| frame.position != position) {
             let end = frame_key(JournalPosition { offset: limit, ..position });
             let frames = ByteRange::new(frame_key(position)..end, Direction::Ascending);
-            let page =
-                pages::first_page(&*self.reader, Space::Journal, &frames, READ_AHEAD_FRAMES)?;
+            let page = pages::first_page(&*self.reader, Area::Journal, &frames, READ_AHEAD_FRAMES)?;
             self.ahead = page.entries.into_iter().map_while(decode_frame).collect();
         }
         Ok(self.ahead.pop_front().filter(|frame| frame.position == position))

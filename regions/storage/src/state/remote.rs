@@ -1,4 +1,4 @@
-//! The state in a database is one space, in which a key's first byte names its section.
+//! The state in a database is one area, in which a key's first byte names its section.
 //!
 //! A layer and its checkpoint are one commit, as in the file. Each part of a slice is a commit of its own. Before a
 //! commit the writer pins the database for the views that still read the revision before.
@@ -25,7 +25,7 @@ use super::builds::Builds;
 use super::ledger::{self, LedgerEdit};
 use super::{StateCheckpoint, StateSource, StateStore, tentative};
 use crate::collections::CollectionCache;
-use crate::database::{Space, pages};
+use crate::database::{Area, pages};
 use crate::keys::byte_range::ByteRange;
 use crate::keys::indexes::Indexes;
 use crate::keys::item_bytes::table_bytes;
@@ -103,7 +103,7 @@ impl RemoteState {
             self.latest.set_pin(self.lease.pin()?);
         }
         let mut revision = self.latest.revision();
-        let commit = || Ok(self.lease.commit(Space::State, &mut revision, writes)?);
+        let commit = || Ok(self.lease.commit(Area::State, &mut revision, writes)?);
         self.disk_space.retry(commit).map_err(StorageError::Disk)?;
         self.latest = Arc::new(self.latest.after(writes)?);
         Ok(())

@@ -13,7 +13,7 @@ use super::replay::Replay;
 use super::{OverlayOptions, StoreOptions};
 use crate::backup::is_half_restored;
 use crate::database::lease::Renewal;
-use crate::database::{Database, DatabaseError, LeaseRecord, Space, pages};
+use crate::database::{Area, Database, DatabaseError, LeaseRecord, pages};
 use crate::disk::Disk;
 use crate::journal::{FollowedJournal, JournalPosition, JournalReader};
 use crate::keys::byte_range::ByteRange;
@@ -167,7 +167,7 @@ impl Follower {
             }
         }
         // The records are read last, so that they are never older than the view.
-        if pages::revision(&*self.database, Space::Records)? != self.records.revision() {
+        if pages::revision(&*self.database, Area::Records)? != self.records.revision() {
             followed.has_new_records |= self.pin()?;
         }
         followed.has_new_view |= self.adopt_snapshot()?;
@@ -195,7 +195,7 @@ impl Follower {
         let pin = self.database.pin()?;
         self.lease = self.check_holder()?;
         let has_new_records = self.records.follow(&*pin)?;
-        let revision = pages::revision(&*pin, Space::State)?;
+        let revision = pages::revision(&*pin, Area::State)?;
         match revision.cmp(&self.snapshot.revision()) {
             core::cmp::Ordering::Less => return Err(DatabaseError::Fenced.into()),
             core::cmp::Ordering::Equal => self.snapshot.set_pin(pin),

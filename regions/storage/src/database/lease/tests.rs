@@ -21,8 +21,8 @@ struct Lossy {
 }
 
 impl DatabaseReader for Lossy {
-    fn read(&self, space: Space, keys: Selection<'_>, bytes: usize) -> Result<Page, DatabaseError> {
-        self.memory.read(space, keys, bytes)
+    fn read(&self, area: Area, keys: Selection<'_>, bytes: usize) -> Result<Page, DatabaseError> {
+        self.memory.read(area, keys, bytes)
     }
 }
 
@@ -42,11 +42,11 @@ impl Database for Lossy {
     fn commit(
         &self,
         fence: Fence<'_>,
-        space: Space,
+        area: Area,
         revision: u64,
         writes: &WriteSet,
     ) -> Result<(), DatabaseError> {
-        self.memory.commit(fence, space, revision, writes)?;
+        self.memory.commit(fence, area, revision, writes)?;
         let lost = self
             .lost_answers
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
@@ -126,9 +126,9 @@ fn a_write_is_repeated_until_the_lease_ends() {
     let (database, lease, _) = held();
     let mut revision = 0;
     database.lost_answers.store(5, Ordering::Relaxed);
-    lease.commit(Space::State, &mut revision, &WriteSet::default()).unwrap();
+    lease.commit(Area::State, &mut revision, &WriteSet::default()).unwrap();
     database.lost_answers.store(u32::MAX, Ordering::Relaxed);
-    assert_eq!(lease.commit(Space::State, &mut revision, &WriteSet::default()), Err(reset()));
+    assert_eq!(lease.commit(Area::State, &mut revision, &WriteSet::default()), Err(reset()));
     assert_eq!((revision, lease.has_ended()), (1, true));
 }
 

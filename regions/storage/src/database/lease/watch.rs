@@ -9,7 +9,7 @@ use tombolo_causality::Incarnation;
 use tombolo_replication::incarnation::Continuity;
 
 use super::{LeaseOptions, Renewal};
-use crate::database::{Database, DatabaseError, DatabaseReader, Space, pages};
+use crate::database::{Area, Database, DatabaseError, DatabaseReader, pages};
 
 #[derive(Debug)]
 pub(super) struct Watch {
@@ -33,7 +33,7 @@ impl Watch {
             before => before,
         };
         let pin = database.pin()?;
-        let pinned_revision = pages::revision(&*pin, Space::Nodes)?;
+        let pinned_revision = pages::revision(&*pin, Area::Nodes)?;
         let continuity = match before.and_then(|watch| watch.extend(pinned_revision, polled_at)) {
             Some(before) => before.finish()?,
             None => Continuity::new(pinned_revision, options.duration),
@@ -60,7 +60,7 @@ impl Watch {
 
     /// Fails unless the pin has lasted until now.
     fn finish(self) -> Result<Continuity, DatabaseError> {
-        pages::revision(&*self.pin, Space::Nodes).map(|_| self.continuity)
+        pages::revision(&*self.pin, Area::Nodes).map(|_| self.continuity)
     }
 }
 

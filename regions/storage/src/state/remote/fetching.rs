@@ -13,7 +13,7 @@ use super::{KeySection, RemoteSnapshot};
 use crate::StorageError;
 use crate::collections::head_of;
 use crate::database::pages::{PAGE_BYTES, PAGE_ENTRIES};
-use crate::database::{DatabaseError, DatabaseReader, Selection, Space};
+use crate::database::{Area, DatabaseError, DatabaseReader, Selection};
 use crate::keys::item_bytes::ItemBytes;
 use crate::threads::may_block;
 
@@ -164,7 +164,7 @@ impl RemoteSnapshot {
         let mut rest = &missing[..];
         while !rest.is_empty() {
             let mut asked = &rest[..rest.len().min(PAGE_ENTRIES)];
-            let page = self.read(Space::State, Selection::Keys(asked), PAGE_BYTES)?;
+            let page = self.read(Area::State, Selection::Keys(asked), PAGE_BYTES)?;
             if page.is_full()
                 && let Some((last, _)) = page.entries.last()
             {

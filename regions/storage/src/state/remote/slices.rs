@@ -17,7 +17,7 @@ use super::pending_commit::PendingCommit;
 use super::{KeySection, RemoteSnapshot, RemoteState};
 use crate::StorageError;
 use crate::collections::head_of;
-use crate::database::{Space, pages};
+use crate::database::{Area, pages};
 use crate::keys::byte_range::ByteRange;
 use crate::keys::indexes::Indexes;
 use crate::layer::Layer;
@@ -88,7 +88,7 @@ impl RemoteState {
         if rest.contains(&removed) {
             rest.pass(&removed);
         }
-        for (count, entry) in pages::scan(&*self.latest, Space::State, rest).enumerate() {
+        for (count, entry) in pages::scan(&*self.latest, Area::State, rest).enumerate() {
             let (key, row) = entry?;
             match key.strip_prefix(&[KeySection::Items as u8]) {
                 Some(key) => {
@@ -201,7 +201,7 @@ fn next_keys(
     count: usize,
 ) -> Result<Vec<Vec<u8>>, StorageError> {
     let Some(mut rest) = pass.take() else { return Ok(Vec::new()) };
-    let entries = pages::first_page(snapshot, Space::State, &rest, count)?.entries;
+    let entries = pages::first_page(snapshot, Area::State, &rest, count)?.entries;
     if let Some((last, _)) = entries.get(count - 1) {
         rest.pass(last);
         *pass = Some(rest);

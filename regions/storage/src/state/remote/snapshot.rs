@@ -23,7 +23,7 @@ use super::fetching::Fetcher;
 use crate::StorageError;
 use crate::collections::{CollectionCache, Found, Retention, RowSource, SnapshotGuard};
 use crate::database::{
-    DatabaseError, DatabaseReader, KeyValue, Page, Selection, Space, WriteSet, pages,
+    Area, DatabaseError, DatabaseReader, KeyValue, Page, Selection, WriteSet, pages,
 };
 use crate::keys::byte_range::ByteRange;
 use crate::keys::item_bytes::{key_of, table_bytes};
@@ -58,7 +58,7 @@ impl RemoteSnapshot {
         cache_bytes: usize,
         collections: &Arc<CollectionCache>,
     ) -> Result<Self, StorageError> {
-        let revision = pages::revision(pin.as_deref().unwrap_or(&*database), Space::State)?;
+        let revision = pages::revision(pin.as_deref().unwrap_or(&*database), Area::State)?;
         let fetcher = Fetcher::new(database, RowCache::new(revision, cache_bytes));
         Self::at(Arc::new(fetcher), collections, revision, pin)?.with_stored_ledger()
     }
@@ -95,7 +95,7 @@ impl RemoteSnapshot {
     }
 
     fn with_stored_ledger(self) -> Result<Self, StorageError> {
-        let found = pages::get(&self, Space::State, &[KeySection::Ledger.key(SUMMARY_KEY)])?;
+        let found = pages::get(&self, Area::State, &[KeySection::Ledger.key(SUMMARY_KEY)])?;
         let ledger = StoredLedger::decode(found.first().map(|(_, summary)| &summary[..]))?;
         Ok(Self { ledger, ..self })
     }
@@ -148,7 +148,7 @@ impl RemoteSnapshot {
         range: ByteRange,
         read: fn(&[u8], &[u8]) -> Result<T, StorageError>,
     ) -> Scan<'_, T> {
-        Box::new(pages::scan(self, Space::State, range).map(move |entry| {
+        Box::new(pages::scan(self, Area::State, range).map(move |entry| {
             let (key, value) = entry?;
             read(&key[1..], &value)
         }))
@@ -156,7 +156,7 @@ impl RemoteSnapshot {
 
     /// Returns the first key of `range`, without its section.
     pub(super) fn first_key(&self, range: &ByteRange) -> Result<Option<Vec<u8>>, StorageError> {
-        let page = pages::first_page(self, Space::State, range, 1)?;
+        let page = pages::first_page(self, Area::State, range, 1)?;
         Ok(page.entries.first().map(|(key, _)| key[1..].to_vec()))
     }
 
@@ -179,20 +179,20 @@ fn rest_of(section: KeySection, from: Bound<&[u8]>) -> ByteRange {
 impl DatabaseReader for RemoteSnapshot {
     fn read(
         &self,
-        space: Space,
+        area: Area,
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
         self.fetcher.count_read();
         if !self.is_superseded.load(Ordering::Relaxed) {
-            let page = self.fetcher.database.read(space, selection, bytes_max)?;
+            let page = self.fetcher.database.read(area, selection, bytes_max)?;
             if page.revision == self.revision {
                 return Ok(page);
             }
             self.is_superseded.store(true, Ordering::Relaxed);
         }
         let pin = self.pin.load_full().ok_or(DatabaseError::Fenced)?;
-        let page = pin.read(space, selection, bytes_max)?;
+        let page = pin.read(area, selection, bytes_max)?;
         if page.revision == self.revision { Ok(page) } else { Err(DatabaseError::Fenced) }
     }
 }
@@ -263,14 +263,14 @@ impl StateSource for RemoteSnapshot {
 
     fn scan(&self, range: &ByteRange) -> Result<Source<'_, Found>, StorageError> {
         let range = range.under(&KeySection::Items.key(&[]));
-        Ok(Box::new(pages::scan(self, Space::State, range).map(|entry| {
+        Ok(Box::new(pages::scan(self, Area::State, range).map(|entry| {
             let (key, row) = entry?;
             Ok((key[1..].into(), self.find_row(&key[1..], &row, Retention::Scanned)?))
         })))
     }
 
     fn walk(&self, range: &ByteRange, visit: Walker<'_>) -> Walk {
-        for entry in pages::scan(self, Space::State, range.under(&KeySection::Items.key(&[]))) {
+        for entry in pages::scan(self, Area::State, range.under(&KeySection::Items.key(&[]))) {
             let (key, row) = entry?;
             if visit(&key[1..], &row)?.is_break() {
                 return Ok(ControlFlow::Break(()));
@@ -308,7 +308,7 @@ impl StateSource for RemoteSnapshot {
     fn ledger_rows(&self, keys: &[&[u8]], visit: RowVisitor<'_>) -> Result<(), StorageError> {
         for keys in keys.chunks(pages::PAGE_ENTRIES) {
             let keys: Vec<_> = keys.iter().map(|key| KeySection::Ledger.key(key)).collect();
-            let found = pages::get(self, Space::State, &keys)?;
+            let found = pages::get(self, Area::State, &keys)?;
             found.iter().try_for_each(|(key, row)| visit(&key[1..], row))?;
         }
         Ok(())

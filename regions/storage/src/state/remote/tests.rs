@@ -220,7 +220,7 @@ fn released_segments_leave_the_database() {
     }
     region.install_active();
     let end = region.journal.end();
-    let entries = || pages::scan(&*database, Space::Journal, ByteRange::all()).count();
+    let entries = || pages::scan(&*database, Area::Journal, ByteRange::all()).count();
     assert!(end.segment > 2 && entries() > 200);
     region.journal.release_before(end.segment);
     region.journal.preparer().prepare().unwrap();
@@ -238,10 +238,10 @@ fn a_region_has_these_bytes_in_its_database() {
     lease.set_incarnation(tombolo_causality::Incarnation(7));
     lease.renew().unwrap();
     let database = &*database;
-    let entries = Space::ALL.into_iter().flat_map(|space| {
-        pages::scan(database, space, ByteRange::all()).map(Result::unwrap).map(
+    let entries = Area::ALL.into_iter().flat_map(|area| {
+        pages::scan(database, area, ByteRange::all()).map(Result::unwrap).map(
             move |(key, value)| {
-                format!("{space:?} \"{}\" \"{}\"", key.escape_ascii(), value.escape_ascii())
+                format!("{area:?} \"{}\" \"{}\"", key.escape_ascii(), value.escape_ascii())
             },
         )
     });
