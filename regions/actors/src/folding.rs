@@ -62,6 +62,10 @@ impl Folding {
         Self { pool: FunctionPool::new(engine), cache, failures: Arc::default(), metrics }
     }
 
+    pub(crate) fn resize_cache(&self, bytes: usize) {
+        self.cache.resize(bytes);
+    }
+
     /// Returns the function's result, and notes a failure. Concurrent readers share one run.
     pub(crate) async fn fold(
         &self,

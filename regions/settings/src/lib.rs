@@ -79,7 +79,7 @@ pub use keyspace_events::{KeyspaceEvents, KeyspaceEventsError};
 pub use latency::{LatencyMatrix, Rtt};
 pub use listeners::{Http, Listen};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
-pub use memory::{MEMORY_BYTES_MIN, MemoryShares};
+pub use memory::{CacheSizes, MEMORY_BYTES_MIN, MemoryShares};
 pub use places::Place;
 pub use redis::RedisSettings;
 pub use reference::{Allowed, SettingDoc, Unit, reference};

@@ -4,8 +4,11 @@
 //! asks the operating system: the binary passes in the available memory,
 //! and settings without a bound keep every default.
 
+mod spaces;
+
 use tombolo_memory::HeldItemsLimits;
 
+pub use self::spaces::CacheSizes;
 use super::region::MEMORY;
 use super::{Origin, Settings, SettingsError};
 
@@ -27,6 +30,10 @@ const CONNECTION_BUFFER_BYTES: usize = 64 << 10;
 const REDIS_CLIENTS_BYTES_MAX: usize = 1 << 30;
 /// The most memory for rooms, however much the region has.
 const ROOMS_BYTES_MAX: usize = 1 << 30;
+/// The part of the bound for one layer.
+const SEAL_DIVISOR: usize = 64;
+/// The part of the bound for recently written items.
+const RECENT_DIVISOR: usize = 32;
 const COLLECTIONS: &str = "overlay.collections_bytes_max";
 
 /// The shares of the bound that have no setting. Each only lowers its consumer's own limit.
@@ -167,8 +174,8 @@ impl Settings {
         let held_back = (bound / 16).max(replication.frame_bytes_max);
         [
             ("state.cache_bytes", &mut state.cache_bytes, bound / 32, 2),
-            ("overlay.seal_bytes", &mut overlay.seal_bytes, bound / 64, layers),
-            ("overlay.recent_bytes_max", &mut overlay.recent_bytes_max, bound / 32, 1),
+            ("overlay.seal_bytes", &mut overlay.seal_bytes, bound / SEAL_DIVISOR, layers),
+            ("overlay.recent_bytes_max", &mut overlay.recent_bytes_max, bound / RECENT_DIVISOR, 1),
             (COLLECTIONS, &mut overlay.collections_bytes_max, collections, 1),
             ("requests.idempotency_bytes_max", &mut requests.idempotency_bytes_max, bound / 8, 0),
             ("replication.held_back_bytes_max", &mut replication.held_back_bytes_max, held_back, 0),

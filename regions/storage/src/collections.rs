@@ -14,7 +14,7 @@ mod page_writer;
 mod row_source;
 
 pub(crate) use self::cache::SnapshotGuard;
-pub use self::cache::{CollectionCache, CollectionUse, ItemPin};
+pub use self::cache::{CachePool, CollectionCache, CollectionUse, ItemPin};
 pub(crate) use self::directory::PageKeys;
 pub(crate) use self::page_writer::PageWriter;
 pub use self::row_source::{Found, Unloaded};

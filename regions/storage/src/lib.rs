@@ -30,7 +30,7 @@ mod threads;
 mod transfer;
 mod view;
 
-pub use collections::{CollectionCache, CollectionUse, Found, ItemPin, Unloaded};
+pub use collections::{CachePool, CollectionCache, CollectionUse, Found, ItemPin, Unloaded};
 pub use database::lease::{Candidate, Lease, LeaseOptions};
 pub use database::registry::{NodeRecord, Registry};
 pub use disk::RecordDisk;

@@ -25,7 +25,7 @@ use crate::materializer::{Materializer, SealedLayer};
 use crate::overlay::Overlay;
 use crate::records::outage::{self, RunMarker};
 use crate::state::{Compactor, OpenMode, StateDatabase, StateFile, catch_damage};
-use crate::{CollectionCache, PendingTransfer, ReadAlarm, StorageError};
+use crate::{CachePool, CollectionCache, PendingTransfer, ReadAlarm, StorageError};
 
 /// The size limits of the overlay.
 #[derive(Clone, Copy, Debug)]
@@ -67,12 +67,14 @@ pub struct StoreOptions {
     pub requests: LedgerLimits,
     /// The budget that is charged for memory beyond the caches.
     pub memory: MemoryBudget,
+    /// The caches of large items with which this store shares their size.
+    pub cache_pool: CachePool,
 }
 
 impl StoreOptions {
     fn new_collection_cache(&self) -> Arc<CollectionCache> {
         let OverlayOptions { collections_bytes_max, page_bytes, .. } = self.overlay;
-        CollectionCache::new(collections_bytes_max, page_bytes, &self.memory)
+        CollectionCache::new(collections_bytes_max, page_bytes, &self.memory, &self.cache_pool)
     }
 }
 

@@ -64,6 +64,7 @@ pub(crate) fn store_options(journal: JournalOptions, overlay: OverlayOptions) ->
         cache_bytes: 1 << 20,
         runs_max: RUNS,
         memory: MemoryBudget::unlimited(),
+        cache_pool: crate::CachePool::default(),
         has_state_thread: false,
         requests,
     }

@@ -1,10 +1,12 @@
 //! A process runs one [`Region`](crate::Region) for each space that it holds. They share only these parts.
 
 use tombolo_memory::MemoryBudget;
-use tombolo_settings::Settings;
+use tombolo_settings::{CacheSizes, Settings};
+use tombolo_storage::{CachePool, StoreOptions};
 use tombolo_tls::Tls;
 
-use crate::host::data_directory::memory_budget;
+use crate::error::StartError;
+use crate::host::data_directory::{memory_budget, store_options};
 use crate::status::spaces::SpacesStatus;
 
 /// The parts that all spaces of a process share. Cloning shares them.
@@ -14,6 +16,8 @@ pub struct Process {
     pub tls: Tls,
     /// The budget of requests.
     pub memory: MemoryBudget,
+    /// The caches of large items.
+    pub cache_pool: CachePool,
     /// The list of spaces.
     pub spaces: SpacesStatus,
 }
@@ -21,6 +25,33 @@ pub struct Process {
 impl Process {
     /// Creates the parts from the settings of `default`.
     pub fn new(settings: &Settings, tls: Tls) -> Self {
-        Self { tls, memory: memory_budget(settings), spaces: SpacesStatus::default() }
+        Self {
+            tls,
+            memory: memory_budget(settings),
+            cache_pool: CachePool::default(),
+            spaces: SpacesStatus::default(),
+        }
+    }
+
+    /// Counts the spaces beside `default` that the region holds. Any node may have to run all of them.
+    fn count_copies(&self, settings: &Settings) -> usize {
+        let known = self.spaces.get();
+        let spaces = known.list.iter().flat_map(|list| list.live());
+        let copies = spaces.filter_map(|space| space.copy(settings.region.name));
+        copies.filter(|copy| copy.state.runs()).count().min(settings.spaces_max())
+    }
+
+    /// Returns the current sizes of one space's caches.
+    pub fn cache_sizes(&self, settings: &Settings) -> CacheSizes {
+        settings.cache_sizes(self.count_copies(settings))
+    }
+
+    /// Returns the options of a store that shares this process's memory.
+    pub(crate) fn store_options(&self, settings: &Settings) -> Result<StoreOptions, StartError> {
+        Ok(StoreOptions {
+            memory: self.memory.clone(),
+            cache_pool: self.cache_pool.clone(),
+            ..store_options(settings)?
+        })
     }
 }

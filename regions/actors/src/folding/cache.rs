@@ -34,6 +34,12 @@ impl FoldCache {
         Self(Mutex::new(FoldSlots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
     }
 
+    pub(super) fn resize(&self, share_bytes: usize) {
+        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        slots.bytes_max = share_bytes.min(FOLD_CACHE_BYTES_MAX);
+        slots.evict();
+    }
+
     /// Returns the slot of `id`, which is empty if it is new.
     pub(super) fn slot(&self, id: &FoldId) -> Slot {
         let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -62,6 +68,10 @@ impl FoldSlots {
             *bytes += added;
             self.bytes += added;
         }
+        self.evict();
+    }
+
+    fn evict(&mut self) {
         while self.bytes > self.bytes_max
             && let Some((_, (_, bytes))) = self.by_use.pop_lru()
         {

@@ -5,7 +5,7 @@ use tombolo_memory::{MemoryBudget, Purpose};
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_settings::Settings;
 use tombolo_storage::journal::JournalOptions;
-use tombolo_storage::{Identity, OverlayOptions, StorageError, StoreOptions};
+use tombolo_storage::{CachePool, Identity, OverlayOptions, StorageError, StoreOptions};
 
 use crate::error::StartError;
 use crate::host;
@@ -27,6 +27,9 @@ pub(crate) fn check_owner(identity: &Identity, settings: &Settings) -> Result<()
 pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartError> {
     let mut journal = JournalOptions::new(clock::random().map_err(StartError::Random)?);
     journal.segment_bytes = settings.journal.segment_bytes;
+    if settings.space.is_some() {
+        journal.newest_bytes_max = journal.newest_bytes_max.min(settings.state_cache_bytes() / 2);
+    }
     Ok(StoreOptions {
         journal,
         overlay: OverlayOptions {
@@ -38,7 +41,7 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
             page_bytes: host::with_simulated(|host| host.page_bytes())
                 .unwrap_or(OverlayOptions::PAGE_BYTES),
         },
-        cache_bytes: settings.state.cache_bytes,
+        cache_bytes: settings.state_cache_bytes(),
         runs_max: settings.state.runs_max,
         has_state_thread: !host::is_simulated(),
         requests: LedgerLimits {
@@ -47,6 +50,7 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
             bytes_max: settings.requests.idempotency_bytes_max,
         },
         memory: memory_budget(settings),
+        cache_pool: CachePool::default(),
     })
 }
 

@@ -2,6 +2,7 @@
 //! index builds and of the expiry sweep, until none is left.
 
 use actix::prelude::*;
+use tombolo_settings::CacheSizes;
 use tombolo_storage::{MaterializedLayer, SPACE_RETRY_INTERVAL, SealedLayer};
 
 use super::LeaderActor;
@@ -19,6 +20,26 @@ impl Handler<SealForPins> for LeaderActor {
         if !self.is_ending() {
             self.seal_for_pins(ctx);
         }
+    }
+}
+
+/// Gives the overlay its current part of the process's memory.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct ResizeOverlay(pub(crate) CacheSizes);
+
+impl Handler<ResizeOverlay> for LeaderActor {
+    type Result = ();
+
+    fn handle(&mut self, ResizeOverlay(sizes): ResizeOverlay, ctx: &mut Self::Context) {
+        if self.is_ending() {
+            return;
+        }
+        self.overlay.resize(sizes.seal_bytes, sizes.recent_bytes);
+        if let Some(sealed) = self.overlay.next_layer() {
+            self.materialize(sealed, ctx);
+        }
+        self.schedule_flush(ctx);
     }
 }
 

@@ -14,7 +14,6 @@ use tombolo_storage::{Follower, token_file, with_causes};
 use super::{Nodes, Region};
 use crate::boot;
 use crate::error::{RouteError, StartError};
-use crate::host::data_directory::store_options;
 use crate::host::reads::in_background;
 use crate::host::watch;
 
@@ -78,7 +77,7 @@ impl Nodes {
         serve: impl FnOnce(Region) -> T,
     ) -> Result<(), StartError> {
         let database = Arc::clone(self.node.database());
-        let options = store_options(&self.settings)?;
+        let options = self.process.store_options(&self.settings)?;
         let opened = in_background(move || Follower::open(database, &options));
         let Some(mut follower) = opened.await? else { return Ok(()) };
         let poll = |mut follower: Follower| in_background(move || Ok((follower.poll()?, follower)));
@@ -102,6 +101,7 @@ impl Nodes {
         loop {
             let news;
             let began = Instant::now();
+            follower.resize(region.fit_caches().recent_bytes);
             (news, follower) = poll(follower).await?;
             if !follower.is_complete() {
                 return Ok(());

@@ -43,6 +43,14 @@ impl TextCache {
         Self(Mutex::new(TextSlots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
     }
 
+    pub(crate) fn resize(&self, share_bytes: usize) {
+        let bytes_max = share_bytes.min(TEXT_CACHE_BYTES_MAX);
+        let before = core::mem::replace(&mut self.slots().bytes_max, bytes_max);
+        if bytes_max < before {
+            self.evict_excess();
+        }
+    }
+
     /// Waits for the earlier users of `item`.
     pub(crate) async fn turn(&self, item: &ItemKey) -> Turn<'_> {
         let slot = Arc::clone(&self.slots().by_use.get_or_insert(item.clone(), Default::default).0);

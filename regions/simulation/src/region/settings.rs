@@ -8,7 +8,7 @@ use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_settings::MemberSettings;
 use tombolo_settings::Settings;
 use tombolo_storage::journal::JournalOptions;
-use tombolo_storage::{OverlayOptions, StoreOptions};
+use tombolo_storage::{CachePool, OverlayOptions, StoreOptions};
 
 use crate::env::WorldEnv;
 use crate::versions::FRAME_BYTES_MAX;
@@ -91,6 +91,7 @@ pub(crate) fn store_options(env: &mut WorldEnv) -> StoreOptions {
         cache_bytes: 1 << 16,
         runs_max: RUNS,
         memory: MemoryBudget::unlimited(),
+        cache_pool: CachePool::default(),
         has_state_thread: false,
         requests: LedgerLimits::default(),
     }

@@ -17,7 +17,8 @@ use tombolo_simulation::{
     disk::{DiskFault, Lie, SimulatedDisk},
 };
 use tombolo_storage::{
-    Identity, OpenMode, OverlayOptions, Store, StoreOptions, disk::Disk, journal::JournalOptions,
+    CachePool, Identity, OpenMode, OverlayOptions, Store, StoreOptions, disk::Disk,
+    journal::JournalOptions,
 };
 
 mod check;
@@ -183,6 +184,7 @@ fn options(random: &mut Random) -> StoreOptions {
         cache_bytes: [1 << 10, 1 << 16][usize::try_from(random.below(2)).unwrap()],
         runs_max: [2, 4, 16][usize::try_from(random.below(3)).unwrap()],
         memory: MemoryBudget::unlimited(),
+        cache_pool: CachePool::default(),
         has_state_thread: false,
         requests: tombolo_replication::idempotency::LedgerLimits::default(),
     }

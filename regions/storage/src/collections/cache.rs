@@ -8,6 +8,7 @@
 mod entries;
 mod entry;
 mod guards;
+mod pool;
 
 use core::fmt;
 use core::ops::RangeInclusive;
@@ -25,6 +26,7 @@ pub(super) use self::entry::Decoded;
 pub use self::guards::ItemPin;
 use self::guards::LoadGuard;
 pub(crate) use self::guards::SnapshotGuard;
+pub use self::pool::CachePool;
 use super::Retention;
 use super::directory::PageDirectory;
 use crate::StorageError;
@@ -44,6 +46,7 @@ pub struct CollectionCache {
     entries: Mutex<CacheEntries>,
     /// The keys that ever had an entry. It is written under the lock.
     filter: Filter,
+    pool: CachePool,
     load_ended: Condvar,
     page_bytes: usize,
     pages_written: AtomicU64,
@@ -77,19 +80,27 @@ pub(super) struct RowRead<'a> {
 
 impl CollectionCache {
     /// Creates a cache that charges `memory` for what it holds beyond `bytes_max`.
-    pub(crate) fn new(bytes_max: usize, page_bytes: usize, memory: &MemoryBudget) -> Arc<Self> {
-        Arc::new(Self {
+    pub(crate) fn new(
+        bytes_max: usize,
+        page_bytes: usize,
+        memory: &MemoryBudget,
+        pool: &CachePool,
+    ) -> Arc<Self> {
+        let cache = Arc::new(Self {
             entries: Mutex::new(CacheEntries::new(bytes_max, memory.charge(0))),
             filter: Filter::with_capacity(FILTER_KEYS.min(bytes_max / page_bytes)),
+            pool: pool.clone(),
             load_ended: Condvar::new(),
             page_bytes,
             pages_written: AtomicU64::new(0),
-        })
+        });
+        pool.add(&cache);
+        cache
     }
 
     /// Creates a cache that keeps no written item, for a state that is only filled.
     pub(crate) fn disabled(page_bytes: usize) -> Arc<Self> {
-        Self::new(0, page_bytes, &MemoryBudget::unlimited())
+        Self::new(0, page_bytes, &MemoryBudget::unlimited(), &CachePool::default())
     }
 
     /// Returns the most bytes of leaves in one page.
@@ -237,10 +248,15 @@ impl CollectionCache {
     /// Changes the entries, and evicts. Freeing a state takes long, so that follows the release of the lock.
     fn change(&self, change: impl FnOnce(&mut CacheEntries)) {
         let mut entries = self.lock();
+        let bytes_before = entries.counted_bytes;
         change(&mut entries);
+        let has_grown = entries.counted_bytes > bytes_before;
         let dropped = entries.evict();
         drop(entries);
         drop(dropped);
+        if has_grown {
+            self.pool.make_room(Some(self));
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, CacheEntries> {

@@ -120,6 +120,16 @@ impl Overlay {
         self.next_layer()
     }
 
+    /// Changes the size of layers and of the write cache. A layer that is too large now is sealed, unless a group is open.
+    pub fn resize(&mut self, seal_bytes: usize, recent_bytes_max: usize) {
+        let shrinks = seal_bytes < self.options.seal_bytes;
+        self.options.seal_bytes = seal_bytes;
+        self.cache.resize(recent_bytes_max);
+        if shrinks && self.frame.records() == 0 {
+            self.seal_if_due();
+        }
+    }
+
     /// Seals the active layer after the last closed group, which need not be published yet.
     pub(super) fn seal_between_groups(&mut self) {
         let view = self.view.load_full();

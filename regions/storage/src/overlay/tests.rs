@@ -202,3 +202,17 @@ fn a_group_records_the_position_before_it() {
     assert_eq!(**second.before(), *first.position);
     assert!(region.overlay.close_group(region.leader.catalog()).unwrap().is_none());
 }
+
+#[test]
+fn an_idle_layer_is_sealed_when_its_size_shrinks_below_it() {
+    let (mut region, k) = with_item(NEVER_SEALS);
+    region.put(&k, 1);
+    region.commit_and_install();
+    region.overlay.resize(1 << 20, 1 << 20);
+    assert!(region.overlay.next_layer().is_none());
+    region.overlay.resize(1, 0);
+    let sealed = region.overlay.next_layer().unwrap();
+    region.install(&sealed);
+    assert_eq!(region.overlay.bytes(), 0);
+    assert_eq!(visible(&region.view(), &k), Some(1));
+}

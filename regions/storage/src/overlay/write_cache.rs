@@ -42,6 +42,11 @@ impl WriteCache {
         Self { items: LruCache::unbounded_with_hasher(RandomState::new()), bytes: 0, bytes_max }
     }
 
+    pub(crate) fn resize(&mut self, bytes_max: usize) {
+        self.bytes_max = bytes_max;
+        self.evict();
+    }
+
     pub(crate) fn state(&self, key: &[u8]) -> Option<&Arc<ItemState>> {
         self.items.peek(key).map(|item| &item.state)
     }

@@ -106,6 +106,11 @@ impl Follower {
         &self.options.memory
     }
 
+    /// Changes the size of the write cache. The holder's layers bound this node's.
+    pub fn resize(&mut self, recent_bytes_max: usize) {
+        self.replay.overlay.resize(self.options.overlay.seal_bytes, recent_bytes_max);
+    }
+
     /// Returns a reader of the journal.
     pub fn reader(&self) -> JournalReader {
         self.reader.clone()

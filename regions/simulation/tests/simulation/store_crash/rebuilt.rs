@@ -9,7 +9,8 @@ use tombolo_replication::ItemKey;
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_simulation::disk::SimulatedDisk;
 use tombolo_storage::{
-    OpenMode, OverlayOptions, Store, StoreOptions, View, disk::Disk, journal::JournalOptions,
+    CachePool, OpenMode, OverlayOptions, Store, StoreOptions, View, disk::Disk,
+    journal::JournalOptions,
 };
 
 use super::{failure::Failure, model::StoreModel};
@@ -37,6 +38,7 @@ pub(crate) fn digests_agree(view: &View, model: &StoreModel) -> Result<(), Failu
         cache_bytes: 1 << 16,
         runs_max: 0,
         memory: MemoryBudget::unlimited(),
+        cache_pool: CachePool::default(),
         has_state_thread: false,
         requests: LedgerLimits::default(),
     };

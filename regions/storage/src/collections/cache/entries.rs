@@ -23,7 +23,7 @@ pub(super) struct CacheEntries {
     entries: LruCache<ItemBytes, CacheEntry, RandomState>,
     pub(super) usage: CollectionUse,
     /// The sum of the entries' sizes, each up to `item_bytes_max`.
-    counted_bytes: usize,
+    pub(super) counted_bytes: usize,
     item_bytes_max: usize,
     pinned_entries: usize,
     excess: Reservation,
@@ -183,6 +183,17 @@ impl CacheEntries {
             self.excess.set(excess_bytes);
         }
         core::mem::take(&mut self.dropped)
+    }
+
+    /// Evicts the least recently used idle item, unless only `kept` items are left. Returns as [`Self::evict`] does.
+    pub(super) fn evict_oldest(&mut self, kept: usize) -> Option<Vec<CachedState>> {
+        if self.entries.len() <= kept.max(self.pinned_entries) {
+            return None;
+        }
+        let (key, _) = self.entries.iter().rev().find(|(_, entry)| !entry.is_in_use())?;
+        let entry = self.entries.pop(&key.clone())?;
+        self.discard(entry);
+        Some(self.evict())
     }
 
     /// Evicts all items that are neither in use nor in `evicted`, and adds them to it.

@@ -27,7 +27,12 @@ struct PagedItem {
 
 impl PagedItem {
     fn new(data_type: DataType, page_bytes: usize) -> Self {
-        let cache = CollectionCache::new(1 << 20, page_bytes, &MemoryBudget::unlimited());
+        let cache = CollectionCache::new(
+            1 << 20,
+            page_bytes,
+            &MemoryBudget::unlimited(),
+            &crate::CachePool::default(),
+        );
         Self {
             cache,
             state: ItemState::new(data_type),

@@ -133,3 +133,31 @@ fn a_follower_does_not_load_an_item_again_after_a_commit() {
         assert_eq!(view.collection_use().loads, 1);
     }
 }
+
+#[test]
+fn the_caches_of_a_pool_share_one_size() {
+    let pool = crate::CachePool::default();
+    let [(one, [a, b]), (other, [c, d])] = [(); 2].map(|()| {
+        let [(store, items), _] = stored(5, [100; 2]);
+        let options =
+            crate::StoreOptions { cache_pool: pool.clone(), ..small_options(store.options) };
+        let (disk, directory) = store.region.close();
+        let opened = crate::Store::open(&disk, crate::OpenMode::Existing, &options).unwrap();
+        (Fixture { region: TestStore::from_store(opened, disk, directory), ..store }, items)
+    });
+    let evictions_after = |store: &Fixture, item| {
+        store.get(item).unwrap();
+        assert_eq!(pool.excess_bytes(), 0);
+        [one.usage().evictions, other.usage().evictions]
+    };
+    assert_eq!(evictions_after(&one, &a), [0, 0]);
+    assert_eq!(evictions_after(&one, &b), [0, 0]);
+    assert_eq!(evictions_after(&other, &c), [1, 0]);
+    assert_eq!(evictions_after(&other, &d), [1, 1]);
+
+    let in_use = [one.get(&a), one.get(&b), other.get(&c), other.get(&d)];
+    assert!(pool.excess_bytes() > 0);
+    drop(in_use);
+    pool.evict_excess();
+    assert_eq!(pool.excess_bytes(), 0);
+}

@@ -64,7 +64,8 @@ impl FeedTail {
     pub(super) fn join(&self, region: &Region) -> TailReader {
         let mut slot = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let running = slot.upgrade().unwrap_or_else(|| {
-            let cache_bytes = region.settings().memory_shares().cache_bytes.min(TAIL_BYTES_MAX);
+            let sizes = region.process().cache_sizes(region.settings());
+            let cache_bytes = sizes.small_bytes.min(TAIL_BYTES_MAX);
             let (sender, receiver) = watch::channel(Recent {
                 batches: VecDeque::new(),
                 weight: 0,
