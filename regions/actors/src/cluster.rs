@@ -7,5 +7,6 @@ pub(crate) mod homes;
 pub(crate) mod horizon_proposer;
 pub(crate) mod members;
 pub(crate) mod replicas;
+mod space_reports;
 pub(crate) mod tables;
 pub(crate) mod witness;

@@ -16,6 +16,7 @@ mod peer_relay;
 mod procedures;
 mod pruner;
 mod redis_cache;
+mod space_list;
 mod staleness;
 mod start;
 mod sweep;

@@ -17,5 +17,6 @@ pub(crate) mod region;
 pub(crate) mod rehearsal;
 pub(crate) mod resolvers;
 pub(crate) mod settings;
+pub(crate) mod spaces;
 pub(crate) mod tokens;
 pub(crate) mod verify;

@@ -39,6 +39,8 @@ mod resolvers;
 #[cfg(test)]
 mod schemas;
 #[cfg(test)]
+mod spaces;
+#[cfg(test)]
 mod tables;
 
 pub(crate) use self::documents::{get, parameters_read};

@@ -35,7 +35,7 @@ pub struct SpaceBody {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = SpaceCopy))]
 pub struct CopyBody {
     pub region: String,
-    /// `founding`, `joining`, `member`, `leaving` or `erasing`.
+    /// `founding`, `joining`, `member`, `leaving`, `erasing` or `lost`.
     pub state: String,
 }
 

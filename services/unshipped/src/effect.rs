@@ -5,6 +5,7 @@ use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use tombolo_api::{bodies, rfc3339};
 use tombolo_datatypes::{JsonText, Operation, RevisionBody, RevisionId, RevisionsState, TextState};
+use tombolo_replication::space::Space;
 use tombolo_replication::{Function, TableDefinition};
 use tombolo_resolvers::TextEngine as _;
 use tombolo_text::Yrs;
@@ -124,5 +125,18 @@ impl ExportedEffect {
     pub(crate) fn of_function(function: &Function) -> Result<Self, UnshippedError> {
         let value = json!({"name": function.name.as_str(), "source": &*function.source});
         Self::with_value("install_function", &value)
+    }
+
+    pub(crate) fn of_space(space: &Space) -> Result<Self, UnshippedError> {
+        if space.is_dropped {
+            return Self::with_value("drop_space", &json!({"name": space.name}));
+        }
+        let value = json!({
+            "name": space.name,
+            "regions": space.regions().collect::<Vec<_>>(),
+            "witness": space.witness,
+            "outside": space.outside.name(),
+        });
+        Self::with_value("change_space", &value)
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use tombolo_actors::StoppedRegion;
 use tombolo_datatypes::WriteId;
+use tombolo_replication::space::SpaceRecord;
 use tombolo_replication::{Body, Change, ItemKey, TableDefinition, TableId, TableName};
 use tombolo_storage::View;
 
@@ -134,6 +135,11 @@ fn catalog_effects(body: &Body) -> Result<Vec<(Option<TableId>, ExportedEffect)>
             let names: Vec<_> =
                 members.listed().iter().map(|member| member.region.as_str()).collect();
             (None, ExportedEffect::with_value("change_members", &names)?)
+        }
+        Body::Spaces(records) => {
+            let effect =
+                |record: &SpaceRecord| Ok((None, ExportedEffect::of_space(&record.space)?));
+            return records.iter().map(effect).collect();
         }
         Body::Items(_)
         | Body::Collect(..)

@@ -27,6 +27,12 @@ pub(crate) fn export(
             output.write(header, &ExportedEffect::of_function(function)?)?;
         }
     }
+    for record in view.catalog().space_records() {
+        if coverage.is_released(&record.changed_by) {
+            let header = LineHeader::new(LineSource::State, record.changed_by);
+            output.write(header, &ExportedEffect::of_space(&record.space)?)?;
+        }
+    }
     for table in view.catalog().iter() {
         TableScan { view, coverage, table, cluster, output }.run()?;
     }

@@ -1,10 +1,10 @@
-//! The stored catalog holds a region's tables, functions, members and collection horizon.
+//! The stored catalog holds a region's tables, functions, members, spaces and collection horizon.
 //!
 //! The encoder uses the lowest version that fits: 1 for tables alone, 2 with members, 3 with a horizon, 4
 //! with a recorded protocol, 5 with a horizon that has times, 6 with functions.
 //!
 //! From protocol 5 on it uses version 7, which adds nothing. Release 0.3.0 ignores the recorded protocol but refuses
-//! that version, so it opens no state and no backup that may hold later formats.
+//! that version, so it opens no state and no backup that may hold later formats. Version 8 adds the spaces.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::{AgreedHorizon, Catalog, ExpiryTimes};
@@ -15,6 +15,7 @@ use crate::function::{FunctionV1, decode_function, encode_function};
 use crate::members::{MembersV1, MembersV2, decode_members_v2, encode_members_v2, fits_version_1};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, at_most, require};
+use crate::space::{SpaceV1, decode_space, encode_space};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -30,6 +31,8 @@ const WITH_TIMES: u8 = 5;
 const WITH_FUNCTIONS: u8 = 6;
 /// The version that equals version 6, and that releases before protocol 5 refuse.
 const WITH_PROTOCOL_5: u8 = 7;
+/// The version that appends the spaces to version 7.
+const WITH_SPACES: u8 = 8;
 const WHAT: &str = "catalog";
 
 /// The replicas, and the tables that refer to them.
@@ -53,6 +56,10 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
     let functions =
         catalog.functions().map(|it| Ok((replicas.dot(it.installed_by)?, encode_function(it)?)));
     let functions = functions.collect::<Result<Vec<_>, EncodeError>>()?;
+    let mut spaces = Vec::new();
+    for record in catalog.space_records() {
+        spaces.push((replicas.dot(record.changed_by)?, encode_space(record)?));
+    }
     let horizon = horizon.transpose()?;
     let tables = (replicas.into_replicas(), tables);
     if let Some(version) = written_version(catalog) {
@@ -62,6 +69,7 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
         return match version {
             WITH_PROTOCOL => append(WHAT, out, &v4),
             WITH_TIMES => append(WHAT, out, &(v4, announced_ms, expired_ms)),
+            WITH_SPACES => append(WHAT, out, &(v4, announced_ms, expired_ms, functions, spaces)),
             _ => append(WHAT, out, &(v4, announced_ms, expired_ms, functions)),
         };
     }
@@ -74,11 +82,14 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
 
 /// Returns the version to write, if that is 4 or later.
 fn written_version(catalog: &Catalog) -> Option<u8> {
-    if catalog.protocol() >= 5 { Some(WITH_PROTOCOL_5) } else { recent_version(catalog) }
+    recent_version(catalog).max((catalog.protocol() >= 5).then_some(WITH_PROTOCOL_5))
 }
 
 /// Returns the lowest version that holds `catalog`, if that is 4 or later.
 fn recent_version(catalog: &Catalog) -> Option<u8> {
+    if !catalog.space_records().is_empty() {
+        return Some(WITH_SPACES);
+    }
     if catalog.functions().len() > 0 {
         return Some(WITH_FUNCTIONS);
     }
@@ -100,7 +111,7 @@ fn encode_horizon(
 /// The inverse of [`encode_catalog`].
 pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
     let version = *bytes.first().ok_or(DecodeError::EndsEarly)?;
-    let known = if matches!(version, WITH_MEMBERS..=WITH_PROTOCOL_5) { version } else { VERSION };
+    let known = if matches!(version, WITH_MEMBERS..=WITH_SPACES) { version } else { VERSION };
     let bytes = strip_version(WHAT, known, bytes)?;
     let ((replicas, tables), rest) = take::<TablesV1<'_>>(WHAT, bytes)?;
     let replicas = ReplicaLookup::new(&replicas)?;
@@ -123,13 +134,13 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
             times = ExpiryTimes { announced_ms, expired_ms };
             version_4
         }
-        WITH_FUNCTIONS | WITH_PROTOCOL_5 => {
-            let (version_4, announced_ms, expired_ms, functions): (
-                _,
-                _,
-                _,
-                Vec<(WireDot, FunctionV1<'_>)>,
-            ) = decode_exact(WHAT, rest)?;
+        WITH_FUNCTIONS..=WITH_SPACES => {
+            let ((version_4, announced_ms, expired_ms), rest) = take(WHAT, rest)?;
+            let (functions, spaces): (Vec<(WireDot, FunctionV1<'_>)>, _) = match version {
+                WITH_SPACES => decode_exact(WHAT, rest)?,
+                _ => (decode_exact(WHAT, rest)?, Vec::new()),
+            };
+            add_spaces(&mut catalog, spaces, replicas)?;
             times = ExpiryTimes { announced_ms, expired_ms };
             ascending("functions", functions.iter().map(|(_, (name, ..))| name))?;
             for (installed_by, function) in functions {
@@ -159,4 +170,16 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
     // A duplicate id would have overwritten another table.
     require(WHAT, catalog.len() == tables.len())?;
     Ok(catalog)
+}
+
+fn add_spaces(
+    catalog: &mut Catalog,
+    wire: Vec<(WireDot, SpaceV1<'_>)>,
+    replicas: ReplicaLookup<'_>,
+) -> Result<(), DecodeError> {
+    let records = wire.into_iter().map(|(by, space)| decode_space(space, replicas.dot(by)?));
+    let records = records.collect::<Result<Vec<_>, _>>()?;
+    catalog.record_spaces(&records);
+    // The catalog would have mended a wrong order or a duplicate.
+    Ok(require(WHAT, catalog.space_records() == records)?)
 }

@@ -46,6 +46,7 @@ mod rules;
 mod session;
 mod settled;
 mod skim;
+mod space;
 mod stored_rows;
 mod tentative;
 mod timeline;

@@ -35,6 +35,7 @@ pub(crate) mod body_kind {
     pub(crate) const ANNOUNCE: u8 = 15;
     pub(crate) const INSTALL: u8 = 16;
     pub(crate) const DELETE_FUNCTION: u8 = 17;
+    pub(crate) const SPACES: u8 = 18;
     pub(crate) const TENTATIVE_ITEMS: u8 = 20;
 }
 

@@ -1,7 +1,8 @@
-//! The catalog holds the cluster's totally ordered metadata: tables, functions, members, the collection
+//! The catalog holds the cluster's totally ordered metadata: tables, functions, members, spaces, the collection
 //! horizon and the protocol that all regions read.
 
 mod functions;
+mod spaces;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,6 +24,7 @@ pub struct Catalog {
     by_name: BTreeMap<TableName, BTreeSet<TableId>>,
     functions: functions::Functions,
     members: Option<Arc<Membership>>,
+    spaces: spaces::RecordedSpaces,
     collected: Option<Arc<AgreedHorizon>>,
     protocol: u8,
 }
@@ -82,14 +84,16 @@ impl Catalog {
         self.dots().any(|dot| dot.replica == replica)
     }
 
-    /// The changes that have defined or last altered a table, installed a function, and added or removed a member.
+    /// The changes that have defined or last altered a table or a space, installed a function, and added or removed a member.
     pub(crate) fn dots(&self) -> impl Iterator<Item = Dot> + '_ {
         let tables = self.iter().flat_map(|table| [Some(table.id.0), table.altered]);
         let members = self.members.iter().flat_map(|list| {
             let added = list.listed().iter().map(|member| member.since);
             added.chain(list.removed().iter().map(|removed| Some(removed.by)))
         });
-        tables.chain(members).flatten().chain(self.functions().map(|it| it.installed_by))
+        let functions = self.functions().map(|function| function.installed_by);
+        let spaces = self.space_records().iter().map(|record| record.changed_by);
+        tables.chain(members).flatten().chain(functions).chain(spaces)
     }
 
     /// Returns the latest agreed horizon and its change, or `None` before the first.
@@ -130,6 +134,7 @@ impl Catalog {
         joined.protocol = self.protocol.max(other.protocol);
         joined.functions =
             functions::joined((&self.functions, seen), (&other.functions, other_seen));
+        joined.spaces = self.spaces.joined(seen, &other.spaces, other_seen);
         let ids: BTreeSet<_> = self.by_id.keys().chain(other.by_id.keys()).collect();
         for id in ids {
             let winner = match (self.by_id.get(id), other.by_id.get(id)) {

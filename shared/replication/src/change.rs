@@ -72,6 +72,8 @@ pub enum Body {
     DeleteFunction(crate::FunctionName),
     /// Changes the members: the list after it.
     Members(Box<Membership>),
+    /// Changes spaces: their records after it.
+    Spaces(Vec<crate::space::SpaceRecord>),
     /// Advances the collection horizon to this vector, which every member has applied.
     Collect(VersionVector, crate::ExpiryTimes),
     /// Records that all members and witnesses read this protocol.

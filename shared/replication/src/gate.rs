@@ -238,6 +238,7 @@ impl Body {
             Self::RedefineMany(tables) => newest(tables.iter().map(TableDefinition::protocol_min))
                 .max(Self::REDEFINE_MANY_PROTOCOL_MIN),
             Self::Members(members) => members.protocol_min(),
+            Self::Spaces(_) => crate::space::Spaces::PROTOCOL_MIN,
             Self::Upgrade(_) => Gate::FIRST_RECORDED,
             Self::Announce(_) => 4,
             Self::Install(_) | Self::DeleteFunction(_) => crate::Function::PROTOCOL_MIN,

@@ -6,12 +6,20 @@
 //!  founding ─┬─ report ─▶ member ── operator ─▶ leaving ── report ─▶ erasing ── report ─▶ erased
 //!  joining ──┘               └──────── the space is dropped ────────────▲
 //! ```
+//!
+//! A copy is *lost* if its region leaves the cluster before it has confirmed an erasure.
 
+mod command;
+mod goal;
 mod name;
+mod refusal;
 
-use tombolo_causality::RegionId;
+use tombolo_causality::{Dot, RegionId};
 
+pub use self::command::SpaceCommand;
+pub use self::goal::{SpaceGoal, WitnessGoal};
 pub use self::name::{SpaceId, SpaceName, SpaceNameError};
+pub use self::refusal::SpaceRefusal;
 
 /// The spaces of a cluster, without `default`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,6 +47,19 @@ pub struct Space {
     pub outside: Outside,
     /// True once it is dropped.
     pub is_dropped: bool,
+}
+
+/// One version of a space, as a change carries it and the catalog stores it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SpaceRecord {
+    /// The space.
+    pub space: Space,
+    /// The version of the list that created the space.
+    pub created: u64,
+    /// The version of the list that wrote this record.
+    pub version: u64,
+    /// The change that wrote it.
+    pub changed_by: Dot,
 }
 
 /// The way in which a region outside a space treats requests for it.
@@ -77,6 +98,8 @@ pub enum CopyState {
     Erasing,
     /// It has confirmed that.
     Erased,
+    /// Its region has left the cluster without confirming an erasure.
+    Lost,
 }
 
 /// A process's report on its part in one space.
@@ -109,6 +132,15 @@ impl Spaces {
     /// The most spaces beside `default`.
     pub const MAX: usize = 16;
 
+    /// While this many dropped spaces await an erasure, no space is created.
+    pub const DROPPING_MAX: usize = 64;
+
+    /// The number of wholly erased spaces that are remembered, for nodes that were away.
+    pub const ERASED_MAX: usize = 256;
+
+    /// The first protocol that reads spaces.
+    pub const PROTOCOL_MIN: u8 = 5;
+
     /// Returns the spaces that are not dropped.
     pub fn live(&self) -> impl Iterator<Item = &Space> {
         self.all.iter().filter(|space| !space.is_dropped)
@@ -126,6 +158,24 @@ impl Spaces {
 }
 
 impl Space {
+    /// The number of erased and lost copies that a space remembers.
+    pub const ENDED_COPIES_MAX: usize = 64;
+
+    /// Returns the regions that are meant to hold it.
+    pub fn regions(&self) -> impl Iterator<Item = RegionId> {
+        self.copies.iter().filter(|copy| copy.state.stays()).map(|copy| copy.region)
+    }
+
+    /// Returns true if no copy waits for a report.
+    pub fn is_settled(&self) -> bool {
+        self.copies.iter().all(|copy| copy.state.after_report().is_none())
+    }
+
+    /// Returns true if it is dropped, and all its copies have ended.
+    pub fn has_ended(&self) -> bool {
+        self.is_dropped && self.is_settled()
+    }
+
     /// Returns the copy of `region`.
     pub fn copy(&self, region: RegionId) -> Option<SpaceCopy> {
         self.copies.iter().copied().find(|copy| copy.region == region)
@@ -137,7 +187,44 @@ impl Space {
     }
 }
 
+impl Outside {
+    /// Both ways.
+    pub const ALL: [Self; 2] = [Self::Relay, Self::Refuse];
+
+    /// Returns its name in the API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Relay => "relay",
+            Self::Refuse => "refuse",
+        }
+    }
+}
+
 impl CopyState {
+    /// All states.
+    pub const ALL: [Self; 7] = [
+        Self::Founding,
+        Self::Joining,
+        Self::Member,
+        Self::Leaving,
+        Self::Erasing,
+        Self::Erased,
+        Self::Lost,
+    ];
+
+    /// Returns its name in the API and in the formats.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Founding => "founding",
+            Self::Joining => "joining",
+            Self::Member => "member",
+            Self::Leaving => "leaving",
+            Self::Erasing => "erasing",
+            Self::Erased => "erased",
+            Self::Lost => "lost",
+        }
+    }
+
     /// Returns true if the copy takes the requests of applications.
     pub fn serves(self) -> bool {
         matches!(self, Self::Founding | Self::Member)
@@ -145,6 +232,25 @@ impl CopyState {
 
     /// Returns true if the region runs its copy.
     pub fn runs(self) -> bool {
-        !matches!(self, Self::Erasing | Self::Erased)
+        self.stays() || self == Self::Leaving
+    }
+
+    /// Returns true if nothing more is expected of the region.
+    pub fn has_ended(self) -> bool {
+        matches!(self, Self::Erased | Self::Lost)
+    }
+
+    /// Returns the next state, if a report ends this one.
+    pub fn after_report(self) -> Option<Self> {
+        match self {
+            Self::Founding | Self::Joining => Some(Self::Member),
+            Self::Leaving => Some(Self::Erasing),
+            Self::Erasing => Some(Self::Erased),
+            Self::Member | Self::Erased | Self::Lost => None,
+        }
+    }
+
+    fn stays(self) -> bool {
+        self.serves() || self == Self::Joining
     }
 }

@@ -8,6 +8,7 @@ use tokio::time::timeout;
 use tombolo_causality::RegionId;
 use tombolo_protocol::{MemberAction, MemberReply, calls};
 use tombolo_replication::leader::CatalogCommand;
+use tombolo_replication::space::SpaceCommand;
 use tombolo_replication::{MemberCommand, Prerequisite};
 
 use crate::cluster::catalog_order::{
@@ -77,6 +78,11 @@ impl MemberCalls {
 
     async fn agree(&self, command: MemberCommand) -> Result<MembersDecision, MemberError> {
         self.catalog_order.removal_confirmed(&command).await?;
+        if let MemberCommand::Remove { region, is_lost: true } = command
+            && self.catalog_order.views.load().catalog().spaces().version > 0
+        {
+            self.catalog_order.agree_on_spaces(SpaceCommand::Lose(region)).await?;
+        }
         Ok(match self.catalog_order.agree(CatalogCommand::Members(command)).await? {
             Agreed::Done(dot) => MembersDecision::Done(dot),
             Agreed::Unchanged(by) => MembersDecision::Unchanged(by),

@@ -98,6 +98,7 @@ impl Nodes {
         let region = Region(Arc::new(parts)).with_text(text);
         region.date_feed().await;
         let _served = serve(region.clone());
+        let mut published_catalog = None;
         loop {
             let news;
             let began = Instant::now();
@@ -113,6 +114,11 @@ impl Nodes {
             if news.has_new_view {
                 region.0.views.store(follower.views().load_full());
                 published.send_modify(|count| *count += 1);
+            }
+            let catalog = Some(Arc::clone(region.view().catalog()));
+            if catalog != published_catalog {
+                region.publish_spaces();
+                published_catalog = catalog;
             }
             current_until.send_replace(began + POLL_AGE_MAX);
             self.set_serves_reads(true);

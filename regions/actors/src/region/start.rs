@@ -61,6 +61,7 @@ impl Region {
         Box::pin(async {
             let parts = Box::pin(boot::start(storage, process, settings, engine)).await?;
             let region = Self(Arc::new(parts)).with_escrow().with_pruner().with_evictor();
+            let region = region.with_space_list();
             region.date_feed().await;
             Ok(region)
         })

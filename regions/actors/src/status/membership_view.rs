@@ -19,7 +19,7 @@ use crate::host::watch;
 pub(crate) struct MembershipView {
     own: RegionId,
     founding: Arc<Membership>,
-    configured: BTreeMap<RegionId, (String, u16)>,
+    configured: BTreeMap<RegionId, PeerAddress>,
     views: Arc<ArcSwap<View>>,
     /// Publishes the version of the visible list.
     version: watch::Sender<(u64, u64)>,
@@ -35,7 +35,7 @@ impl MembershipView {
             let address = MemberAddress::new(&member.replication.to_string()).ok()?;
             Some((member.name, address))
         });
-        let configured = regions().map(|member| (member.name, host_and_port(&member.replication)));
+        let configured = regions().map(|member| (member.name, member.replication.clone()));
         Self {
             own: settings.region.name,
             founding: Arc::new(Membership::founding(founding)),
@@ -107,11 +107,17 @@ impl MembershipView {
 
     /// Returns the address of `member`, or `None` if it has only an invalid agreed one.
     pub(crate) fn address(&self, member: &Member) -> Option<(String, u16)> {
-        let configured = self.configured.get(&member.region).cloned();
-        configured.or_else(|| Some(host_and_port(&member.address.as_str().parse().ok()?)))
+        self.peer_address(member).map(|address| (address.host().to_owned(), address.port()))
     }
-}
 
-fn host_and_port(address: &PeerAddress) -> (String, u16) {
-    (address.host().to_owned(), address.port())
+    /// Returns the addresses of all members.
+    pub(crate) fn addresses_in(&self, catalog: &Catalog) -> BTreeMap<RegionId, PeerAddress> {
+        let entry = |member: &Member| Some((member.region, self.peer_address(member)?));
+        self.members_in(catalog).listed().iter().filter_map(entry).collect()
+    }
+
+    fn peer_address(&self, member: &Member) -> Option<PeerAddress> {
+        let configured = self.configured.get(&member.region).cloned();
+        configured.or_else(|| member.address.as_str().parse().ok())
+    }
 }

@@ -76,11 +76,11 @@ impl StateDatabase {
         Ok(transaction.commit()?)
     }
 
-    /// Clears the member list, durably.
+    /// Clears the member list and the spaces, which name members, durably.
     pub(crate) fn clear_members(&self, checkpoint: StateCheckpoint) -> Result<(), StorageError> {
         let before = checkpoint.catalog.clone();
         let without = StateCheckpoint {
-            catalog: checkpoint.catalog.with_members_of(&Catalog::default()),
+            catalog: checkpoint.catalog.with_members_of(&Catalog::default()).without_spaces(),
             ..checkpoint
         };
         let mut transaction = self.database.begin_write()?;

@@ -119,6 +119,7 @@ impl<'a> MatchedPath<'a> {
         let description = match self.route.variables().next()? {
             Variable::Table => "table name",
             Variable::Resolver => "resolver name",
+            Variable::Space => "space name",
             Variable::Peer => "peer name",
             Variable::Member => "member name",
             _ => return None,

@@ -37,6 +37,9 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
             command(Verb::Put, &url, Some((JAVASCRIPT, body_of("Text"))))
         );
     }
+    if operation.route == Route::Space && operation.verb != Verb::Put {
+        return format!("{}\n{call}", command(Verb::Put, &url, Some((JSON, body_of("SpaceGoal")))));
+    }
     let Some(definition) = definition else { return call };
     let define = command(Verb::Put, &format!("{base}/v1/tables/{table}"), Some((JSON, definition)));
     if operation.route == Route::RedisKey {
@@ -68,6 +71,7 @@ fn value(parameter: &str, operation: &OperationSpec) -> &'static str {
         "id" if operation.route == Route::Token => "TOKEN_ID",
         "id" => "CONFLICT_ID",
         "name" if operation.route == Route::Resolver => "oldest",
+        "name" if operation.route == Route::Space => "customers",
         "name" => "by_city",
         "peer" => "eu-west",
         "region" => "sa-east",
@@ -96,6 +100,7 @@ fn body_of(schema: &str) -> &'static str {
         "BackupRequest" => r#"{"path":"/var/backups/tombolo/monday"}"#,
         "TokenRequest" => r#"{"name":"shop","scopes":["read","write"],"tables":["users"]}"#,
         "ExplainRequest" => r#"{"call":{"method":"PUT","path":"/v1/tables/users/items/alice"}}"#,
+        "SpaceGoal" => r#"{"regions":["us-east"]}"#,
         "NewMember" => r#"{"region":"sa-east","replication":"127.0.0.1:7433"}"#,
         _ => "",
     }

@@ -43,6 +43,7 @@ const TAGS: [(&str, &str); 8] = [
     ("region", "Inspect and maintain this region"),
     ("links", "Manage the links to other regions"),
     ("members", "Manage the cluster's members"),
+    ("spaces", "Keep sets of tables in chosen regions"),
     ("access", "Issue, explain and revoke tokens, and read the audit log"),
     ("pages", "Browse the API reference and the console"),
 ];

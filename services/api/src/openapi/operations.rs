@@ -7,8 +7,8 @@ use tombolo_replication::request::ErrorCode as Code;
 
 use super::parameters::{self, ON_EVERY_CALL, Param, ParamLocation};
 use super::{
-    access, changes, conflicts, console, entries, items, operators, redis_key, resolvers, tables,
-    whole,
+    access, changes, conflicts, console, entries, items, operators, redis_key, resolvers, spaces,
+    tables, whole,
 };
 use crate::http::route::{Property, Route, Variable, Verb};
 
@@ -55,6 +55,7 @@ fn path_parameter(variable: Variable) -> &'static Param {
         Variable::Token => &parameters::TOKEN,
         Variable::Peer => &parameters::PEER,
         Variable::Member => &parameters::MEMBER,
+        Variable::Space => &parameters::SPACE,
         Variable::Page => &parameters::PAGE,
     }
 }
@@ -151,6 +152,7 @@ pub(super) fn all() -> impl Iterator<Item = OperationSpec> {
         operators::operations(),
         redis_key::operations(),
         resolvers::operations(),
+        spaces::operations(),
         access::operations(),
         console::operations(),
     ];

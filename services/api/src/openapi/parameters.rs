@@ -66,6 +66,7 @@ pub(super) static KEY_IN_QUERY: Param = Param {
 };
 pub(super) static PEER: Param = in_path("peer", "The other region's name.", text);
 pub(super) static RESOLVER: Param = in_path("name", "The resolver's name.", table_name);
+pub(super) static SPACE: Param = in_path("name", "The space's name.", text);
 pub(super) static MEMBER: Param = in_path("region", "The member's name.", text);
 pub(super) static LOST: Param = in_query(
     "lost",

@@ -169,7 +169,7 @@ pub(super) const MEMBERS: Codes = &[
 pub(super) const ADD_MEMBER: Codes =
     &[Code::BadMember, Code::UnknownMember, Code::MemberExists, Code::TooManyMembers];
 pub(super) const REMOVE_MEMBER: Codes =
-    &[Code::BadPath, Code::NoSuchMember, Code::LastMember, Code::AskedToLeave];
+    &[Code::BadPath, Code::NoSuchMember, Code::LastMember, Code::AskedToLeave, Code::SpaceConflict];
 pub(super) const LINK_ACTION: Codes =
     &[Code::BadPath, Code::NoSuchPeer, Code::Stopping, Code::StorageFailed];
 

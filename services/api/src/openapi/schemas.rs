@@ -21,6 +21,7 @@ use tombolo_bodies::region::{HealthBody, RegionBody};
 use tombolo_bodies::resolvers::{RehearsalBody, ResolversBody};
 use tombolo_bodies::series::SeriesBody;
 use tombolo_bodies::settings::SettingsBody;
+use tombolo_bodies::spaces::SpacesBody;
 use tombolo_bodies::tables::{CountsBody, IndexBody, IndexesBody, TablesBody};
 use tombolo_bodies::tokens::{ExplanationBody, NewTokenBody, TokensBody};
 use tombolo_bodies::whole::{ExportPageBody, ImportBody};
@@ -62,7 +63,7 @@ struct TableDefinition {
     function: String,
     #[schema(required = false)]
     strategy: Strategy,
-    /// The regions that hold the table. The default is all of them.
+    /// All regions of the table's space. To keep a table in fewer regions, create a space.
     #[schema(required = false)]
     regions: Vec<String>,
     /// The declared fields of a document, by JSON pointer: `{"/views":{"type":"counter"}}`.
@@ -245,6 +246,8 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<tombolo_bodies::redis::RedisKeyBody>(&mut all);
     add::<crate::mount::RedisEdit>(&mut all);
     add::<RehearsalBody>(&mut all);
+    add::<SpacesBody>(&mut all);
+    add::<super::spaces::SpaceGoal>(&mut all);
     add::<NewMember>(&mut all);
     add::<ProblemBody>(&mut all);
     all

@@ -19,6 +19,10 @@ use self::schema::SchemaChange;
 use crate::http::vocabulary::{self, DataTypeWords, StrategyMember};
 use crate::problem::{Problem, excerpt};
 
+/// The remedy for a table that names its own `regions`.
+const USE_A_SPACE: &str = "to keep a table in chosen regions, create a space with `tombolo spaces create` or \
+                           PUT /v1/spaces/NAME, and define the table below /spaces/NAME";
+
 /// A definition whose words are all in the contract.
 struct RequestedDefinition<'a> {
     data_type: &'static DataTypeWords,
@@ -86,7 +90,8 @@ impl<'a> RequestedDefinition<'a> {
         }
         for (at, name) in region_names.iter().enumerate() {
             if !cluster.iter().any(|region| region.as_str() == *name) {
-                let detail = format!("region {:?} is not in this cluster", excerpt(name));
+                let detail =
+                    format!("region {:?} is not a member here; {USE_A_SPACE}", excerpt(name));
                 return Err(Problem::RegionsMismatch { detail });
             }
             if region_names[..at].contains(name) {
@@ -112,7 +117,7 @@ impl<'a> RequestedDefinition<'a> {
             return Err(Problem::StrongNeedsHome);
         }
         if self.regions.as_ref().is_some_and(|region_names| region_names.len() < cluster.len()) {
-            return Err(not_yet("limiting a table to some regions"));
+            return Err(not_yet(format!("limiting a table to some regions; {USE_A_SPACE}")));
         }
         let fields = self.fields.map(schema::fields).transpose()?.unwrap_or_default();
         let schema = Arc::new(Schema { fields, ..Schema::default() });

@@ -50,7 +50,7 @@ pub(crate) struct Define {
     /// The data type of its items: register, document, counter, `bounded_counter`, …
     #[arg(long, value_name = "TYPE")]
     pub(crate) r#type: String,
-    /// The regions that store the table.
+    /// All regions of the table's space. To keep a table in fewer regions, see `tombolo spaces`.
     #[arg(long, value_delimiter = ',', value_name = "A,B,C")]
     pub(crate) regions: Option<Vec<String>>,
     /// The default consistency of reads.

@@ -17,6 +17,7 @@ use crate::members::{
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
 use crate::settled::{decode_decisions, encode_decisions};
+use crate::space::{SpaceV1, decode_space, encode_space};
 use crate::wire::{ItemDeltaV1, body_kind};
 use crate::{DecodeError, EncodeError};
 
@@ -52,6 +53,10 @@ pub(super) fn encode(
         Body::Members(members) => {
             let wire = encode_members_v2(members, replicas)?;
             (body_kind::MEMBERS_V2, append("members", Vec::new(), &wire)?)
+        }
+        Body::Spaces(records) => {
+            let wire = collect_exact(records.iter().map(encode_space))?;
+            (body_kind::SPACES, append("spaces", Vec::new(), &wire)?)
         }
         Body::Announce(items) => {
             let wire = items.iter().map(|it| Ok((replicas.dot(it.table.0)?, it.key.as_str())));
@@ -118,6 +123,10 @@ pub(super) fn decode(
             let members = decode_members_v2(decode_exact("members", bytes)?, replicas)?;
             require("members", !fits_version_1(&members))?;
             Ok(Body::Members(Box::new(members)))
+        }
+        body_kind::SPACES => {
+            let wire: Vec<SpaceV1<'_>> = decode_exact("spaces", bytes)?;
+            collect_exact(wire.into_iter().map(|space| decode_space(space, dot))).map(Body::Spaces)
         }
         body_kind::ANNOUNCE => {
             let wire: Vec<(WireDot, &str)> = decode_exact("announcement", bytes)?;

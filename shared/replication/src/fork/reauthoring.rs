@@ -108,7 +108,7 @@ impl Reauthorer {
                 left_over.push(LeftOver::Table { dot });
                 Body::Stub(Vec::new())
             }
-            Body::Members(_) => {
+            Body::Members(_) | Body::Spaces(_) => {
                 left_over.push(LeftOver::Members { dot });
                 Body::Stub(Vec::new())
             }

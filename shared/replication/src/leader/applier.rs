@@ -122,6 +122,9 @@ impl Applier {
                 Arc::make_mut(&mut self.catalog).remove_function(name);
             }
             (None, Body::Members(members)) => self.update_members(members),
+            (None, Body::Spaces(records)) => {
+                Arc::make_mut(&mut self.catalog).record_spaces(records)
+            }
             (None, Body::Collect(horizon, times)) => {
                 self.collect(AgreedHorizon { horizon: horizon.clone(), by: dot, times: *times });
             }
@@ -169,6 +172,7 @@ impl Applier {
             | Body::DeleteFunction(_)
             | Body::Alter { .. }
             | Body::Members(_)
+            | Body::Spaces(_)
             | Body::Upgrade(_)
             | Body::Announce(_)
             | Body::Stub(_) => None,

@@ -296,6 +296,9 @@ pub enum WriteRefusal {
     /// The call breaks a rule of functions.
     #[error(transparent)]
     Function(#[from] super::FunctionRefusal),
+    /// The call breaks a rule of spaces.
+    #[error(transparent)]
+    Space(Box<crate::space::SpaceRefusal>),
     /// The data type refuses the operation.
     #[error(transparent)]
     Operation(#[from] OperationError),

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
 use super::{Applier, Leader, MemberDecision, ReignStep, TableCommand, WriteRefusal};
+use crate::space::SpaceCommand;
 use crate::{Body, Catalog, Change, MemberCommand, Membership, RunningHash};
 
 /// A call that changes the catalog.
@@ -21,6 +22,8 @@ pub enum CatalogCommand {
     Reigns(Vec<ReignStep>),
     /// A call on the members.
     Members(MemberCommand),
+    /// A call or a report on spaces.
+    Space(Box<SpaceCommand>),
     /// Lets a joining region count. It has no effect if the list has changed since `version`.
     CaughtUp {
         /// The joining region.
@@ -61,6 +64,7 @@ impl Leader {
         if !self.is_member() {
             return Err(WriteRefusal::NotAMember);
         }
+        let members = self.catalog().members().map_or(founding, |members| &**members);
         let mut scratch = Self::resume(stream, Applier::scratch(&self.applier));
         let mut change = match command {
             CatalogCommand::Table(command) => {
@@ -88,6 +92,14 @@ impl Leader {
                     MemberDecision::Unchanged(by) => return Ok(CatalogDraft::Unchanged(by)),
                 }
             }
+            CatalogCommand::Space(command) => {
+                let written = scratch.allocate_dot(now_ms, None)?;
+                let records = self.catalog().decide_spaces(&command, members, written.dot)?;
+                if records.is_empty() {
+                    return Ok(CatalogDraft::Unchanged(None));
+                }
+                Box::new(scratch.change(written, Body::Spaces(records)))
+            }
             CatalogCommand::CaughtUp { region, version } => {
                 let present = self.catalog().members().filter(|it| it.version() == version);
                 let Some(members) = present.and_then(|it| it.with_caught_up(region)) else {
@@ -97,7 +109,6 @@ impl Leader {
                 Box::new(scratch.change(written, Body::Members(Box::new(members))))
             }
             CatalogCommand::Upgrade { protocol, readers } => {
-                let members = self.catalog().members().map_or(founding, |members| &**members);
                 let all_read = members.listed().iter().all(|it| readers.contains(&it.region));
                 if !all_read || self.catalog().protocol() >= protocol {
                     return Ok(CatalogDraft::Unchanged(None));
@@ -134,7 +145,7 @@ impl Catalog {
         changes
     }
 
-    /// A digest of the tables, the functions, the members and the first member.
+    /// A digest of the tables, the functions, the spaces, the members and the first member.
     pub fn digest(&self, members: &Membership) -> u64 {
         let first = members.sequencer().map(|region| region.to_string());
         let texts = first.into_iter().chain(self.dots().map(|dot| dot.to_string()));

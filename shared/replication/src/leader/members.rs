@@ -44,6 +44,9 @@ impl Leader {
         match present.plan(&command)? {
             MemberPlan::Unchanged(by) => Ok(MemberDecision::Unchanged(by)),
             MemberPlan::Change => {
+                if let MemberCommand::Remove { region, .. } = command {
+                    self.catalog().spaces().check_removal(region)?;
+                }
                 let present = present.clone();
                 let written = self.allocate_dot(now_ms, None)?;
                 let joining = match &command {

@@ -107,6 +107,7 @@ impl From<&WriteRefusal> for ErrorCode {
             R::Function(FunctionRefusal::Unknown(_)) => Self::NoSuchResolver,
             R::Function(FunctionRefusal::InUse(_)) => Self::ResolverInUse,
             R::Function(FunctionRefusal::TooMany) => Self::TooManyResolvers,
+            R::Space(refusal) => refusal.code(),
             R::NoHome => Self::StrongNeedsHome,
             R::TableExists => Self::TableExists,
             R::TooManyTables => Self::TooManyTables,

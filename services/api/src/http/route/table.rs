@@ -95,6 +95,10 @@ routes! {
     LinkResync = admin("/v1/links/{peer}/resync").post(Cluster(Operate)).with(&[PeersAct]);
     Members = admin("/v1/members").get(State).post(Cluster(Administer)).with(&[PeersRead]);
     Member = admin("/v1/members/{region}").delete(Cluster(Administer));
+    Spaces = admin("/v1/spaces").get(Any).with(&[NeedsData, PeersRead]);
+    Space = admin("/v1/spaces/{name}")
+        .get(Any).put(Cluster(Administer)).delete(Cluster(Administer))
+        .with(&[NeedsData]);
     Promotion = admin("/v1/promotion").post(Cluster(Operate));
     Failover = admin("/v1/failover").post(Cluster(Operate));
     Settings = admin("/v1/settings").get(Scope(Monitor)).with(&[PeersRead]);

@@ -20,6 +20,7 @@ pub(crate) enum Variable {
     Token,
     Peer,
     Member,
+    Space,
     /// A page of the console. This variable alone takes the rest of the path, with its slashes.
     Page,
 }
@@ -48,6 +49,7 @@ impl Variable {
             (_, b"key") => Self::Key,
             (b"/indexes/", b"name") => Self::Index,
             (b"/v1/resolvers/", b"name") => Self::Resolver,
+            (b"/v1/spaces/", b"name") => Self::Space,
             (b"/v1/conflicts/", b"id") => Self::Conflict,
             (b"/v1/tokens/", b"id") => Self::Token,
             (_, b"peer") => Self::Peer,

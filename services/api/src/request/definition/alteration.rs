@@ -6,6 +6,7 @@ use serde_json::Value;
 use tombolo_causality::RegionId;
 use tombolo_datatypes::JsonText;
 use tombolo_replication::leader::TableOperation;
+use tombolo_replication::request::ErrorCode;
 use tombolo_replication::{Reconfiguration, Strategy, TableShape};
 use tombolo_resolvers::ResolverKind;
 
@@ -34,6 +35,10 @@ pub(crate) fn parse(
     let consistency = consistency_of(members)?;
     let schema = SchemaChange::read(members)?;
 
+    if members.contains_key("regions") {
+        let detail = format!("a table's regions cannot be changed; {}", super::USE_A_SPACE);
+        return Err(Problem::coded(ErrorCode::FixedMember, detail));
+    }
     let moves = members.get("resolver").is_some_and(|it| it == ResolverKind::Custom.name())
         && present.is_none_or(|shape| shape.resolver.takes_function());
     let is_fixed = |name: &str| members.contains_key(name) && !(moves && name == "resolver");

@@ -11,7 +11,7 @@ use super::{Api, ApiState};
 use crate::admin::links::{self, LinkAction};
 use crate::admin::{
     agreement, audit, backups, cluster, digests, events, explain, homes, members, redis_key,
-    region, rehearsal, resolvers, settings, tokens, verify,
+    region, rehearsal, resolvers, settings, spaces, tokens, verify,
 };
 use crate::data::{changes, conflicts, entries, history, indexes, items, scan, tables, whole};
 use crate::http::route::{Route, Variable, Verb};
@@ -102,6 +102,10 @@ impl Api {
             Route::Members if is_read => Ok(members::list(cx)),
             Route::Members => Box::pin(members::add(cx, request)).await,
             Route::Member => Box::pin(members::remove(cx, request)).await,
+            Route::Spaces => Ok(cx.responses.serialize(StatusCode::OK, &spaces::body(&cx.region))),
+            Route::Space if is_read => spaces::get(cx, request),
+            Route::Space if verb == Verb::Put => Box::pin(spaces::put(cx, request)).await,
+            Route::Space => Box::pin(spaces::delete(cx, request)).await,
             Route::RedisKey if is_read => Box::pin(redis_key::get(cx, request)).await,
             Route::RedisKey => {
                 Box::pin(redis_key::edit(cx, request, self.0.redis.as_deref())).await

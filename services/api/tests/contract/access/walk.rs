@@ -14,7 +14,7 @@ const STATE: &str = "monitor operate";
 const OPEN: &str = "nobody read write monitor operate";
 
 /// Methods, a path, and the callers beside `administer` who may make the call.
-const RULES: [(&str, &str, &str); 64] = [
+const RULES: [(&str, &str, &str); 67] = [
     ("GET", "/livez", OPEN),
     ("GET", "/readyz", OPEN),
     ("GET", "/", ANY),
@@ -76,6 +76,9 @@ const RULES: [(&str, &str, &str); 64] = [
     ("GET", "/v1/resolvers", ""),
     ("POST", "/v1/tables/{table}/rehearsal", ""),
     ("GET PUT DELETE", "/v1/resolvers/{name}", ""),
+    ("GET", "/v1/spaces", ANY),
+    ("GET", "/v1/spaces/{name}", ANY),
+    ("PUT DELETE", "/v1/spaces/{name}", ""),
     ("POST", "/v1/members", ""),
     ("DELETE", "/v1/members/{region}", ""),
     ("GET POST", "/v1/tokens", ""),

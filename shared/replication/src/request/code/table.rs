@@ -299,6 +299,20 @@ error_codes! {
         meaning: "Two regions disagree on the first entry of `cluster.regions`."
         remedy: "Correct the [setting](settings.md), and restart that region."
 
+    ["Spaces"]
+    NoSuchSpace("no_such_space", 404, NotApplied, Final, "Space not found")
+        meaning: "No space has that name."
+        remedy: "Compare it with `tombolo spaces`."
+    BadSpace("bad_space", 400, NotApplied, Final, "Invalid space")
+        meaning: "The name or the body is malformed, or the call would change `default`."
+        remedy: "See [the fields](spaces.md#create-or-change-a-space)."
+    SpaceConflict("space_conflict", 409, NotApplied, Final, "A space needs another step first")
+        meaning: "The change would leave a space without its data, names a region that is still leaving, or removes a member that a space needs."
+        remedy: "Take the step that `detail` names. See [the rules](spaces.md#rules)."
+    TooManySpaces("too_many_spaces", 422, NotApplied, Final, "Too many spaces")
+        meaning: "The cluster has its maximum of spaces, or the region's memory bound allows no more."
+        remedy: "Drop a space, or do what `detail` names."
+
     ["Members, links and backups"]
     BadMember("bad_member", 400, NotApplied, Final, "Invalid member")
         meaning: "The new member's name or address is invalid."

@@ -38,6 +38,8 @@ const NEEDS: &[(&str, &str, Need)] = &[
     ("POST", "/v1/backups /v1/failover /v1/members /v1/promotion /v1/tokens /v1/verify", Cluster),
     ("POST", "/v1/links/{peer}/pause /v1/links/{peer}/resume /v1/links/{peer}/resync", Cluster),
     ("GET PUT DELETE", "/v1/resolvers/{name}", Cluster),
+    ("GET", "/v1/spaces /v1/spaces/{name}", Nothing),
+    ("PUT DELETE", "/v1/spaces/{name}", Cluster),
     ("DELETE", "/v1/members/{region} /v1/tokens/{id}", Cluster),
     ("GET", "/v1/tables/{table} /v1/tables/{table}/indexes", Definition),
     ("GET", "/v1/tables/{table}/home /v1/digests?table={table}", SomeKey("monitor")),

@@ -1,0 +1,184 @@
+//! These handlers list, create, change and drop spaces.
+
+mod goal;
+
+use actix_web::HttpResponse;
+use actix_web::http::{StatusCode, header};
+use tombolo_actors::{KnownSpaces, Region};
+use tombolo_bodies::spaces::{CopyBody, SpaceBody, SpaceHereBody, SpacesBody};
+use tombolo_causality::RegionId;
+use tombolo_replication::request::ErrorCode;
+use tombolo_replication::space::{CopyState, CopyStatus, Outside, Space, SpaceName, WitnessGoal};
+
+use crate::admin::agreement::names;
+use crate::problem::{Problem, excerpt};
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+
+/// Returns the answer to `GET /v1/spaces`. `region` may be that of any space.
+pub(crate) fn body(region: &Region) -> SpacesBody {
+    let known = region.process().spaces.get();
+    let listed = known.list.iter().flat_map(|list| &list.all).filter(|space| !space.has_ended());
+    let mut spaces = vec![default_body(region, &known)];
+    spaces.extend(listed.map(|space| space_body(region, space)));
+    SpacesBody { spaces }
+}
+
+/// Answers `GET /v1/spaces/{name}`. A live space comes before a dropped one of its name.
+pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
+    let name = request.name()?;
+    let named = body(&cx.region).spaces.into_iter().filter(|space| space.name == name);
+    let space = named.min_by_key(|space| space.regions.is_empty()).ok_or_else(|| unknown(&name))?;
+    Ok(cx.responses.serialize(StatusCode::OK, &space))
+}
+
+/// Answers `PUT /v1/spaces/{name}`.
+pub(crate) async fn put(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    refuse_conditions(request)?;
+    let name = request.name()?.parse::<SpaceName>().map_err(|error| bad(&error.to_string()))?;
+    let goal = goal::parse(request.json(cx).await?.as_str())?;
+    if let Some(regions) = &goal.regions {
+        request.note("regions", &names(regions).join(","));
+    }
+    match goal.witness {
+        WitnessGoal::Keep => {}
+        WitnessGoal::Remove => request.note("witness", ""),
+        WitnessGoal::Set(region) => request.note("witness", region.as_str()),
+    }
+    if let Some(outside) = goal.outside {
+        request.note("outside", outside.name());
+    }
+    let (space, is_new) = cx.region.put_space(name, goal).await?;
+    let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
+    Ok(cx.responses.serialize(status, &space_body(&cx.region, &space)))
+}
+
+/// Answers `DELETE /v1/spaces/{name}`.
+pub(crate) async fn delete(
+    cx: &ApiContext,
+    request: &ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    refuse_conditions(request)?;
+    let text = request.name()?;
+    let name = text.parse().map_err(|_| unknown(&text))?;
+    Ok(match cx.region.drop_space(name).await? {
+        Some(space) => {
+            cx.responses.serialize(StatusCode::ACCEPTED, &space_body(&cx.region, &space))
+        }
+        None => cx.responses.no_content(),
+    })
+}
+
+fn default_body(region: &Region, known: &KnownSpaces) -> SpaceBody {
+    let members = region.settings().space.is_none().then(|| region.members());
+    let regions: Vec<_> = match &members {
+        Some(members) => members.listed().iter().map(|member| member.region).collect(),
+        None => known.addresses.keys().copied().collect(),
+    };
+    let is_joining = |name: &RegionId| members.as_ref().is_some_and(|list| list.is_joining(*name));
+    let copy = |name: &RegionId| {
+        copy_body(*name, if is_joining(name) { CopyState::Joining } else { CopyState::Member })
+    };
+    SpaceBody {
+        name: SpaceName::DEFAULT.to_owned(),
+        id: None,
+        regions: names(&regions),
+        witness: None,
+        outside: Outside::Relay.name().to_owned(),
+        state: if regions.iter().any(is_joining) { "changing" } else { "active" }.to_owned(),
+        copies: regions.iter().map(copy).collect(),
+        here: SpaceHereBody {
+            role: "member".to_owned(),
+            status: Some("serving".to_owned()),
+            error: None,
+            holder: members.as_ref().and_then(|_| own_node(region)),
+        },
+    }
+}
+
+fn space_body(region: &Region, space: &Space) -> SpaceBody {
+    let state = if space.is_dropped {
+        "dropping"
+    } else if space.is_settled() {
+        "active"
+    } else if space.copies.iter().any(|copy| copy.state == CopyState::Founding) {
+        "creating"
+    } else {
+        "changing"
+    };
+    let copies = space.copies.iter().filter(|copy| copy.state != CopyState::Erased);
+    SpaceBody {
+        name: space.name.to_string(),
+        id: Some(space.id.to_string()),
+        regions: space.regions().map(|name| name.to_string()).collect(),
+        witness: space.witness.map(|name| name.to_string()),
+        outside: space.outside.name().to_owned(),
+        state: state.to_owned(),
+        copies: copies.map(|copy| copy_body(copy.region, copy.state)).collect(),
+        here: here_body(region, space),
+    }
+}
+
+fn copy_body(region: RegionId, state: CopyState) -> CopyBody {
+    CopyBody { region: region.to_string(), state: state.name().to_owned() }
+}
+
+/// Sums up the reports of the region's nodes: it serves if one of them does.
+fn here_body(region: &Region, space: &Space) -> SpaceHereBody {
+    let role = if space.live_copy(region.name()).is_some() {
+        "member"
+    } else if space.witness == Some(region.name()) && !space.is_dropped {
+        "witness"
+    } else {
+        return SpaceHereBody { role: "outsider".to_owned(), ..SpaceHereBody::default() };
+    };
+    let known = region.process().spaces.get();
+    let own = known.own.get(&space.id).map(|report| (own_node(region), &report.status));
+    let others = known.of_nodes.iter().filter_map(|(node, reports)| {
+        let report = reports.iter().find(|report| report.space == space.id)?;
+        Some((Some(node.clone()), &report.status))
+    });
+    let decisive = own.into_iter().chain(others).min_by_key(|(_, status)| match status {
+        CopyStatus::Serving => 0,
+        CopyStatus::Failed(_) => 1,
+        CopyStatus::Starting | CopyStatus::Standby => 2,
+        CopyStatus::Stopped => 3,
+    });
+    let here = |status: &str| SpaceHereBody {
+        role: role.to_owned(),
+        status: Some(status.to_owned()),
+        ..SpaceHereBody::default()
+    };
+    match decisive {
+        Some((holder, CopyStatus::Serving)) => SpaceHereBody { holder, ..here("serving") },
+        Some((_, CopyStatus::Failed(cause))) => {
+            SpaceHereBody { error: Some(cause.clone()), ..here("failed") }
+        }
+        Some((_, CopyStatus::Stopped)) => here("stopped"),
+        Some((_, CopyStatus::Starting | CopyStatus::Standby)) | None => here("starting"),
+    }
+}
+
+fn own_node(region: &Region) -> Option<String> {
+    region.settings().storage.node.clone()
+}
+
+fn bad(detail: &str) -> Problem {
+    Problem::coded(ErrorCode::BadSpace, detail.to_owned())
+}
+
+fn unknown(name: &str) -> Problem {
+    Problem::coded(ErrorCode::NoSuchSpace, format!("space {:?} not found", excerpt(name)))
+}
+
+/// A client that sends a condition relies on it, so none is ignored.
+fn refuse_conditions(request: &ApiRequest<'_>) -> Result<(), Problem> {
+    let conditions = [header::IF_MATCH, header::IF_NONE_MATCH];
+    if conditions.iter().any(|name| request.headers.contains_key(name)) {
+        return Err(Problem::NotSupportedYet { what: "a condition on a space".to_owned() });
+    }
+    Ok(())
+}
