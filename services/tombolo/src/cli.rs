@@ -13,6 +13,7 @@ mod page_tests;
 mod resolvers;
 mod setup;
 mod simulate;
+mod spaces;
 mod strategy;
 mod tables;
 mod ttl;
@@ -47,6 +48,7 @@ pub(crate) use self::operators::{
 pub(crate) use self::resolvers::{Install, ResolversArgs, ResolversSubcommand};
 pub(crate) use self::setup::{Doctor, Init, StorageCheck, StorageInit};
 pub(crate) use self::simulate::Simulate;
+pub(crate) use self::spaces::{SpaceGoalArgs, SpaceWaitArgs, SpacesArgs, SpacesSubcommand};
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 pub(crate) use self::tables::{Alter, Apply, Define, SchemaArgs, TablesArgs, TablesSubcommand};
 pub(crate) use self::ttl::TimeToLive;
@@ -121,6 +123,8 @@ pub(crate) enum CliCommand {
     Links(LinksArgs),
     /// List, add and remove the regions of the cluster.
     Members(MembersArgs),
+    /// List, create, alter and drop spaces: sets of tables that stay in chosen regions.
+    Spaces(SpacesArgs),
     /// Show the identity and replication progress of regions.
     Regions(RegionsArgs),
     /// List and resolve conflicts between concurrent writes.

@@ -17,10 +17,12 @@ mod links;
 mod load;
 mod members;
 mod pages;
+mod question;
 mod regions;
 mod reports;
 mod resolvers;
 mod scan;
+mod spaces;
 mod tables;
 mod tokens;
 mod transact;
@@ -78,6 +80,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Failover(arguments) => failover::run(&mut cx, arguments),
         CliCommand::Links(arguments) => links::run(&mut cx, arguments),
         CliCommand::Members(arguments) => members::run(&mut cx, arguments),
+        CliCommand::Spaces(arguments) => spaces::run(&mut cx, arguments),
         CliCommand::Regions(arguments) => regions::run(&mut cx, arguments),
         CliCommand::Conflicts(arguments) => conflicts::run(&mut cx, arguments),
         CliCommand::Resolvers(arguments) => resolvers::run(&mut cx, arguments),

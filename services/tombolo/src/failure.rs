@@ -151,8 +151,16 @@ pub(crate) enum CliError {
     /// The differences are already printed.
     #[error("the file needs changes that are not safe, in: {}", tables.join(", "))]
     UnsafeChanges { tables: Vec<String> },
-    #[error("table {name:?} was not dropped")]
-    NotDropped { name: String },
+    #[error("{what} {name:?} was not dropped")]
+    NotDropped { what: &'static str, name: String },
+    #[error("space {name:?} exists with other options; change it with `tombolo spaces alter`")]
+    SpaceExists { name: String },
+    #[error("space {name:?} has been dropped")]
+    SpaceDropped { name: String },
+    #[error(
+        "the change is agreed but not finished: {progress}; it goes on, and `tombolo spaces` shows it"
+    )]
+    SpaceUnsettled { progress: String },
     /// The runtime for contacting peers cannot start.
     #[error("cannot start the async runtime: {0}")]
     Runtime(#[source] io::Error),
@@ -221,6 +229,7 @@ impl CliError {
             | Self::NoManifest { .. }
             | Self::NoRegionData { .. }
             | Self::NoBackups { .. }
+            | Self::SpaceDropped { .. }
             | Self::TableNotInBackup { .. } => 3,
             // The rest of a bounded counter is in regions that do not answer, so a later call may succeed.
             Self::Refused(problem) if problem.code() == Some("allowance_exhausted") => 5,
@@ -228,6 +237,7 @@ impl CliError {
             | Self::Different { .. }
             | Self::RedisRefused { .. }
             | Self::TableExists { .. }
+            | Self::SpaceExists { .. }
             | Self::UnsafeChanges { .. }
             | Self::FolderExists { .. }
             | Self::RegionFolderExists { .. }

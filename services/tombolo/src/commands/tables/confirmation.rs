@@ -1,14 +1,11 @@
 //! A mistyped `tables drop` destroys a table in every region. So a person is asked first, and told its size.
-//!
-//! A script has no terminal, and is not asked.
 
-use std::io::{self, IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
 use crate::client::RestTarget;
-use crate::commands::CommandContext;
 use crate::commands::pages::Paginator;
 use crate::commands::scan::PAGE_ITEMS;
+use crate::commands::{CommandContext, question};
 use crate::failure::CliError;
 use crate::output::{print_note, with_spinner};
 
@@ -17,7 +14,7 @@ const COUNTING_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Fails if a person at a terminal does not confirm the drop of `table`.
 pub(super) fn confirm_drop(cx: &CommandContext<'_>, table: &str) -> Result<(), CliError> {
-    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+    if !question::has_person() {
         return Ok(());
     }
     super::fetch(cx, table)?;
@@ -25,13 +22,10 @@ pub(super) fn confirm_drop(cx: &CommandContext<'_>, table: &str) -> Result<(), C
         print_note(&format!("cannot count the items: {failure}"));
         "all its items".to_owned()
     });
-    write!(io::stderr(), "Drop the table {table:?} with {items}, in every region? [y/N] ")?;
-    let mut answer = String::new();
-    let read = io::stdin().read_line(&mut answer);
-    read.map_err(|source| CliError::Input { what: "standard input".to_owned(), source })?;
-    match answer.trim().to_lowercase().as_str() {
-        "y" | "yes" => Ok(()),
-        _ => Err(CliError::NotDropped { name: table.to_owned() }),
+    if question::ask(&format!("Drop the table {table:?} with {items}, in every region?"))? {
+        Ok(())
+    } else {
+        Err(CliError::NotDropped { what: "table", name: table.to_owned() })
     }
 }
 
