@@ -21,6 +21,7 @@ mod relative;
 mod requests;
 mod revisions;
 mod rows;
+mod spaces;
 mod stored;
 mod strategies;
 mod texts;
@@ -228,6 +229,7 @@ fn catalogs() {
         ("catalog-of-version-7", protocol_5::catalog()),
         ("catalog-with-times", expiry::catalog()),
         ("catalog-with-functions", functions::catalog()),
+        ("catalog-with-spaces", spaces::catalog()),
     ] {
         let bytes = golden(name, &encode_catalog(&catalog).unwrap());
         assert_eq!(decode_catalog(&bytes), Ok(catalog), "{name}");
@@ -404,6 +406,7 @@ fn every_golden_file_is_checked() {
         "row-expiring",
         "catalog-with-times",
         "catalog-with-functions",
+        "catalog-with-spaces",
         "request-record-tentative",
         "void-write",
         "catalog-with-reign",

@@ -31,6 +31,7 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
         ("change-redefine-bound", bound()),
         ("change-redefine-fields", added_field()),
         ("change-redis-eviction", eviction()),
+        ("change-spaces", super::spaces::changed()),
     ]
 }
 
