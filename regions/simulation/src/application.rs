@@ -20,6 +20,7 @@ mod lost_home;
 mod profiles;
 mod pruning;
 mod redis;
+mod spaces;
 pub(crate) mod stock;
 mod watcher;
 
@@ -69,7 +70,7 @@ impl Application<'_> {
             return all.await.map(drop);
         }
         if plan.has_caches {
-            return self.overfill_caches().await;
+            return try_join(self.overfill_caches(), self.change_spaces()).await.map(drop);
         }
         if plan.has_only_redis {
             return self.run_redis_clients().await;

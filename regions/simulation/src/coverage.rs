@@ -172,6 +172,7 @@ counted! {
         ExpiredMerged => "writes to an expired document merged",
         ConversionsAdded => "two conversions of a plain value added up",
         PlainValueLost => "plain value lost to a newly declared counter",
+        SpaceErased => "space dropped, and erased by all its regions",
         ChangeConsumed => "entry of the change feed consumed",
         UnmatchedWatched => "watcher told that an item does not match",
         PositionExpired => "consumer scanned again",

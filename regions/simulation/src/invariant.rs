@@ -47,6 +47,8 @@ pub enum Invariant {
     Sellable,
     /// Regions with the same changes resolve a conflict alike.
     Resolved,
+    /// The list of spaces keeps every answered change, and only reported erasures.
+    Spaces,
     /// After healing every table serves in every region.
     Available,
     /// A majority agrees, and so does a promoted survivor. The others follow when they return.
@@ -80,6 +82,7 @@ impl Invariant {
             Self::Floor => "no bounded counter goes below its floor",
             Self::Sellable => "every unit above the floor can be sold",
             Self::Resolved => "regions with the same changes show the same resolved value",
+            Self::Spaces => "the list of spaces loses no change and invents no erasure",
             Self::Available => "every table serves after the faults end",
             Self::Majority => "a majority can decide, and so can a promoted survivor",
             Self::Alive => "a region keeps running as long as its disk works",

@@ -105,7 +105,7 @@ impl WorldPlan {
         (seed % 10 == 4).then(|| Self::with_caches(seed))
     }
 
-    /// Plans a world whose Redis clients overfill caches.
+    /// Plans a world whose Redis clients overfill caches, while operators change the spaces.
     pub fn with_caches(seed: u64) -> Self {
         Self { has_caches: true, ..Self::application(seed) }
     }

@@ -53,7 +53,10 @@ fn caches_end_within_their_bounds_and_know_their_sizes() {
     plan.run_ms = 40_000;
     let outcome = run(&plan);
     assert_eq!(outcome.violation, None);
-    assert!(
-        outcome.coverage.paths().any(|(path, count)| path == PathKind::RedisEvicted && count > 0)
-    );
+    for goal in [PathKind::RedisEvicted, PathKind::SpaceErased] {
+        assert!(
+            outcome.coverage.paths().any(|(path, count)| path == goal && count > 0),
+            "{goal:?}"
+        );
+    }
 }
