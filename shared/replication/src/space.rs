@@ -13,6 +13,8 @@ mod command;
 mod goal;
 mod name;
 mod refusal;
+#[cfg(test)]
+mod tests;
 
 use tombolo_causality::{Dot, RegionId};
 

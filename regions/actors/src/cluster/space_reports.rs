@@ -61,3 +61,42 @@ fn finished(known: &KnownSpaces, own: RegionId) -> Vec<(SpaceId, SpaceCopy)> {
     }
     finished
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tombolo_replication::space::{CopyStatus, Outside, Space, Spaces};
+
+    use super::*;
+
+    #[test]
+    fn only_an_erasure_needs_every_node_of_its_own_region() {
+        let [a, b] = ["a", "b"].map(|name| RegionId::new(name).unwrap());
+        let id = SpaceId(1);
+        let erasing = SpaceCopy { region: a, state: CopyState::Erasing, since: 2 };
+        let joining = SpaceCopy { region: b, state: CopyState::Joining, since: 2 };
+        let copies = vec![erasing, joining];
+        let report =
+            CopyReport { space: id, status: CopyStatus::Stopped, finished: copies.clone() };
+        let space = Space {
+            id,
+            name: "s".parse().unwrap(),
+            founders: vec![a],
+            copies,
+            witness: None,
+            outside: Outside::Relay,
+            is_dropped: false,
+        };
+        let list = Some(Arc::new(Spaces { version: 2, all: vec![space] }));
+        let mut known = KnownSpaces { list, ..KnownSpaces::default() };
+        assert_eq!(finished(&known, a), []);
+        known.of_nodes.insert("second".to_owned(), vec![report.clone()]);
+        assert_eq!(finished(&known, a), [(id, joining)]);
+        known.own.insert(id, report);
+        assert_eq!(finished(&known, a), [(id, erasing), (id, joining)]);
+        assert_eq!(finished(&known, b), [(id, joining)]);
+        known.of_nodes.insert("third".to_owned(), Vec::new());
+        assert_eq!(finished(&known, a), [(id, joining)]);
+    }
+}
