@@ -64,9 +64,13 @@ impl SqlSchema {
     /// A cluster's id has no underscore, dot or quote, so no two regions get the same name.
     pub(crate) fn of(settings: &Settings, creation: Creation) -> Self {
         let mut cluster = settings.cluster.id.to_string();
-        if cluster.len() > CLUSTER_BYTES {
+        if settings.is_witness() {
+            // The region may still be erasing its copy of that space.
+            cluster.push_str("+witness");
+        }
+        if cluster.len() > CLUSTER_BYTES || settings.space.is_some() {
             let hash = blake3::hash(cluster.as_bytes()).to_hex();
-            cluster = format!("{cluster:.13}.{hash:.16}");
+            cluster = format!("{:.13}.{hash:.16}", settings.cluster.id.plain());
         }
         Self(Arc::new(SchemaFacts {
             name: format!("tombolo_{cluster}_{}", settings.region.name),

@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
+use tombolo_replication::space::SpaceName;
+
 use super::field::written_as_text;
 use super::reference::Allowed;
 use super::section::{range, section};
 use super::security::{FILE, FLAG};
-use super::{S3Endpoint, S3Url, SettingsError};
+use super::{S3Endpoint, S3Url, Settings, SettingsError};
 
 /// The optional root directory for backups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -26,6 +28,10 @@ impl BackupDirectory {
     /// Returns the directory, if one is set.
     pub fn path(&self) -> Option<&Path> {
         self.0.as_deref()
+    }
+
+    pub(super) fn of_space(&self, name: SpaceName) -> Self {
+        Self(self.path().map(|root| root.join(Settings::SPACES_FOLDER).join(name.as_str())))
     }
 }
 

@@ -8,6 +8,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use tombolo_causality::RegionId;
+use tombolo_replication::space::SpaceId;
 
 use super::SettingsError;
 use super::address::PeerAddress;
@@ -17,7 +18,7 @@ use super::members;
 use super::reference::{Allowed, Fact, Unit};
 use super::section::{Section, SectionEntry, SectionValues};
 
-/// The id that separates clusters on one network: 1 to 64 of `[a-z0-9-]`.
+/// The id that separates clusters on one network: 1 to 64 of `[a-z0-9-]`. That of a space adds `+` and its id.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ClusterId(String);
 
@@ -33,6 +34,15 @@ impl ClusterId {
     /// The id.
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// Returns the id without that of a space, as certificates have it.
+    pub fn plain(&self) -> &str {
+        self.0.split_once('+').map_or(&self.0, |(cluster, _)| cluster)
+    }
+
+    pub(super) fn of_space(&self, space: SpaceId) -> Self {
+        Self(format!("{}+{space}", self.plain()))
     }
 }
 

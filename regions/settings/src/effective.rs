@@ -6,6 +6,7 @@ use super::cluster::{REGIONS, SESSION_SECRET};
 use super::database::URL_KEY;
 use super::field::Field;
 use super::layers::Layers;
+use super::space::section::SPACES;
 use super::{Origin, Settings, SettingsError, Unit, facts};
 
 pub(super) const HIDDEN: &str = "(hidden)";
@@ -35,8 +36,8 @@ const PER_REGION: &[&str] = &[
 /// One setting of a running region.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EffectiveSetting {
-    /// `section.setting`.
-    pub key: &'static str,
+    /// `section.setting`, or `spaces.NAME.section.setting`.
+    pub key: String,
     /// The value as TOML writes it, but texts have no quotes.
     pub value: String,
     /// The source of the value.
@@ -69,6 +70,15 @@ impl Eq for Origins {}
 impl Settings {
     /// Returns these settings with the section `[tls]` of `newer`, if that is valid here.
     pub fn with_tls_of(&self, newer: &Self) -> Result<Self, SettingsError> {
+        let settings = self.replace_tls(newer);
+        settings.check_security()?;
+        settings.check_spaces()?;
+        Ok(settings)
+    }
+
+    /// Returns these settings with the section `[tls]` of `newer`, unchecked.
+    #[must_use]
+    pub fn replace_tls(&self, newer: &Self) -> Self {
         let mut settings = Self { tls: newer.tls.clone(), ..self.clone() };
         let is_tls = |key: &str| key.starts_with("tls.");
         settings.origins.0.retain(|key, _| !is_tls(key));
@@ -76,10 +86,10 @@ impl Settings {
             .origins
             .0
             .extend(newer.origins.0.clone().into_iter().filter(|(key, _)| is_tls(key)));
-        settings.check_security().map(|()| settings)
+        settings
     }
 
-    /// Returns every setting, in the order of the example file.
+    /// Returns every setting, in the order of the example file, and then those that spaces override.
     pub fn effective(&self) -> Vec<EffectiveSetting> {
         let entries = self.sections().into_iter().flat_map(|section| section.entries);
         let mut values: BTreeMap<_, _> =
@@ -88,7 +98,7 @@ impl Settings {
         values.extend(self.storage.url.as_ref().map(|url| (URL_KEY, url.to_string().into())));
         let settings = facts().filter_map(|fact| {
             Some(EffectiveSetting {
-                key: fact.key,
+                key: fact.key.to_owned(),
                 value: redacted(fact.key, values.get(fact.key)?),
                 origin: self.origins.0.get(fact.key).cloned().unwrap_or(Origin::Program),
                 is_per_region: self.origins.0.get(fact.key) == Some(&Origin::Derived)
@@ -96,7 +106,17 @@ impl Settings {
                 meaning: fact.meaning,
             })
         });
-        settings.collect()
+        let mut settings: Vec<_> = settings.collect();
+        for name in self.spaces.keys() {
+            let overrides = self.overrides(*name);
+            for setting in self.with_section_of(*name).effective() {
+                if overrides.iter().any(|(key, _)| *key == setting.key) {
+                    let key = format!("{SPACES}.{name}.{}", setting.key);
+                    settings.push(EffectiveSetting { key, ..setting });
+                }
+            }
+        }
+        settings
     }
 }
 
@@ -126,7 +146,7 @@ mod tests {
         let path = Path::new("a.toml");
         let variable = "TOMBOLO__HTTP__WORKERS";
         let all = Settings::parse(file, path, [(variable.into(), "4".into())]).unwrap().effective();
-        let of = |key| {
+        let of = |key: &str| {
             let setting = all.iter().find(|setting| setting.key == key).unwrap();
             (setting.value.as_str(), setting.origin.clone(), setting.is_per_region)
         };

@@ -8,6 +8,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use tombolo_replication::space::SpaceName;
+
 use super::{Listener, MEMORY_BYTES_MIN};
 
 /// The source of a value.
@@ -225,6 +227,28 @@ pub enum SettingsError {
         /// The peer.
         name: String,
     },
+    /// The section of a space is at fault.
+    #[error("in [spaces.{space}], {cause}")]
+    InSpace {
+        /// The space.
+        space: SpaceName,
+        /// The fault.
+        cause: Box<Self>,
+    },
+    /// Two spaces would contend for one port.
+    #[error("listen.redis uses port {port}, as the space {space} does; change one of them")]
+    RedisPortTaken {
+        /// The other space.
+        space: SpaceName,
+        /// The port.
+        port: u16,
+    },
+}
+
+impl SettingsError {
+    pub(super) fn in_space(self, space: SpaceName) -> Self {
+        Self::InSpace { space, cause: Box::new(self) }
+    }
 }
 
 fn did_you_mean(nearest: Option<&str>) -> String {

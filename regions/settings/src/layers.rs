@@ -9,6 +9,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use config::{Config, ConfigError, Environment, FileFormat, Value, ValueKind};
+use tombolo_replication::space::SpaceName;
 
 use super::cluster::SESSION_SECRET;
 use super::error::{Origin, SettingsError, readable};
@@ -16,6 +17,7 @@ use super::field::Field;
 use super::names;
 use super::raw::RawSetting;
 use super::reference::{Fact, PREFIX, SEPARATOR, variable};
+use super::space::section::SPACES;
 
 /// The size limit of a settings file. A normal one has a few kilobytes.
 pub(super) const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -25,6 +27,8 @@ pub(super) const FILE_BYTES_MAX: u64 = 1 << 20;
 pub(super) struct Layers {
     merged: Value,
     path: PathBuf,
+    /// The text before each key in the name of its variable.
+    prefix: String,
 }
 
 impl Layers {
@@ -56,7 +60,17 @@ impl Layers {
             .add_source(variables)
             .build()
             .map_err(|e: ConfigError| not_toml(&e))?;
-        Ok(Self { merged: merged.cache, path: path.to_owned() })
+        Ok(Self { merged: merged.cache, path: path.to_owned(), prefix: String::new() })
+    }
+
+    /// Returns the part of each space that has a section.
+    pub(super) fn spaces(&self) -> impl Iterator<Item = (SpaceName, Self)> {
+        let sections = self.find(SPACES).and_then(|spaces| spaces.members()).unwrap_or_default();
+        sections.into_iter().filter_map(|(name, section)| {
+            let prefix = format!("{SPACES}.{}.", name.replace('-', "_"));
+            let layers = Self { merged: section.value.clone(), path: self.path.clone(), prefix };
+            Some((name.parse().ok()?, layers))
+        })
     }
 
     /// Returns the raw value of `section.setting`, if it is set.
@@ -68,7 +82,7 @@ impl Layers {
         }
         // Only environment variables carry an origin: the file is read from memory.
         let origin = match value.origin() {
-            Some(_) => Origin::Environment(variable(key)),
+            Some(_) => Origin::Environment(variable(&format!("{}{key}", self.prefix))),
             None => Origin::File(self.path.clone()),
         };
         Some(RawSetting { value, origin })

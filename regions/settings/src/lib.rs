@@ -50,10 +50,12 @@ mod space;
 mod storage;
 mod web;
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use tombolo_causality::RegionId;
+use tombolo_replication::space::SpaceName;
 
 pub use address::{PeerAddress, PeerAddressError};
 pub use admin_url::AdminUrl;
@@ -88,6 +90,7 @@ pub use replication::Replication;
 pub use s3::{S3AddressError, S3Endpoint, S3Url};
 pub use security::{Listener, Security, TlsMode, TlsSettings};
 pub use space::SpaceIdentity;
+pub use space::section::SpaceSettings;
 pub use storage::{Changes, Clock, Items, Journal, Leader, Overlay, Requests, State};
 pub use web::{Admin, HostName, OtlpEndpoint, Telemetry, WebOrigin, WebTextError};
 
@@ -143,8 +146,11 @@ pub struct Settings {
     pub log: Log,
     /// The export of traces.
     pub telemetry: Telemetry,
+    /// The sections of the spaces that have one.
+    pub spaces: BTreeMap<SpaceName, SpaceSettings>,
     /// The space for which these settings were derived. `None` stands for `default`.
     pub space: Option<SpaceIdentity>,
+    is_only_copy: bool,
     origins: Origins,
 }
 
@@ -218,7 +224,9 @@ impl Settings {
             replication: Replication::default(),
             log: Log::default(),
             telemetry: Telemetry::default(),
+            spaces: BTreeMap::new(),
             space: None,
+            is_only_copy: false,
             origins: Origins::default(),
         }
     }
@@ -237,7 +245,8 @@ impl Settings {
         self.backup.check()?;
         self.check_security()?;
         self.check_memory()?;
-        rules::check(self)
+        rules::check(self)?;
+        self.check_spaces()
     }
 
     /// Renders a file that [`load`](Self::load) reads back to equal settings. Durations are truncated to
@@ -273,7 +282,8 @@ impl Settings {
         self.backup.overlay(layers)?;
         self.replication.overlay(layers)?;
         self.log.overlay(layers)?;
-        self.telemetry.overlay(layers)
+        self.telemetry.overlay(layers)?;
+        self.overlay_spaces(layers)
     }
 
     fn sections(&self) -> [SectionValues; 22] {

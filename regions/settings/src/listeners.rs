@@ -97,7 +97,7 @@ impl Listen {
 }
 
 /// Returns true if two listeners would contend. `0.0.0.0` and `[::]` cover every address.
-fn collide(one: SocketAddr, other: SocketAddr) -> bool {
+pub(super) fn collide(one: SocketAddr, other: SocketAddr) -> bool {
     let everywhere = one.ip().is_unspecified() || other.ip().is_unspecified();
     one.port() != 0 && one.port() == other.port() && (everywhere || one.ip() == other.ip())
 }

@@ -8,7 +8,8 @@ use std::path::Path;
 use super::error::{Origin, SettingsError, readable};
 use super::nearest::nearest;
 use super::reference::{PREFIX, SEPARATOR};
-use super::{facts, section_names};
+use super::space::section::SPACES;
+use super::{facts, section_names, space};
 
 /// Refuses a file with an unknown section or setting.
 pub(super) fn check_file(file: &toml::Table, path: &Path) -> Result<(), SettingsError> {
@@ -16,6 +17,7 @@ pub(super) fn check_file(file: &toml::Table, path: &Path) -> Result<(), Settings
         let origin = || Origin::File(path.to_owned());
         let known = section_names().any(|known| known == section);
         match value {
+            spaces if section == SPACES => space::names::check_file(spaces, &origin())?,
             toml::Value::Table(settings) if known || !settings.is_empty() => {
                 let mut keys = settings.keys().map(|setting| format!("{section}.{setting}"));
                 if let Some(key) = keys.find(|key| !facts().any(|fact| fact.key == key)) {
@@ -48,14 +50,16 @@ pub(super) fn known_variables(
         else {
             continue;
         };
-        if !facts().any(|fact| fact.variable() == *name) {
-            let key = rest.replace(SEPARATOR, ".").to_ascii_lowercase();
-            return Err(unknown(&key, Origin::Environment(readable(&name, 120))));
-        }
+        let key = rest.replace(SEPARATOR, ".").to_ascii_lowercase();
+        let variable = match key.split_once('.') {
+            Some((SPACES, rest)) => space::names::check_variable(&name, rest)?,
+            _ if facts().any(|fact| fact.variable() == *name) => name.to_string(),
+            _ => return Err(unknown(&key, Origin::Environment(readable(&name, 120)))),
+        };
         let value = value
             .into_string()
             .map_err(|_| SettingsError::NotUnicode { variable: name.clone().into_owned() })?;
-        known.insert(name.into_owned(), value);
+        known.insert(variable, value);
     }
     Ok(known)
 }

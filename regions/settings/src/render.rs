@@ -4,6 +4,7 @@ use super::cluster::{ClusterSettings, MemberSettings, REGIONS};
 use super::jwt::RULES_KEY;
 use super::reference::Fact;
 use super::section::Section;
+use super::space::section::SPACES;
 use super::{Settings, members};
 
 const COLUMNS: usize = 100;
@@ -39,6 +40,12 @@ pub(super) fn toml(settings: &Settings, comments: Comments) -> String {
         }
         if section.name == ClusterSettings::NAME {
             out.members(&settings.cluster.regions);
+        }
+    }
+    for name in settings.spaces.keys() {
+        out.line(&format!("\n[{SPACES}.{name}]"));
+        for (key, value) in settings.overrides(*name) {
+            out.line(&format!("{key} = {value}"));
         }
     }
     out.text

@@ -65,7 +65,7 @@ impl Settings {
         }
     }
 
-    fn group_bytes_min(&self) -> usize {
+    pub(super) fn group_bytes_min(&self) -> usize {
         self.http.value_bytes_max.saturating_add(CHANGE_MARGIN_BYTES)
     }
 

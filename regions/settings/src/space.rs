@@ -1,5 +1,9 @@
 //! A space runs on settings that are derived from its region's.
 
+mod derive;
+pub(super) mod names;
+pub(super) mod section;
+
 use tombolo_replication::space::{SpaceId, SpaceName};
 
 use super::Settings;

@@ -119,7 +119,17 @@ section! {
 
 impl Settings {
     /// Sets `changes.bytes_max` unless it was given. `disk_bytes` is the size of the journal's disk, if known.
+    ///
+    /// Sixteen spaces share the disk with `default`, so the default of a space's journal is at most a twentieth of it.
     pub fn fit_disk(&mut self, disk_bytes: Option<u64>) {
+        let journal = &mut self.journal;
+        if let Some(bytes) = disk_bytes.filter(|_| self.space.is_some())
+            && journal.journal_bytes_max == Journal::default().journal_bytes_max
+        {
+            let share = (bytes / 20).max(4 * journal.segment_bytes);
+            journal.journal_bytes_max = journal.journal_bytes_max.min(share);
+            self.origins.0.insert("journal.journal_bytes_max", Origin::Derived);
+        }
         if self.changes.bytes_max.is_none() {
             let half = self.journal.journal_bytes_max / 2;
             self.changes.bytes_max = Some(disk_bytes.map_or(half, |bytes| half.min(bytes / 10)));

@@ -132,7 +132,7 @@ impl PeerCredentials {
         let PeerFiles { authorities, identity } = files;
         let own = certified_key(identity)?;
         let own_path = identity.certificate.path.clone();
-        let cluster = settings.cluster.id.as_str();
+        let cluster = settings.cluster.id.plain();
         let region = settings.region.name;
         if let Err(HandshakeError::WrongName { expected, found }) =
             certificate::region(own.end_entity_cert()?, cluster, Some(region))

@@ -262,6 +262,6 @@ fn identify(
     expected: Option<RegionId>,
 ) -> Result<PeerStream, HandshakeError> {
     let shown = chain(&stream).first().ok_or(rustls::Error::NoCertificatesPresented)?;
-    let region = certificate::region(shown, credentials.settings.cluster.id.as_str(), expected)?;
+    let region = certificate::region(shown, credentials.settings.cluster.id.plain(), expected)?;
     Ok(PeerStream { stream, region })
 }

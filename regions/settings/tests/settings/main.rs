@@ -7,6 +7,7 @@ mod loading;
 mod memory;
 mod reference;
 mod refusals;
+mod spaces;
 
 use std::fs;
 

@@ -16,7 +16,7 @@ fn setting_body(setting: EffectiveSetting) -> SettingBody {
         _ => "default",
     };
     SettingBody {
-        key: key.to_owned(),
+        key,
         value,
         source: source.to_owned(),
         per_region: is_per_region,
@@ -26,6 +26,7 @@ fn setting_body(setting: EffectiveSetting) -> SettingBody {
 
 /// Answers `GET /v1/settings`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
-    let settings = cx.region.tls().settings().effective().into_iter().map(setting_body).collect();
+    let current = cx.region.settings().replace_tls(&cx.region.tls().settings());
+    let settings = current.effective().into_iter().map(setting_body).collect();
     cx.responses.serialize(StatusCode::OK, &SettingsBody { settings })
 }
