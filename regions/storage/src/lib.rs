@@ -12,6 +12,7 @@
 
 pub mod backup;
 mod collections;
+mod current_space;
 pub mod database;
 pub mod disk;
 mod error;
@@ -31,6 +32,7 @@ mod transfer;
 mod view;
 
 pub use collections::{CachePool, CollectionCache, CollectionUse, Found, ItemPin, Unloaded};
+pub use current_space::{current_space, in_current_space, in_space, set_current_space};
 pub use database::lease::{Candidate, Lease, LeaseOptions};
 pub use database::registry::{NodeRecord, Registry};
 pub use disk::RecordDisk;

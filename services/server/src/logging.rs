@@ -14,7 +14,7 @@ use std::sync::OnceLock;
 use anyhow::Context as _;
 use tombolo_api::DROPPED_LOG_LINES;
 use tombolo_settings::{Log, LogFormat, LogLevel};
-use tombolo_storage::with_causes;
+use tombolo_storage::{current_space, with_causes};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -99,11 +99,26 @@ fn print(outlet: &OnceLock<Outlet>, mut stream: impl Write, line: &str) {
 fn print_panic(panic: &PanicHookInfo<'_>) {
     // Only the kernel knows the names that we give to the threads of actix.
     let thread = rustix::thread::name().unwrap_or_else(|_| c"<unnamed>".to_owned());
-    let text = format!("thread '{}' {panic}", thread.to_string_lossy());
+    let space = current_space().map(|name| format!(" space={name}")).unwrap_or_default();
+    let text = format!("thread '{}'{space} {panic}", thread.to_string_lossy());
     let backtrace = Backtrace::capture();
     match backtrace.status() {
         BacktraceStatus::Captured => print_note(&format!("{text}\n{backtrace}")),
         _ => print_note(&text),
+    }
+}
+
+/// Adds the field `space` to a line of JSON or text.
+fn with_space(line: &str, space: &str) -> String {
+    let line = line.trim_end();
+    if let Some(members) = line.strip_prefix('{') {
+        return format!("{{\"space\":\"{space}\",{members}\n");
+    }
+    let field = format!("space={space}");
+    if line.split(' ').any(|word| word == field) {
+        format!("{line}\n")
+    } else {
+        format!("{line} {field}\n")
     }
 }
 
@@ -113,7 +128,10 @@ struct EventWriter;
 impl Write for EventWriter {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         if let Some(outlet) = STDERR.get() {
-            outlet.send(event.to_vec());
+            outlet.send(match current_space() {
+                Some(space) => with_space(&String::from_utf8_lossy(event), space.as_str()).into(),
+                None => event.to_vec(),
+            });
         }
         Ok(event.len())
     }

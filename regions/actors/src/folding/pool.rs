@@ -72,9 +72,11 @@ impl FunctionPool {
         let engine = Arc::clone(&self.engine);
         let (done, result) = oneshot::channel();
         let watchdog = self.watchdog;
+        let space = tombolo_storage::current_space();
         let builder = thread::Builder::new().name("resolver".to_owned());
         let spawned = builder.stack_size(THREAD_STACK_BYTES).spawn(move || {
             let _permits = (turn, thread);
+            tombolo_storage::set_current_space(space);
             host::lower_priority("a custom resolver");
             let output = work(&*engine, watchdog);
             drop(meter);

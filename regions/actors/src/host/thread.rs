@@ -8,7 +8,7 @@ use actix::dev::channel::channel;
 use actix::{Actor, Addr, Context};
 use actix_rt::{Arbiter, ArbiterHandle};
 use tokio::sync::mpsc;
-use tombolo_storage::name_thread;
+use tombolo_storage::{current_space, name_thread, set_current_space};
 
 use super::with_simulated;
 use crate::host::supervisor::{Supervisor, spawn_isolated};
@@ -47,7 +47,11 @@ impl Thread {
             Jobs::Simulated(jobs)
         } else {
             let arbiter = Arbiter::new();
-            arbiter.spawn_fn(|| name_thread(name));
+            let space = current_space();
+            arbiter.spawn_fn(move || {
+                set_current_space(space);
+                name_thread(name);
+            });
             // The thread's end drops this task.
             arbiter.spawn(supervisor.essential(name, pending()));
             Jobs::Real(arbiter.handle())

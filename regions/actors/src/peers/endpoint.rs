@@ -194,6 +194,7 @@ impl PeerEndpoint {
         let resolver = Arc::clone(resolver);
         // A runtime that stops waits for its blocking pool, but not for this thread.
         let lookup = move || endpoint.record(resolver(&endpoint.host, endpoint.port));
+        let lookup = tombolo_storage::in_current_space(lookup);
         if let Err(error) = thread::Builder::new().name("dns".to_owned()).spawn(lookup) {
             self.record(Err(error));
         }

@@ -16,7 +16,9 @@ use tombolo_storage::backup::{
     self, BackupManifest, BackupTarget, BackupTargetError, BackupWriteError, LastBackups,
 };
 use tombolo_storage::disk::Disk;
-use tombolo_storage::{Exhausted, View, lower_thread_priority, token_file, with_causes};
+use tombolo_storage::{
+    Exhausted, View, in_current_space, lower_thread_priority, token_file, with_causes,
+};
 
 use crate::host::clock::{instant, wall_ms};
 
@@ -130,7 +132,8 @@ impl Backups {
             lower_thread_priority("backup permission check");
             backup::make_backups_private(&root);
         };
-        let started = thread::Builder::new().name("backup".to_owned()).spawn(work);
+        let started =
+            thread::Builder::new().name("backup".to_owned()).spawn(in_current_space(work));
         if let Err(error) = started {
             tracing::warn!(
                 %error,
@@ -199,7 +202,8 @@ impl Backups {
             // The caller may have left.
             reply.send(written).ok();
         };
-        let started = thread::Builder::new().name("backup".to_owned()).spawn(work);
+        let started =
+            thread::Builder::new().name("backup".to_owned()).spawn(in_current_space(work));
         started.map_err(|error| failed(&error))?;
         written.await.unwrap_or(Err(RegionBackupError::Stopping))
     }

@@ -79,12 +79,14 @@ impl RedbBackend {
         let pages = Arc::new(BufferedFile::new(file, options));
         let spawn = || {
             let pages = Arc::clone(&pages);
-            thread::Builder::new().name("state".to_owned()).spawn(move || {
-                lower_thread_priority("state file writer");
-                if let Err(error) = pages.run_writer() {
-                    tracing::error!(%error, "cannot write the state file");
-                }
-            })
+            thread::Builder::new().name("state".to_owned()).spawn(crate::in_current_space(
+                move || {
+                    lower_thread_priority("state file writer");
+                    if let Err(error) = pages.run_writer() {
+                        tracing::error!(%error, "cannot write the state file");
+                    }
+                },
+            ))
         };
         let writer = options.has_thread.then(spawn).transpose()?;
         Ok(Self { pages, writer })

@@ -72,7 +72,7 @@ pub(super) fn for_each(
             windows.all(|window| sender.send(window).is_ok())
         };
         let reader = thread::Builder::new().name("replay".to_owned());
-        reader.spawn_scoped(scope, read).map_err(StorageError::Disk)?;
+        reader.spawn_scoped(scope, crate::in_current_space(read)).map_err(StorageError::Disk)?;
         receiver.into_iter().try_for_each(|window| apply(window?))
     })
 }

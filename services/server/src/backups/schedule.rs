@@ -171,7 +171,9 @@ impl Schedule {
     ) -> anyhow::Result<T> {
         let schedule = self.clone();
         let (reply, result) = oneshot::channel();
+        let space = tombolo_storage::current_space();
         thread::Builder::new().name("backup".to_owned()).spawn(move || {
+            tombolo_storage::set_current_space(space);
             lower_thread_priority("backup schedule");
             // The region may have stopped.
             reply.send(work(&schedule)).ok();
