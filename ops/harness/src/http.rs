@@ -35,6 +35,8 @@ pub struct HttpClient {
     connection: Option<BufferedStream>,
     /// The timeout of each read and write.
     pub answer_timeout: Duration,
+    /// The text before every path, such as `/spaces/eu`.
+    pub prefix: String,
 }
 
 /// A response of any status.
@@ -68,7 +70,13 @@ impl HttpClient {
 
     /// Creates a client that uses TLS or a token, as `credentials` say.
     pub fn with(address: SocketAddr, credentials: HttpCredentials) -> Self {
-        Self { address, credentials, connection: None, answer_timeout: ANSWER_TIMEOUT }
+        Self {
+            address,
+            credentials,
+            connection: None,
+            answer_timeout: ANSWER_TIMEOUT,
+            prefix: String::new(),
+        }
     }
 
     /// Sends a request and returns the response, whatever its status.
@@ -103,7 +111,8 @@ impl HttpClient {
     }
 
     fn head(&self, method: &str, path: &str, headers: &[(&str, &str)], length: usize) -> String {
-        let mut head = format!("{method} {path} HTTP/1.1\r\nHost: {}\r\n", self.address);
+        let mut head =
+            format!("{method} {}{path} HTTP/1.1\r\nHost: {}\r\n", self.prefix, self.address);
         if length > 0 && !headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("content-type"))
         {
             head.push_str("Content-Type: application/json\r\n");

@@ -23,13 +23,28 @@ pub struct RegionClient {
     pub credentials: HttpCredentials,
     /// The timeout of all requests.
     pub answer_timeout: Duration,
+    /// The text before every path, such as `/spaces/eu`.
+    pub prefix: String,
 }
 
 impl RegionClient {
     /// Creates a client without credentials.
     pub fn new(name: &str, api: SocketAddr, admin: SocketAddr) -> Self {
         let credentials = HttpCredentials::default();
-        Self { name: name.to_owned(), api, admin, credentials, answer_timeout: ANSWER_TIMEOUT }
+        Self {
+            name: name.to_owned(),
+            api,
+            admin,
+            credentials,
+            answer_timeout: ANSWER_TIMEOUT,
+            prefix: String::new(),
+        }
+    }
+
+    /// Returns a client whose requests go to a space. Its URLs stay those of the listeners.
+    #[must_use]
+    pub fn in_space(&self, name: &str) -> Self {
+        Self { prefix: format!("/spaces/{name}"), ..self.clone() }
     }
 
     /// Returns the URL of the API listener.
@@ -62,6 +77,7 @@ impl RegionClient {
     fn client_of(&self, listener: SocketAddr) -> HttpClient {
         let mut client = HttpClient::with(listener, self.credentials.clone());
         client.answer_timeout = self.answer_timeout;
+        client.prefix.clone_from(&self.prefix);
         client
     }
 

@@ -58,6 +58,7 @@ mod rooms;
 mod sequencer;
 mod sessions;
 mod slow_link;
+mod spaces;
 mod state_transfer;
 mod stop;
 mod storm;

@@ -186,9 +186,15 @@ impl Drop for LocalRegion {
 fn second_connection(log: &str) -> Option<&str> {
     let mut up = BTreeSet::new();
     log.lines().find(|line| {
-        let peer = line.split("peer=").nth(1).map(|rest| rest.split(' ').next().unwrap());
-        if *line == START_MARKER || line.contains("this node has taken the lease") {
+        let field = |name| line.split(name).nth(1).map(|rest| rest.split(' ').next().unwrap());
+        let space = field(" space=");
+        let peer = (space, field("peer="));
+        if *line == START_MARKER {
             up.clear();
+        } else if line.contains("this node has taken the lease")
+            || line.contains("starting the space")
+        {
+            up.retain(|(of_link, _)| *of_link != space);
         } else if line.contains("the link is down") {
             up.remove(&peer);
         } else if line.contains("the link is up") {
