@@ -30,6 +30,11 @@ impl RaftParticipant {
         self.facts.members.iter().map(|(region, _)| *region)
     }
 
+    /// Replaces the witnesses, as a restart with other options would. The leader then changes the seats.
+    pub fn set_witnesses(&mut self, witnesses: Vec<RegionId>) {
+        self.options.witnesses = witnesses;
+    }
+
     /// Returns the members, then the witnesses.
     pub(super) fn participants(&self) -> impl Iterator<Item = RegionId> + '_ {
         let witnesses = self.options.witnesses.iter().copied();
