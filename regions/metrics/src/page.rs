@@ -119,6 +119,20 @@ impl Family {
         self.push(labels, instrument.metric());
     }
 
+    /// Gives every sample one more label, as its first.
+    pub fn add_label(&mut self, name: &str, value: &str) {
+        for sample in &mut self.samples {
+            let mut labels = sample.take_label();
+            labels.insert(0, label(name, value));
+            sample.set_label(labels);
+        }
+    }
+
+    /// Adds the samples of the same metric on another page.
+    pub fn append(&mut self, other: Self) {
+        self.samples.extend(other.samples);
+    }
+
     /// Removes the samples that have labels.
     pub fn remove_labelled(&mut self) {
         self.samples.retain(|sample| sample.get_label().is_empty());
@@ -130,13 +144,7 @@ impl Family {
     }
 
     fn push(&mut self, labels: Labels<'_>, mut sample: proto::Metric) {
-        let pairs = labels.iter().map(|&(name, value)| {
-            let mut pair = LabelPair::default();
-            pair.set_name(name.to_owned());
-            pair.set_value(value.to_owned());
-            pair
-        });
-        sample.set_label(pairs.collect());
+        sample.set_label(labels.iter().map(|&(name, value)| label(name, value)).collect());
         self.samples.push(sample);
     }
 
@@ -154,6 +162,13 @@ impl Family {
         family.set_metric(self.samples);
         TextEncoder.encode_to_string(&[family]).expect("the metric has a name and samples")
     }
+}
+
+fn label(name: &str, value: &str) -> LabelPair {
+    let mut pair = LabelPair::default();
+    pair.set_name(name.to_owned());
+    pair.set_value(value.to_owned());
+    pair
 }
 
 #[cfg(test)]

@@ -30,8 +30,7 @@ mod telemetry;
 pub use access::jwks::key_set::{KeySet, KeySetError};
 pub use request::bodies;
 pub use server::{
-    Listeners, NodeServers, RunningServers, ServedRegion, StartingServers, UNAUTHENTICATED_DIVISOR,
-    open, serve, serve_witness,
+    Listeners, ServedRegion, Servers, SpaceGate, UNAUTHENTICATED_DIVISOR, serve_witness,
 };
 pub use telemetry::metrics::DROPPED_LOG_LINES;
 pub use tombolo_causality::rfc3339::text as rfc3339;

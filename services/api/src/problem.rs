@@ -21,6 +21,7 @@ use tombolo_datatypes::{DataType, JsonError};
 use tombolo_protocol::{DecodeError, EncodeError, SessionTokenError};
 use tombolo_replication::access::Denial;
 use tombolo_replication::request::{ErrorCode, Failure};
+use tombolo_replication::space::SpaceName;
 use tombolo_replication::{KeyError, TableNameError};
 use tombolo_storage::StorageError;
 
@@ -230,6 +231,10 @@ pub(crate) enum Problem {
         "the request was relayed to a process that does not hold the lease; if this lasts, check storage.node_host"
     )]
     Misrelayed,
+    #[error("space {name:?} does not exist; `tombolo spaces` lists and creates spaces")]
+    NoSuchSpace { name: String },
+    #[error("space \"{space}\" is unavailable: {cause}")]
+    SpaceUnavailable { space: SpaceName, cause: String },
     #[error("node {node}, which holds the lease, is unreachable: {cause}")]
     HolderUnreachable { node: String, cause: String },
     #[error("node {node} did not answer the relayed request: {cause}; the outcome is unknown")]

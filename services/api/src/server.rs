@@ -1,4 +1,4 @@
-//! This module starts and stops a region's two HTTP servers.
+//! This module starts and stops the two HTTP servers of a process, which all its spaces share.
 
 pub(crate) mod api;
 mod client;
@@ -6,153 +6,150 @@ mod connection_memory;
 pub(crate) mod cors;
 mod file_budget;
 mod framing;
+mod gate;
+mod gates;
 pub(crate) mod half_close;
 mod host_check;
 mod http2;
 mod listener;
 mod node;
 mod origin;
+mod outsider;
 pub(crate) mod paced;
 mod pipelining;
 mod redis;
-pub(crate) mod startup_gate;
+mod space_gate;
 mod unsent;
 
 use core::time::Duration;
 use std::io;
-use std::net::{SocketAddr, TcpListener};
+use std::net::TcpListener;
 use std::sync::Arc;
 
 use actix_server::{Server, ServerHandle};
+use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tombolo_actors::metrics::Page;
-use tombolo_actors::{ForwardHandler, Region, Supervisor, Witness};
+use tombolo_actors::{Nodes, Process, Supervisor, Witness};
+use tombolo_replication::space::SpaceName;
 use tombolo_settings::Settings;
-use tombolo_tls::Tls;
 
-use self::api::Api;
+use self::api::SharedParts;
 use self::file_budget::FileBudget;
 pub use self::file_budget::UNAUTHENTICATED_DIVISOR;
+use self::gate::Gate;
+use self::gates::Gates;
 use self::listener::server;
-pub use self::node::{NodeServers, ServedRegion};
-use self::startup_gate::{Service, StartupGate};
+use self::node::relay::{Relay, Relays};
+pub use self::space_gate::{ServedRegion, SpaceGate};
 use crate::access::Access;
 use crate::http::connections::Connections;
 use crate::http::route::ListenerKind;
-use crate::mount::{Mount, SocketService};
+use crate::telemetry::traces::Traces;
 
 /// The most concurrent connections to a witness's health checks. Further ones wait.
 const WITNESS_CONNECTIONS_MAX: usize = 64;
 /// The time for the last traces at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A region's sockets for clients. The caller binds them, so it knows the ports.
+/// The sockets for clients. The caller binds them, so it knows the ports.
 #[derive(Debug)]
 pub struct Listeners {
     /// The socket for applications.
     pub api: TcpListener,
     /// The socket for operators.
     pub admin: TcpListener,
-    /// The socket for Redis clients. It shares the threads and the connection limit of `api`.
-    pub redis: Option<TcpListener>,
+    /// The sockets for Redis clients, each with its space. They share the threads and the connection limit of `api`.
+    pub redis: Vec<(SpaceName, TcpListener)>,
 }
 
-/// The running servers of a region.
+/// The running servers of a process. They ignore signals, so the caller must stop them.
 #[derive(Debug)]
-pub struct RunningServers {
+pub struct Servers {
     handles: [ServerHandle; 2],
-    tasks: [JoinHandle<io::Result<()>>; 2],
-    /// Forwarded requests are answered while this lives.
-    _forward_handler: Arc<dyn ForwardHandler>,
-    api: Api,
-    statistics: JoinHandle<()>,
+    tasks: Mutex<Vec<JoinHandle<io::Result<()>>>>,
+    gates: Arc<Gates>,
+    /// The task that ends the streams of copies that stop serving.
+    watcher: JoinHandle<()>,
+    shared: SharedParts,
     supervisor: Supervisor,
 }
 
-/// The servers of a region that is still starting.
-#[derive(Debug)]
-pub struct StartingServers {
-    handles: [ServerHandle; 2],
-    tasks: [JoinHandle<io::Result<()>>; 2],
-    gate: StartupGate,
-    access: Arc<Access>,
-    connections: [Arc<Connections>; 2],
-    admin_address: SocketAddr,
-    supervisor: Supervisor,
-}
+impl Servers {
+    /// Starts the servers on their own threads, with the settings of `default`. It needs a tokio runtime.
+    pub fn open(process: &Process, settings: &Settings, listeners: Listeners) -> io::Result<Self> {
+        let budget = FileBudget::for_process(settings)?;
+        let connections_max = [budget.api, budget.admin];
+        let gates = Arc::new(Gates::new(process, settings, Relays::new(connections_max)));
+        let Listeners { api, admin, redis } = listeners;
+        let shared = SharedParts {
+            gates: Arc::downgrade(&gates),
+            access: Arc::new(Access::new(settings)?),
+            connections: connections_max.map(Connections::new),
+            admin_address: admin.local_addr()?,
+            traces: Arc::new(Traces::start(settings)),
+        };
+        let [api_connections, admin_connections] = &shared.connections;
+        let http = &settings.http;
+        let servers = [
+            server(api, redis, &gates, ListenerKind::Api, http, budget.workers, api_connections)?,
+            server(admin, Vec::new(), &gates, ListenerKind::Admin, http, 1, admin_connections)?,
+        ];
+        let handles = servers.each_ref().map(Server::handle);
+        let supervisor = Supervisor::default();
+        let tasks = servers.map(|server| tokio::spawn(supervisor.essential("HTTP server", server)));
+        let watcher = Arc::clone(&gates).end_streams_of_former_copies();
+        let watcher = tokio::spawn(supervisor.essential("gate", watcher));
+        Ok(Self { handles, tasks: Mutex::new(tasks.into()), gates, watcher, shared, supervisor })
+    }
 
-/// Starts the servers on their own threads, before the region runs.
-///
-/// It must be called within a tokio runtime. The servers ignore signals, so the caller must stop them.
-pub fn open(settings: &Settings, tls: &Tls, listeners: Listeners) -> io::Result<StartingServers> {
-    let FileBudget { workers, api, admin } = FileBudget::for_process(settings)?;
-    let connections = [api, admin].map(Connections::new);
-    let gate = StartupGate::new(settings, tls);
-    let access = Arc::new(Access::new(settings)?);
-    let [api_connections, admin_connections] = connections.each_ref();
-    let admin_address = listeners.admin.local_addr()?;
-    let servers = [
-        server(
-            listeners.api,
-            listeners.redis,
-            &gate,
-            ListenerKind::Api,
-            &settings.http,
-            workers,
-            api_connections,
-        )?,
-        server(
-            listeners.admin,
-            None,
-            &gate,
-            ListenerKind::Admin,
-            &settings.http,
-            1,
-            admin_connections,
-        )?,
-    ];
-    let handles = servers.each_ref().map(Server::handle);
-    let supervisor = Supervisor::default();
-    let tasks = servers.map(|server| tokio::spawn(supervisor.essential("HTTP server", server)));
-    Ok(StartingServers { handles, tasks, gate, access, connections, admin_address, supervisor })
-}
+    /// Opens the gate of the space that runs on `settings`. A space in a database has `nodes`.
+    ///
+    /// The gate of `default` opens only once, and never closes.
+    pub fn gate(&self, settings: &Settings, nodes: Option<Arc<Nodes>>) -> SpaceGate {
+        let relays = Arc::clone(&self.gates.relays);
+        let relay = nodes.map(|nodes| Relay { own: nodes.own(), nodes, relays });
+        let gate = Arc::new(Gate::new(settings, relay));
+        self.gates.open(&gate);
+        SpaceGate { gate, shared: self.shared.clone() }
+    }
 
-/// Starts the servers for a running region.
-pub fn serve(region: Region, listeners: Listeners) -> io::Result<RunningServers> {
-    open(region.settings(), region.tls(), listeners)?.serve(region, Vec::new(), None)
-}
+    /// Waits until a server or one of their essential tasks ends, and returns its name.
+    pub async fn failed(&self) -> &'static str {
+        self.supervisor.failed().await
+    }
 
-impl StartingServers {
-    /// Stops the servers if the region will not start.
-    pub async fn stop(self) {
+    /// Returns the metrics that `GET /metrics` would show now.
+    pub fn metrics(&self) -> Page {
+        self.gates.scrape(self.shared.access.jwks())
+    }
+
+    /// Stops the servers at once, if the region will not start.
+    pub async fn abort(&self) {
+        self.watcher.abort();
         for handle in &self.handles {
             handle.stop(false).await;
         }
     }
 
-    /// Serves `region` from now on, through REST, `mounts` and `redis`. It keeps `redis` even without its listener.
-    pub fn serve(
-        self,
-        region: Region,
-        mounts: Vec<Box<dyn Mount>>,
-        redis: Option<Arc<dyn SocketService>>,
-    ) -> io::Result<RunningServers> {
-        let Self { handles, tasks, gate, access, connections, admin_address, supervisor } = self;
-        let api = Api::new(region, None, access, connections, admin_address, mounts, redis);
-        let forward_handler: Arc<dyn ForwardHandler> = Arc::new(api.clone());
-        api.cx().region.set_forward_handler(&forward_handler);
-        gate.open(Service::Region(api.clone()));
-        let statistics =
-            tokio::spawn(supervisor.essential("statistics", api.clone().gather_statistics()));
-        Ok(RunningServers {
-            handles,
-            tasks,
-            _forward_handler: forward_handler,
-            api,
-            statistics,
-            supervisor,
-        })
+    /// Stops accepting connections, ends all streams, finishes running requests and flushes their traces.
+    pub async fn stop(&self) -> io::Result<()> {
+        self.watcher.abort();
+        self.gates.relays.is_stopping.send_replace(true);
+        for api in self.gates.all().iter().filter_map(|gate| gate.api.load_full()) {
+            api.end_streams();
+        }
+        for handle in &self.handles {
+            handle.stop(true).await;
+        }
+        for task in self.tasks.lock().await.drain(..) {
+            task.await.map_err(io::Error::other)??;
+        }
+        if timeout(FLUSH_TIMEOUT, self.shared.traces.flush()).await.is_err() {
+            tracing::warn!("timed out sending the last traces");
+        }
+        Ok(())
     }
 }
 
@@ -162,49 +159,17 @@ pub fn serve_witness(
     settings: &Settings,
     listener: TcpListener,
 ) -> io::Result<Server> {
-    let gate = StartupGate::new(settings, witness.tls());
-    gate.open(Service::Witness(witness));
+    let process = Process::new(settings, witness.tls().clone());
+    let mut gates = Gates::new(&process, settings, Relays::new([0, 0]));
+    gates.witness = Some(witness);
     let connections = Connections::new(WITNESS_CONNECTIONS_MAX);
-    server(listener, None, &gate, ListenerKind::Admin, &settings.http, 1, &connections)
-}
-
-impl RunningServers {
-    /// Waits until a server or one of their essential tasks ends, and returns its name.
-    pub async fn failed(&self) -> &'static str {
-        self.supervisor.failed().await
-    }
-
-    /// Returns the metrics that `GET /metrics` would show now.
-    pub fn metrics(&self) -> Page {
-        self.api.scrape()
-    }
-
-    /// Stops accepting connections, finishes running requests and flushes their traces.
-    pub async fn stop(self) -> io::Result<()> {
-        self.statistics.abort();
-        self.api.console().stop();
-        self.api.streams().stop();
-        finish(&self.handles, self.tasks).await?;
-        flush_traces(&self.api).await;
-        Ok(())
-    }
-}
-
-async fn finish(
-    handles: &[ServerHandle],
-    tasks: [JoinHandle<io::Result<()>>; 2],
-) -> io::Result<()> {
-    for handle in handles {
-        handle.stop(true).await;
-    }
-    for task in tasks {
-        task.await.map_err(io::Error::other)??;
-    }
-    Ok(())
-}
-
-async fn flush_traces(api: &Api) {
-    if timeout(FLUSH_TIMEOUT, api.cx().tracer.flush()).await.is_err() {
-        tracing::warn!("timed out sending the last traces");
-    }
+    server(
+        listener,
+        Vec::new(),
+        &Arc::new(gates),
+        ListenerKind::Admin,
+        &settings.http,
+        1,
+        &connections,
+    )
 }

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::task::yield_now;
 use tombolo_actors::memory::Purpose;
 use tombolo_actors::{NewToken, Process, Region};
-use tombolo_api::Listeners;
+use tombolo_api::{Listeners, Servers};
 use tombolo_causality::RegionId;
 use tombolo_couch::{Couch, CouchMetrics};
 use tombolo_functions::QuickJs;
@@ -59,12 +59,14 @@ async fn with_settings(change: fn(&mut Settings), test: impl AsyncFnOnce(&Db)) {
     let api = TcpListener::bind("127.0.0.1:0").unwrap();
     let admin = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = api.local_addr().unwrap();
-    let gate = tombolo_api::open(&settings, &tls, Listeners { api, admin, redis: None }).unwrap();
-    let region =
-        Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)).await.unwrap();
+    let process = Process::new(&settings, tls);
+    let servers =
+        Servers::open(&process, &settings, Listeners { api, admin, redis: Vec::new() }).unwrap();
+    let gate = servers.gate(&settings, None);
+    let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
     let couch = Couch::new(&region.restricted());
     let metrics = Arc::clone(&couch.metrics);
-    let servers = gate.serve(region.clone(), vec![Box::new(couch)], None).unwrap();
+    let _served = gate.serve(region.clone(), vec![Box::new(couch)], None);
     let db = Db { address, region, metrics, token: secret.reveal() };
     assert_eq!(db.send("PUT /", 0, "").await.status, 201);
     test(&db).await;

@@ -17,11 +17,10 @@ use tokio::time::{advance, pause, resume};
 use tombolo_actors::Region;
 use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::{Admission, Socket, SocketService};
-use tombolo_api::{Listeners, RunningServers, open};
+use tombolo_api::{Listeners, ServedRegion, Servers};
 use tombolo_redis::Redis;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::RealDisk;
-use tombolo_tls::Tls;
 
 /// The size of the kernel's buffers, which must not take a whole reply.
 const SOCKET_BYTES: u32 = 4 << 10;
@@ -45,7 +44,8 @@ impl SocketService for WatchedRedis {
 
 struct TestServer {
     region: Region,
-    servers: RunningServers,
+    servers: Servers,
+    _served: ServedRegion,
     service: Arc<WatchedRedis>,
     address: SocketAddr,
     _directory: TempDir,
@@ -63,16 +63,17 @@ impl TestServer {
         socket.set_send_buffer_size(SOCKET_BYTES).unwrap();
         socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
         let address = socket.local_addr().unwrap();
-        let redis = Some(socket.listen(8).unwrap().into_std().unwrap());
+        let redis = vec![(settings.space_name(), socket.listen(8).unwrap().into_std().unwrap())];
         let [api, admin] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let tls = Tls::load(&settings).unwrap();
-        let starting = open(&settings, &tls, Listeners { api, admin, redis }).unwrap();
+        let listeners = Listeners { api, admin, redis };
         let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
         let region = Region::start_on(disk, settings).await.unwrap();
         let redis = Redis::start(&region.restricted());
         let service = Arc::new(WatchedRedis { redis, worker: OnceLock::new(), closed: 0.into() });
-        let servers = starting.serve(region.clone(), Vec::new(), Some(service.clone())).unwrap();
-        Self { region, servers, service, address, _directory: directory }
+        let servers = Servers::open(region.process(), region.settings(), listeners).unwrap();
+        let gate = servers.gate(region.settings(), None);
+        let serving = gate.serve(region.clone(), Vec::new(), Some(service.clone()));
+        Self { region, servers, _served: serving, service, address, _directory: directory }
     }
 
     async fn connect(&self) -> TcpStream {

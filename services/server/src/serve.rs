@@ -18,7 +18,7 @@ use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use tokio::time::{sleep, timeout};
 use tombolo_actors::{Impairment, Process, Region, StartError, Witness};
 use tombolo_api::mount::{Mount, SocketService};
-use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
+use tombolo_api::{Listeners, Servers, UNAUTHENTICATED_DIVISOR};
 use tombolo_couch::Couch;
 use tombolo_functions::QuickJs;
 use tombolo_redis::Redis;
@@ -130,10 +130,11 @@ async fn serve(
         return witness(bind("admin", settings.listen.admin)?, (settings, tls), signals).await;
     }
     let backups = Schedule::new(&settings)?;
+    let redis = settings.listen.redis.map(|address| bind("redis", address)).transpose()?;
     let listeners = Listeners {
         api: bind("api", settings.listen.api)?,
         admin: bind("admin", settings.listen.admin)?,
-        redis: settings.listen.redis.map(|address| bind("redis", address)).transpose()?,
+        redis: redis.map(|listener| (settings.space_name(), listener)).into_iter().collect(),
     };
     if settings.storage.url.is_some() {
         let node = node::run((settings, tls), listeners, (backups.clone(), pages), signals);
@@ -143,18 +144,21 @@ async fn serve(
     }
     let api = url(settings.tls.api, listeners.api.local_addr()?);
     let admin = url(settings.tls.admin, listeners.admin.local_addr()?);
-    let redis = redis_field(listeners.redis.as_ref().map(TcpListener::local_addr).transpose()?);
+    let redis =
+        redis_field(listeners.redis.first().map(|(_, redis)| redis.local_addr()).transpose()?);
     let directory = settings.region.data_dir.clone();
-    let gate = tombolo_api::open(&settings, &tls, listeners)?;
+    let process = Process::new(&settings, tls);
+    let server = Servers::open(&process, &settings, listeners)?;
+    let gate = server.gate(&settings, None);
     let started = tokio::select! {
-        started = Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)) => Some(started),
+        started = Region::start(process, settings, Arc::new(QuickJs)) => Some(started),
         () = signals.next() => None,
     };
     let region = match started {
         Some(Ok(region)) => region.with_text(Arc::new(tombolo_text::Yrs)),
         ended => {
             // Stop the listeners first, so that the error is the last line printed.
-            gate.stop().await;
+            server.abort().await;
             return match ended {
                 Some(Err(error)) => Err(with_advice(error, &directory)),
                 _ => Ok(()),
@@ -162,7 +166,7 @@ async fn serve(
         }
     };
     let (mounts, service) = mounts(&region, pages);
-    let server = gate.serve(region.clone(), mounts, service)?;
+    let served = gate.serve(region.clone(), mounts, service);
     announce(&format!(
         "{} {READY} api={api} admin={admin} replication={}{redis} pid={}",
         region.name(),
@@ -173,6 +177,7 @@ async fn serve(
         () = signals.next() => None,
         part = region.failed() => Some(part),
         part = server.failed() => Some(part),
+        () = served.gather_statistics() => Some("statistics"),
         never = backups.run(&region) => match never {},
     };
     systemd::stopping();

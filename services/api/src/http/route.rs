@@ -21,6 +21,9 @@ pub(crate) use self::table::Route;
 use self::template::PathValues;
 pub(crate) use self::template::Variable;
 
+/// This and the name of a space may precede any path. The router sees the path without them.
+pub(crate) const SPACES: &str = "/spaces/";
+
 /// The longest path. An item's path with the longest, fully escaped key needs a quarter of it.
 pub(crate) const PATH_BYTES_MAX: usize = 8_192;
 

@@ -47,12 +47,14 @@ impl Upstreams {
         upstreams
     }
 
-    /// Returns a connection that `holder` has not closed.
+    /// Returns a connection that `holder` has not closed. Those to the holders of other spaces stay.
     pub(crate) fn take(&self, holder: u64) -> Option<Upstream> {
         self.expire();
+        let mut idle = self.idle.borrow_mut();
         loop {
-            let (mut upstream, _) = self.idle.borrow_mut().pop()?;
-            if upstream.holder == holder && upstream.socket.read_u8().now_or_never().is_none() {
+            let newest = idle.iter().rposition(|(upstream, _)| upstream.holder == holder)?;
+            let (mut upstream, _) = idle.remove(newest);
+            if upstream.socket.read_u8().now_or_never().is_none() {
                 return Some(upstream);
             }
         }

@@ -128,6 +128,8 @@ impl Problem {
             Self::NotReady { .. } | Self::NodeNotReady { .. } => Code::NotReady,
             Self::Takeover | Self::Misrelayed | Self::HolderUnreachable { .. } => Code::Starting,
             Self::HolderUnanswered { .. } => Code::ForwardUnanswered,
+            Self::NoSuchSpace { .. } => Code::NoSuchSpace,
+            Self::SpaceUnavailable { .. } => Code::SpaceUnavailable,
             Self::Stopping => Code::Stopping,
             Self::Verify(error) | Self::Resync(ResyncError::Verify(error)) => verify_code(*error),
             Self::Backup(error) => backup_code(error),

@@ -10,10 +10,11 @@ use tombolo_replication::Key;
 
 use crate::http::connections::Connections;
 use crate::http::reply::ResponseHeaders;
+use crate::http::route::SPACES;
 use crate::problem::Problem;
 use crate::request::body::BodyLimits;
 use crate::request::guarantees::WaitLimits;
-use crate::telemetry::traces::Tracer;
+use crate::telemetry::traces::{Tracer, Traces};
 
 /// The region, and the limits under which it is served.
 #[derive(Debug)]
@@ -21,6 +22,8 @@ pub(crate) struct ApiContext {
     pub(crate) region: Region,
     /// The region's nodes, if it is in a database.
     pub(crate) nodes: Option<Arc<Nodes>>,
+    /// The start of every path in this space, such as `/spaces/eu`. It is empty in `default`.
+    pub(crate) prefix: String,
     pub(crate) responses: ResponseHeaders,
     pub(crate) body_limits: BodyLimits,
     pub(crate) wait_limits: WaitLimits,
@@ -39,10 +42,13 @@ impl ApiContext {
         region: Region,
         nodes: Option<Arc<Nodes>>,
         connections: [Arc<Connections>; 2],
+        traces: &Traces,
     ) -> Self {
         let http = &region.settings().http;
         let shares = region.settings().memory_shares();
+        let prefix = region.settings().space.map(|space| format!("{SPACES}{}", space.name));
         Self {
+            prefix: prefix.unwrap_or_default(),
             responses: ResponseHeaders::new(region.name()),
             body_limits: BodyLimits {
                 bytes_max: http.value_bytes_max,
@@ -52,7 +58,7 @@ impl ApiContext {
             wait_limits: WaitLimits { wait_max: http.wait_max, timeout_max: http.timeout_max },
             connections,
             nodes,
-            tracer: Tracer::start(&region),
+            tracer: traces.tracer(&region),
             conflict_page_permits: ReadPermits::for_pages(shares),
             conflict_search_permits: ReadPermits::new(1),
             audit_permits: ReadPermits::new(1),

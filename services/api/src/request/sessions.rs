@@ -27,6 +27,23 @@ pub(crate) struct SessionCodec {
     empty: HeaderValue,
 }
 
+/// Copies the request's token, or the empty one of `codec`, into a response that touched no data.
+pub(crate) fn echo(
+    codec: Option<&SessionCodec>,
+    headers: &HeaderMap,
+    query: Query<'_>,
+    reply: &mut HttpResponse,
+) {
+    let in_query = || {
+        let token = query.get("session").ok().flatten()?;
+        HeaderValue::try_from(&*token).ok()
+    };
+    let sent = headers.get(&SESSION).cloned().or_else(in_query);
+    if let Some(token) = sent.or_else(|| Some(codec?.empty.clone())) {
+        reply.headers_mut().insert(SESSION.clone(), token);
+    }
+}
+
 impl SessionCodec {
     pub(crate) fn new(cluster: &ClusterSettings) -> Self {
         let key = SessionKey::derive(cluster.id.as_str(), cluster.session_secret.as_str());
@@ -66,16 +83,6 @@ impl SessionCodec {
     ) -> Option<String> {
         headers.get(&SESSION).filter(|list| list.as_bytes().contains(&b','))?;
         Some(encode_session(&self.key, session, || region.applied_everywhere()).ok()?.text)
-    }
-
-    /// Copies the request's token, or the empty one, into a response that touched no data.
-    pub(crate) fn echo(&self, headers: &HeaderMap, query: Query<'_>, reply: &mut HttpResponse) {
-        let in_query = || {
-            let token = query.get("session").ok().flatten()?;
-            HeaderValue::try_from(&*token).ok()
-        };
-        let token = headers.get(&SESSION).cloned().or_else(in_query);
-        reply.headers_mut().insert(SESSION.clone(), token.unwrap_or_else(|| self.empty.clone()));
     }
 
     /// Adds the client's token, unless the region that served the request has added one.

@@ -18,7 +18,7 @@ mod watch;
 use core::pin::pin;
 use std::borrow::Cow;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use actix_web::HttpResponse;
@@ -52,18 +52,22 @@ use crate::request::query::Query;
 use crate::request::sessions::SessionCodec;
 use crate::request::{ApiRequest, Source};
 use crate::server::cors::Cors;
+use crate::server::gates::Gates;
 use crate::server::unsent;
 use crate::telemetry::capacity::Capacity;
 use crate::telemetry::metrics::RequestMetrics;
 use crate::telemetry::series::Series;
-use crate::telemetry::traces::RequestSpan;
+use crate::telemetry::traces::{RequestSpan, Traces};
 
 /// The head of a client's request, in either version of HTTP.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestHead<'a> {
     pub(crate) connection: &'a ClientConnection,
     pub(crate) method: &'a Method,
+    /// The URI without the prefix of a space.
     pub(crate) uri: &'a Uri,
+    /// The URI with that prefix, which a relay passes on.
+    pub(crate) sent_uri: &'a Uri,
     pub(crate) headers: &'a HeaderMap,
 }
 
@@ -75,7 +79,7 @@ impl<'a> RequestHead<'a> {
         guard: &'a Guard,
         trace: Option<&'a RequestSpan<'a>>,
     ) -> ApiRequest<'a> {
-        let Self { connection, method, uri, headers } = self;
+        let Self { connection, method, uri, headers, .. } = self;
         ApiRequest {
             source: Source::Client(connection),
             listener: connection.listener,
@@ -103,6 +107,16 @@ struct RoutedCall {
     rule: Rule,
 }
 
+/// The parts of the servers that outlive a region.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedParts {
+    pub(super) gates: Weak<Gates>,
+    pub(super) access: Arc<Access>,
+    pub(super) connections: [Arc<Connections>; 2],
+    pub(super) admin_address: SocketAddr,
+    pub(super) traces: Arc<Traces>,
+}
+
 /// The REST API of one region. Cloning shares it.
 #[derive(Clone, Debug)]
 pub(crate) struct Api(Arc<ApiState>);
@@ -110,6 +124,7 @@ pub(crate) struct Api(Arc<ApiState>);
 #[derive(Debug)]
 struct ApiState {
     cx: ApiContext,
+    gates: Weak<Gates>,
     access: Arc<Access>,
     streams: FeedStreams,
     console: ConsoleMount,
@@ -130,9 +145,7 @@ impl Api {
     pub(crate) fn new(
         region: Region,
         nodes: Option<Arc<Nodes>>,
-        access: Arc<Access>,
-        connections: [Arc<Connections>; 2],
-        admin_address: SocketAddr,
+        SharedParts { gates, access, connections, admin_address, traces }: SharedParts,
         mounts: Vec<Box<dyn Mount>>,
         redis: Option<Arc<dyn SocketService>>,
     ) -> Self {
@@ -156,14 +169,15 @@ impl Api {
             redis,
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
             admin_address,
-            cx: ApiContext::new(region, nodes, connections),
+            gates,
+            cx: ApiContext::new(region, nodes, connections, &traces),
         }))
     }
 
     /// Answers an HTTP request, and records its metrics and its span.
     pub(crate) async fn answer(&self, head: RequestHead<'_>, payload: Payload) -> HttpResponse {
         let began = Instant::now();
-        let RequestHead { connection, method, uri, headers } = head;
+        let RequestHead { connection, method, uri, headers, .. } = head;
         let cx = self.cx();
         let listener = connection.listener;
         let path = MatchedPath::parse(uri.path(), listener);
@@ -293,8 +307,10 @@ impl Api {
         region.settings().admin.url.or_derived(address, self.0.admin_address, tls)
     }
 
-    pub(crate) fn console(&self) -> &ConsoleMount {
-        &self.0.console
+    /// Ends the streams, sockets and waiting requests, also those of the console.
+    pub(crate) fn end_streams(&self) {
+        self.0.console.stop();
+        self.0.streams.stop();
     }
 
     pub(crate) fn streams(&self) -> &FeedStreams {

@@ -23,7 +23,7 @@ const STALL_BUFFER_BYTES: usize = 128 << 10;
 
 /// The memory of one connection.
 pub(super) struct ConnectionMemory {
-    /// Returns the current budget. A connection may be older than its region.
+    /// Returns the budget of the process. Most connections never need it.
     budget: Box<dyn Fn() -> MemoryBudget>,
     used_bytes: Cell<usize>,
     reservation: RefCell<Option<Reservation>>,

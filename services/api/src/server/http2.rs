@@ -29,9 +29,9 @@ use self::heads::Received;
 use self::memory::{Chunk, StreamMemory, StreamTables};
 use super::api::RequestHead;
 use super::connection_memory::ConnectionMemory;
+use super::gates::Gates;
 use super::listener::HEAD_TIMEOUT;
 use super::paced::Paced;
-use super::startup_gate::StartupGate;
 use crate::http::connections::ClientConnection;
 
 /// The most concurrent requests of one connection.
@@ -61,7 +61,7 @@ pub(super) struct Timeouts {
 /// Serves requests until the client leaves, or idles, or the server is `stopping`. Running requests then finish.
 pub(super) async fn serve(
     stream: Box<TlsStream>,
-    gate: &StartupGate,
+    gates: &Gates,
     connection: &ClientConnection,
     memory: &Rc<ConnectionMemory>,
     timeouts: Timeouts,
@@ -93,7 +93,7 @@ pub(super) async fn serve(
                 match memory::admit(memory, &mut window, &request) {
                     Ok(held) => {
                         let stall = timeouts.stall;
-                        let task = answer(gate, connection, memory, held, request, respond, stall);
+                        let task = answer(gates, connection, memory, held, request, respond, stall);
                         debug_assert!(size_of_val(&task) < memory::STREAM_BYTES);
                         running.push(task);
                     }
@@ -121,7 +121,7 @@ pub(super) async fn serve(
 }
 
 async fn answer(
-    gate: &StartupGate,
+    gates: &Gates,
     connection: &ClientConnection,
     memory: &Rc<ConnectionMemory>,
     _held: StreamMemory,
@@ -138,10 +138,11 @@ async fn answer(
         }
     };
     drop(head);
-    let head = RequestHead { connection, method: &method, uri: &uri, headers: &headers };
+    let head =
+        RequestHead { connection, method: &method, uri: &uri, sent_uri: &uri, headers: &headers };
     let reply = tokio::select! {
         biased;
-        reply = gate.answer(head, payload(body)) => reply,
+        reply = gates.answer(head, payload(body)) => reply,
         _ = poll_fn(|task| respond.poll_reset(task)) => return,
     };
     if let Err(error) = send(reply, &method, &mut respond, memory, stall).await {

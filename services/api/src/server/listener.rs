@@ -24,15 +24,16 @@ use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio_util::either::Either;
 use tombolo_actors::memory::SMALL_BYTES;
+use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Http, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError, TlsStream};
 
 use super::api::RequestHead;
 use super::client::{ClientStream, Timeouts};
 use super::connection_memory::ConnectionMemory;
+use super::gates::Gates;
 use super::paced::Paced;
 use super::pipelining::Progress;
-use super::startup_gate::StartupGate;
 use super::{half_close, http2, redis};
 use crate::http::connections::{ClientConnection, Connections};
 use crate::http::route::ListenerKind;
@@ -52,8 +53,8 @@ type Http1Stream = ClientStream<Paced<Socket>, Rc<ClientConnection>>;
 /// Returns the server of one listener. Its workers also serve `redis`, within the same connection limit.
 pub(super) fn server(
     listener: TcpListener,
-    redis: Option<TcpListener>,
-    gate: &StartupGate,
+    redis: Vec<(SpaceName, TcpListener)>,
+    gates: &Arc<Gates>,
     kind: ListenerKind,
     http: &Http,
     workers: usize,
@@ -68,12 +69,12 @@ pub(super) fn server(
         .shutdown_timeout(STOP_TIMEOUT_S)
         .disable_signals();
     let signal = builder.graceful_shutdown_signal();
-    let gate = gate.clone();
+    let gates = gates.clone();
     let connections = Arc::clone(connections);
     let keep_alive = http.keep_alive;
     let stall_timeout = http.stall_timeout;
-    if let Some(listener) = redis {
-        builder = add_redis(builder, listener, &gate, &connections, stall_timeout)?;
+    for (space, listener) in redis {
+        builder = add_redis(builder, space, listener, &gates, &connections, stall_timeout)?;
     }
     let service = move || {
         tombolo_storage::name_thread(match kind {
@@ -81,16 +82,16 @@ pub(super) fn server(
             ListenerKind::Admin => "admin",
         });
         // Each worker keeps its own reference count.
-        let gate = Rc::new(gate.clone());
+        let gates = Rc::new(gates.clone());
         let connections = Arc::clone(&connections);
         let signal = signal.clone();
         let stopping = move || {
             let signal = signal.clone();
             async move { signal.notified().await }
         };
-        let http1_gate = Rc::clone(&gate);
+        let http1_gates = Rc::clone(&gates);
         let app = App::new().default_service(web::to(move |request, payload| {
-            answer_http1(Rc::clone(&http1_gate), request, payload)
+            answer_http1(Rc::clone(&http1_gates), request, payload)
         }));
         let http1 = HttpService::build()
             .keep_alive(keep_alive)
@@ -104,7 +105,7 @@ pub(super) fn server(
             .h1(map_config(app.into_factory(), |()| AppConfig::default()));
         apply_fn_factory(shared(http1), move |stream: TcpStream, http1| {
             set_options(&stream, stall_timeout);
-            let gate = Rc::clone(&gate);
+            let gates = Rc::clone(&gates);
             let http1 = Rc::clone(http1);
             let stopping = stopping();
             let from = stream.peer_addr().ok();
@@ -112,7 +113,7 @@ pub(super) fn server(
             async move {
                 // The handshake has counted and logged its failure.
                 let Ok(mut accepted) =
-                    gate.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
+                    gates.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
                 else {
                     return Ok::<_, DispatchError>(());
                 };
@@ -127,14 +128,14 @@ pub(super) fn server(
                     counted: RefCell::default(),
                     _open: open,
                 });
-                let memory_gate = Rc::clone(&gate);
-                let memory = ConnectionMemory::new(move || memory_gate.memory());
+                let memory_gates = Rc::clone(&gates);
+                let memory = ConnectionMemory::new(move || memory_gates.process.memory.clone());
                 let stream = match accepted {
                     Accepted::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(b"h2") => {
                         let timeouts = http2::Timeouts { idle: keep_alive, stall: stall_timeout };
                         Box::pin(http2::serve(
                             stream,
-                            &gate,
+                            &gates,
                             &connection,
                             &memory,
                             timeouts,
@@ -146,9 +147,9 @@ pub(super) fn server(
                     Accepted::Tls(stream) => Either::Right(stream),
                     Accepted::Plain(stream) => Either::Left(stream),
                 };
-                if !connection.is_tls && gate.tls().mode(kind.into()) == TlsMode::Required {
+                if !connection.is_tls && gates.tls().mode(kind.into()) == TlsMode::Required {
                     // The gate tells the client.
-                    gate.tls().record(kind.into(), from, &HandshakeError::PlainText);
+                    gates.tls().record(kind.into(), from, &HandshakeError::PlainText);
                 }
                 let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
                 let stream = ClientStream::new(
@@ -166,21 +167,22 @@ pub(super) fn server(
 
 fn add_redis(
     builder: ServerBuilder,
+    space: SpaceName,
     listener: TcpListener,
-    gate: &StartupGate,
+    gates: &Arc<Gates>,
     connections: &Arc<Connections>,
     stall_timeout: Duration,
 ) -> io::Result<ServerBuilder> {
     listen(&listener, BACKLOG_MAX)?;
-    let gate = gate.clone();
+    let gates = gates.clone();
     let connections = Arc::clone(connections);
     let serve = move |stream: TcpStream| {
         set_options(&stream, stall_timeout);
-        let gate = gate.clone();
+        let gates = gates.clone();
         let open = connections.open();
         async move {
             let _open = open;
-            Box::pin(redis::serve(&gate, stream)).await
+            Box::pin(redis::serve(&gates, space, stream)).await
         }
     };
     builder.listen("redis", listener, move || fn_service(serve.clone()))
@@ -216,8 +218,9 @@ where
     })
 }
 
+#[expect(clippy::redundant_allocation, reason = "each worker keeps its own reference count")]
 async fn answer_http1(
-    gate: Rc<StartupGate>,
+    gates: Rc<Arc<Gates>>,
     request: HttpRequest,
     payload: web::Payload,
 ) -> HttpResponse {
@@ -229,9 +232,10 @@ async fn answer_http1(
         connection,
         method: request.method(),
         uri: request.uri(),
+        sent_uri: request.uri(),
         headers: request.headers(),
     };
-    let mut reply = gate.answer(head, payload.into_inner()).await;
+    let mut reply = gates.answer(head, payload.into_inner()).await;
     progress.answered.set(progress.answered.get() + 1);
     if reply.status() == StatusCode::SWITCHING_PROTOCOLS {
         progress.is_upgraded.set(true);

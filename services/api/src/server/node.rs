@@ -1,130 +1,127 @@
-//! The servers of a node stay bound while its region comes and goes with the lease.
+//! A node without the lease answers some reads as a follower, and relays the rest to the holder.
+//!
+//! A follower's own answer counts only if it is a success. The holder decides every error, because the follower
+//! may lack a new token, table or item.
 
-mod exchange;
-mod gate;
-mod relay;
+pub(super) mod exchange;
+pub(super) mod relay;
 
-use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use arc_swap::ArcSwapOption;
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
-use tombolo_actors::{ForwardHandler, Nodes, Region};
+use actix_web::HttpResponse;
+use actix_web::dev::Payload;
+use tokio::net::TcpStream;
+use tombolo_actors::SubmitError;
+use tombolo_tls::Tls;
 
-pub(super) use self::gate::NodeGate;
-pub(super) use self::relay::RELAY;
-use self::relay::Relay;
-use super::api::Api;
-use super::startup_gate::Service;
-use super::{StartingServers, finish, flush_traces};
-use crate::http::connections::Connections;
-use crate::mount::{Mount, SocketService};
+use self::exchange::content_length;
+use self::relay::{RELAY, Relay};
+use super::api::{Api, RequestHead};
+use super::redis;
+use crate::http::route::{MatchedPath, Property, Route, Verb};
+use crate::problem::Problem;
+use crate::request::body::{self, BodyLimits};
 
 /// The time for running requests when a node stops. The lease is not released before.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// The largest body of a read that a follower answers. It keeps a copy for the holder.
+const LOCAL_BODY_BYTES_MAX: usize = 64 << 10;
 
-/// The running servers of a node. Without a region they relay to the holder.
-#[derive(Debug)]
-pub struct NodeServers {
-    servers: StartingServers,
-    gate: Arc<NodeGate>,
-}
-
-/// A region that gets the node's requests until this is dropped.
-#[derive(Debug)]
-pub struct ServedRegion {
-    api: Arc<Api>,
-    gate: Arc<NodeGate>,
-    /// Forwarded requests are answered while this lives.
-    _forward_handler: Arc<dyn ForwardHandler>,
-}
-
-impl NodeServers {
-    /// Makes `servers` those of a node.
-    pub fn new(servers: StartingServers, nodes: Arc<Nodes>) -> Self {
-        let connections = servers.connections.each_ref().map(|it| Connections::new(it.limit));
-        let relay =
-            Relay { own: nodes.own(), nodes, connections, is_stopping: watch::Sender::new(false) };
-        let tls = servers.gate.tls().clone();
-        let gate = Arc::new(NodeGate {
-            api: ArcSwapOption::empty(),
-            is_starting: AtomicBool::new(false),
-            relay,
-            tls,
-        });
-        servers.gate.open(Service::Node(Arc::clone(&gate)));
-        Self { servers, gate }
-    }
-
-    /// Serves `region`, which holds the lease or follows its holder. No other region may be served.
-    pub fn serve(
+impl Relay {
+    /// Answers a request, or returns the reason why no node does.
+    pub(super) async fn answer(
         &self,
-        region: Region,
-        mounts: Vec<Box<dyn Mount>>,
-        redis: Option<Arc<dyn SocketService>>,
-    ) -> ServedRegion {
-        let StartingServers { access, connections, admin_address, .. } = &self.servers;
-        access.change_role();
-        let nodes = Some(Arc::clone(&self.gate.relay.nodes));
-        let api = Arc::new(Api::new(
-            region,
-            nodes,
-            Arc::clone(access),
-            connections.clone(),
-            *admin_address,
-            mounts,
-            redis,
-        ));
-        let forward_handler: Arc<dyn ForwardHandler> = Arc::new(Api::clone(&api));
-        api.cx().region.set_forward_handler(&forward_handler);
-        self.gate.api.store(Some(Arc::clone(&api)));
-        ServedRegion { api, gate: Arc::clone(&self.gate), _forward_handler: forward_handler }
-    }
-
-    /// Tells the servers whether this node has taken the lease and is starting the region.
-    pub fn set_starting(&self, is_starting: bool) {
-        self.gate.is_starting.store(is_starting, Ordering::SeqCst);
-    }
-
-    /// Waits until a server ends, and returns its name.
-    pub async fn failed(&self) -> &'static str {
-        self.servers.supervisor.failed().await
-    }
-
-    /// Stops accepting connections, ends relayed streams and finishes running requests.
-    pub async fn stop(self) -> io::Result<()> {
-        self.gate.relay.is_stopping.send_replace(true);
-        finish(&self.servers.handles, self.servers.tasks).await
-    }
-}
-
-impl ServedRegion {
-    /// Samples the series and records events, until the future is dropped.
-    pub async fn gather_statistics(&self) {
-        Api::clone(&self.api).gather_statistics().await;
-    }
-
-    /// Takes no more requests, waits briefly for running ones, and stops the region.
-    pub async fn stop(self) {
-        let api = Arc::clone(&self.api);
-        let deadline = Instant::now() + DRAIN_TIMEOUT;
-        drop(self);
-        while Arc::strong_count(&api) > 1 && Instant::now() < deadline {
-            sleep(DRAIN_TIMEOUT / 100).await;
+        follower: Option<Arc<Api>>,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> Result<HttpResponse, Problem> {
+        let nodes = &self.nodes;
+        let absent =
+            || nodes.outage().map_or(Problem::Takeover, |cause| SubmitError::from(cause).into());
+        let path = MatchedPath::parse(head.uri.path(), head.connection.listener);
+        let route = path.map(|path| path.route);
+        // These describe the process, so they are never relayed.
+        let is_own = route == Some(Route::Live)
+            || route == Some(Route::Metrics) && nodes.settings().space.is_none();
+        match follower {
+            _ if head.headers.contains_key(&RELAY) => Err(absent()),
+            Some(api) if is_own => Ok(api.answer(head, payload.take()).await),
+            None if is_own => Err(absent()),
+            api => {
+                let answered = self.answer_without_lease(api, path, head, payload).await;
+                answered.inspect_err(|_| nodes.metrics.failed.inc())
+            }
         }
-        api.cx().region.stop().await;
-        flush_traces(&api).await;
+    }
+
+    /// Relays the bytes of a Redis client.
+    pub(super) async fn serve_redis(&self, tls: &Tls, stream: TcpStream) -> io::Result<()> {
+        let mut is_stopping = self.relays.is_stopping.subscribe();
+        tokio::select! {
+            ended = self.relay_redis(tls, stream) => ended,
+            _ = is_stopping.wait_for(|it| *it) => Ok(()),
+        }
+    }
+
+    async fn relay_redis(&self, tls: &Tls, stream: TcpStream) -> io::Result<()> {
+        let nodes = &self.nodes;
+        let [connections, _] = &self.relays.connections;
+        let open = connections.try_open();
+        let holder = match open {
+            Some(_) => nodes.connect_to_holder(|node| node.redis.as_deref()).await,
+            None => Err(io::Error::other("too many connections")),
+        };
+        match holder {
+            Ok(holder) => nodes.relay(stream, holder).await,
+            Err(cause) => {
+                nodes.metrics.failed.inc();
+                let cause = nodes.outage().map_or(cause.to_string(), |outage| outage.to_string());
+                let error = format!("TRYAGAIN This node cannot relay the connection: {cause}");
+                redis::answer(tls, stream, Err(&error)).await
+            }
+        }
+    }
+
+    async fn answer_without_lease(
+        &self,
+        follower: Option<Arc<Api>>,
+        path: Option<MatchedPath<'_>>,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> Result<HttpResponse, Problem> {
+        let nodes = &self.nodes;
+        if let Some(api) = follower.filter(|_| is_local(path, head, payload)) {
+            let mut copy = Payload::None;
+            if !matches!(payload, Payload::None) {
+                let limits = BodyLimits { bytes_max: LOCAL_BODY_BYTES_MAX, ..api.cx().body_limits };
+                let body = body::read(head.headers, payload, limits).await?;
+                (*payload, copy) = (body.clone().into(), body.into());
+            }
+            if let Some(reply) = api.answer_as_follower(head, path, copy).await {
+                nodes.metrics.local_reads.inc();
+                *payload = Payload::None;
+                return Ok(reply);
+            }
+        }
+        if let Some(cause) = nodes.outage() {
+            return Err(SubmitError::from(cause).into());
+        }
+        self.pass_on(head, payload).await.inspect(|_| nodes.metrics.relayed.inc())
     }
 }
 
-impl Drop for ServedRegion {
-    fn drop(&mut self) {
-        self.gate.api.store(None);
-        self.gate.relay.nodes.set_serves_reads(false);
-        self.api.console().stop();
-        self.api.streams().stop();
+/// Returns true if a follower tries to answer the request.
+fn is_local(path: Option<MatchedPath<'_>>, head: RequestHead<'_>, payload: &Payload) -> bool {
+    let Some(path) = path.filter(|path| path.route.has(Property::FollowersRead)) else {
+        return false;
+    };
+    match Verb::from_method(head.method).filter(|verb| path.route.rule(*verb).is_some()) {
+        Some(Verb::Get) => matches!(payload, Payload::None),
+        Some(verb) if path.route.is_read(verb) => {
+            content_length(head.headers).is_some_and(|bytes| bytes <= LOCAL_BODY_BYTES_MAX as u64)
+        }
+        _ => false,
     }
 }

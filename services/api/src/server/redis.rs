@@ -1,4 +1,4 @@
-//! The Redis listener gives each connection to the region's socket service, or relays it to the holder.
+//! A Redis listener gives each connection to its space's socket service, or relays it to the holder.
 //!
 //! It reads no command. A connection that nothing can serve gets one error and is closed.
 
@@ -9,15 +9,16 @@ use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
 use tokio::io::{AsyncWriteExt as _, copy, sink};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tombolo_actors::SubmitError;
+use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError, Tls};
 
 use super::api::Api;
+use super::gates::Gates;
 use super::listener::HEAD_TIMEOUT;
-use super::startup_gate::{Service, StartupGate};
 use crate::mount::Socket;
-
-pub(super) const LOADING: &str = "LOADING The region is starting";
+use crate::problem::Problem;
 
 /// The idle time after which the kernel checks that the client still exists.
 const KEEPALIVE: Duration = Duration::from_mins(1);
@@ -25,14 +26,20 @@ const KEEPALIVE: Duration = Duration::from_mins(1);
 const LINGER: Duration = Duration::from_secs(1);
 
 /// Serves one connection until it ends.
-pub(super) async fn serve(gate: &StartupGate, stream: TcpStream) -> io::Result<()> {
+pub(super) async fn serve(gates: &Gates, space: SpaceName, stream: TcpStream) -> io::Result<()> {
     set_socket_keepalive(&stream, true)?;
     set_tcp_keepidle(&stream, KEEPALIVE)?;
-    match gate.service() {
-        Some(Service::Region(api)) => answer(gate.tls(), stream, Ok(api)).await,
-        Some(Service::Node(node)) => node.serve_redis(stream).await,
-        Some(Service::Witness(_)) | None => answer(gate.tls(), stream, Err(LOADING)).await,
-    }
+    gates.serve_redis(space, stream).await
+}
+
+/// Tells the client why no region serves it.
+pub(super) async fn refuse(tls: &Tls, stream: TcpStream, problem: &Problem) -> io::Result<()> {
+    let error = match problem {
+        Problem::Submit(SubmitError::Starting) => "LOADING The region is starting".to_owned(),
+        _ if problem.entry().is_retryable() => format!("TRYAGAIN {problem}"),
+        _ => format!("ERR {problem}"),
+    };
+    answer(tls, stream, Err(&error)).await
 }
 
 /// Performs any TLS handshake. Then `api` serves the client, or the client gets the error.
@@ -62,6 +69,7 @@ pub(super) async fn answer(
     match api {
         Ok(api) => api.serve_socket(socket, from).await,
         Err(error) => {
+            let error = error.replace(['\r', '\n'], " ");
             socket.write_all(format!("-{error}\r\n").as_bytes()).await?;
             socket.shutdown().await?;
             timeout(LINGER, copy(&mut socket, &mut sink())).await??;

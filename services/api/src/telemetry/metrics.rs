@@ -10,9 +10,7 @@ use core::sync::atomic::AtomicU64;
 
 use actix_web::HttpResponse;
 use actix_web::http::header::HeaderValue;
-use tombolo_actors::Nodes;
 use tombolo_actors::metrics::Page;
-use tombolo_bodies::region::JwksBody;
 use tombolo_tls::Tls;
 
 pub(crate) use self::requests::{ApplicationCounts, RequestMetrics};
@@ -27,15 +25,6 @@ pub static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
 /// Answers `GET /metrics` of a witness, which has only the metrics of its process.
 pub(crate) fn get_for_witness(tls: &Tls) -> HttpResponse {
     let mut page = Page::default();
-    catalog::security::report_process(tls, &mut page);
-    HttpResponse::Ok().content_type(CONTENT_TYPE).body(page.encode())
-}
-
-/// Answers `GET /metrics` of a node without the lease. Only the holder reports on the region.
-pub(crate) fn get_for_node(nodes: &Nodes, tls: &Tls, jwks: Option<JwksBody>) -> HttpResponse {
-    let mut page = Page::default();
-    catalog::security::report_jwks(jwks, &mut page);
-    catalog::nodes::report(Some(nodes), None, &mut page);
     catalog::security::report_process(tls, &mut page);
     HttpResponse::Ok().content_type(CONTENT_TYPE).body(page.encode())
 }

@@ -31,6 +31,7 @@ use opentelemetry::{Context, InstrumentationScope};
 use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider};
 use tombolo_actors::{Observer, Region};
 use tombolo_replication::read_router::Hop;
+use tombolo_settings::Settings;
 
 use self::config::Config;
 use self::environment::Environment;
@@ -42,31 +43,44 @@ pub(crate) use self::request::RequestSpan;
 pub(crate) use self::tally::TraceTally;
 use crate::http::route::{Route, Verb};
 
+/// The queue and the exporter of a process.
 #[derive(Debug, Default)]
-pub(crate) struct Tracer {
-    pipeline: Option<TraceExport>,
+pub(crate) struct Traces {
+    export: Option<TraceExport>,
     tally: Arc<TraceTally>,
 }
 
 #[derive(Debug)]
 struct TraceExport {
+    config: Config,
+    queue: SpanQueue,
+    /// Dropping it ends the retries of the exporter.
+    _running: Sender<Infallible>,
+}
+
+/// The source of one region's spans.
+#[derive(Debug)]
+pub(crate) struct Tracer {
+    pipeline: Option<SpanSources>,
+    tally: Arc<TraceTally>,
+}
+
+#[derive(Debug)]
+struct SpanSources {
     /// Samples the requests of clients.
     sampling: SdkTracer,
     /// Follows the parent's decision. Sampling a write again would break its trace and its links.
     following: SdkTracer,
     continues_traces: bool,
-    queue: SpanQueue,
     /// The region holds its observer only weakly.
     _replication: Arc<ReplicationSpans>,
-    /// Dropping it ends the retries of the exporter.
-    _running: Sender<Infallible>,
 }
 
-impl Tracer {
-    /// Starts tracing `region` if its settings or the environment name a collector.
-    pub(crate) fn start(region: &Region) -> Self {
+impl Traces {
+    /// Starts the exporter if the settings or the environment name a collector.
+    pub(crate) fn start(settings: &Settings) -> Self {
         let (config, warnings) =
-            Config::read(&region.settings().telemetry, region.name(), Environment::of_process());
+            Config::read(&settings.telemetry, settings.region.name, Environment::of_process());
         for (variable, reason) in warnings {
             tracing::warn!(variable, reason, "an environment variable is ignored");
         }
@@ -80,6 +94,16 @@ impl Tracer {
             }
         };
         let queue = SpanQueue::start(&config, exporter, Arc::clone(&tally));
+        Self { export: Some(TraceExport { config, queue, _running: running }), tally }
+    }
+
+    /// Starts tracing `region`.
+    pub(crate) fn tracer(&self, region: &Region) -> Tracer {
+        let tally = Arc::clone(&self.tally);
+        let Some(TraceExport { config, queue, .. }) = &self.export else {
+            return Tracer { pipeline: None, tally };
+        };
+        let queue = queue.in_space(region.settings().space.map(|space| space.name));
         let tracer = |sampler: Sampler| {
             let scope = InstrumentationScope::builder("tombolo");
             SdkTracerProvider::builder()
@@ -92,17 +116,26 @@ impl Tracer {
         let following = tracer(Sampler::ParentBased(Box::new(Sampler::AlwaysOn)));
         let replication = Arc::new(ReplicationSpans::new(following.clone(), Arc::clone(&tally)));
         region.set_observer(&(Arc::clone(&replication) as Arc<dyn Observer>));
-        let pipeline = TraceExport {
+        let pipeline = SpanSources {
             sampling: tracer(config.sampler.clone()),
             following,
             continues_traces: config.continues_traces,
-            queue,
             _replication: replication,
-            _running: running,
         };
-        Self { pipeline: Some(pipeline), tally }
+        Tracer { pipeline: Some(pipeline), tally }
     }
 
+    /// Waits until the spans that have ended are sent or dropped.
+    pub(crate) async fn flush(&self) {
+        if let Some(export) = &self.export
+            && let Err(error) = export.queue.flush().await
+        {
+            tracing::warn!(%error, "cannot send the last traces");
+        }
+    }
+}
+
+impl Tracer {
     /// Begins the span of a request, if there is a collector and the request is a write to a known route.
     pub(crate) fn begin(
         &self,
@@ -137,7 +170,7 @@ impl Tracer {
         hop: Hop,
         began: Instant,
     ) -> Option<RequestSpan<'_>> {
-        let TraceExport { sampling, following, continues_traces, .. } = self.pipeline.as_ref()?;
+        let SpanSources { sampling, following, continues_traces, .. } = self.pipeline.as_ref()?;
         let is_decided = hop == Hop::Forwarded && propagation::is_decided(headers);
         let has_parent = is_decided || *continues_traces;
         let parent = if has_parent { propagation::extract(headers) } else { Context::new() };
@@ -147,14 +180,5 @@ impl Tracer {
 
     pub(crate) fn tally(&self) -> &TraceTally {
         &self.tally
-    }
-
-    /// Waits until the spans that have ended are sent or dropped.
-    pub(crate) async fn flush(&self) {
-        if let Some(pipeline) = &self.pipeline
-            && let Err(error) = pipeline.queue.flush().await
-        {
-            tracing::warn!(%error, "cannot send the last traces");
-        }
     }
 }

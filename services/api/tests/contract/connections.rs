@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tombolo_actors::{Process, Region};
-use tombolo_api::{Listeners, open};
+use tombolo_api::{Listeners, Servers};
 use tombolo_causality::RegionId;
 use tombolo_functions::QuickJs;
 use tombolo_settings::Settings;
@@ -108,11 +108,13 @@ async fn the_startup_gate_answers_until_the_region_runs() {
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
     settings.http.workers = 1;
     let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
-    let listeners = Listeners { api: bind(), admin: bind(), redis: None };
+    let listeners = Listeners { api: bind(), admin: bind(), redis: Vec::new() };
     let addresses =
         [&listeners.api, &listeners.admin].map(|listener| listener.local_addr().unwrap());
     let tls = tombolo_tls::Tls::load(&settings).unwrap();
-    let waiting = open(&settings, &tls, listeners).unwrap();
+    let process = Process::new(&settings, tls);
+    let servers = Servers::open(&process, &settings, listeners).unwrap();
+    let gate = servers.gate(&settings, None);
     for listener in addresses {
         assert_eq!(call(listener, "GET", "/livez", "", "").await.json()["status"], "live");
         let ready = call(listener, "GET", "/readyz", "", "").await;
@@ -127,13 +129,12 @@ async fn the_startup_gate_answers_until_the_region_runs() {
             assert_eq!(starting.header("tombolo-session"), Some("abc"));
         }
     }
-    let region =
-        Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)).await.unwrap();
-    let serving = waiting.serve(region.clone(), Vec::new(), None).unwrap();
+    let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
+    let _served = gate.serve(region.clone(), Vec::new(), None);
     for listener in addresses {
         assert_eq!(call(listener, "GET", "/readyz", "", "").await.json()["status"], "ready");
     }
-    serving.stop().await.unwrap();
+    servers.stop().await.unwrap();
     region.stop().await;
 }
 

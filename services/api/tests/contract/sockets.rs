@@ -8,7 +8,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::net::TcpStream;
 use tombolo_actors::{Process, Region};
 use tombolo_api::mount::{Admission, Socket, SocketService};
-use tombolo_api::{Listeners, open};
+use tombolo_api::{Listeners, Servers};
 use tombolo_functions::QuickJs;
 use tombolo_replication::access::{Secret, TokenId};
 use tombolo_settings::FirstToken;
@@ -65,15 +65,17 @@ async fn a_socket_has_the_rights_and_limits_of_its_token_until_the_server_stops(
     let address = redis.local_addr().unwrap();
     let token = secret.reveal();
     let tls = tombolo_tls::Tls::load(&settings).unwrap();
-    let starting = open(&settings, &tls, Listeners { api, admin, redis: Some(redis) }).unwrap();
+    let redis = vec![(settings.space_name(), redis)];
+    let process = Process::new(&settings, tls);
+    let servers = Servers::open(&process, &settings, Listeners { api, admin, redis }).unwrap();
+    let gate = servers.gate(&settings, None);
     assert_eq!(
         Client::connect(address).await.call("PING").await,
         "-LOADING The region is starting"
     );
 
-    let region =
-        Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)).await.unwrap();
-    let servers = starting.serve(region.clone(), Vec::new(), Some(Arc::new(Calls))).unwrap();
+    let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
+    let _served = gate.serve(region.clone(), Vec::new(), Some(Arc::new(Calls)));
     let mut clients = [Client::connect(address).await, Client::connect(address).await];
     for (nth, line, reply) in [
         (0, "define", "unauthenticated"),

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tombolo_actors::Region;
-use tombolo_api::{Listeners, RunningServers, serve};
+use tombolo_api::{Listeners, ServedRegion, Servers};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
@@ -33,7 +33,9 @@ pub(crate) struct Running {
     pub(crate) api: SocketAddr,
     pub(crate) admin: SocketAddr,
     region: Region,
-    servers: RunningServers,
+    servers: Servers,
+    _served: ServedRegion,
+    statistics: tokio::task::JoinHandle<()>,
     directory: TempDir,
 }
 
@@ -120,11 +122,13 @@ impl Running {
             None => Box::pin(engine::start(settings)).await.with_text(Arc::new(tombolo_text::Yrs)),
         };
         let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
-        let listeners = Listeners { api: bind(), admin: bind(), redis: None };
+        let listeners = Listeners { api: bind(), admin: bind(), redis: Vec::new() };
         let (api, admin) =
             (listeners.api.local_addr().unwrap(), listeners.admin.local_addr().unwrap());
-        let servers = serve(region.clone(), listeners).unwrap();
-        Self { api, admin, region, servers, directory }
+        let servers = Servers::open(region.process(), region.settings(), listeners).unwrap();
+        let serving = servers.gate(region.settings(), None).serve(region.clone(), Vec::new(), None);
+        let statistics = tokio::spawn(serving.gather_statistics());
+        Self { api, admin, region, servers, _served: serving, statistics, directory }
     }
 
     /// Starts `us-east` with the register table `reg` and the counter table `cnt`.
@@ -174,6 +178,7 @@ impl Running {
 
     /// Stops the servers and the region, and returns the data directory.
     pub(crate) async fn stop(self) -> TempDir {
+        self.statistics.abort();
         self.servers.stop().await.unwrap();
         self.region.stop().await;
         self.directory

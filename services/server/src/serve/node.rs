@@ -18,7 +18,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_actors::{Node, Nodes, Process, Region, StartError};
-use tombolo_api::{Listeners, NodeServers};
+use tombolo_api::{Listeners, Servers, SpaceGate};
 use tombolo_functions::QuickJs;
 use tombolo_postgres::NodeDatabase;
 use tombolo_settings::Settings;
@@ -41,7 +41,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 struct Roles {
     node: Node,
     nodes: Arc<Nodes>,
-    servers: NodeServers,
+    gate: SpaceGate,
     process: Process,
     backups: Schedule,
     pages: Option<DemoPages>,
@@ -70,17 +70,16 @@ pub(super) async fn run(
     settings.listen.api = listeners.api.local_addr()?;
     settings.listen.admin = listeners.admin.local_addr()?;
     settings.listen.redis =
-        listeners.redis.as_ref().map(std::net::TcpListener::local_addr).transpose()?;
+        listeners.redis.first().map(|(_, redis)| redis.local_addr()).transpose()?;
     let process = Process::new(&settings, tls.clone());
     let nodes = Arc::new(Nodes::new(node.clone(), process.clone(), settings)?);
-    let servers =
-        NodeServers::new(tombolo_api::open(nodes.settings(), &tls, listeners)?, Arc::clone(&nodes));
+    let servers = Servers::open(&process, nodes.settings(), listeners)?;
     let leaving = Notify::new();
     let mut registry = pin!(nodes.run(&leaving));
     let roles = Roles {
         node,
         nodes: Arc::clone(&nodes),
-        servers,
+        gate: servers.gate(nodes.settings(), Some(Arc::clone(&nodes))),
         process,
         backups,
         pages,
@@ -88,12 +87,12 @@ pub(super) async fn run(
     };
     let ended = tokio::select! {
         ended = Box::pin(roles.run(peers, &mut signals)) => ended,
-        part = roles.servers.failed() => Err(anyhow!("the node stopped because its {part} failed")),
+        part = servers.failed() => Err(anyhow!("the node stopped because its {part} failed")),
         ended = &mut registry => return ended.context("the registry of nodes failed"),
     };
     systemd::stopping();
     leaving.notify_one();
-    let (stopped, left) = tokio::join!(roles.servers.stop(), timeout(LEAVE_TIMEOUT, registry));
+    let (stopped, left) = tokio::join!(servers.stop(), timeout(LEAVE_TIMEOUT, registry));
     ended?;
     stopped?;
     // An entry that stays expires.
@@ -108,7 +107,7 @@ impl Roles {
                 lease = self.follow(peers) => lease.context("cannot take the lease")?,
                 () = signals.next() => return Ok(()),
             };
-            self.servers.set_starting(true);
+            self.gate.set_starting(true);
             self.nodes.metrics.leases.inc();
             let start = Region::start_leased(
                 Arc::clone(&lease),
@@ -133,7 +132,7 @@ impl Roles {
                         "cannot start the region; retrying"
                     );
                     sleep(RETRY_INTERVAL).await;
-                    self.servers.set_starting(false);
+                    self.gate.set_starting(false);
                 }
                 Err(error) => {
                     return Err(error).context("cannot start the region from its database");
@@ -145,7 +144,7 @@ impl Roles {
 
     /// Serves without the lease until this node has taken it.
     async fn follow(&self, peers: TcpListener) -> Result<Arc<Lease>, StartError> {
-        let serve = |region| self.servers.serve(region, Vec::new(), None);
+        let serve = |region| self.gate.serve(region, Vec::new(), None);
         let follow = async {
             self.nodes.await_holder().await;
             self.announce();
@@ -177,8 +176,8 @@ impl Roles {
         signals: &mut Signals,
     ) -> anyhow::Result<LeaseEnd> {
         let (mounts, service) = mounts(&region, self.pages.clone());
-        let served = self.servers.serve(region.clone(), mounts, service);
-        self.servers.set_starting(false);
+        let served = self.gate.serve(region.clone(), mounts, service);
+        self.gate.set_starting(false);
         self.nodes.set_serves_reads(true);
         self.announce();
         let failed = tokio::select! {

@@ -1,14 +1,11 @@
 //! These tests run a region with all its protocols in this process.
 
-use tombolo_api::RunningServers;
 use tombolo_harness::{RegionClient, eventually};
 
 use super::*;
 
 /// Runs `test` while a region is served. The Redis listener is off, but its tasks run.
-pub(super) fn with_region<T>(
-    test: impl AsyncFnOnce(&Region, &RunningServers, RegionClient) -> T,
-) -> T {
+pub(super) fn with_region<T>(test: impl AsyncFnOnce(&Region, &Servers, RegionClient) -> T) -> T {
     let directory = tempfile::tempdir().unwrap();
     let mut settings = Settings::for_region("a".parse().unwrap(), directory.path());
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
@@ -16,13 +13,15 @@ pub(super) fn with_region<T>(
     let api = TcpListener::bind("127.0.0.1:0").unwrap();
     let admin = TcpListener::bind("127.0.0.1:0").unwrap();
     let client = RegionClient::new("a", api.local_addr().unwrap(), admin.local_addr().unwrap());
-    let listeners = Listeners { api, admin, redis: None };
+    let listeners = Listeners { api, admin, redis: Vec::new() };
     actix::System::new().block_on(async {
-        let gate = tombolo_api::open(&settings, &tls, listeners).unwrap();
-        let region =
-            Region::start(Process::new(&settings, tls), settings, Arc::new(QuickJs)).await.unwrap();
+        let process = Process::new(&settings, tls);
+        let servers = Servers::open(&process, &settings, listeners).unwrap();
+        let gate = servers.gate(&settings, None);
+        let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
         let (mounts, redis) = mounts(&region, None);
-        let servers = gate.serve(region.clone(), mounts, redis).unwrap();
+        let region_served = gate.serve(region.clone(), mounts, redis);
+        tokio::spawn(region_served.gather_statistics());
         let result = test(&region, &servers, client).await;
         servers.stop().await.unwrap();
         region.stop().await;

@@ -16,17 +16,16 @@ impl Api {
         capacity.report(&cx.region, requests, self.resources())
     }
 
-    /// Answers `GET /metrics`.
+    /// Answers `GET /metrics`. That of `default` covers all local spaces.
     pub(super) fn metrics(&self) -> HttpResponse {
         let cx = self.cx();
-        if let Some(nodes) = cx.nodes.as_deref().filter(|_| cx.region.is_follower()) {
-            return metrics::get_for_node(nodes, cx.region.tls(), self.0.access.jwks());
+        let mut page = Page::default();
+        if let Some(space) = cx.region.settings().space {
+            catalog::spaces::add(&mut page, space.name, self.scrape());
+        } else if let Some(gates) = self.0.gates.upgrade() {
+            page = gates.scrape(self.0.access.jwks());
         }
-        cx.responses.reply(
-            StatusCode::OK,
-            metrics::CONTENT_TYPE,
-            self.scrape().encode().into_bytes(),
-        )
+        cx.responses.reply(StatusCode::OK, metrics::CONTENT_TYPE, page.encode().into_bytes())
     }
 
     /// Asks every part for its metrics, in the order of the manual.

@@ -21,7 +21,7 @@ impl Api {
         payload: Payload,
     ) -> Option<HttpResponse> {
         let cx = self.cx();
-        let RequestHead { connection, method, uri, headers } = head;
+        let RequestHead { connection, method, uri, headers, .. } = head;
         if !cx.region.is_current() {
             return None;
         }

@@ -33,7 +33,7 @@ thread_local! {
 }
 
 /// A response whose head has arrived.
-pub(super) struct Exchange {
+pub(in crate::server) struct Exchange {
     head: ResponseHead,
     codec: ClientCodec,
     receiver: AnswerReceiver,
@@ -65,7 +65,7 @@ type Reuse = (WriteHalf<Socket>, Rc<Upstreams>);
 
 impl Exchange {
     /// Sends a request. After an error the holder may have received it.
-    pub(super) async fn begin(
+    pub(in crate::server) async fn begin(
         Upstream { socket, holder, open }: Upstream,
         mut head: RequestHead,
         payload: &mut Payload,
@@ -96,7 +96,7 @@ impl Exchange {
     }
 
     /// Returns the response. Its body fails when `cancelled` ends.
-    pub(super) fn into_response(
+    pub(in crate::server) fn into_response(
         self,
         payload: &mut Payload,
         idle: Rc<Upstreams>,
@@ -190,7 +190,7 @@ impl ResponseBody {
     }
 }
 
-pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
+pub(in crate::server) fn content_length(headers: &HeaderMap) -> Option<u64> {
     let length = headers
         .get(header::CONTENT_LENGTH)
         .filter(|_| !headers.contains_key(header::TRANSFER_ENCODING));

@@ -32,13 +32,27 @@ pub(in crate::server) static RELAY: HeaderName = HeaderName::from_static("tombol
 /// The longest time for which an unused connection to the holder is kept.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The state that all relays of a process share.
 #[derive(Debug)]
-pub(super) struct Relay {
-    pub(super) nodes: Arc<Nodes>,
-    pub(super) own: NodeRecord,
-    /// The connections to the holder's API listener and to its admin listener.
-    pub(super) connections: [Arc<Connections>; 2],
-    pub(super) is_stopping: watch::Sender<bool>,
+pub(in crate::server) struct Relays {
+    /// The connections to API listeners and to admin listeners.
+    pub(in crate::server) connections: [Arc<Connections>; 2],
+    pub(in crate::server) is_stopping: watch::Sender<bool>,
+}
+
+/// The relay of one space.
+#[derive(Debug)]
+pub(in crate::server) struct Relay {
+    pub(in crate::server) nodes: Arc<Nodes>,
+    pub(in crate::server) own: NodeRecord,
+    pub(in crate::server) relays: Arc<Relays>,
+}
+
+impl Relays {
+    pub(in crate::server) fn new(connections_max: [usize; 2]) -> Arc<Self> {
+        let connections = connections_max.map(Connections::new);
+        Arc::new(Self { connections, is_stopping: watch::Sender::new(false) })
+    }
 }
 
 impl Relay {
@@ -52,7 +66,7 @@ impl Relay {
         let nodes = Arc::clone(&self.nodes);
         let id = holder.id;
         let client = head.connection;
-        let mut is_stopping = self.is_stopping.subscribe();
+        let mut is_stopping = self.relays.is_stopping.subscribe();
         let mut cancelled = Box::pin(async move {
             let stopped = async {
                 is_stopping.wait_for(|it| *it).await.ok();
@@ -71,7 +85,7 @@ impl Relay {
             upstream
         } else {
             let connections =
-                &self.connections[usize::from(client.listener == ListenerKind::Admin)];
+                &self.relays.connections[usize::from(client.listener == ListenerKind::Admin)];
             let open = connections.try_open().ok_or(SubmitError::Overloaded)?;
             let socket = tokio::select! {
                 socket = self.connect(&holder, client) => socket.map_err(unreachable)?,
@@ -81,7 +95,7 @@ impl Relay {
         };
         let mut sent = actix_http::RequestHead::default();
         (sent.method, sent.uri, sent.headers) =
-            (head.method.clone(), head.uri.clone(), head.headers.clone());
+            (head.method.clone(), head.sent_uri.clone(), head.headers.clone());
         sent.headers.insert(RELAY.clone(), self.mark(&holder, client).map_err(unreachable)?);
         let exchange = tokio::select! {
             biased;
@@ -133,7 +147,7 @@ impl Relay {
 }
 
 /// Reads the header of a relayed request, unless it is meant for another process than the one with `relay_key`.
-pub(super) fn read_mark(mark: &HeaderValue, relay_key: u64) -> Option<Relayed> {
+pub(in crate::server) fn read_mark(mark: &HeaderValue, relay_key: u64) -> Option<Relayed> {
     let mut words = mark.to_str().ok()?.split(' ');
     words.next().filter(|key| key.parse() == Ok(relay_key))?;
     Some(Relayed {

@@ -7,4 +7,5 @@ pub(crate) mod nodes;
 pub(crate) mod region;
 pub(crate) mod requests;
 pub(crate) mod security;
+pub(crate) mod spaces;
 pub(crate) mod transfer;

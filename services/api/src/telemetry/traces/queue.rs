@@ -5,12 +5,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{io, thread};
 
-use opentelemetry::Context;
+use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::trace::{
     BatchConfigBuilder, BatchSpanProcessor, Span, SpanData, SpanProcessor,
 };
 use tokio::sync::oneshot;
+use tombolo_replication::space::SpaceName;
 
 use super::config::Config;
 use super::exporter::Exporter;
@@ -22,6 +23,8 @@ pub(super) struct SpanQueue {
     batches: Arc<BatchSpanProcessor>,
     spans_max: usize,
     tally: Arc<TraceTally>,
+    /// The space that this handle names in each span.
+    space: Option<SpaceName>,
 }
 
 impl SpanQueue {
@@ -31,7 +34,11 @@ impl SpanQueue {
             .with_max_export_batch_size(config.batch_spans_max)
             .with_scheduled_delay(config.delay);
         let batches = Arc::new(BatchSpanProcessor::new(exporter, batching.build()));
-        Self { batches, spans_max: config.queue_spans_max, tally }
+        Self { batches, spans_max: config.queue_spans_max, tally, space: None }
+    }
+
+    pub(super) fn in_space(&self, space: Option<SpaceName>) -> Self {
+        Self { space, ..self.clone() }
     }
 
     /// Sends all queued spans. The SDK blocks meanwhile, so a thread that nobody joins calls it.
@@ -48,10 +55,13 @@ impl SpanQueue {
 impl SpanProcessor for SpanQueue {
     fn on_start(&self, _: &mut Span, _: &Context) {}
 
-    fn on_end(&self, span: SpanData) {
+    fn on_end(&self, mut span: SpanData) {
         let admit = |queued| (queued < self.spans_max).then_some(queued + 1);
         let TraceTally { metrics, queued_spans } = &*self.tally;
         if queued_spans.fetch_update(Ordering::AcqRel, Ordering::Acquire, admit).is_ok() {
+            if let Some(space) = self.space {
+                span.attributes.push(KeyValue::new("tombolo.space", space.to_string()));
+            }
             self.batches.on_end(span);
         } else {
             metrics.spans_queue_full.inc();

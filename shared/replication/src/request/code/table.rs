@@ -379,6 +379,9 @@ error_codes! {
     NotReady("not_ready", 503, NotApplied, Transient, "The region is not ready")
         meaning: "The region takes no writes, so `/readyz` fails."
         remedy: "See [a region that is not ready](../alerts/region-not-ready.md)."
+    SpaceUnavailable("space_unavailable", 503, NotApplied, Transient, "The space is unavailable")
+        meaning: "This region's copy of the space is starting or has failed, or the region reaches no member."
+        remedy: "Retry, or ask another member. The detail and `tombolo spaces` name the cause."
     Overloaded("overloaded", 503, NotApplied, Transient, "The region is overloaded")
         meaning: "A queue is full, the region has no free file descriptor, or a document has too many [replaced attachments](revisions.md#replaced-attachments)."
         remedy: "Wait for `Retry-After`. If it lasts, see [overload](../alerts/overloaded.md)."

@@ -1,0 +1,118 @@
+//! A gate gives the requests of one space to its region. The listeners stay bound while that region comes and goes.
+//!
+//! On a node without the lease, the gate gives them to the [relay](super::node).
+
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use actix_web::HttpResponse;
+use actix_web::dev::Payload;
+use arc_swap::{ArcSwapOption, Guard};
+use tokio::net::TcpStream;
+use tombolo_actors::{Nodes, SubmitError};
+use tombolo_settings::{Settings, SpaceIdentity};
+use tombolo_tls::Tls;
+
+use super::api::{Api, RequestHead};
+use super::node::relay::{RELAY, Relay, read_mark};
+use super::redis;
+use crate::problem::Problem;
+use crate::request::sessions::SessionCodec;
+
+#[derive(Debug)]
+pub(super) struct Gate {
+    /// `None` stands for `default`.
+    pub(super) space: Option<SpaceIdentity>,
+    /// The API of the region, or of a follower. Each running request has a reference.
+    pub(super) api: ArcSwapOption<Api>,
+    pub(super) sessions: SessionCodec,
+    /// Only a node has one.
+    relay: Option<Relay>,
+    startup: Mutex<Startup>,
+}
+
+/// The progress of a region that does not serve yet.
+#[derive(Debug, Default)]
+pub(super) struct Startup {
+    /// Set between taking the lease and serving the region.
+    pub(super) has_lease: bool,
+    /// The reason why the last start failed, or the region stopped.
+    pub(super) failure: Option<String>,
+}
+
+impl Gate {
+    pub(super) fn new(settings: &Settings, relay: Option<Relay>) -> Self {
+        Self {
+            space: settings.space,
+            api: ArcSwapOption::empty(),
+            sessions: SessionCodec::new(&settings.cluster),
+            relay,
+            startup: Mutex::default(),
+        }
+    }
+
+    pub(super) fn nodes(&self) -> Option<&Arc<Nodes>> {
+        self.relay.as_ref().map(|relay| &relay.nodes)
+    }
+
+    pub(super) fn startup(&self) -> MutexGuard<'_, Startup> {
+        self.startup.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the API if this process writes for the space.
+    pub(super) fn holder(&self) -> Option<Arc<Api>> {
+        self.api.load_full().filter(|api| !api.cx().region.is_follower())
+    }
+
+    /// Returns true if the process shows its metrics even without a region, which would check a token.
+    pub(super) fn has_open_metrics(&self) -> bool {
+        self.space.is_none() && self.nodes().is_some_and(|nodes| !nodes.settings().security.tokens)
+    }
+
+    /// Answers a request, or returns the reason why no region does.
+    pub(super) async fn answer(
+        &self,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> Result<HttpResponse, Problem> {
+        if let Some(mark) = head.headers.get(&RELAY)
+            && head.connection.relayed.get().is_none()
+        {
+            let relayed =
+                self.relay.as_ref().and_then(|relay| read_mark(mark, relay.own.relay_key));
+            let relayed = relayed.ok_or(Problem::Misrelayed)?;
+            head.connection.relayed.get_or_init(|| relayed);
+        }
+        // Unlike a reference count, this guard usually writes nothing that the workers share.
+        let api = self.api.load();
+        if let Some(holder) = api.as_ref().filter(|api| !api.cx().region.is_follower()) {
+            return Ok(holder.answer(head, payload.take()).await);
+        }
+        Box::pin(self.relay()?.answer(Guard::into_inner(api), head, payload)).await
+    }
+
+    /// Serves a Redis client with the lease, and relays its bytes without.
+    pub(super) async fn serve_redis(&self, tls: &Tls, stream: TcpStream) -> io::Result<()> {
+        let has_lease = self.startup().has_lease;
+        if let Some(holder) = self.holder() {
+            return redis::answer(tls, stream, Ok(&holder)).await;
+        }
+        match self.relay() {
+            // A starting node may still know the former holder, which would relay the connection back.
+            Ok(_) if has_lease => redis::refuse(tls, stream, &SubmitError::Starting.into()).await,
+            Ok(relay) => relay.serve_redis(tls, stream).await,
+            Err(problem) => redis::refuse(tls, stream, &problem).await,
+        }
+    }
+
+    /// Returns the relay, or the reason why no other process answers in place of this one.
+    fn relay(&self) -> Result<&Relay, Problem> {
+        if let Some(space) = self.space
+            && self.nodes().is_none_or(|nodes| nodes.holder().is_none())
+            && let Some(cause) = self.startup().failure.clone()
+        {
+            return Err(Problem::SpaceUnavailable { space: space.name, cause });
+        }
+        self.relay.as_ref().ok_or_else(|| SubmitError::Starting.into())
+    }
+}

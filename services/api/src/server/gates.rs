@@ -1,0 +1,164 @@
+//! Every request of the process enters here, and goes to the [gate](Gate) of its space.
+//!
+//! Replaying the journal and confirming the incarnation with peers takes seconds. Meanwhile the answer `starting` lets a
+//! supervisor tell that from a hang, and lets clients retry. Plain text is refused here where TLS is required.
+
+mod metrics;
+mod prefix;
+mod spaces;
+
+use std::sync::{Arc, OnceLock};
+
+use actix_web::HttpResponse;
+use actix_web::dev::Payload;
+use actix_web::http::StatusCode;
+use arc_swap::ArcSwap;
+use tombolo_actors::{Process, SubmitError, Witness};
+use tombolo_causality::RegionId;
+use tombolo_settings::{Settings, TlsMode};
+use tombolo_tls::Tls;
+
+use super::api::RequestHead;
+use super::cors::Cors;
+use super::gate::Gate;
+use super::half_close;
+use super::node::relay::Relays;
+use super::outsider::Outsider;
+use crate::admin::{agreement, region};
+use crate::http::reply::ResponseHeaders;
+use crate::http::route::{ListenerKind, Route, SPACES};
+use crate::http::unread;
+use crate::problem::Problem;
+use crate::request::query::Query;
+use crate::request::sessions;
+use crate::telemetry::metrics::CONTENT_TYPE;
+
+/// The gates of a process.
+#[derive(Debug)]
+pub(crate) struct Gates {
+    pub(super) process: Process,
+    pub(super) relays: Arc<Relays>,
+    /// Set if the process is a witness, which has no gate.
+    pub(super) witness: Option<Witness>,
+    region: RegionId,
+    responses: ResponseHeaders,
+    cors: Cors,
+    default: OnceLock<Arc<Gate>>,
+    /// The gates of the other local spaces.
+    spaces: ArcSwap<Vec<Arc<Gate>>>,
+    outsider: Outsider,
+}
+
+impl Gates {
+    pub(super) fn new(process: &Process, settings: &Settings, relays: Arc<Relays>) -> Self {
+        let region = settings.region.name;
+        Self {
+            process: process.clone(),
+            outsider: Outsider::new(process, settings, &relays),
+            relays,
+            witness: None,
+            region,
+            responses: ResponseHeaders::new(region),
+            cors: Cors::new(settings.http.cors_allow_origins.clone()),
+            default: OnceLock::new(),
+            spaces: ArcSwap::default(),
+        }
+    }
+
+    pub(super) fn open(&self, gate: &Arc<Gate>) {
+        if gate.space.is_none() {
+            self.default.get_or_init(|| Arc::clone(gate));
+            return;
+        }
+        self.spaces.rcu(|gates| {
+            let others = gates.iter().filter(|other| other.space != gate.space);
+            others.chain([gate]).cloned().collect::<Vec<_>>()
+        });
+    }
+
+    /// Removes the gate of a space. That of `default` stays.
+    pub(super) fn close(&self, gate: &Arc<Gate>) {
+        self.spaces.rcu(|gates| {
+            gates.iter().filter(|other| !Arc::ptr_eq(other, gate)).cloned().collect::<Vec<_>>()
+        });
+    }
+
+    /// Returns the open gates, that of `default` first.
+    pub(super) fn all(&self) -> Vec<Arc<Gate>> {
+        self.default.get().into_iter().chain(self.spaces.load().iter()).cloned().collect()
+    }
+
+    pub(super) fn tls(&self) -> &Tls {
+        &self.process.tls
+    }
+
+    pub(super) async fn answer(&self, head: RequestHead<'_>, mut payload: Payload) -> HttpResponse {
+        let listener = head.connection.listener;
+        // The mode may have changed since the connection began.
+        let is_refused =
+            !head.connection.is_tls && self.tls().mode(listener.into()) == TlsMode::Required;
+        let reply = match (self.default.get(), &self.witness) {
+            _ if is_refused => Problem::TlsRequired.reply(&self.responses),
+            (None, Some(witness)) => {
+                let route = Route::parse(head.uri.path(), listener);
+                agreement::answer_for_witness(witness, route, head.method)
+            }
+            _ if head.uri.path().starts_with(SPACES) => {
+                Box::pin(self.answer_in_space(head, &mut payload)).await
+            }
+            (Some(gate), _) => match gate.answer(head, &mut payload).await {
+                Ok(reply) => reply,
+                Err(problem) => self.refuse(head, &payload, &problem, Some(gate)),
+            },
+            (None, None) => self.refuse(head, &payload, &SubmitError::Starting.into(), None),
+        };
+        unread::close_if_unread(reply, payload)
+    }
+
+    /// Answers a request that reaches no region.
+    fn refuse(
+        &self,
+        head: RequestHead<'_>,
+        payload: &Payload,
+        problem: &Problem,
+        gate: Option<&Gate>,
+    ) -> HttpResponse {
+        let Self { responses, cors, .. } = self;
+        let RequestHead { connection, method, uri, headers, .. } = head;
+        let route = Route::parse(uri.path(), connection.listener);
+        let cors = (connection.listener == ListenerKind::Api).then_some(cors);
+        let preflight = cors
+            .and_then(|cors| cors.preflight(route.map(Route::allow), method, headers, responses));
+        let mut reply =
+            preflight.unwrap_or_else(|| match route {
+                Some(Route::Live) => region::live(responses),
+                Some(Route::Ready) => self.not_ready(problem),
+                Some(Route::Metrics) if gate.is_some_and(Gate::has_open_metrics) => responses
+                    .reply(StatusCode::OK, CONTENT_TYPE, self.scrape(None).encode().into_bytes()),
+                _ => problem.reply(responses),
+            });
+        // Another space would refuse even the empty session of `default`.
+        let codec = gate.map(|gate| &gate.sessions);
+        sessions::echo(codec, headers, Query(uri.query().unwrap_or_default()), &mut reply);
+        if let Some(cors) = cors {
+            cors.add_headers(headers, &mut reply);
+        }
+        // The relay's other end has died during the upload.
+        if reply.status() == StatusCode::GATEWAY_TIMEOUT && !matches!(payload, Payload::None) {
+            half_close::mark(&mut reply);
+        }
+        reply
+    }
+
+    fn not_ready(&self, problem: &Problem) -> HttpResponse {
+        let responses = &self.responses;
+        match problem {
+            Problem::Submit(SubmitError::Starting) => {
+                Problem::NotReady { region: self.region, cause: None }.reply(responses)
+            }
+            Problem::SpaceUnavailable { .. } => problem.reply(responses),
+            _ if problem.entry().status.is_client_error() => problem.reply(responses),
+            _ => Problem::NodeNotReady { cause: problem.to_string() }.reply(responses),
+        }
+    }
+}

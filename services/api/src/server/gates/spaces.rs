@@ -1,0 +1,177 @@
+//! The list of spaces decides whether this region answers for a space, or acts as an outsider.
+//!
+//! | this region's copy | applications | operators |
+//! |---|---|---|
+//! | founding, member | its gate | its gate |
+//! | joining, leaving | the outsider | its gate |
+//! | erasing, erased, none | the outsider | the outsider |
+
+use std::io;
+use std::sync::Arc;
+
+use actix_web::HttpResponse;
+use actix_web::dev::Payload;
+use tokio::net::TcpStream;
+use tombolo_actors::{KnownSpaces, SubmitError};
+use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceId, SpaceName};
+
+use super::{Gates, prefix};
+use crate::http::route::{ListenerKind, Route};
+use crate::problem::Problem;
+use crate::request::query::Query;
+use crate::request::sessions::{self, SESSION};
+use crate::server::api::{Api, RequestHead};
+use crate::server::gate::Gate;
+use crate::server::node::relay::RELAY;
+use crate::server::redis;
+
+/// The paths that belong to the cluster, and so to `default`, below any prefix.
+const CLUSTER_PATHS: [&str; 2] = ["/v1/spaces", "/v1/tokens"];
+
+/// The part that answers for a space.
+enum Destination<'a> {
+    Gate(Arc<Gate>),
+    Outsider(&'a Space),
+}
+
+impl Gates {
+    /// Answers a request whose path has the prefix of a space.
+    pub(super) async fn answer_in_space(
+        &self,
+        sent: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> HttpResponse {
+        let (mut name, uri) = match prefix::split(sent.uri) {
+            Ok(split) => split,
+            Err(problem) => return self.refuse(sent, payload, &problem, None),
+        };
+        let is_borrowed =
+            !name.is_default() && CLUSTER_PATHS.iter().any(|path| uri.path().starts_with(path));
+        let mut head = RequestHead { uri: &uri, ..sent };
+        let mut headers;
+        if is_borrowed {
+            name = SpaceName::default();
+            // The client's session belongs to the space of its prefix.
+            headers = sent.headers.clone();
+            headers.remove(&SESSION);
+            head.headers = &headers;
+        }
+        if name.is_default() {
+            // A holder of an earlier release knows no prefix.
+            head.sent_uri = &uri;
+        }
+        let mut reply = self.answer_for(name, head, payload).await;
+        if is_borrowed {
+            reply.headers_mut().remove(&SESSION);
+            sessions::echo(None, sent.headers, Query(""), &mut reply);
+        }
+        reply
+    }
+
+    async fn answer_for(
+        &self,
+        name: SpaceName,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> HttpResponse {
+        let known = self.process.spaces.get();
+        let route = || Route::parse(head.uri.path(), head.connection.listener);
+        let is_local =
+            |state: CopyState| state.serves() || state.runs() && route().is_some_and(is_about_copy);
+        let (answered, gate) = match self.destination(&known, name, is_local) {
+            Ok(Destination::Gate(gate)) => (gate.answer(head, payload).await, Some(gate)),
+            // No node passes another node's request on, and `/livez` describes this process.
+            Ok(Destination::Outsider(_))
+                if head.headers.contains_key(&RELAY) || route() == Some(Route::Live) =>
+            {
+                (Err(unavailable(name, "this region does not serve it")), None)
+            }
+            Ok(Destination::Outsider(space)) => {
+                (Box::pin(self.outsider.answer(space, head, payload)).await, None)
+            }
+            Err(problem) => (Err(problem), None),
+        };
+        answered.unwrap_or_else(|problem| self.refuse(head, payload, &problem, gate.as_deref()))
+    }
+
+    /// Serves one connection to the Redis listener of a space.
+    pub(in crate::server) async fn serve_redis(
+        &self,
+        name: SpaceName,
+        stream: TcpStream,
+    ) -> io::Result<()> {
+        let known = self.process.spaces.get();
+        match self.destination(&known, name, CopyState::serves) {
+            Ok(Destination::Gate(gate)) => gate.serve_redis(self.tls(), stream).await,
+            Ok(Destination::Outsider(space)) => self.outsider.serve_redis(space, stream).await,
+            Err(problem) => redis::refuse(self.tls(), stream, &problem).await,
+        }
+    }
+
+    /// Returns the API of a local space, which may be a follower's.
+    pub(in crate::server) fn api(&self, name: SpaceName) -> Option<Arc<Api>> {
+        match self.destination(&self.process.spaces.get(), name, CopyState::runs) {
+            Ok(Destination::Gate(gate)) => gate.api.load_full(),
+            Ok(Destination::Outsider(_)) | Err(_) => None,
+        }
+    }
+
+    /// Ends the streams and sockets of each copy that stops serving, until the future is dropped.
+    pub(in crate::server) async fn end_streams_of_former_copies(self: Arc<Self>) {
+        let mut known = self.process.spaces.get();
+        loop {
+            for space in known.list.iter().flat_map(|list| &list.all) {
+                let state = space.copy(self.region).map(|copy| copy.state);
+                let stays =
+                    state.is_some_and(|state| state.serves() || state == CopyState::Joining);
+                if !stays
+                    && let Some(api) = self.gate(space.id).and_then(|gate| gate.api.load_full())
+                {
+                    api.streams().stop();
+                }
+            }
+            known = self.process.spaces.after(&known).await;
+        }
+    }
+
+    fn destination<'a>(
+        &self,
+        known: &'a KnownSpaces,
+        name: SpaceName,
+        is_local: impl FnOnce(CopyState) -> bool,
+    ) -> Result<Destination<'a>, Problem> {
+        if name.is_default() {
+            let gate = self.default.get().ok_or(SubmitError::Starting)?;
+            return Ok(Destination::Gate(Arc::clone(gate)));
+        }
+        let Some(list) = &known.list else {
+            return Err(unavailable(name, "this region has not read the list of spaces yet"));
+        };
+        let space =
+            list.named(name).ok_or_else(|| Problem::NoSuchSpace { name: name.to_string() })?;
+        if !space.copy(self.region).is_some_and(|copy| is_local(copy.state)) {
+            return Ok(Destination::Outsider(space));
+        }
+        if let Some(gate) = self.gate(space.id) {
+            return Ok(Destination::Gate(gate));
+        }
+        Err(match known.own.get(&space.id).map(|report| &report.status) {
+            Some(CopyStatus::Failed(cause)) => unavailable(name, cause),
+            _ => unavailable(name, "it is starting in this region"),
+        })
+    }
+
+    pub(super) fn gate(&self, id: SpaceId) -> Option<Arc<Gate>> {
+        let gates = self.spaces.load();
+        gates.iter().find(|gate| gate.space.is_some_and(|space| space.id == id)).cloned()
+    }
+}
+
+/// Returns true for the calls with which an operator watches and steers this region's copy.
+fn is_about_copy(route: Route) -> bool {
+    route == Route::Region || !ListenerKind::Api.serves(route) && route != Route::RedisKey
+}
+
+fn unavailable(space: SpaceName, cause: &str) -> Problem {
+    Problem::SpaceUnavailable { space, cause: cause.to_owned() }
+}

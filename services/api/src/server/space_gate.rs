@@ -1,0 +1,96 @@
+//! The process opens a gate for each local space, and serves one region after another through it.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use tokio::time::{Instant, sleep};
+use tombolo_actors::{ForwardHandler, Region};
+
+use super::api::{Api, SharedParts};
+use super::gate::{Gate, Startup};
+use super::node::DRAIN_TIMEOUT;
+use crate::mount::{Mount, SocketService};
+
+/// The gate of one local space. Dropping it closes the gate.
+#[derive(Debug)]
+pub struct SpaceGate {
+    pub(super) gate: Arc<Gate>,
+    pub(super) shared: SharedParts,
+}
+
+/// A region that gets the requests of its space until this is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct ServedRegion {
+    api: Arc<Api>,
+    gate: Arc<Gate>,
+    /// Forwarded requests are answered while this lives.
+    _forward_handler: Arc<dyn ForwardHandler>,
+}
+
+impl SpaceGate {
+    /// Serves `region` through REST, `mounts` and `redis`. It may be a follower. No other region may be served.
+    ///
+    /// It keeps `redis` even without its listener.
+    pub fn serve(
+        &self,
+        region: Region,
+        mounts: Vec<Box<dyn Mount>>,
+        redis: Option<Arc<dyn SocketService>>,
+    ) -> ServedRegion {
+        self.shared.access.change_role();
+        let nodes = self.gate.nodes().cloned();
+        let api = Arc::new(Api::new(region, nodes, self.shared.clone(), mounts, redis));
+        let forward_handler: Arc<dyn ForwardHandler> = Arc::new(Api::clone(&api));
+        api.cx().region.set_forward_handler(&forward_handler);
+        self.gate.api.store(Some(Arc::clone(&api)));
+        *self.gate.startup() = Startup::default();
+        ServedRegion { api, gate: Arc::clone(&self.gate), _forward_handler: forward_handler }
+    }
+
+    /// Tells the gate whether this node has taken the lease and is starting the region.
+    pub fn set_starting(&self, is_starting: bool) {
+        self.gate.startup().has_lease = is_starting;
+    }
+
+    /// Answers `space_unavailable` with `cause` until a region is served, unless another node holds the lease.
+    pub fn set_failed(&self, cause: String) {
+        *self.gate.startup() = Startup { has_lease: false, failure: Some(cause) };
+    }
+}
+
+impl Drop for SpaceGate {
+    fn drop(&mut self) {
+        if let Some(gates) = self.shared.gates.upgrade() {
+            gates.close(&self.gate);
+        }
+    }
+}
+
+impl ServedRegion {
+    /// Samples the series and records events, until the future is dropped.
+    pub fn gather_statistics(&self) -> BoxFuture<'static, ()> {
+        Box::pin(Api::clone(&self.api).gather_statistics())
+    }
+
+    /// Takes no more requests, waits briefly for running ones, and stops the region.
+    pub async fn stop(self) {
+        let api = Arc::clone(&self.api);
+        let deadline = Instant::now() + DRAIN_TIMEOUT;
+        drop(self);
+        while Arc::strong_count(&api) > 1 && Instant::now() < deadline {
+            sleep(DRAIN_TIMEOUT / 100).await;
+        }
+        api.cx().region.stop().await;
+    }
+}
+
+impl Drop for ServedRegion {
+    fn drop(&mut self) {
+        self.gate.api.store(None);
+        if let Some(nodes) = self.gate.nodes() {
+            nodes.set_serves_reads(false);
+        }
+        self.api.end_streams();
+    }
+}

@@ -1,0 +1,62 @@
+//! These metrics describe the spaces. This module also knows the metrics that belong to no single space.
+
+use tombolo_actors::metrics::Page;
+use tombolo_causality::RegionId;
+use tombolo_replication::space::{Space, SpaceName, Spaces};
+
+/// The sections that describe the process.
+const PROCESS_SECTIONS: [&str; 2] = ["Identity provider", "Process and TLS"];
+/// The starts of the names of further such metrics.
+const PROCESS_NAMES: [&str; 7] = [
+    "tombolo_build_info",
+    "tombolo_collection_cache_bytes",
+    "tombolo_http_connections",
+    "tombolo_memory_",
+    "tombolo_nodes",
+    "tombolo_tokens_outdated",
+    "tombolo_trace",
+];
+/// The metrics that describe a database.
+const DATABASE_NAMES: [&str; 3] =
+    ["tombolo_database_awaited_connections", "tombolo_database_connections", "tombolo_database_up"];
+
+pub(crate) fn report(
+    list: &Spaces,
+    region: RegionId,
+    is_up: impl Fn(&Space) -> bool,
+    page: &mut Page,
+) {
+    let out = page.section("Spaces");
+    let up = out.gauge(
+        "tombolo_space_up",
+        "1 while this process runs its region's copy of a space, or stands by for it, else 0.",
+    );
+    for space in list.live() {
+        if space.copy(region).is_some_and(|copy| copy.state.runs()) {
+            up.value(&[("space", space.name.as_str())], is_up(space));
+        }
+    }
+}
+
+/// Adds the page of `space`. A metric of the process gets no label, and is added only if `page` lacks it.
+pub(crate) fn add(page: &mut Page, space: SpaceName, own: Page) {
+    for section in own.sections {
+        let families = &mut page.section(section.title).families;
+        for mut family in section.families {
+            let is_of_process = PROCESS_SECTIONS.contains(&section.title)
+                || PROCESS_NAMES.iter().any(|start| family.name.starts_with(start));
+            if !is_of_process {
+                family.add_label("space", space.as_str());
+            }
+            match families.iter_mut().find(|listed| listed.name == family.name) {
+                None => families.push(family),
+                Some(_) if is_of_process => {}
+                Some(listed) => listed.append(family),
+            }
+        }
+    }
+}
+
+pub(crate) fn remove_database(page: &mut Page) {
+    page.section("Nodes").families.retain(|family| !DATABASE_NAMES.contains(&family.name));
+}
