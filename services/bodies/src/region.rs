@@ -13,6 +13,9 @@ use crate::resolvers::ResolverFailureBody;
 #[expect(clippy::struct_excessive_bools, reason = "they are independent members of a report")]
 pub struct RegionBody {
     pub region: String,
+    /// The space that this report describes. It is `default` without the prefix `/spaces/NAME`.
+    #[cfg_attr(feature = "openapi", schema(required, nullable = false))]
+    pub space: Option<String>,
     /// False if the region was removed. It then accepts no writes.
     pub is_member: bool,
     /// The members in their order, as far as this region knows.

@@ -47,7 +47,8 @@ impl Hocuspocus {
         let table = request.path().trim_matches('/');
         if table.is_empty() || table.contains('/') {
             let detail =
-                "The address must be /hocuspocus/TABLE; the provider's `name` is the key".into();
+                "The address must end with /hocuspocus/TABLE; the provider's `name` is the key"
+                    .into();
             return Err(Refusal { status: StatusCode::BAD_REQUEST, code: "bad_path", detail });
         }
         let logins = request.admit_later()?;

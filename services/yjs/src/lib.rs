@@ -94,7 +94,7 @@ fn parse_path(path: &str) -> Result<(&str, Key), Refusal> {
     let bad_key = |detail| Refusal { status: StatusCode::BAD_REQUEST, code: "bad_key", detail };
     let Some((table, encoded)) = path.strip_prefix('/').and_then(|path| path.split_once('/'))
     else {
-        return Err(bad_key("The address must be /yjs/TABLE/KEY".into()));
+        return Err(bad_key("The address must end with /yjs/TABLE/KEY".into()));
     };
     let Ok(decoded) = percent_decode_str(encoded).decode_utf8() else {
         return Err(bad_key("The key is not UTF-8".into()));

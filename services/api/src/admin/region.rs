@@ -84,6 +84,7 @@ pub(crate) fn get(
     let (latitude, longitude) = region.settings().coordinates().unzip();
     let body = RegionBody {
         region: name.as_str().to_owned(),
+        space: Some(region.settings().space_name().to_string()),
         is_member: region.is_member(),
         members: members.listed().iter().map(|member| member.region.to_string()).collect(),
         membership_epoch: members.epoch(),
@@ -105,7 +106,7 @@ pub(crate) fn get(
         impairment: region.impairment().map(Impairment::name).map(str::to_owned),
         resolver_failures: resolvers::failures(region, grants),
         redis_contests: redis.map(|redis| redis.contests(grants)).unwrap_or_default(),
-        console_url: admin_url.map(|url| format!("{url}/console")),
+        console_url: admin_url.map(|url| format!("{url}{}/console", cx.responses.prefix)),
         last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
         resources: Some(resources_body(region, load)),
         feed: feed_body(region),

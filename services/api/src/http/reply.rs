@@ -35,12 +35,21 @@ const VARY: HeaderValue = HeaderValue::from_static("tombolo-session");
 #[derive(Clone, Debug)]
 pub(crate) struct ResponseHeaders {
     region: HeaderValue,
+    /// The start of every path that an answer names, such as `/spaces/eu`. It is empty in `default`.
+    pub(crate) prefix: String,
 }
 
 impl ResponseHeaders {
     pub(crate) fn new(region: RegionId) -> Self {
         // A region's name is a valid header value. Leaking it spares the workers a shared reference count.
-        Self { region: HeaderValue::from_static(region.as_str().to_owned().leak()) }
+        Self {
+            region: HeaderValue::from_static(region.as_str().to_owned().leak()),
+            prefix: String::new(),
+        }
+    }
+
+    pub(crate) fn below(self, prefix: String) -> Self {
+        Self { prefix, ..self }
     }
 
     pub(crate) fn reply(

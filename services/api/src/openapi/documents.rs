@@ -18,7 +18,10 @@ use crate::request::context::ApiContext;
 static API: &str = include_str!("documents/api.json");
 static ADMIN: &str = include_str!("documents/admin.json");
 
-/// Answers `GET /openapi.json`.
+/// The API listener and the admin listener in the examples.
+pub(super) const EXAMPLE_BASES: [&str; 2] = ["http://127.0.0.1:7401", "http://127.0.0.1:7402"];
+
+/// Answers `GET /openapi.json`. In a space, its server and its examples have the prefix.
 pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
     static COMPACT_API: LazyLock<JsonText> = LazyLock::new(|| compact(API));
     static COMPACT_ADMIN: LazyLock<JsonText> = LazyLock::new(|| compact(ADMIN));
@@ -26,7 +29,15 @@ pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
         ListenerKind::Api => &COMPACT_API,
         ListenerKind::Admin => &COMPACT_ADMIN,
     };
-    cx.responses.json(StatusCode::OK, document.as_str().into())
+    let mut text = document.as_str().to_owned();
+    let prefix = &cx.responses.prefix;
+    if !prefix.is_empty() {
+        for base in EXAMPLE_BASES {
+            text = text.replace(&format!("{base}/"), &format!("{base}{prefix}/"));
+        }
+        text.insert_str(1, &format!(r#""servers":[{{"url":"{prefix}"}}],"#));
+    }
+    cx.responses.json(StatusCode::OK, text.into_bytes())
 }
 
 /// Returns the query parameters of a call, for the error about an unknown one. The route must accept `verb`.

@@ -2,6 +2,7 @@
 //!
 //! The commands use the ports of the demo's first region. The reference page puts its own address there.
 
+use super::documents::EXAMPLE_BASES;
 use super::operations::{JSON, OperationSpec};
 use super::parameters::{Param, ParamLocation};
 use crate::http::route::{ListenerKind, Route, Verb};
@@ -9,9 +10,10 @@ use crate::request::javascript::JAVASCRIPT;
 
 /// Returns the shell commands that show `operation`, one a line.
 pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String {
+    let [api, admin] = EXAMPLE_BASES;
     let base = match listener {
-        ListenerKind::Api => "http://127.0.0.1:7401",
-        ListenerKind::Admin => "http://127.0.0.1:7402",
+        ListenerKind::Api => api,
+        ListenerKind::Admin => admin,
     };
     let (table, definition) = table(operation);
     let mut url = format!("{base}{}", operation.route.template());

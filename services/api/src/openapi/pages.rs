@@ -24,29 +24,38 @@ pub(crate) fn root(cx: &ApiContext, listener: ListenerKind, admin: SocketAddr) -
     let scheme =
         if cx.region.tls().mode(Listener::Admin) == TlsMode::Off { "http" } else { "https" };
     let region = cx.region.name();
-    let console = console_link(listener, admin, scheme);
+    let prefix = &cx.responses.prefix;
+    let docs = link(prefix, "docs");
+    let console = console_link(listener, admin, scheme, prefix);
     let page = format!(
         r#"<!doctype html>
 <html lang="en">
 <meta name="color-scheme" content="light dark">
 <title>Tombolo</title>
 <h1>Tombolo region {region}</h1>
-<p>API reference: <a href="docs">/docs</a></p>
+<p>API reference: {docs}</p>
 <p>Console: {console}</p>
 "#
     );
     respond(cx, "text/html; charset=utf-8", &page)
 }
 
-fn console_link(listener: ListenerKind, admin: SocketAddr, scheme: &str) -> String {
+/// A relative link works below a proxy's prefix, but would leave the space from `/spaces/eu`.
+fn link(prefix: &str, page: &str) -> String {
+    let path = format!("{prefix}/{page}");
+    let target = if prefix.is_empty() { page } else { &path };
+    format!(r#"<a href="{target}">{path}</a>"#)
+}
+
+fn console_link(listener: ListenerKind, admin: SocketAddr, scheme: &str, prefix: &str) -> String {
     match listener {
-        ListenerKind::Admin => r#"<a href="console">/console</a>"#.to_owned(),
+        ListenerKind::Admin => link(prefix, "console"),
         // A wildcard address names no host to link to.
         ListenerKind::Api if admin.ip().is_unspecified() => {
-            format!("/console on the admin listener, port {} of this host", admin.port())
+            format!("{prefix}/console on the admin listener, port {} of this host", admin.port())
         }
         ListenerKind::Api => {
-            let url = format!("{scheme}://{admin}/console");
+            let url = format!("{scheme}://{admin}{prefix}/console");
             format!(r#"<a href="{url}">{url}</a>, on the admin listener"#)
         }
     }
@@ -83,7 +92,7 @@ mod tests {
 
     #[test]
     fn a_wildcard_admin_listener_is_named_by_its_port() {
-        let link = console_link(ListenerKind::Api, "0.0.0.0:7402".parse().unwrap(), "http");
+        let link = console_link(ListenerKind::Api, "0.0.0.0:7402".parse().unwrap(), "http", "");
         assert_eq!(link, "/console on the admin listener, port 7402 of this host");
     }
 

@@ -48,6 +48,20 @@ impl Problem {
         self.naming(subject).unwrap_or_else(|| capitalized(self.to_string()))
     }
 
+    /// Explains the problem, and puts `prefix` before the path that the detail recommends.
+    pub(super) fn detail_below(&self, prefix: &str, subject: Subject<'_>) -> String {
+        let mut detail = self.detail(subject);
+        let hint = match self.code() {
+            Code::NoSuchRoute => detail.find("/docs"),
+            Code::NoSuchResolver => detail.rfind("/v1/resolvers"),
+            _ => None,
+        };
+        if let Some(start) = hint {
+            detail.insert_str(start, prefix);
+        }
+        detail
+    }
+
     /// Returns a detail that names `subject`, if the problem is about it.
     fn naming(&self, subject: Subject<'_>) -> Option<String> {
         use Expected::{Absent, Present, Version};

@@ -41,7 +41,7 @@ impl Problem {
             r#type: format!("urn:tombolo:problem:{code}"),
             title: title.into(),
             status: status.as_u16(),
-            detail: self.detail(subject),
+            detail: self.detail_below(&responses.prefix, subject),
             code: code.into(),
             retryable: entry.is_retryable(),
             outcome: outcome.name().into(),

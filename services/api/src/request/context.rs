@@ -22,8 +22,6 @@ pub(crate) struct ApiContext {
     pub(crate) region: Region,
     /// The region's nodes, if it is in a database.
     pub(crate) nodes: Option<Arc<Nodes>>,
-    /// The start of every path in this space, such as `/spaces/eu`. It is empty in `default`.
-    pub(crate) prefix: String,
     pub(crate) responses: ResponseHeaders,
     pub(crate) body_limits: BodyLimits,
     pub(crate) wait_limits: WaitLimits,
@@ -48,8 +46,7 @@ impl ApiContext {
         let shares = region.settings().memory_shares();
         let prefix = region.settings().space.map(|space| format!("{SPACES}{}", space.name));
         Self {
-            prefix: prefix.unwrap_or_default(),
-            responses: ResponseHeaders::new(region.name()),
+            responses: ResponseHeaders::new(region.name()).below(prefix.unwrap_or_default()),
             body_limits: BodyLimits {
                 bytes_max: http.value_bytes_max,
                 timeout: http.body_timeout,

@@ -60,6 +60,14 @@ impl CapacityReport {
     }
 }
 
+/// The resources that the servers add, and the shared ones that this space reports for all.
+#[derive(Debug)]
+pub(crate) struct ServerResources {
+    pub(crate) resources: Vec<Resource>,
+    pub(crate) reports_process: bool,
+    pub(crate) reports_database: bool,
+}
+
 /// The recent samples of a region's resources.
 #[derive(Debug)]
 pub(crate) struct Capacity(Mutex<Samples>);
@@ -92,7 +100,7 @@ impl Capacity {
         &self,
         region: &Region,
         requests: &RequestMetrics,
-        of_servers: impl Fn() -> Vec<Resource>,
+        of_servers: impl Fn() -> ServerResources,
     ) {
         let sample = async {
             loop {
@@ -141,7 +149,7 @@ impl Capacity {
         tokio::join!(sample, read_slow_resources, read_largest_items, read_transaction_ids);
     }
 
-    fn sample(&self, region: &Region, requests: &RequestMetrics, of_servers: Vec<Resource>) {
+    fn sample(&self, region: &Region, requests: &RequestMetrics, of_servers: ServerResources) {
         let resources = self.read(region, &self.read_items(region), of_servers);
         let mut samples = self.samples();
         let now = Instant::now();
@@ -156,7 +164,7 @@ impl Capacity {
         &self,
         region: &Region,
         requests: &RequestMetrics,
-        of_servers: Vec<Resource>,
+        of_servers: ServerResources,
     ) -> CapacityReport {
         let of_items = self.read_items(region);
         let resources = self.read(region, &of_items, of_servers);
@@ -197,11 +205,14 @@ impl Capacity {
         &self,
         region: &Region,
         of_items: &[ItemResource],
-        of_servers: Vec<Resource>,
+        of_servers: ServerResources,
     ) -> Vec<Resource> {
-        let mut resources = machine::resources(region);
+        let ServerResources { resources: of_servers, reports_process, reports_database } =
+            of_servers;
+        let mut resources = if reports_process { machine::resources(region) } else { Vec::new() };
         resources.extend(&self.samples().slow_resources);
-        resources.extend(self.samples().transaction_ids);
+        resources.retain(|resource| reports_process || resource.name != machine::OPEN_FILES);
+        resources.extend(self.samples().transaction_ids.filter(|_| reports_database));
         resources.extend(region::resources(region).chain(of_servers));
         resources.extend(of_items.iter().map(|named| named.resource));
         resources.retain(|resource| resource.limit > 0);

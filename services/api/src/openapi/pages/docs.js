@@ -59,7 +59,7 @@ function contentRows(content) {
 function example(spec) {
   const base = new URL(".", location.href).href.replaceAll("'", "%27");
   const commands = el("pre");
-  commands.textContent = spec["x-codeSamples"][0].source.replace(/\w+:\/\/[^/]+\//g, () => base);
+  commands.textContent = spec["x-codeSamples"][0].source.replace(/\w+:\/\/[^/]+\/(spaces\/[^/]+\/)?/g, () => base);
   return commands;
 }
 

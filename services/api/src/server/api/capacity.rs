@@ -6,7 +6,7 @@ use tombolo_actors::memory::{MemoryBudget, Purpose};
 use tombolo_actors::metrics::Page;
 
 use super::{Api, ApiState};
-use crate::telemetry::capacity::{CapacityReport, Fills, Resource};
+use crate::telemetry::capacity::{CapacityReport, Fills, Resource, ServerResources};
 use crate::telemetry::metrics::{self, catalog};
 
 impl Api {
@@ -64,8 +64,20 @@ impl Api {
         capacity.run(&cx.region, requests, || self.resources()).await;
     }
 
-    fn resources(&self) -> Vec<Resource> {
-        let ApiState { cx, mounts, redis, .. } = &*self.0;
+    fn resources(&self) -> ServerResources {
+        let ApiState { cx, gates, mounts, redis, .. } = &*self.0;
+        let space = cx.region.settings().space;
+        let gates = gates.upgrade();
+        let reports_process = gates.as_ref().is_none_or(|gates| gates.is_first_holder(space));
+        let reports_database = gates.is_none_or(|gates| gates.is_first_in_database(space));
+        let mut resources = if reports_process { self.process_resources() } else { Vec::new() };
+        resources.extend(mounts.iter().flat_map(|mount| mount.resources()));
+        resources.extend(redis.iter().flat_map(|redis| redis.resources()));
+        ServerResources { resources, reports_process, reports_database }
+    }
+
+    fn process_resources(&self) -> Vec<Resource> {
+        let cx = self.cx();
         let [api, admin] = &cx.connections;
         let mut resources = vec![
             Resource::count(
@@ -83,8 +95,6 @@ impl Api {
             .at(admin.count(), admin.limit),
         ];
         resources.extend(memory_resources(cx.region.memory()));
-        resources.extend(mounts.iter().flat_map(|mount| mount.resources()));
-        resources.extend(redis.iter().flat_map(|redis| redis.resources()));
         resources
     }
 }

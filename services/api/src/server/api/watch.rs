@@ -22,6 +22,8 @@ use crate::request::Source;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// With many tables the interval grows, so that the alarms take about 1/N of one core.
 const DUTY_DIVISOR: u32 = 50;
+/// Beyond this many, the spaces of a process share the time for their alarms.
+const SPACES_AT_FULL_RATE: usize = 4;
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The reports that this region gives to its peers. They need no token.
@@ -53,7 +55,7 @@ impl Api {
         let mut recorder = AlarmRecorder::default();
         let mut took = Duration::ZERO;
         loop {
-            sleep(INTERVAL.max(took * DUTY_DIVISOR)).await;
+            sleep(INTERVAL.max(took * DUTY_DIVISOR) * self.alarm_slowdown()).await;
             let name = self.cx().region.name();
             let reports = Arc::new(OwnReports(self.clone()));
             let began = Instant::now();
@@ -71,6 +73,12 @@ impl Api {
             // A longer time is a stall of the machine, after which alarms matter most.
             took = began.elapsed().min(INTERVAL / 5);
         }
+    }
+
+    fn alarm_slowdown(&self) -> u32 {
+        let gates = self.0.gates.upgrade().filter(|_| self.cx().region.settings().space.is_some());
+        let count = gates.map_or(1, |gates| gates.all().len().max(1));
+        u32::try_from(count.div_ceil(SPACES_AT_FULL_RATE)).unwrap_or(1)
     }
 
     /// Asks each peer for its console's URL when its link comes up, so that the URL is known in an outage.

@@ -54,6 +54,12 @@ impl Gates {
         page
     }
 
+    /// Returns true for the one space that reports the resources of the process. A node may not hold `default`.
+    pub(in crate::server) fn is_first_holder(&self, space: Option<SpaceIdentity>) -> bool {
+        let first = self.all().into_iter().find(|gate| gate.holder().is_some());
+        first.is_none_or(|gate| gate.space == space)
+    }
+
     /// Returns false if an earlier gate has the same database.
     pub(in crate::server) fn is_first_in_database(&self, space: Option<SpaceIdentity>) -> bool {
         let gates = self.all();

@@ -11,6 +11,8 @@ use tombolo_storage::backup::{STATE_FILE, scheduled_prefix};
 use super::resource::{Fills, Resource};
 use crate::telemetry::memory::resident_bytes;
 
+pub(super) const OPEN_FILES: &str = "open_files";
+
 /// The shares of the caches and queues come close to the bound.
 const MEMORY_WARNING_PERCENT: u64 = 90;
 /// The unit of a file's allocated blocks.
@@ -96,7 +98,7 @@ fn open_files() -> Option<Resource> {
         open => open,
     };
     let resource = Resource::count(
-        "open_files",
+        OPEN_FILES,
         "the open files",
         "Raise the limit with LimitNOFILE= in the systemd unit, or with ulimit -Hn, and restart the region.",
     );

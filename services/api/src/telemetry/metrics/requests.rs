@@ -1,7 +1,8 @@
-//! These instruments count and time requests. All exist from the start and are found by index.
+//! These instruments count and time requests. They are found by index, and made at their first use.
 
 use core::fmt::Display;
 use core::net::SocketAddr;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use actix_web::HttpResponse;
@@ -25,8 +26,8 @@ pub(crate) struct RequestMetrics {
     shortages: [IntCounter; Shortage::CODES.len()],
     /// Those of them that got no status of 500 or above.
     shortages_below_500: IntCounter,
-    /// Indexed by route, then by method. Unknown ones follow the known, and mounts come last.
-    endpoints: Vec<Vec<EndpointMetrics>>,
+    /// Indexed by route. An unknown one follows the known, and mounts come last.
+    routes: Vec<RouteMetrics>,
 }
 
 /// The totals of applications' requests: those for tables and items, and Redis commands.
@@ -48,13 +49,30 @@ pub(crate) struct EndpointMetrics {
     pub(super) by_class: [IntCounter; STATUS_CLASSES.len()],
 }
 
-impl EndpointMetrics {
-    fn of_route(route: &'static str) -> Vec<Self> {
-        let endpoint = |method| {
-            let by_class = STATUS_CLASSES.map(|_| IntCounter::unnamed());
-            Self { route, method, durations: Histogram::unnamed(), by_class }
-        };
-        Verb::ALL.map(Verb::name).into_iter().chain(["other"]).map(endpoint).collect()
+/// The instruments of one route, by method. An unknown method comes last.
+#[derive(Debug)]
+struct RouteMetrics {
+    route: &'static str,
+    endpoints: [OnceLock<EndpointMetrics>; Verb::ALL.len() + 1],
+}
+
+impl RouteMetrics {
+    fn new(route: &'static str) -> Self {
+        Self { route, endpoints: Default::default() }
+    }
+
+    fn endpoint(&self, verb: Option<Verb>) -> &EndpointMetrics {
+        let index = verb.map_or(Verb::ALL.len(), |verb| verb as usize);
+        self.endpoints[index].get_or_init(|| EndpointMetrics {
+            route: self.route,
+            method: verb.map_or("other", Verb::name),
+            durations: Histogram::unnamed(),
+            by_class: STATUS_CLASSES.map(|_| IntCounter::unnamed()),
+        })
+    }
+
+    fn used(&self) -> impl Iterator<Item = &EndpointMetrics> {
+        self.endpoints.iter().filter_map(OnceLock::get)
     }
 }
 
@@ -66,7 +84,7 @@ impl RequestMetrics {
             refusals: Default::default(),
             shortages: Shortage::CODES.map(|_| IntCounter::unnamed()),
             shortages_below_500: IntCounter::unnamed(),
-            endpoints: routes.map(EndpointMetrics::of_route).collect(),
+            routes: routes.map(RouteMetrics::new).collect(),
         }
     }
 
@@ -94,7 +112,7 @@ impl RequestMetrics {
 
     /// Adds the prefix of each mount as a route.
     pub(crate) fn with_mounts(mut self, prefixes: impl Iterator<Item = &'static str>) -> Self {
-        self.endpoints.extend(prefixes.map(EndpointMetrics::of_route));
+        self.routes.extend(prefixes.map(RouteMetrics::new));
         self
     }
 
@@ -118,16 +136,14 @@ impl RequestMetrics {
         status: StatusCode,
         duration: Duration,
     ) {
-        if let Some(route) = self.endpoints.iter().rposition(|it| it[0].route == prefix) {
+        if let Some(route) = self.routes.iter().rposition(|it| it.route == prefix) {
             self.record(route, verb, status, duration);
         }
     }
 
     fn record(&self, route: usize, verb: Option<Verb>, status: StatusCode, duration: Duration) {
-        let method = verb.map_or(Verb::ALL.len(), |verb| verb as usize);
-        let Some(endpoint) = self.endpoints.get(route).and_then(|it| it.get(method)) else {
-            return;
-        };
+        let Some(route) = self.routes.get(route) else { return };
+        let endpoint = route.endpoint(verb);
         let class = usize::from(status.as_u16() / 100).clamp(1, STATUS_CLASSES.len()) - 1;
         endpoint.by_class[class].inc();
         endpoint.durations.observe(duration.as_secs_f64());
@@ -157,10 +173,12 @@ impl RequestMetrics {
             errors: self.shortages_below_500.get(),
             refused: self.shortages.each_ref().map(IntCounter::get),
         };
-        let routes = Route::ALL.iter().zip(&self.endpoints);
+        let routes = Route::ALL.iter().zip(&self.routes);
         let routes = routes.filter(|(route, _)| route.is_for_applications());
-        let mounts = &self.endpoints[Route::ALL.len() + 1..];
-        for endpoint in routes.map(|(_, endpoints)| endpoints).chain(mounts).flatten() {
+        let mounts = &self.routes[Route::ALL.len() + 1..];
+        for endpoint in
+            routes.map(|(_, endpoints)| endpoints).chain(mounts).flat_map(RouteMetrics::used)
+        {
             let [.., failed] = &endpoint.by_class;
             counts.requests += endpoint.durations.get_sample_count();
             counts.errors += failed.get();
@@ -170,7 +188,7 @@ impl RequestMetrics {
 
     /// Returns the endpoints that have had a request.
     pub(crate) fn used(&self) -> impl Iterator<Item = &EndpointMetrics> {
-        self.endpoints.iter().flatten().filter(|it| it.durations.get_sample_count() > 0)
+        self.routes.iter().flat_map(RouteMetrics::used)
     }
 }
 

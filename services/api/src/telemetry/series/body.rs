@@ -10,7 +10,8 @@ use super::sampler::{Endpoint, Point};
 
 pub(super) fn series_body(interval: Duration, points: &[Point]) -> SeriesBody {
     let routes: BTreeSet<_> = points.iter().flat_map(|point| point.routes.keys()).collect();
-    let peers: BTreeSet<_> = points.iter().flat_map(|point| point.links.keys()).collect();
+    let peers: BTreeSet<_> =
+        points.iter().flat_map(|point| &point.links).map(|(peer, _)| peer).collect();
     SeriesBody {
         interval_s: interval.as_secs(),
         times: points.iter().map(|point| point.time_s).collect(),
@@ -32,7 +33,10 @@ fn route_columns((route, method): Endpoint, points: &[Point]) -> RouteSeriesBody
 }
 
 fn link_columns(peer: RegionId, points: &[Point]) -> LinkSeriesBody {
-    let rows: Vec<_> = points.iter().map(|point| point.links.get(&peer)).collect();
+    let rows: Vec<_> = points
+        .iter()
+        .map(|point| point.links.iter().find(|(listed, _)| *listed == peer).map(|(_, link)| link))
+        .collect();
     LinkSeriesBody {
         peer: peer.to_string(),
         lag_p50_ms: column(&rows, |row| row.lag_p50_ms),

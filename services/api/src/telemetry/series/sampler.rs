@@ -21,7 +21,8 @@ pub(super) struct Point {
     pub(super) time_s: u64,
     pub(super) load: Option<Load>,
     pub(super) routes: BTreeMap<Endpoint, RoutePoint>,
-    pub(super) links: BTreeMap<RegionId, LinkPoint>,
+    /// A map would take a kilobyte for each point of an idle space.
+    pub(super) links: Vec<(RegionId, LinkPoint)>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -83,6 +84,7 @@ impl Sampler {
                 point.routes.insert(endpoint, RoutePoint { requests, p50_ms, p95_ms, p99_ms });
             }
         }
+        point.links.reserve_exact(self.links.len());
         for (peer, mut samples) in core::mem::take(&mut self.links) {
             let link = LinkPoint {
                 lag_p50_ms: nearest_rank(&mut samples.lags_ms, 50),
@@ -91,7 +93,7 @@ impl Sampler {
                 rtt_p99_ms: nearest_rank(&mut samples.rtts_ms, 99),
                 pending_changes: samples.pending_changes,
             };
-            point.links.insert(peer, link);
+            point.links.push((peer, link));
         }
         point
     }
