@@ -5,9 +5,9 @@ use core::num::NonZeroUsize;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{
     BatchFrame, BorrowRequest, DecodeError, FRAME_HEADER_BYTES, ForwardedRequest,
-    ForwardedResponse, Frame, FrameAssembler, FrameError, FrameHeader, ListenerReport, Probe,
-    ProbeReply, RedisAcquisitions, TokenReply, TokenRequest, change_dot, decode_change,
-    decode_frame, encode_frame, seal, split_frame,
+    ForwardedResponse, Frame, FrameAssembler, FrameError, FrameHeader, ListenerReport, Preamble,
+    Probe, ProbeReply, RedisAcquisitions, TokenReply, TokenRequest, TunnelMark, change_dot,
+    decode_change, decode_frame, encode_frame, seal, split_frame,
 };
 use tombolo_replication::RunningHash;
 
@@ -29,6 +29,18 @@ pub fn frames(bytes: &[u8]) {
     packed(bytes);
     relative::check_change(bytes);
     forwarded(bytes);
+    tunnel(bytes);
+}
+
+fn tunnel(bytes: &[u8]) {
+    match Preamble::decode(bytes) {
+        Ok(preamble) => assert_eq!(preamble.encode(), bytes),
+        Err(error) => check_error(&error),
+    }
+    match TunnelMark::decode(bytes) {
+        Ok(mark) => check_round_trip(&mark, TunnelMark::encode, |bytes| TunnelMark::decode(bytes)),
+        Err(error) => check_error(&error),
+    }
 }
 
 /// Reads `bytes` as each body of a forwarded request or its reply.

@@ -34,6 +34,8 @@ impl Target {
                 "probe",
                 "redis-listener-",
                 "borrow",
+                "preamble",
+                "tunnel-",
                 "item-",
                 "token-pull",
                 "token-push",

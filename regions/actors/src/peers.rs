@@ -9,3 +9,4 @@ pub(crate) mod links;
 pub(crate) mod pubsub;
 pub(crate) mod quarantine_announcer;
 pub(crate) mod shared_log;
+pub(crate) mod tunnel;

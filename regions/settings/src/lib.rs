@@ -13,7 +13,6 @@
 //! directories in it.
 
 mod address;
-mod admin_url;
 mod backup;
 mod cluster;
 mod coordinates;
@@ -27,6 +26,7 @@ mod jwt;
 mod keyspace_events;
 pub mod latency;
 mod layers;
+mod listener_url;
 mod listeners;
 mod logging;
 mod members;
@@ -58,7 +58,6 @@ use tombolo_causality::RegionId;
 use tombolo_replication::space::SpaceName;
 
 pub use address::{PeerAddress, PeerAddressError};
-pub use admin_url::AdminUrl;
 pub use backup::{Backup, BackupDirectory, BackupDirectoryError};
 pub use cluster::{
     ClusterId, ClusterIdError, ClusterSettings, MemberSettings, SessionSecret, SessionSecretError,
@@ -79,6 +78,7 @@ pub use jwt::{
 };
 pub use keyspace_events::{KeyspaceEvents, KeyspaceEventsError};
 pub use latency::{LatencyMatrix, Rtt};
+pub use listener_url::ListenerUrl;
 pub use listeners::{Http, Listen};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
 pub use memory::{CacheSizes, MEMORY_BYTES_MIN, MemoryShares};

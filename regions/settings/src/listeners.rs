@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use super::SettingsError;
+use super::listener_url::ListenerUrl;
 use super::reference::Allowed;
 use super::section::{range, section};
 use super::web::{ORIGINS, WebOrigin};
@@ -66,6 +67,10 @@ section! {
         /// The origins whose pages may call this region from a browser (CORS). This applies only to the
         /// application listener, never to the admin listener.
         "cors_allow_origins" cors_allow_origins: Vec<WebOrigin> [None] = Vec::new(), ORIGINS;
+        /// The URL at which applications reach the API listener. Regions outside a space send clients there.
+        /// If empty, it follows from the member's host, listen.api and tls.api.
+        "url" url: ListenerUrl [None] = ListenerUrl::default(),
+            Allowed::Form("an http or https URL without a path, or an empty string");
     }
 }
 

@@ -5,9 +5,9 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use super::admin_url::AdminUrl;
 use super::coordinates::Coordinates;
 use super::field::written_as_text;
+use super::listener_url::ListenerUrl;
 use super::reference::Allowed;
 use super::section::{range, section};
 use super::security::FILE;
@@ -196,7 +196,7 @@ section! {
     "admin" Admin {
         /// The URL at which operators reach the admin listener. Other regions' consoles link to it, and its
         /// host is always allowed. If empty, it follows from the member's host, listen.admin and tls.admin.
-        "url" url: AdminUrl [None] = AdminUrl::default(),
+        "url" url: ListenerUrl [None] = ListenerUrl::default(),
             Allowed::Form("an http or https URL without a path, or an empty string");
         /// Further host names of the admin listener, such as a proxy's. Its own address and loopback are
         /// always allowed. Under any other name, calls that change anything get 403. With security.tokens,

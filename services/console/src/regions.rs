@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
-use tombolo_settings::AdminUrl;
+use tombolo_settings::ListenerUrl;
 
 use crate::backend::AdminCall;
 use crate::command::ShellCommand;
@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The last known admin URL of each peer. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct AdminUrls(Arc<Mutex<BTreeMap<String, AdminUrl>>>);
+pub(crate) struct AdminUrls(Arc<Mutex<BTreeMap<String, ListenerUrl>>>);
 
 impl AdminUrls {
     /// Keeps only a valid HTTP URL, because pages link to it.

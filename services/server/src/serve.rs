@@ -260,8 +260,8 @@ async fn witness(
 ) -> anyhow::Result<()> {
     let name = settings.region.name;
     let directory = settings.region.data_dir.clone();
-    let witness = Witness::start(settings.clone(), tls)
-        .await
+    let process = Process::new(&settings, tls);
+    let witness = Witness::start(settings.clone(), process.tls, &process.port)
         .map_err(|error| with_advice(error, &directory))?;
     let admin = url(settings.tls.admin, listener.local_addr()?);
     let server = tombolo_api::serve_witness(witness.clone(), &settings, listener)?;

@@ -7,6 +7,7 @@ use tombolo_tls::Tls;
 
 use crate::error::StartError;
 use crate::host::data_directory::{memory_budget, store_options};
+use crate::host::port::ReplicationPort;
 use crate::status::spaces::SpacesStatus;
 
 /// The parts that all spaces of a process share. Cloning shares them.
@@ -18,6 +19,8 @@ pub struct Process {
     pub memory: MemoryBudget,
     /// The caches of large items.
     pub cache_pool: CachePool,
+    /// The replication port.
+    pub port: ReplicationPort,
     /// The list of spaces.
     pub spaces: SpacesStatus,
 }
@@ -25,7 +28,8 @@ pub struct Process {
 impl Process {
     /// Creates the parts from the settings of `default`.
     pub fn new(settings: &Settings, tls: Tls) -> Self {
-        Self {
+        let port = ReplicationPort::new(settings, tls.clone());
+        Self { port,
             tls,
             memory: memory_budget(settings),
             cache_pool: CachePool::default(),

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{
     AdmissionPolicy, DialingPeer, Frame, HandshakeRefusal, Hello, Protocols, Purpose,
@@ -19,6 +19,7 @@ use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::HandshakeError;
 
 use crate::cluster::agreement::AgreementHandle;
+use crate::host::port::PendingHandshake;
 use crate::host::supervisor::spawn_isolated;
 use crate::host::transport::AcceptedConnection;
 use crate::host::{Connection, Socket};
@@ -77,12 +78,10 @@ impl PeerAdmission {
     pub(crate) async fn listen(self, mut socket: Socket, service: impl PeerService) {
         let admission = Arc::new(self);
         loop {
-            let (incoming, from) = match socket.accept().await {
+            let (incoming, from, pending) = match socket.accept().await {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    // File descriptors have probably run out. Wait for some to close.
                     tracing::warn!(%error, "cannot accept a connection");
-                    sleep(admission.hello_timeout / 10).await;
                     continue;
                 }
             };
@@ -93,7 +92,7 @@ impl PeerAdmission {
             let admission = Arc::clone(&admission);
             let service = service.clone();
             spawn_isolated(async move {
-                let reason = admission.handle((incoming, from), permit, service).await;
+                let reason = admission.handle((incoming, from), pending, permit, service).await;
                 tracing::debug!(%from, %reason, "peer connection closed");
             });
         }
@@ -102,10 +101,11 @@ impl PeerAdmission {
     async fn handle(
         &self,
         (incoming, from): (AcceptedConnection, SocketAddr),
+        pending: Option<PendingHandshake>,
         permit: OwnedSemaphorePermit,
         service: impl PeerService,
     ) -> ConnectionError {
-        let peer = match self.admit(incoming, from, || service.agreement()).await {
+        let peer = match self.admit(incoming, from, pending, || service.agreement()).await {
             Ok(peer) => peer,
             Err(error) => return error,
         };
@@ -120,10 +120,13 @@ impl PeerAdmission {
         &self,
         incoming: AcceptedConnection,
         from: SocketAddr,
+        pending: Option<PendingHandshake>,
         agreement: impl FnOnce() -> Option<Arc<AgreementHandle>>,
     ) -> Result<AdmittedPeer, ConnectionError> {
         let tls = &self.links.tls;
-        let deadline = Instant::now() + self.hello_timeout;
+        let deadline = pending
+            .as_ref()
+            .map_or(Instant::now() + self.hello_timeout, |pending| pending.deadline);
         let opened = incoming.open(tls, deadline).await;
         let Connection { reader, writer, peer } = opened.map_err(DialError::Tls)?;
         let record = |error| tls.record(Listener::Replication, Some(from), &error);
@@ -217,7 +220,7 @@ mod tests {
         };
         let incoming = AcceptedConnection::Simulated(connection);
         let from = ([127, 0, 0, 1], 1).into();
-        assert!(admission.admit(incoming, from, || None).await.is_err());
+        assert!(admission.admit(incoming, from, None, || None).await.is_err());
         match FrameReader::new(Box::new(answers)).read(HELLO_BYTES_MAX, Duration::MAX).await {
             Ok(Frame::Refused { code, .. }) => code,
             other => panic!("{other:?}"),

@@ -17,6 +17,7 @@ use crate::cluster::agreement::{AgreementHandle, AgreementReport, Voter, read_re
 use crate::error::StartError;
 use crate::host::Socket;
 use crate::host::data_directory::{check_owner, new_incarnation};
+use crate::host::port::ReplicationPort;
 use crate::host::supervisor::{Supervisor, spawn};
 use crate::peers::connection::ConnectionError;
 use crate::peers::links::Links;
@@ -33,24 +34,28 @@ pub struct Witness {
 
 impl Witness {
     /// Opens its directory and listens. It runs until its actix system ends, and needs no orderly stop.
-    pub async fn start(settings: Settings, tls: Tls) -> Result<Self, StartError> {
-        Self::open(Arc::new(RealDisk::open(&settings.region.data_dir)?), settings, tls).await
+    pub fn start(settings: Settings, tls: Tls, port: &ReplicationPort) -> Result<Self, StartError> {
+        Self::open(Arc::new(RealDisk::open(&settings.region.data_dir)?), settings, tls, port)
     }
 
     /// Starts like [`Self::start`], on `disk` instead of the settings' directory.
-    pub async fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
+    pub fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
         let tls = Tls::load(&settings)?;
-        Self::open(disk, settings, tls).await
+        let port = ReplicationPort::new(&settings, tls.clone());
+        Self::open(disk, settings, tls, &port)
     }
 
-    async fn open(disk: Arc<dyn Disk>, settings: Settings, tls: Tls) -> Result<Self, StartError> {
+    fn open(
+        disk: Arc<dyn Disk>,
+        settings: Settings,
+        tls: Tls,
+        port: &ReplicationPort,
+    ) -> Result<Self, StartError> {
         let own = identify(&*disk, &settings)?;
         let voter = Voter { own, record: read_record(&*disk)?, is_confirmed: false };
-        let links = Arc::new(Links::new(own.region, tls.clone()));
+        let links = Arc::new(Links::new(own.region, tls.clone()).in_space(&settings));
         let (agreement, driver) = AgreementHandle::new(&settings, voter, &links, &disk)?;
-        let address = settings.listen.replication;
-        let bound = Socket::bind(address).await;
-        let (address, socket) = bound.map_err(|source| StartError::Listen { address, source })?;
+        let (address, socket) = Socket::listen(port, &settings)?;
         let supervisor = Supervisor::default();
         spawn(supervisor.essential("Raft task", driver.run(None)));
         let admission = PeerAdmission::new(&settings, links, None);

@@ -10,12 +10,15 @@ use std::net::SocketAddr;
 
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, BufReader, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tombolo_settings::Settings;
 use tombolo_tls::{Accepted, HandshakeError, HandshakeSide, PeerStream, PlainConnection, Tls};
 
+use super::port::{Arrival, Arrivals, PendingHandshake, ReplicationPort, Taker};
 use super::{Accept, Connection, Task, with_simulated};
+use crate::error::StartError;
 
 /// The idle time after which TCP probes a connection, so that firewalls on the way do not forget it.
 const KEEPALIVE: Duration = Duration::from_secs(30);
@@ -25,7 +28,7 @@ const READ_BUFFER_BYTES: usize = 4 << 10;
 
 /// The socket on which other regions connect.
 pub(crate) enum Socket {
-    Real(TcpListener),
+    Real(Arrivals),
     Simulated(Accept),
 }
 
@@ -36,23 +39,32 @@ pub(crate) enum AcceptedConnection {
 }
 
 impl Socket {
-    /// Binds the socket. Also returns its address, since the system may choose the port.
-    pub(crate) async fn bind(address: SocketAddr) -> io::Result<(SocketAddr, Self)> {
+    /// Takes the connections of the space of `settings`. Also returns the port's address.
+    pub(crate) fn listen(
+        port: &ReplicationPort,
+        settings: &Settings,
+    ) -> Result<(SocketAddr, Self), StartError> {
+        let address = settings.listen.replication;
         if let Some(accept) = with_simulated(|host| host.listen(address)) {
-            return Ok((address, Self::Simulated(accept?)));
+            let accept = accept.map_err(|source| StartError::Listen { address, source })?;
+            return Ok((address, Self::Simulated(accept)));
         }
-        let socket = TcpListener::bind(address).await?;
-        Ok((socket.local_addr()?, Self::Real(socket)))
+        let arrivals = port.listen(settings, Taker::Listener)?;
+        Ok((arrivals.address(), Self::Real(arrivals)))
     }
 
-    pub(crate) async fn accept(&mut self) -> io::Result<(AcceptedConnection, SocketAddr)> {
+    pub(crate) async fn accept(
+        &mut self,
+    ) -> io::Result<(AcceptedConnection, SocketAddr, Option<PendingHandshake>)> {
         match self {
-            Self::Real(socket) => {
-                let (stream, from) = socket.accept().await?;
-                Ok((AcceptedConnection::Real(configure(stream)?), from))
+            Self::Real(arrivals) => {
+                let Arrival { stream, from, pending, .. } = arrivals.next().await;
+                Ok((AcceptedConnection::Real(TcpStream::from_std(stream)?), from, Some(pending)))
             }
             Self::Simulated(accepted) => match accepted.recv().await {
-                Some((connection, from)) => Ok((AcceptedConnection::Simulated(connection), from)),
+                Some((connection, from)) => {
+                    Ok((AcceptedConnection::Simulated(connection), from, None))
+                }
                 None => core::future::pending().await,
             },
         }

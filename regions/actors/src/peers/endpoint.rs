@@ -13,9 +13,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::thread;
 
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 use tombolo_causality::RegionId;
-use tombolo_settings::{Listener, TlsMode};
+use tombolo_protocol::Preamble;
+use tombolo_settings::{Listener, SpaceIdentity, TlsMode};
 use tombolo_storage::Lease;
 use tombolo_tls::{HandshakeError, HandshakeSide, Tls};
 
@@ -40,7 +43,8 @@ pub(crate) struct PeerEndpoint {
     /// `None` if the host is an address.
     resolver: Option<Arc<HostResolver>>,
     state: watch::Sender<EndpointState>,
-    tls: Tls,
+    pub(super) tls: Tls,
+    preamble: Option<Preamble>,
     pub(super) lease: Option<Arc<Lease>>,
 }
 
@@ -96,6 +100,7 @@ impl PeerEndpoint {
             port,
             resolver: None,
             state: watch::Sender::new(state),
+            preamble: None,
             tls,
             lease: None,
         }
@@ -107,9 +112,17 @@ impl PeerEndpoint {
             port,
             resolver: Some(resolver),
             state: watch::Sender::default(),
+            preamble: None,
             tls,
             lease: None,
         }
+    }
+
+    /// Makes it lead to `space` instead of `default`.
+    pub(crate) fn in_space(self, space: Option<SpaceIdentity>) -> Self {
+        let preamble =
+            space.map(|space| Preamble { space: space.id, tunnel: None, is_relayed: false });
+        Self { preamble, ..self }
     }
 
     /// Returns true if it was made from this host and port.
@@ -124,26 +137,16 @@ impl PeerEndpoint {
         encryption: Encryption,
         wait: Duration,
     ) -> Result<(Connection, DialAttempt<'_>), DialError> {
-        self.resolve(wait).await?;
-        let deadline = Instant::now() + wait;
-        let mut attempt = DialAttempt {
-            deadline,
-            address: None,
-            endpoint: self,
-            is_confirmed: false,
-            outdated: None,
-        };
+        let mut attempt = self.attempt(wait).await?;
+        let deadline = attempt.deadline;
         if let Some(host) = host::with_simulated(Rc::clone) {
             let connected =
                 race(&[&*self.host], deadline, |name| host.connect(name, self.port)).await;
             return Ok((connected?.1, attempt));
         }
-        let addresses = self.state.borrow().addresses.clone();
         let tls = &self.tls;
         let reloads = tls.reloads();
-        let connected = race(&addresses, deadline, transport::connect).await;
-        let (address, stream) = connected.map_err(|error| self.explain(error))?;
-        attempt.address = Some(address);
+        let (address, stream) = attempt.open(self.preamble).await?;
         let since = (encryption == Encryption::Tls).then(|| reloads.clone());
         attempt.outdated = Some(Box::pin(tls.clone().outdated((peer, address), since)));
         if encryption == Encryption::None {
@@ -152,6 +155,19 @@ impl PeerEndpoint {
         let secured = timeout_at(deadline, tls.connect(stream, peer)).await;
         let secured = secured.unwrap_or(Err(HandshakeError::Timeout))?;
         Ok((transport::encrypted(secured, HandshakeSide::Listener, tls, reloads), attempt))
+    }
+
+    /// Begins a dial that may take `wait`, after any first look-up.
+    pub(super) async fn attempt(&self, wait: Duration) -> Result<DialAttempt<'_>, DialError> {
+        self.resolve(wait).await?;
+        let deadline = Instant::now() + wait;
+        Ok(DialAttempt {
+            deadline,
+            address: None,
+            endpoint: self,
+            is_confirmed: false,
+            outdated: None,
+        })
     }
 
     /// Returns this region's use of TLS with other regions.
@@ -244,6 +260,25 @@ impl EndpointState {
 }
 
 impl DialAttempt<'_> {
+    /// Connects to the first address that accepts, and sends `preamble`.
+    pub(super) async fn open(
+        &mut self,
+        preamble: Option<Preamble>,
+    ) -> Result<(SocketAddr, TcpStream), DialError> {
+        let addresses = self.endpoint.state.borrow().addresses.clone();
+        let connect = |address| async move {
+            let mut stream = transport::connect(address).await?;
+            if let Some(preamble) = preamble {
+                stream.write_all(&preamble.encode()).await?;
+            }
+            Ok(stream)
+        };
+        let connected = race(&addresses, self.deadline, connect).await;
+        let (address, stream) = connected.map_err(|error| self.endpoint.explain(error))?;
+        self.address = Some(address);
+        Ok((address, stream))
+    }
+
     /// Records that the peer has answered at this address, so that the next dial begins with it.
     pub(crate) fn confirm(mut self) {
         self.is_confirmed = true;

@@ -25,6 +25,7 @@ use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::Standing;
+use tombolo_settings::{Settings, SpaceIdentity};
 use tombolo_storage::Lease;
 use tombolo_tls::Tls;
 
@@ -53,6 +54,7 @@ pub(crate) const CALLS_MAX: usize = 64;
 pub(crate) struct Links {
     own: RegionId,
     pub(crate) tls: Tls,
+    space: Option<SpaceIdentity>,
     /// The lease, if the storage is a database. Nothing is sent while it is lapsed.
     pub(crate) lease: Option<Arc<Lease>>,
     pub(crate) pubsub: PubSub,
@@ -114,6 +116,7 @@ impl Links {
         Self {
             own,
             tls,
+            space: None,
             lease: None,
             pubsub: PubSub::new(own),
             cadence: Cadence::default(),
@@ -127,7 +130,7 @@ impl Links {
     /// Returns the links of a region without TLS.
     #[cfg(test)]
     pub(crate) fn plain(own: RegionId) -> Self {
-        let settings = tombolo_settings::Settings::for_region(own, "/unused");
+        let settings = Settings::for_region(own, "/unused");
         Self::new(own, Tls::load(&settings).unwrap())
     }
 
@@ -141,12 +144,16 @@ impl Links {
         self.is_collection_held.load(Ordering::Acquire)
     }
 
+    pub(crate) fn in_space(self, settings: &Settings) -> Self {
+        Self { space: settings.space, ..self }
+    }
+
     pub(crate) fn with_lease(self, lease: Option<Arc<Lease>>) -> Self {
         Self { lease, ..self }
     }
 
     pub(crate) fn endpoint(&self, host: &str, port: u16) -> PeerEndpoint {
-        let mut endpoint = PeerEndpoint::new(host, port, self.tls.clone());
+        let mut endpoint = PeerEndpoint::new(host, port, self.tls.clone()).in_space(self.space);
         endpoint.lease.clone_from(&self.lease);
         endpoint
     }

@@ -16,7 +16,6 @@ use crate::cluster::catalog_order::ConfirmationScope;
 use crate::cluster::members::MemberAnswer;
 use crate::error::MemberError;
 use crate::peers::connection::ConnectionError;
-use crate::peers::endpoint::PeerEndpoint;
 use crate::peers::handshake::{dial, hello};
 
 /// The time that a region which was just started gets to listen.
@@ -110,7 +109,7 @@ impl Region {
         let settings = self.settings();
         let vector = (**self.view().vector()).clone();
         let hello = hello(settings.cluster.id.as_str(), self.replica(), vector, Purpose::History);
-        let endpoint = PeerEndpoint::new(address.host(), address.port(), self.tls().clone());
+        let endpoint = self.0.links.endpoint(address.host(), address.port());
         let retry_until = Instant::now() + START_WAIT;
         loop {
             match dial(&endpoint, hello.clone(), region, settings.replication.dial_timeout).await {

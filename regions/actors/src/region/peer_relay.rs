@@ -9,19 +9,30 @@ use std::io;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::io::{AsyncWriteExt as _, copy};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
+use tombolo_protocol::Preamble;
 use tombolo_storage::NodeRecord;
 
 use super::Nodes;
+use crate::host::port::{Arrival, Taker};
 use crate::host::transport::configure;
 
-/// The most connections of peers that one node relays. Further ones wait to be accepted.
+/// The most connections of peers that one node relays for a space. Further ones are closed.
 const RELAYED_PEERS_MAX: usize = 256;
 
 impl Nodes {
-    /// Relays the connections of `listener`. Dropping the future closes the listener and all of them.
-    pub async fn relay_peers(&self, listener: TcpListener) -> Infallible {
+    /// Relays the connections and tunnels of this node's space. Dropping the future closes all of them.
+    pub async fn relay_peers(&self) -> Infallible {
+        let mut arrivals = loop {
+            match self.process.port.listen(&self.settings, Taker::Relay) {
+                Ok(arrivals) => break arrivals,
+                Err(error) => tracing::warn!(%error, "cannot relay peers; retrying"),
+            }
+            sleep(self.settings.replication.hello_timeout).await;
+        };
+        let peers = Semaphore::new(RELAYED_PEERS_MAX);
         let mut relays = FuturesUnordered::new();
         loop {
             tokio::select! {
@@ -29,20 +40,23 @@ impl Nodes {
                 Some(ended) = relays.next() => if let Err(error) = ended {
                     tracing::debug!(%error, "a relayed peer connection failed");
                 },
-                accepted = listener.accept(), if relays.len() < RELAYED_PEERS_MAX => match accepted {
-                    Ok((peer, _)) => relays.push(self.relay_peer(peer)),
-                    Err(error) => {
-                        tracing::warn!(%error, "cannot accept a connection");
-                        sleep(self.settings.replication.hello_timeout / 10).await;
-                    }
-                },
+                arrival = arrivals.next() => relays.push(self.relay_peer(arrival, &peers)),
             }
         }
     }
 
-    async fn relay_peer(&self, peer: TcpStream) -> io::Result<()> {
-        let holder = self.connect_to_holder(|node| Some(&node.replication)).await?;
-        self.relay(configure(peer)?, holder).await
+    async fn relay_peer(&self, arrival: Arrival, peers: &Semaphore) -> io::Result<()> {
+        let Arrival { stream, preamble, pending, .. } = arrival;
+        drop(pending);
+        let is_tunnel = preamble.is_some_and(|preamble| preamble.tunnel.is_some());
+        let permits = if is_tunnel { self.process.port.relayed_tunnels() } else { peers };
+        let _permit =
+            permits.try_acquire().map_err(|_| io::Error::other("too many connections"))?;
+        let (id, mut holder) = self.connect_to_holder(|node| Some(&node.replication)).await?;
+        if let Some(preamble) = preamble {
+            holder.write_all(&Preamble { is_relayed: true, ..preamble }.encode()).await?;
+        }
+        self.relay(TcpStream::from_std(stream)?, (id, holder)).await
     }
 
     /// Connects to one listener of the holder. Returns the holder's id and the connection.

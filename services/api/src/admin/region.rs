@@ -13,7 +13,7 @@ use tombolo_bodies::region::{
 };
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Grants;
-use tombolo_settings::AdminUrl;
+use tombolo_settings::ListenerUrl;
 use tombolo_storage::View;
 use tombolo_tls::CertificateExpiry;
 
@@ -66,7 +66,7 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
 pub(crate) fn get(
     cx: &ApiContext,
     request: &ApiRequest<'_>,
-    admin_url: Option<AdminUrl>,
+    admin_url: Option<ListenerUrl>,
     load: Option<Load>,
     jwks: Option<JwksBody>,
     redis: Option<&dyn SocketService>,

@@ -28,7 +28,7 @@ use actix_web::http::{Method, StatusCode, Uri};
 use tombolo_actors::{ClientContext, Nodes, Region, RequestError, SubmitError};
 use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
-use tombolo_settings::{AdminUrl, Listener};
+use tombolo_settings::{Listener, ListenerUrl};
 
 use crate::access::Access;
 use crate::admin::console::ConsoleMount;
@@ -298,7 +298,7 @@ impl Api {
     }
 
     /// Returns `admin.url`, or its default.
-    fn admin_url(&self) -> Option<AdminUrl> {
+    fn admin_url(&self) -> Option<ListenerUrl> {
         let region = &self.cx().region;
         let members = region.members();
         let tls = region.tls().mode(Listener::Admin);

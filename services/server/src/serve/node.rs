@@ -8,15 +8,13 @@
 //! It exits for a signal or a fault of its own, but never for a lost lease or an absent or emptied database.
 
 use std::cell::Cell;
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
-use tokio::net::TcpListener;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tombolo_actors::{Node, Nodes, Process, Region, StartError};
 use tombolo_api::{Listeners, Servers, SpaceGate};
 use tombolo_functions::QuickJs;
@@ -65,13 +63,12 @@ pub(super) async fn run(
     let node = Node::new(Arc::new(database), directory, &settings).with_context(|| {
         format!("cannot use the data directory {}", settings.region.data_dir.display())
     })?;
-    let peers = bind(settings.listen.replication, Duration::ZERO).await?;
-    settings.listen.replication = peers.local_addr()?;
+    let process = Process::new(&settings, tls.clone());
+    settings.listen.replication = process.port.bind()?;
     settings.listen.api = listeners.api.local_addr()?;
     settings.listen.admin = listeners.admin.local_addr()?;
     settings.listen.redis =
         listeners.redis.first().map(|(_, redis)| redis.local_addr()).transpose()?;
-    let process = Process::new(&settings, tls.clone());
     let nodes = Arc::new(Nodes::new(node.clone(), process.clone(), settings)?);
     let servers = Servers::open(&process, nodes.settings(), listeners)?;
     let leaving = Notify::new();
@@ -86,7 +83,7 @@ pub(super) async fn run(
         has_announced: Cell::new(false),
     };
     let ended = tokio::select! {
-        ended = Box::pin(roles.run(peers, &mut signals)) => ended,
+        ended = Box::pin(roles.run(&mut signals)) => ended,
         part = servers.failed() => Err(anyhow!("the node stopped because its {part} failed")),
         ended = &mut registry => return ended.context("the registry of nodes failed"),
     };
@@ -100,11 +97,11 @@ pub(super) async fn run(
 }
 
 impl Roles {
-    async fn run(&self, mut peers: TcpListener, signals: &mut Signals) -> anyhow::Result<()> {
+    async fn run(&self, signals: &mut Signals) -> anyhow::Result<()> {
         let settings = self.nodes.settings();
         loop {
             let lease = tokio::select! {
-                lease = self.follow(peers) => lease.context("cannot take the lease")?,
+                lease = self.follow() => lease.context("cannot take the lease")?,
                 () = signals.next() => return Ok(()),
             };
             self.gate.set_starting(true);
@@ -138,12 +135,11 @@ impl Roles {
                     return Err(error).context("cannot start the region from its database");
                 }
             }
-            peers = bind(settings.listen.replication, FAILED_STOP_TIMEOUT).await?;
         }
     }
 
     /// Serves without the lease until this node has taken it.
-    async fn follow(&self, peers: TcpListener) -> Result<Arc<Lease>, StartError> {
+    async fn follow(&self) -> Result<Arc<Lease>, StartError> {
         let serve = |region| self.gate.serve(region, Vec::new(), None);
         let follow = async {
             self.nodes.await_holder().await;
@@ -153,7 +149,7 @@ impl Roles {
         tokio::select! {
             lease = self.node.acquire() => lease,
             never = follow => match never {},
-            never = self.nodes.relay_peers(peers) => match never {},
+            never = self.nodes.relay_peers() => match never {},
         }
     }
 
@@ -228,17 +224,6 @@ impl Roles {
             announce(&format!(
                 "{name} {READY} api={api} admin={admin} replication={replication}{redis} pid={pid}"
             ));
-        }
-    }
-}
-
-/// Binds the replication listener. A stopped region closes its own within `wait`.
-async fn bind(address: SocketAddr, wait: Duration) -> Result<TcpListener, StartError> {
-    let deadline = Instant::now() + wait;
-    loop {
-        match TcpListener::bind(address).await {
-            Err(_) if Instant::now() < deadline => sleep(RETRY_INTERVAL / 10).await,
-            bound => return bound.map_err(|source| StartError::Listen { address, source }),
         }
     }
 }

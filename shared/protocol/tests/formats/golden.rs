@@ -25,6 +25,7 @@ mod spaces;
 mod stored;
 mod strategies;
 mod texts;
+mod tunnels;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -418,7 +419,7 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
-    let names = names.chain([listeners::NAME]);
+    let names = names.chain([listeners::NAME]).chain(tunnels::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();

@@ -98,7 +98,7 @@ pub(super) async fn find(
         let (host, port) = address.ok_or_else(|| unanswered("no address found".to_owned()))?;
         let vector = (**view.vector()).clone();
         let hello = hello(settings.cluster.id.as_str(), own, vector, Purpose::Identify);
-        let endpoint = PeerEndpoint::new(&host, port, tls.clone());
+        let endpoint = PeerEndpoint::new(&host, port, tls.clone()).in_space(settings.space);
         // No later dial can use a slow look-up, so this one waits for it.
         endpoint.resolve(LOOKUP_TIMEOUT).await.map_err(|error| unanswered(error.to_string()))?;
         let called = HistoryClient::connect(&endpoint, hello, peer, wait).await;

@@ -359,6 +359,9 @@ error_codes! {
     BackupFailed("backup_failed", 500, NotApplied, Transient, "The backup failed")
         meaning: "The backup could not be written."
         remedy: "Correct the cause in `detail`, and retry."
+    OutsideSpace("outside_space", 421, NotApplied, Final, "The region is outside the space")
+        meaning: "The space refuses requests through [other regions](outsiders.md) than its members."
+        remedy: "Send the request to a region in `members`; `urls` has their addresses."
     ForeignHost("foreign_host", 403, NotApplied, Final, "Host not allowed")
         meaning: "The `Host` header does not name the admin listener."
         remedy: "Use its address, or add the name to `admin.hosts_allowed`."

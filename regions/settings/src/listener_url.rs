@@ -1,4 +1,4 @@
-//! The admin URL tells operators, and other regions' consoles, where a region's admin listener is.
+//! A listener's URL tells people and other regions where they reach it.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -10,9 +10,9 @@ use super::web::{HostName, WebOrigin, WebTextError};
 
 /// An `http` or `https` URL without a path, or an empty text for none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct AdminUrl(String);
+pub struct ListenerUrl(String);
 
-impl AdminUrl {
+impl ListenerUrl {
     /// Returns this URL if it is set, or else that of `listener` on the host of `member_address`.
     ///
     /// A loopback listener of a remote member has none: elsewhere its address names another machine.
@@ -45,7 +45,7 @@ impl AdminUrl {
     }
 }
 
-impl FromStr for AdminUrl {
+impl FromStr for ListenerUrl {
     type Err = WebTextError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -59,13 +59,13 @@ impl FromStr for AdminUrl {
     }
 }
 
-impl fmt::Display for AdminUrl {
+impl fmt::Display for ListenerUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0)
     }
 }
 
-written_as_text!(AdminUrl);
+written_as_text!(ListenerUrl);
 
 #[cfg(test)]
 mod tests {
@@ -88,16 +88,19 @@ mod tests {
                 Some("https://ops.example"),
             ),
         ] {
-            let url =
-                set.parse::<AdminUrl>().unwrap().or_derived(member, listener.parse().unwrap(), tls);
+            let url = set.parse::<ListenerUrl>().unwrap().or_derived(
+                member,
+                listener.parse().unwrap(),
+                tls,
+            );
             assert_eq!(url.map(|url| url.to_string()).as_deref(), expected);
         }
     }
 
     #[test]
-    fn an_admin_url_has_only_an_http_scheme_a_host_and_a_port() {
+    fn a_url_has_only_an_http_scheme_a_host_and_a_port() {
         for bad in ["*", "a:2", "javascript://a", "http://a/console", "http://user:word@a"] {
-            assert_eq!(bad.parse::<AdminUrl>(), Err(WebTextError), "{bad}");
+            assert_eq!(bad.parse::<ListenerUrl>(), Err(WebTextError), "{bad}");
         }
     }
 }
