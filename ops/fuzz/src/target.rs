@@ -71,7 +71,14 @@ impl Target {
         Self {
             name: "tokens",
             run: tokens,
-            golden: &["session", "cursor", "version", "principal", "principal-grants"],
+            golden: &[
+                "session",
+                "cursor",
+                "version",
+                "principal",
+                "principal-grants",
+                "principal-spaces",
+            ],
             files: &[],
             memory_base_bytes_max: 64 << 10,
             memory_bytes_per_byte_max: 512,

@@ -21,6 +21,7 @@ mod staleness;
 mod start;
 mod sweep;
 mod texts;
+mod token_copy;
 mod transfers;
 mod waits;
 
@@ -125,7 +126,7 @@ impl Region {
 
     /// Returns true if the region accepts commands.
     pub fn is_ready(&self) -> bool {
-        let lacks_tokens = self.settings().security.tokens && self.tokens().is_outdated();
+        let lacks_tokens = self.settings().security.tokens && !self.has_current_tokens();
         self.0.leader.connected()
             && !self.0.supervisor.has_failed()
             && !self.is_catching_up()

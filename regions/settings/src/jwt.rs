@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use tombolo_replication::access::{Scope, TablePattern};
+use tombolo_replication::access::{Scope, SpacePattern, TablePattern};
 
 pub use self::names::{ProviderNames, ProviderTable};
 pub(super) use self::rules::RULES_KEY;
@@ -83,6 +83,10 @@ section! {
         /// The scopes that the provider's names in those claims stand for. If any name is listed, no other counts.
         "scope_names" scope_names: ProviderTable<Scope> [None] = ProviderTable::default(),
             Allowed::Form(r#"a table of up to 64 quoted names, each with a scope or an array of scopes, such as `{ "Carts.Read" = "read" }`"#);
+        /// The spaces that a JWT can use, if there are no rules. Without any, it has those of jwt.spaces_claim, or else default.
+        "spaces" spaces: Vec<SpacePattern> [None] = Vec::new(), Allowed::Form("up to 64 names of spaces, or *");
+        /// The claim that picks among jwt.spaces, or among a rule's. A JWT that lacks it picks default.
+        "spaces_claim" spaces_claim: String [None] = String::new(), CLAIM;
         /// The tables that a JWT can use, if there are no rules.
         "tables" tables: Vec<TablePattern> [None] = "*".parse().into_iter().collect(),
             Allowed::Form("up to 64 table names, or starts of names followed by *");
@@ -95,9 +99,9 @@ section! {
         "requests_per_s_max" requests_per_s_max: u32 [Count] = 1_000, range(0, 10_000_000);
         /// The most connections that one subject may hold to this region. 0 leaves it to the limit for tokens.
         "connections_max" connections_max: u32 [Count] = 100, range(0, 1_000_000);
-        /// The grants of a JWT, which add up. They replace the scopes, tables and key prefix of this section.
+        /// The grants of a JWT, which add up. They replace the scopes, spaces, tables and key prefix of this section.
         "rules" rules: JwtRules [None] = JwtRules::default(),
-            Allowed::Form("up to 64 tables `[[jwt.rules]]`, each with `scopes`, and optionally `tables`, `key_prefix` and `when`");
+            Allowed::Form("up to 64 tables `[[jwt.rules]]`, each with `scopes`, and optionally `spaces`, `tables`, `key_prefix` and `when`");
     }
 }
 
@@ -112,6 +116,7 @@ impl Jwt {
         let default = Self::default();
         let single_grant = [
             ("jwt.scopes", self.scopes != default.scopes),
+            ("jwt.spaces", self.spaces != default.spaces),
             ("jwt.tables", self.tables != default.tables),
             ("jwt.key_prefix", self.key_prefix != default.key_prefix),
         ];

@@ -1,10 +1,12 @@
 //! Access control finds a request's principal, and checks it against the route's rule and its limits.
 //!
 //! ```text
-//!  Authorization: Bearer ─┬─ token ─▶ the region's tokens ─┬─▶ Principal ─▶ limits ─▶ rule ─▶ handler
+//!  Authorization: Bearer ─┬─ token ─▶ the region's tokens ─┬─▶ Principal ─▶ limits ─▶ space ─▶ rule ─▶ handler
 //!  login cookie ─▶ session┴─ JWT ───▶ the provider's keys ─┘
-//!  a peer's header ────────────────────────────────────────────▶ Principal ───────────▶ rule ─▶ handler
+//!  a peer's header ────────────────────────────────────────────▶ Principal ───────────▶ space ─▶ rule ─▶ handler
 //! ```
+//!
+//! All spaces of a process share one [`Access`]. A handler sees only the grants for its own space.
 //!
 //! The request's [guard](crate::request::guard) then checks the credential for as long as the request lasts.
 //! Without `security.tokens`, clients have no principal and their credentials are not read.
@@ -55,7 +57,7 @@ pub(crate) struct Access {
     jwt: Option<JwtVerifier>,
     pub(crate) limits: ClientLimiter,
     guesses: Penalties,
-    /// The number of times that this node has begun to serve its region, as its holder or as a follower.
+    /// The number of times that this node has begun to serve `default`, as its holder or as a follower.
     roles: AtomicUsize,
 }
 
@@ -103,28 +105,38 @@ impl Access {
                 None => Some(self.verify_sent(region, request, bearer(request.headers)?).await?),
             },
         };
-        principal.map_or(Ok(()), |principal| self.admit_principal(request, principal, rule))
+        principal.map_or(Ok(()), |principal| self.admit_principal(region, request, principal, rule))
     }
 
     /// Admits a request whose credential has proved `principal`.
     pub(crate) fn admit_principal(
         &self,
+        region: &Region,
         request: &mut ApiRequest<'_>,
         principal: Arc<Principal>,
         rule: Rule,
     ) -> Result<(), Problem> {
-        if let Some(audit) = &mut request.audit {
-            audit.identify(&principal);
-        }
-        let connection = request.connection();
+        let space = region.settings().space_name();
         let table = request.path_value(Variable::Table);
         // A name that cannot be decoded is no table's, and the handler says so.
         let table = table.and_then(|_| request.name().ok());
-        let principal = request.context.principal.insert(principal);
-        if let Some(connection) = connection {
-            self.limits.admit(principal, connection)?;
+        let admitted = rule.admit(&principal, space, table.as_deref());
+        let counted = request
+            .connection()
+            .map_or(Ok(()), |connection| self.limits.admit(&principal, connection));
+        // All regions know the tokens, but the user of another space must stay out of this one's logs.
+        let is_foreign_user = admitted.is_err()
+            && principal.id.starts_with(jwt::ID_PREFIX)
+            && principal.grants.in_space(space).is_err();
+        if !is_foreign_user {
+            if let Some(audit) = &mut request.audit {
+                audit.identify(&principal);
+            }
+            request.context.principal = Some(principal);
         }
-        Ok(rule.check(&principal.grants, table.as_deref())?)
+        counted?;
+        request.context.principal = Some(admitted?);
+        Ok(())
     }
 
     /// Counts the entries of a transaction, a batch or a read against the principal's rate.
@@ -143,10 +155,22 @@ impl Access {
         region: &Region,
         headers: &HeaderMap,
     ) -> Result<Arc<Principal>, Problem> {
-        match self.logins.credential(headers) {
-            Some(credential) => self.verify(region, &credential).await,
-            None => self.verify(region, bearer(headers)?).await,
-        }
+        let principal = match self.logins.credential(headers) {
+            Some(credential) => self.verify(region, &credential).await?,
+            None => self.verify(region, bearer(headers)?).await?,
+        };
+        Ok(principal.in_space(region.settings().space_name())?)
+    }
+
+    /// Returns the principal of a socket's client, who has sent `credential` from that address.
+    pub(crate) async fn socket_client(
+        &self,
+        region: &Region,
+        from: Option<SocketAddr>,
+        credential: &str,
+    ) -> Result<Arc<Principal>, Problem> {
+        let principal = self.verify_from(region, from, credential).await?;
+        Ok(principal.in_space(region.settings().space_name())?)
     }
 
     /// Verifies the credential that `request` has sent, and has its guard watch it. Delays the answer to a guess.
@@ -165,7 +189,7 @@ impl Access {
     }
 
     /// Verifies the credential of the client at `from`, and delays the answer to a guess.
-    pub(crate) async fn verify_from(
+    async fn verify_from(
         &self,
         region: &Region,
         from: Option<SocketAddr>,
@@ -179,7 +203,7 @@ impl Access {
         verified
     }
 
-    /// Returns the principal that a token or a JWT proves.
+    /// Returns the principal that a token or a JWT proves, with its grants for all spaces.
     pub(crate) async fn verify(
         &self,
         region: &Region,
@@ -190,7 +214,7 @@ impl Access {
             None if credential.starts_with(JWT_START) => {
                 Err(BadCredential::Jwt("is not accepted, because jwt.jwks is not set").into())
             }
-            None => verify_token(region, credential),
+            None => region.verify_token(&secret(credential)?).await.map_err(unverified),
         }
     }
 
@@ -205,12 +229,16 @@ impl Access {
     }
 }
 
-fn verify_token(region: &Region, token: &str) -> Result<Arc<Principal>, Problem> {
-    let secret = token.parse().map_err(BadCredential::Token)?;
-    region.tokens().check(&secret).map_err(|error| match error {
+fn secret(token: &str) -> Result<Secret, BadCredential> {
+    Ok(token.parse()?)
+}
+
+pub(crate) fn unverified(error: Unverified) -> Problem {
+    match error {
         Unverified::Refused(refusal) => BadCredential::Token(refusal).into(),
         Unverified::Outdated => Problem::TokensOutdated,
-    })
+        Unverified::Stale => Problem::TokensStale,
+    }
 }
 
 /// Returns the principal on whose behalf a peer calls.

@@ -194,6 +194,8 @@ pub(crate) enum Problem {
         "the region was restored, and honours tokens again once it has heard a peer's revocations"
     )]
     TokensOutdated,
+    #[error("this node cannot check tokens now, because the space \"default\" is unavailable")]
+    TokensStale,
     #[error("the region lacks the JWT's key, and cannot read the identity provider's keys now")]
     KeysUnavailable,
     #[error("invalid token request: {detail}")]

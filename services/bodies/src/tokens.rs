@@ -29,8 +29,11 @@ pub struct TokenBody {
     /// All that the token may do.
     #[serde(default)]
     pub grants: Vec<GrantBody>,
-    /// Of the first grant, as are `tables` and `key_prefix`.
+    /// Of the first grant, as are `spaces`, `tables` and `key_prefix`.
     pub scopes: Vec<String>,
+    /// Names of spaces, or `*`. If absent: `default`, or all spaces with `administer` for all tables and keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub spaces: Option<Vec<String>>,
     /// Null for all tables.
     #[cfg_attr(feature = "openapi", schema(required))]
     pub tables: Option<Vec<String>>,
@@ -58,17 +61,21 @@ impl TokenBody {
         }
         vec![GrantBody {
             scopes: self.scopes.clone(),
+            spaces: self.spaces.clone(),
             tables: self.tables.clone(),
             key_prefix: self.key_prefix.clone(),
         }]
     }
 }
 
-/// Some scopes, for some tables and keys.
+/// Some scopes, for some spaces, tables and keys.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Grant))]
 pub struct GrantBody {
     pub scopes: Vec<String>,
+    /// Names of spaces, or `*`. If absent: `default`, or all spaces with `administer` for all tables and keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub spaces: Option<Vec<String>>,
     /// Null for all tables.
     #[cfg_attr(feature = "openapi", schema(required))]
     pub tables: Option<Vec<String>>,
@@ -77,13 +84,23 @@ pub struct GrantBody {
     pub key_prefix: Option<String>,
 }
 
-/// Splits `SCOPES[:TABLES[:PREFIX]]`, such as `read,write:issues:acme/`. The region judges the parts.
+impl GrantBody {
+    /// Returns the start of the grant's text, such as `read,write@eu`.
+    pub fn scopes_and_spaces(&self) -> String {
+        let spaces = self.spaces.as_ref().map(|spaces| format!("@{}", spaces.join(",")));
+        self.scopes.join(",") + &spaces.unwrap_or_default()
+    }
+}
+
+/// Splits `SCOPES[@SPACES][:TABLES[:PREFIX]]`, such as `read,write@eu:issues:acme/`. The region judges the parts.
 impl From<&str> for GrantBody {
     fn from(text: &str) -> Self {
         let list = |part: &str| part.split(',').map(|name| name.trim().to_owned()).collect();
         let mut parts = text.splitn(3, ':');
+        let mut start = parts.next().unwrap_or_default().splitn(2, '@');
         Self {
-            scopes: list(parts.next().unwrap_or_default()),
+            scopes: list(start.next().unwrap_or_default()),
+            spaces: start.next().map(list),
             tables: parts.next().map(list),
             key_prefix: parts.next().map(str::to_owned),
         }
@@ -93,7 +110,7 @@ impl From<&str> for GrantBody {
 impl fmt::Display for GrantBody {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let tables = self.tables.as_ref().map_or("*".to_owned(), |tables| tables.join(","));
-        write!(f, "{}:{tables}", self.scopes.join(","))?;
+        write!(f, "{}:{tables}", self.scopes_and_spaces())?;
         self.key_prefix.iter().try_for_each(|prefix| write!(f, ":{prefix}"))
     }
 }

@@ -83,7 +83,8 @@ impl NavSection {
             Self::Tables => true,
             Self::Items => cx.may_read_items() || cx.may_write_items(),
             Self::Conflicts | Self::Changes => cx.may_read_items(),
-            Self::Resolvers | Self::Tokens | Self::Audit => cx.may_administer_cluster(),
+            Self::Tokens => cx.may_administer_all_spaces(),
+            Self::Resolvers | Self::Audit => cx.may_administer_cluster(),
         }
     }
 

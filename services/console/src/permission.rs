@@ -39,7 +39,12 @@ impl Context {
         self.grants().check(Scope::Operate, table, "").is_ok()
     }
 
-    /// Changes of members, resolvers, tokens and the audit log.
+    /// Tokens, and changes of members and spaces.
+    pub(crate) fn may_administer_all_spaces(&self) -> bool {
+        self.grants().check_all_spaces(Scope::Administer).is_ok()
+    }
+
+    /// Resolvers and the audit log.
     pub(crate) fn may_administer_cluster(&self) -> bool {
         self.grants().check_unconfined(Scope::Administer).is_ok()
     }

@@ -56,6 +56,7 @@ mod tests {
         ] {
             let grants = given.iter().map(|&(scope, prefix)| Grant {
                 scopes: Scopes::of(scope),
+                spaces: None,
                 tables: None,
                 key_prefix: prefix.to_owned(),
             });

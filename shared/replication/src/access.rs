@@ -8,21 +8,25 @@ mod grant;
 mod grants;
 mod key_prefixes;
 mod scope;
+mod space_pattern;
 mod token;
 mod token_pull;
 mod token_set;
 
 use core::num::NonZeroU32;
+use std::sync::Arc;
 
 pub use self::denial::Denial;
 pub use self::grant::{Grant, TablePattern, TablePatternError};
 pub use self::grants::{Grants, TooManyGrants};
 pub use self::key_prefixes::KeyPrefixes;
 pub use self::scope::{Scope, Scopes, UnknownScope};
+pub use self::space_pattern::SpacePattern;
 pub use self::token::{Issued, Secret, Token, TokenId, TokenRefusal};
 pub use self::token_pull::{PeerTokens, TokenCursor, TokenPull};
 pub use self::token_set::{TokenPage, TokenSet};
 use crate::idempotency::{IdempotencyKeyHash, RequestIdentity};
+use crate::space::SpaceName;
 
 /// An authenticated client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,6 +57,14 @@ impl Principal {
     /// Returns true if `name` has 1 to [`Self::NAME_BYTES_MAX`] bytes and no control character.
     pub fn is_name(name: &str) -> bool {
         (1..=Self::NAME_BYTES_MAX).contains(&name.len()) && !name.contains(char::is_control)
+    }
+
+    /// Returns the principal with only its grants for `space`. No later check needs to know the space.
+    pub fn in_space(self: &Arc<Self>, space: SpaceName) -> Result<Arc<Self>, Denial> {
+        Ok(match self.grants.in_space(space)? {
+            Some(grants) => Arc::new(Self { grants, ..Self::clone(self) }),
+            None => Arc::clone(self),
+        })
     }
 
     /// Returns the identity of this principal's request. Another principal's equal request has another one.

@@ -157,7 +157,7 @@ impl TableOperation {
 impl Grants {
     /// Returns the first protocol that reads these grants, among those that know principals.
     pub fn protocol_min(&self) -> u8 {
-        needs(5, self.single().is_none())
+        needs(5, self.single().is_none_or(|grant| grant.spaces.is_some()))
     }
 }
 

@@ -46,6 +46,8 @@ pub enum Unverified {
     Refused(TokenRefusal),
     /// The region may lack revocations, and has not heard its peers yet.
     Outdated,
+    /// A space cannot read the tokens of `default` now.
+    Stale,
 }
 
 /// The reason why a token was not issued or revoked.
@@ -57,7 +59,7 @@ pub enum TokenError {
         /// The regions to upgrade.
         regions: Vec<RegionId>,
     },
-    /// Some member may not read several grants.
+    /// Some member may not read the grants.
     #[error(transparent)]
     Gate(#[from] TableError),
     /// The set is full.
@@ -140,7 +142,9 @@ impl Tokens {
         file: &TokenFile,
         has_lost_data: bool,
     ) -> Self {
-        let is_active = settings.security.tokens || !file.tokens.is_empty();
+        // A space stores and exchanges no tokens.
+        let is_active =
+            settings.security.tokens && settings.space.is_none() || !file.tokens.is_empty();
         let set = TokenSet::default().joined(&file.tokens, wall_ms()).unwrap_or_default();
         let is_outdated =
             is_active && !links.all().is_empty() && (file.is_outdated || has_lost_data);
@@ -170,6 +174,11 @@ impl Tokens {
     /// Returns true while the region honours no token of its directory, because it may lack revocations.
     pub fn is_outdated(&self) -> bool {
         self.known.load().is_outdated
+    }
+
+    /// Returns true if no other node can have revoked a token.
+    pub(super) fn holds_lease(&self) -> bool {
+        self.links.lease.as_ref().is_none_or(|lease| lease.check().is_ok())
     }
 
     /// Counts the tokens that are valid now.

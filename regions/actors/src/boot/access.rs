@@ -45,7 +45,7 @@ pub(super) fn start(
 /// Learns the tokens of the operator and of the peers before the region serves.
 pub(super) async fn catch_up(region: &RegionParts, disk: &Arc<dyn Disk>, thread: &Thread) {
     let RegionParts { tokens, audit, settings, .. } = region;
-    if settings.security.tokens {
+    if settings.security.tokens && settings.space.is_none() {
         if let Err(error) = tokens.take_pending(disk, audit).await {
             tracing::warn!(error = with_causes(&error), "cannot read the pending tokens; retrying");
         }
@@ -57,5 +57,6 @@ pub(super) async fn catch_up(region: &RegionParts, disk: &Arc<dyn Disk>, thread:
         if let Some(first) = &settings.security.first_token_hash {
             region.tokens.adopt(first.token());
         }
+        region.process.tokens.hold(&region.tokens);
     }
 }

@@ -1,10 +1,13 @@
 //! A process runs one [`Region`](crate::Region) for each space that it holds. They share only these parts.
 
+use std::sync::Arc;
+
 use tombolo_memory::MemoryBudget;
 use tombolo_settings::{CacheSizes, Settings};
 use tombolo_storage::{CachePool, StoreOptions};
 use tombolo_tls::Tls;
 
+use crate::access::cluster_tokens::ClusterTokens;
 use crate::error::StartError;
 use crate::host::data_directory::{memory_budget, store_options};
 use crate::host::port::ReplicationPort;
@@ -15,6 +18,8 @@ use crate::status::spaces::SpacesStatus;
 pub struct Process {
     /// The certificates.
     pub tls: Tls,
+    /// The tokens of `default`.
+    pub(crate) tokens: Arc<ClusterTokens>,
     /// The budget of requests.
     pub memory: MemoryBudget,
     /// The caches of large items.
@@ -29,15 +34,20 @@ impl Process {
     /// Creates the parts from the settings of `default`.
     pub fn new(settings: &Settings, tls: Tls) -> Self {
         let port = ReplicationPort::new(settings, tls.clone());
-        Self { port,
+        Self {
+            port,
             tls,
+            tokens:
+            Arc::default(),
             memory: memory_budget(settings),
-            cache_pool: CachePool::default(),
+            cache_pool:
+            CachePool::default(),
             spaces: SpacesStatus::default(),
         }
     }
 
-    /// Counts the spaces beside `default` that the region holds. Any node may have to run all of them.
+    ///,
+        Counts the spaces beside `default` that the region holds. Any node may have to run all of them.
     fn count_copies(&self, settings: &Settings) -> usize {
         let known = self.spaces.get();
         let spaces = known.list.iter().flat_map(|list| list.live());

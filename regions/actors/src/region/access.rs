@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
+use tokio::time::sleep;
 use tombolo_causality::RegionId;
 use tombolo_protocol::{PRINCIPAL_HEADER, encode_principal};
-use tombolo_replication::access::{Principal, Secret};
+use tombolo_replication::access::{Principal, Secret, Token, TokenId};
 use tombolo_tls::Tls;
 
 use super::Region;
+use super::follower::POLL_AGE_MAX;
 use crate::access::audit::Audit;
-use crate::access::tokens::{NewToken, TokenError, Tokens};
+use crate::access::cluster_tokens::TOKEN_COPY_AGE_MAX;
+use crate::access::tokens::{NewToken, TokenError, Tokens, Unverified};
 use crate::error::{RequestError, TableError};
 use crate::peers::forwarding::ForwardRequest;
 
@@ -19,14 +22,60 @@ impl Region {
         &self.0.links.tls
     }
 
-    /// The cluster's tokens, as far as this region knows them.
+    /// The cluster's tokens, as far as this region knows them. Only `default` has any.
     pub fn tokens(&self) -> &Tokens {
         &self.0.tokens
     }
 
+    /// Returns the principal that `secret` proves now, with its grants for all spaces.
+    pub fn check_token(&self, secret: &Secret) -> Result<Arc<Principal>, Unverified> {
+        match self.settings().space {
+            None => self.0.tokens.check(secret),
+            Some(_) => self.process().tokens.check(secret),
+        }
+    }
+
+    /// Works like [`Self::check_token`], but a space first renews a copy of the tokens that may lag.
+    pub async fn verify_token(&self, secret: &Secret) -> Result<Arc<Principal>, Unverified> {
+        match self.check_token(secret) {
+            Err(refusal) if self.settings().space.is_some() => {
+                Box::pin(self.process().tokens.check_afresh(secret, refusal)).await
+            }
+            checked => checked,
+        }
+    }
+
+    /// Returns the records of the cluster's tokens, in any space.
+    pub fn all_tokens(&self) -> Result<Vec<Token>, Unverified> {
+        match self.settings().space {
+            None => Ok(self.0.tokens.all()),
+            Some(_) => self.process().tokens.all(),
+        }
+    }
+
+    /// Returns false while the region refuses all tokens, because it may lack revocations.
+    pub fn has_current_tokens(&self) -> bool {
+        match self.settings().space {
+            None => !self.0.tokens.is_outdated(),
+            Some(_) => self.process().tokens.are_current(),
+        }
+    }
+
+    /// Revokes a token, and waits until the nodes' earlier copies of the tokens have expired.
+    pub async fn revoke_token(&self, id: TokenId) -> Result<(), TokenError> {
+        self.0.tokens.revoke(id).await?;
+        if self.process().spaces.get().has_spaces() {
+            // Another region may have nodes, even if this one has none.
+            sleep(TOKEN_COPY_AGE_MAX.max(POLL_AGE_MAX)).await;
+        } else if self.lease().is_some() {
+            sleep(POLL_AGE_MAX).await;
+        }
+        Ok(())
+    }
+
     /// Issues a token. At return it is durable here, and known to every peer that answers.
     ///
-    /// Several grants wait for the recorded protocol, which keeps earlier releases out for good. Such a release would
+    /// Several grants, or spaces, wait for the recorded protocol, which keeps earlier releases out for good. Such a release would
     /// refuse the whole page with this token, and so miss the revocations in it.
     pub async fn create_token(&self, new: NewToken) -> Result<Secret, TokenError> {
         self.0.tables.catalog_order.require(new.grants.protocol_min()).await?;

@@ -20,7 +20,7 @@ use crate::host::watch;
 /// The pause between two polls of the journal.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A follower takes requests for this long after it began its last successful poll.
-const POLL_AGE_MAX: Duration = Duration::from_millis(500);
+pub(super) const POLL_AGE_MAX: Duration = Duration::from_millis(500);
 /// The pause before a follower is opened again.
 const REOPEN_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -124,10 +124,5 @@ impl Nodes {
             self.set_serves_reads(true);
             sleep(POLL_INTERVAL).await;
         }
-    }
-
-    /// Waits until no follower admits a request without knowing the tokens that are stored now.
-    pub async fn outlast_followers(&self) {
-        sleep(POLL_AGE_MAX).await;
     }
 }

@@ -145,6 +145,14 @@ impl Nodes {
 
     /// Announces this node and reads the others, until `leaving` ends. Then it removes its entry.
     pub async fn run(&self, leaving: &Notify) -> Result<(), StartError> {
+        tokio::select! {
+            biased;
+            left = self.keep_registry(leaving) => left,
+            never = self.follow_tokens() => match never {},
+        }
+    }
+
+    async fn keep_registry(&self, leaving: &Notify) -> Result<(), StartError> {
         let lease = self.settings.storage.lease;
         let mut registry = Registry::new(Arc::clone(self.node.database()), lease);
         let mut read_at = Instant::now();

@@ -26,6 +26,13 @@ pub struct KnownSpaces {
     pub of_nodes: BTreeMap<String, Vec<CopyReport>>,
 }
 
+impl KnownSpaces {
+    /// Returns true if the cluster has a space beside `default`.
+    pub(crate) fn has_spaces(&self) -> bool {
+        self.list.as_ref().is_some_and(|list| list.live().next().is_some())
+    }
+}
+
 impl SpacesStatus {
     /// Returns the current state.
     pub fn get(&self) -> Arc<KnownSpaces> {

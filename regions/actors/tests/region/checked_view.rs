@@ -21,7 +21,8 @@ async fn start() -> TestRegion {
 /// Returns a client with `scope` for the keys `ann/` of `table`.
 fn ann(scope: Scope, table: &str) -> ClientContext {
     let tables = Some(vec![table.parse().unwrap()]);
-    let grants = Grant { scopes: Scopes::of(scope), tables, key_prefix: "ann/".into() }.into();
+    let grants =
+        Grant { scopes: Scopes::of(scope), spaces: None, tables, key_prefix: "ann/".into() }.into();
     let limits = RequestLimits::default();
     let principal = Principal { id: "1".into(), name: "ann".into(), grants, limits };
     let mut context = ClientContext::new(Hop::First, Session::new());

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use tombolo_replication::Key;
-use tombolo_replication::access::{Scope, TablePattern};
+use tombolo_replication::access::{Scope, SpacePattern, TablePattern};
 use toml::{Table, Value};
 
 use super::names::{one_or_more, structured};
@@ -28,6 +28,8 @@ pub struct JwtRules(pub Vec<JwtRule>);
 pub struct JwtRule {
     /// The scopes that it grants.
     pub scopes: Vec<Scope>,
+    /// The spaces in which it grants them, if it names any.
+    pub spaces: Vec<SpacePattern>,
     /// The tables in which it grants them.
     pub tables: Vec<TablePattern>,
     /// The start of the keys. Some text follows each claim.
@@ -49,6 +51,9 @@ impl Field for JwtRules {
         let rules = self.0.iter().map(|rule| {
             let mut members = Table::new();
             members.insert("scopes".into(), rule.scopes.value(unit));
+            if !rule.spaces.is_empty() {
+                members.insert("spaces".into(), rule.spaces.value(unit));
+            }
             members.insert("tables".into(), rule.tables.value(unit));
             members.insert("key_prefix".into(), rule.key_prefix.value(unit));
             if !rule.when.0.is_empty() {
@@ -80,6 +85,7 @@ fn parse_rules(raw: &RawSetting<'_>) -> Result<Vec<JwtRule>, String> {
 fn parse_rule(value: &Value) -> Result<JwtRule, String> {
     let mut rule = JwtRule {
         scopes: Vec::new(),
+        spaces: Vec::new(),
         tables: "*".parse().into_iter().collect(),
         key_prefix: PrefixTemplate::default(),
         when: ProviderTable::default(),
@@ -88,13 +94,14 @@ fn parse_rule(value: &Value) -> Result<JwtRule, String> {
         let in_member = |fault| format!("{name}: {fault}");
         match name.as_str() {
             "scopes" => rule.scopes = parse_list(value).map_err(in_member)?,
+            "spaces" => rule.spaces = parse_list(value).map_err(in_member)?,
             "tables" => rule.tables = parse_list(value).map_err(in_member)?,
             "key_prefix" => rule.key_prefix = parse_prefix(value).map_err(in_member)?,
             "when" => add_conditions(&mut rule.when.0, "", value).map_err(in_member)?,
             _ => {
                 let name = quoted(name);
                 return Err(format!(
-                    "unknown member {name}; use scopes, tables, key_prefix or when"
+                    "unknown member {name}; use scopes, spaces, tables, key_prefix or when"
                 ));
             }
         }
@@ -181,6 +188,7 @@ mod tests {
         let rule = "[[jwt.rules]]\nscopes = ['read']\n";
         for (lines, fault) in [
             ("keyprefix = 'a/'", r#"rule 2: unknown member "keyprefix""#),
+            ("spaces = ['eu*']", r#"rule 2: spaces: "eu*": a space name"#),
             ("tables = []", "rule 2: tables: expected 1 to 64"),
             ("key_prefix = '{org}/{sub}'", "rule 2: key_prefix: put a separator"),
             ("when = { role = [] }", r#"rule 2: when: "role" needs"#),
@@ -198,7 +206,7 @@ mod tests {
 
     #[test]
     fn rules_exclude_the_settings_of_a_single_grant() {
-        for name in ["scopes", "tables", "key_prefix"] {
+        for name in ["scopes", "spaces", "tables", "key_prefix"] {
             let error = load(&format!("{name} = 'read'\n[[jwt.rules]]\nscopes = ['read']"), None);
             assert!(error.unwrap_err().to_string().starts_with(&format!("jwt.{name} cannot")));
         }

@@ -10,9 +10,11 @@ use std::path::{Path, PathBuf};
 use tombolo_protocol::TokenFile;
 use tombolo_replication::access::Token;
 
-use crate::StorageError;
+use crate::backup::is_half_restored;
+use crate::database::DatabaseReader;
 use crate::disk::{AtPath as _, Disk, sync_parent};
 use crate::records::small_file;
+use crate::{Identity, RecordDisk, StorageError};
 
 pub(crate) const FILE: &str = "tokens";
 const PENDING_PREFIX: &str = "pending-token-";
@@ -23,6 +25,24 @@ const BYTES_MAX: u64 = 1 << 30;
 /// Reads the tokens. A missing file yields none.
 pub fn read(disk: &dyn Disk) -> Result<TokenFile, StorageError> {
     read_file(disk, FILE)
+}
+
+/// Copies the small files of `database` into `records`, and returns the tokens if they may have changed.
+///
+/// It needs no lease and no pin: the checksum refuses a torn read. After an error, use new `records`.
+pub fn follow(
+    records: &RecordDisk,
+    database: &dyn DatabaseReader,
+) -> Result<Option<TokenFile>, StorageError> {
+    if !records.follow(database)? {
+        return Ok(None);
+    }
+    if Identity::read(records)?.is_none()
+        || is_half_restored(records).map_err(StorageError::Disk)?
+    {
+        return Err(StorageError::Lost { what: "identity" });
+    }
+    read(records).map(Some)
 }
 
 fn read_file(disk: &dyn Disk, name: &str) -> Result<TokenFile, StorageError> {

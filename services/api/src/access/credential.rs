@@ -13,7 +13,7 @@ use base64::prelude::BASE64_STANDARD;
 use tombolo_actors::{Region, SubmitError};
 use tombolo_replication::access::TokenRefusal;
 
-use super::{Access, verify_token};
+use super::{Access, secret, unverified};
 use crate::problem::{BadCredential, Problem};
 use crate::request::ApiRequest;
 
@@ -45,8 +45,11 @@ impl Access {
         let access = Arc::clone(self);
         let region = region.clone();
         let role = self.roles.load(Ordering::Relaxed);
+        let is_default = region.settings().space.is_none();
         request.guard.watch(move || match &credential {
-            _ if access.roles.load(Ordering::Relaxed) != role => Err(SubmitError::Stopping.into()),
+            _ if is_default && access.roles.load(Ordering::Relaxed) != role => {
+                Err(SubmitError::Stopping.into())
+            }
             Credential::Sent(text) => access.verify_again(&region, text),
             Credential::Socket(held) => {
                 held().iter().try_for_each(|text| access.verify_again(&region, text))
@@ -59,15 +62,18 @@ impl Access {
     }
 
     /// Ends the guarded requests of a node's former role, whose copy of the tokens hears of no more revocations.
-    pub(crate) fn change_role(&self) {
-        self.roles.fetch_add(1, Ordering::Relaxed);
+    /// The tokens of the other spaces do not depend on a role.
+    pub(crate) fn change_role(&self, region: &Region) {
+        if region.settings().space.is_none() {
+            self.roles.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// Verifies a credential that was valid before. It never waits for the provider's keys.
     pub(crate) fn verify_again(&self, region: &Region, credential: &str) -> Result<(), Problem> {
         match self.verifier_of(credential) {
             Some(jwt) => jwt.verify_again(credential),
-            None => verify_token(region, credential).map(drop),
+            None => region.check_token(&secret(credential)?).map(drop).map_err(unverified),
         }
     }
 }

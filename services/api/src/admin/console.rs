@@ -111,6 +111,7 @@ impl ConsoleMount {
             Problem::Unauthenticated(_)
             | Problem::Limited { limit: ReachedLimit::Logins, .. }
             | Problem::TokensOutdated
+            | Problem::TokensStale
             | Problem::KeysUnavailable => Some(problem.detail(Subject::Other)),
             _ => return refusal,
         };

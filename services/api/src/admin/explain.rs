@@ -18,7 +18,7 @@ use self::call::CallBody;
 use super::homes::object;
 use super::tokens::grant_body;
 use crate::access::credential::bearer;
-use crate::access::{Access, RuleResult};
+use crate::access::{Access, RuleResult, unverified};
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -46,7 +46,7 @@ pub(crate) async fn post(
     match &question.name {
         _ if context.principal.is_none() => {}
         Some(name) => {
-            context.grants().check_unconfined(Scope::Administer)?;
+            context.grants().check_all_spaces(Scope::Administer)?;
             context.principal = Some(find_token(cx, name)?);
         }
         None => rules = access.rule_results(bearer(request.headers)?)?,
@@ -73,7 +73,7 @@ fn find_token(cx: &ApiContext, name: &str) -> Result<Arc<Principal>, Problem> {
     };
     let mut found = None;
     let mut absence = "No token has that name or id; it may be revoked";
-    for token in cx.region.tokens().all().iter().filter(is_named) {
+    for token in cx.region.all_tokens().map_err(unverified)?.iter().filter(is_named) {
         match &token.issued {
             None => absence = "That token was revoked",
             Some(_) if token.has_expired(cx.region.now_ms()) => absence = "That token has expired",

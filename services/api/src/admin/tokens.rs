@@ -11,8 +11,10 @@ use tombolo_actors::NewToken;
 use tombolo_bodies::tokens::{GrantBody, NewTokenBody, TokenBody, TokensBody};
 use tombolo_replication::Key;
 use tombolo_replication::access::{
-    Grant, Grants, Principal, RequestLimits, Scope, Scopes, TablePattern, Token, TokenId,
+    Grant, Grants, Principal, RequestLimits, Scope, Scopes, SpacePattern, TablePattern, Token,
+    TokenId,
 };
+use tombolo_replication::space::SpaceName;
 
 use super::homes::object;
 use crate::http::rfc3339;
@@ -31,12 +33,15 @@ pub(crate) struct TokenRequestBody {
     /// The holder's name in the audit log.
     #[cfg_attr(test, schema(min_length = 1, max_length = 256))]
     name: String,
-    /// Several grants, which add up. They replace `scopes`, `tables` and `key_prefix`.
+    /// Several grants, which add up. They replace `scopes`, `spaces`, `tables` and `key_prefix`.
     #[cfg_attr(test, schema(min_items = 1))]
     grants: Option<Vec<GrantRequestBody>>,
     /// Any of `read`, `write`, `monitor`, `operate` and `administer`. It is required without `grants`.
     #[cfg_attr(test, schema(min_items = 1))]
     scopes: Option<Vec<String>>,
+    /// Names of spaces, or `*`. The default is `default`, or all spaces with `administer` for all tables and keys.
+    #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
+    spaces: Option<Vec<String>>,
     /// Names of tables, and starts of names followed by `*`. The default is all tables.
     #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
     tables: Option<Vec<String>>,
@@ -61,6 +66,9 @@ struct GrantRequestBody {
     /// Any of `read`, `write`, `monitor`, `operate` and `administer`.
     #[cfg_attr(test, schema(min_items = 1))]
     scopes: Vec<String>,
+    /// Names of spaces, or `*`. The default is `default`, or all spaces with `administer` for all tables and keys.
+    #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
+    spaces: Option<Vec<String>>,
     /// Names of tables, and starts of names followed by `*`. The default is all tables.
     #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
     tables: Option<Vec<String>>,
@@ -104,20 +112,24 @@ pub(crate) async fn revoke(
     if let Some(issued) = cx.region.tokens().get(id).and_then(|token| token.issued) {
         request.note("name", &issued.principal.name);
     }
-    cx.region.tokens().revoke(id).await?;
-    if let Some(nodes) = &cx.nodes {
-        nodes.outlast_followers().await;
-    }
+    cx.region.revoke_token(id).await?;
     Ok(cx.responses.no_content())
 }
 
 fn note_grants(request: &mut ApiRequest<'_>, grants: &[Grant]) {
     let scopes: Scopes = grants.iter().flat_map(|grant| grant.scopes.iter()).collect();
     request.note("scopes", &scopes.iter().map(Scope::name).collect::<Vec<_>>().join(","));
-    if grants.len() > 1 {
-        let texts: Vec<_> = grants.iter().map(|grant| grant_body(grant).to_string()).collect();
+    if grants.len() > 1 || grants.iter().any(|grant| grant.spaces.is_some()) {
+        let texts: Vec<_> = grants.iter().map(audited_grant).collect();
         request.note("grants", &format!("{texts:?}"));
     }
+}
+
+/// Every region reads this audit log, so it gets no table or prefix of another space.
+fn audited_grant(grant: &Grant) -> String {
+    let body = grant_body(grant);
+    let is_for_default = body.spaces.iter().flatten().all(|name| name == SpaceName::DEFAULT);
+    if is_for_default { body.to_string() } else { body.scopes_and_spaces() }
 }
 
 fn parse(text: &str) -> Result<NewToken, String> {
@@ -125,15 +137,16 @@ fn parse(text: &str) -> Result<NewToken, String> {
     let name_rule =
         format!("`name` needs 1 to {} bytes without control characters", Principal::NAME_BYTES_MAX);
     require(Principal::is_name(&body.name), &name_rule)?;
-    let grants = match (body.grants, body.scopes, body.tables, body.key_prefix) {
-        (Some(grants), None, None, None) => parse_grants(grants)?,
-        (None, Some(scopes), tables, key_prefix) => {
-            parse_grant(GrantRequestBody { scopes, tables, key_prefix })?.into()
+    let grants = match (body.grants, body.scopes, body.spaces, body.tables, body.key_prefix) {
+        (Some(grants), None, None, None, None) => parse_grants(grants)?,
+        (None, Some(scopes), spaces, tables, key_prefix) => {
+            parse_grant(GrantRequestBody { scopes, spaces, tables, key_prefix })?.into()
         }
         (None, None, ..) => return Err("a token needs `scopes` or `grants`".to_owned()),
         (Some(_), ..) => {
             return Err(
-                "`grants` cannot be combined with `scopes`, `tables` or `key_prefix`".to_owned()
+                "`grants` cannot be combined with `scopes`, `spaces`, `tables` or `key_prefix`"
+                    .to_owned(),
             );
         }
     };
@@ -162,6 +175,11 @@ fn parse_grants(bodies: Vec<GrantRequestBody>) -> Result<Grants, String> {
 fn parse_grant(body: GrantRequestBody) -> Result<Grant, String> {
     require(!body.scopes.is_empty(), "`scopes` is empty")?;
     let scopes: Vec<Scope> = parse_all(&body.scopes)?;
+    let spaces: Option<Vec<SpacePattern>> = body.spaces.as_deref().map(parse_all).transpose()?;
+    require(
+        spaces.as_ref().is_none_or(|all| (1..=Grant::SPACES_MAX).contains(&all.len())),
+        &format!("`spaces` needs 1 to {} entries; * stands for all spaces", Grant::SPACES_MAX),
+    )?;
     let tables: Option<Vec<TablePattern>> = body.tables.as_deref().map(parse_all).transpose()?;
     let tables_rule =
         format!("`tables` needs 1 to {} entries; leave it out for all tables", Grant::TABLES_MAX);
@@ -171,7 +189,7 @@ fn parse_grant(body: GrantRequestBody) -> Result<Grant, String> {
     )?;
     let key_prefix = body.key_prefix.unwrap_or_default();
     require(key_prefix.len() <= Key::BYTES_MAX, "`key_prefix` is longer than any key")?;
-    Ok(Grant { scopes: scopes.into_iter().collect(), tables, key_prefix })
+    Ok(Grant { scopes: scopes.into_iter().collect(), spaces, tables, key_prefix })
 }
 
 fn require(holds: bool, rule: &str) -> Result<(), String> {
@@ -190,6 +208,7 @@ fn parse_all<T: core::str::FromStr<Err: core::fmt::Display>>(
 pub(crate) fn grant_body(grant: &Grant) -> GrantBody {
     GrantBody {
         scopes: grant.scopes.iter().map(|scope| scope.name().to_owned()).collect(),
+        spaces: grant.spaces.as_ref().map(|all| all.iter().map(ToString::to_string).collect()),
         tables: grant
             .tables
             .as_ref()
@@ -202,13 +221,14 @@ fn token_body(token: &Token, now_ms: u64) -> Option<TokenBody> {
     let issued = token.issued.as_ref()?;
     let Principal { name, grants, limits, .. } = &*issued.principal;
     // A union of the grants would claim more than the token may do.
-    let GrantBody { scopes, tables, key_prefix } =
+    let GrantBody { scopes, spaces, tables, key_prefix } =
         grants.as_slice().first().map(grant_body).unwrap_or_default();
     Some(TokenBody {
         id: token.id.to_string(),
         name: name.clone(),
         grants: grants.as_slice().iter().map(grant_body).collect(),
         scopes,
+        spaces,
         tables,
         key_prefix,
         created_at: rfc3339::text(issued.at_ms),
@@ -264,6 +284,9 @@ mod tests {
             ("scopes", json!(["read", "read"]), json!([]), "`scopes`"),
             ("scopes", json!(["administer"]), json!(["admin"]), "unknown scope"),
             ("tables", json!(vec!["a*"; Grant::TABLES_MAX]), json!(vec!["a"; 65]), "`tables`"),
+            ("spaces", json!(vec!["a"; Grant::SPACES_MAX]), json!(vec!["a"; 65]), "`spaces`"),
+            ("spaces", json!(["*"]), json!([]), "`spaces`"),
+            ("spaces", json!(["default"]), json!(["eu*"]), "a space name"),
             ("tables", json!(["*"]), json!([]), "`tables`"),
             ("tables", json!(["a"]), json!(["*a"]), "followed by *"),
             ("key_prefix", json!("k".repeat(512)), json!("k".repeat(513)), "`key_prefix`"),

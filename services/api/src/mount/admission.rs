@@ -50,7 +50,7 @@ impl Admission {
 
     /// Logs in with a token or a JWT, and delays the answer to a guess. A failure keeps the earlier credential.
     pub async fn authenticate(&self, credential: &str) -> Result<Arc<Principal>, Refusal> {
-        let verified = self.access.verify_from(&self.region, self.remote, credential).await;
+        let verified = self.access.socket_client(&self.region, self.remote, credential).await;
         let principal = verified.map_err(|problem| self.refuse(problem))?;
         let usage = self.access.limits.usage(&principal);
         if let Some(usage) = &usage {

@@ -67,7 +67,7 @@ impl<'a> MountRequest<'a> {
         let text = access.is_on.then(|| in_any_form(self.headers())).transpose()?;
         if let Some(text) = &text {
             let principal = access.verify_sent(region, &self.inner, text).await?;
-            access.admit_principal(&mut self.inner, principal, Rule::Any)?;
+            access.admit_principal(region, &mut self.inner, principal, Rule::Any)?;
         }
         if region.is_catching_up() {
             return Err(SubmitError::CatchingUp.into());

@@ -113,7 +113,7 @@ impl SocketLogins {
             let detail = "The client has sent no token".to_owned();
             return Err(Refusal { detail, ..self.refuse(None, BadCredential::Missing.into()) });
         }
-        let verified = self.access.verify_from(&self.region, self.from, credential).await;
+        let verified = self.access.socket_client(&self.region, self.from, credential).await;
         let principal = verified.map_err(|problem| self.refuse(None, problem))?;
         let login = match self.held.find(|login| *login.credential == *credential) {
             Some(login) => login,

@@ -114,6 +114,7 @@ impl Problem {
             Self::Unauthenticated(_) => Code::Unauthenticated,
             Self::Limited { limit: ReachedLimit::Connections(_), .. } => Code::TooManyConnections,
             Self::Limited { .. } => Code::RateLimited,
+            Self::TokensStale => Code::StorageUnavailable,
             Self::TokensOutdated => Code::CatchingUp,
             Self::KeysUnavailable => Code::JwksUnavailable,
             Self::BadTokenRequest { .. } => Code::BadTokenRequest,

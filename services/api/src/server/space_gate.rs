@@ -38,7 +38,7 @@ impl SpaceGate {
         mounts: Vec<Box<dyn Mount>>,
         redis: Option<Arc<dyn SocketService>>,
     ) -> ServedRegion {
-        self.shared.access.change_role();
+        self.shared.access.change_role(&region);
         let nodes = self.gate.nodes().cloned();
         let api = Arc::new(Api::new(region, nodes, self.shared.clone(), mounts, redis));
         let forward_handler: Arc<dyn ForwardHandler> = Arc::new(Api::clone(&api));

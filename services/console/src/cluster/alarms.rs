@@ -50,7 +50,7 @@ pub(super) fn review(cx: &Context, remedy: &Remedy) -> Option<RemedyLink> {
         RemedyAction::Promote if cx.may_operate() => {
             link(format!("Promote {}…", cx.region()), "members/promote".into())
         }
-        RemedyAction::Remove { member } if cx.may_administer_cluster() => {
+        RemedyAction::Remove { member } if cx.may_administer_all_spaces() => {
             link(format!("Remove {member}…"), with_query("members/remove", &[("region", member)]))
         }
         RemedyAction::Alter { table } if cx.may_alter(table) => {

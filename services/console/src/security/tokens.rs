@@ -17,6 +17,8 @@ use crate::view::{NavSection, PageResult, Rendered};
 use crate::{format, url};
 
 const TOKENS: &str = "/v1/tokens";
+/// The optional fields that hold patterns.
+const LISTS: [&str; 2] = ["spaces", "tables"];
 /// The optional fields that hold a number.
 const NUMBERS: [&str; 2] = ["requests_per_s_max", "connections_max"];
 
@@ -117,9 +119,10 @@ pub(super) async fn create(cx: &Context) -> PageResult {
     }
 }
 
-/// The table patterns. A field with only separators gives an empty list, which the region refuses.
-fn tables(cx: &Context) -> Option<Vec<&str>> {
-    Some(cx.filled("tables")?.split([',', ' ']).filter(|name| !name.is_empty()).collect())
+/// The patterns of tables or spaces. A field with only separators gives an empty list, which the region refuses.
+fn patterns(cx: &Context, field: &str) -> Option<Vec<String>> {
+    let names = cx.filled(field)?.split([',', ' ']).filter(|name| !name.is_empty());
+    Some(names.map(str::to_owned).collect())
 }
 
 /// All grants of a form that lists further ones, or else none.
@@ -128,13 +131,16 @@ fn several_grants(cx: &Context) -> Vec<GrantBody> {
     let mut grants: Vec<_> = lines.filter(|line| !line.is_empty()).map(GrantBody::from).collect();
     let has_first = ["scopes", "tables", "key_prefix"].iter().any(|name| cx.filled(name).is_some());
     if has_first && !grants.is_empty() {
-        let owned = |names: Vec<&str>| names.into_iter().map(str::to_owned).collect();
         let first = GrantBody {
-            scopes: owned(cx.params("scopes")),
-            tables: tables(cx).map(owned),
+            scopes: cx.params("scopes").into_iter().map(str::to_owned).collect(),
+            spaces: None,
+            tables: patterns(cx, "tables"),
             key_prefix: cx.filled("key_prefix").map(str::to_owned),
         };
         grants.insert(0, first);
+    }
+    for grant in grants.iter_mut().filter(|grant| grant.spaces.is_none()) {
+        grant.spaces = patterns(cx, "spaces");
     }
     grants
 }
@@ -145,8 +151,10 @@ fn single_grant(cx: &Context) -> Result<Value, Error> {
         return Err(Error::Input("Choose at least one scope.".to_owned()));
     }
     let mut body = json!({"scopes": scopes});
-    if let Some(tables) = tables(cx) {
-        body["tables"] = tables.into();
+    for field in LISTS {
+        if let Some(patterns) = patterns(cx, field) {
+            body[field] = patterns.into();
+        }
     }
     if let Some(prefix) = cx.filled("key_prefix") {
         body["key_prefix"] = prefix.into();
@@ -181,8 +189,10 @@ pub(super) fn create_command(cx: &Context) -> ShellCommand {
     if grants.is_empty() {
         let scopes = cx.params("scopes").join(",");
         command = command.option("--scopes", if scopes.is_empty() { "SCOPES" } else { &scopes });
-        if let Some(tables) = tables(cx) {
-            command = command.option("--tables", tables.join(","));
+        for field in LISTS {
+            if let Some(patterns) = patterns(cx, field) {
+                command = command.option(&format!("--{field}"), patterns.join(","));
+            }
         }
         if let Some(prefix) = cx.filled("key_prefix") {
             command = command.option("--key-prefix", prefix);

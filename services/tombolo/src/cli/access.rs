@@ -71,6 +71,11 @@ pub(crate) struct CreateToken {
     /// One of several grants, such as `read,write:issues:acme/`. Repeat it, in place of the three options above.
     #[arg(long = "grant", conflicts_with_all = ["scopes", "tables", "key_prefix"], value_name = "SCOPES:TABLES:PREFIX")]
     pub(crate) grants: Vec<GrantBody>,
+    /// Names of spaces, or *. The default is `default`, or all spaces with administer for all tables and keys.
+    ///
+    /// A --grant can name its own spaces after its scopes, such as `read@eu:issues`.
+    #[arg(long, value_delimiter = ',', value_name = "A,B")]
+    pub(crate) spaces: Option<Vec<String>>,
     /// The time until the token expires. By default it never does.
     #[arg(long, value_name = "S")]
     pub(crate) expires_in_s: Option<NonZeroU64>,

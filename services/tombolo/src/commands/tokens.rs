@@ -72,12 +72,13 @@ fn tabulate(TokensBody { tokens }: TokensBody) -> Grid<6> {
     grid
 }
 
-fn grant_cells(GrantBody { scopes, tables, key_prefix }: &GrantBody) -> [String; 3] {
+fn grant_cells(GrantBody { scopes, spaces, tables, key_prefix }: &GrantBody) -> [String; 3] {
     let list = |names: &[String]| {
         if names.is_empty() { "(none)".to_owned() } else { plain(&names.join(",")) }
     };
+    let spaces = spaces.as_deref().map(|spaces| format!("@{}", list(spaces)));
     [
-        list(scopes),
+        list(scopes) + &spaces.unwrap_or_default(),
         tables.as_deref().map_or("*".to_owned(), list),
         plain(key_prefix.as_deref().unwrap_or("-")),
     ]
@@ -94,8 +95,16 @@ fn create(cx: &mut CommandContext<'_>, arguments: &CreateToken) -> Result<(), Cl
     });
     if arguments.grants.is_empty() {
         body["scopes"] = json!(arguments.scopes);
+        // An earlier release refuses the field, even if it is null.
+        if let Some(spaces) = &arguments.spaces {
+            body["spaces"] = json!(spaces);
+        }
     } else {
-        body["grants"] = json!(arguments.grants);
+        let mut grants = arguments.grants.clone();
+        for grant in grants.iter_mut().filter(|grant| grant.spaces.is_none()) {
+            grant.spaces.clone_from(&arguments.spaces);
+        }
+        body["grants"] = json!(grants);
     }
     let admin = cx.options.admin();
     let reply = cx

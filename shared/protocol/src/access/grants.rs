@@ -1,18 +1,20 @@
 //! A principal of one grant has the bytes of protocol 4, where its tables are an option with the tag 0 or 1.
 //!
-//! Any other number of grants takes the tag 2. An earlier release refuses that, so it never honours a part of them.
+//! Any other number of grants takes the tag 2, and grants with spaces the tag 3. An earlier release refuses both, so
+//! it never honours a part of them, or in the wrong space.
 
 use serde::{Deserialize, Serialize};
 use tombolo_replication::Key;
-use tombolo_replication::access::{Grant, Grants, Scopes, TablePattern};
+use tombolo_replication::access::{Grant, Grants, Scopes, SpacePattern, TablePattern};
 
 use super::PRINCIPAL;
 use crate::DecodeError;
 use crate::rules::{FormatViolation, at_most, require};
 
+const SPACES: &str = "spaces of a grant";
 const MALFORMED: DecodeError = DecodeError::Malformed { what: PRINCIPAL };
 
-/// Scopes, tables and key prefix. With several grants, the first is 0 and the last is empty.
+/// Scopes, tables and key prefix. With the tags 2 and 3, the first is 0 and the last is empty.
 pub(crate) type GrantsV1<'a> = (u8, TablesV1<'a>, &'a str);
 
 /// The scopes, the tables and the prefixes of adjacent grants that differ only in their prefix.
@@ -23,39 +25,59 @@ pub(crate) enum TablesV1<'a> {
     All,
     Listed(#[serde(borrow)] Vec<&'a str>),
     ByGrant(#[serde(borrow)] Vec<GrantRunV1<'a>>),
+    WithSpaces(#[serde(borrow)] Vec<(GrantRunV1<'a>, Option<Vec<&'a str>>)>),
 }
 
 pub(super) fn to_wire(grants: &Grants) -> Result<GrantsV1<'_>, FormatViolation> {
     for grant in grants.as_slice() {
         check_sizes(grant.tables.as_ref().map_or(0, Vec::len), &grant.key_prefix)?;
+        at_most(SPACES, grant.spaces.as_ref().map_or(0, Vec::len), Grant::SPACES_MAX)?;
     }
-    if let Some(grant) = grants.single() {
+    let has_spaces = grants.as_slice().iter().any(|grant| grant.spaces.is_some());
+    if let Some(grant) = grants.single().filter(|_| !has_spaces) {
         let tables = patterns(grant).map_or(TablesV1::All, TablesV1::Listed);
         return Ok((grant.scopes.bits(), tables, &grant.key_prefix));
     }
     let runs = grants.as_slice().chunk_by(Grant::differs_only_in_prefix).map(|run| {
         let prefixes = run.iter().map(|grant| grant.key_prefix.as_str()).collect();
-        (run[0].scopes.bits(), patterns(&run[0]), prefixes)
+        let spaces =
+            run[0].spaces.as_ref().map(|all| all.iter().map(SpacePattern::as_str).collect());
+        ((run[0].scopes.bits(), patterns(&run[0]), prefixes), spaces)
     });
-    Ok((0, TablesV1::ByGrant(runs.collect()), ""))
+    if has_spaces {
+        return Ok((0, TablesV1::WithSpaces(runs.collect()), ""));
+    }
+    Ok((0, TablesV1::ByGrant(runs.map(|(run, _)| run).collect()), ""))
 }
 
 pub(super) fn from_wire((scopes, tables, key_prefix): GrantsV1<'_>) -> Result<Grants, DecodeError> {
+    let has_spaces = matches!(tables, TablesV1::WithSpaces(_));
     let runs = match tables {
         TablesV1::All => return Ok(grant(scopes, None, key_prefix)?.into()),
         TablesV1::Listed(tables) => return Ok(grant(scopes, Some(&tables), key_prefix)?.into()),
-        TablesV1::ByGrant(runs) => runs,
+        TablesV1::ByGrant(runs) => runs.into_iter().map(|run| (run, None)).collect(),
+        TablesV1::WithSpaces(runs) => runs,
     };
-    let count = runs.iter().map(|(_, _, prefixes)| prefixes.len()).sum();
+    let count = runs.iter().map(|((_, _, prefixes), _)| prefixes.len()).sum();
     at_most("grants", count, Grants::MAX)?;
-    require(PRINCIPAL, scopes == 0 && key_prefix.is_empty() && count != 1)?;
+    require(PRINCIPAL, scopes == 0 && key_prefix.is_empty() && (has_spaces || count != 1))?;
     let mut grants = Vec::with_capacity(count);
-    for (scopes, tables, prefixes) in runs {
+    for ((scopes, tables, prefixes), spaces) in runs {
+        let spaces = spaces.as_deref().map(space_patterns).transpose()?;
         for prefix in prefixes {
-            grants.push(grant(scopes, tables.as_deref(), prefix)?);
+            grants.push(Grant {
+                spaces: spaces.clone(),
+                ..grant(scopes, tables.as_deref(), prefix)?
+            });
         }
     }
+    require(PRINCIPAL, has_spaces == grants.iter().any(|grant| grant.spaces.is_some()))?;
     Grants::new(grants).map_err(|_| MALFORMED)
+}
+
+fn space_patterns(names: &[&str]) -> Result<Vec<SpacePattern>, DecodeError> {
+    at_most(SPACES, names.len(), Grant::SPACES_MAX)?;
+    names.iter().map(|name| name.parse().map_err(|_| MALFORMED)).collect()
 }
 
 fn patterns(grant: &Grant) -> Option<Vec<&str>> {
@@ -67,6 +89,7 @@ fn grant(scopes: u8, tables: Option<&[&str]>, key_prefix: &str) -> Result<Grant,
     let tables = tables.map(|all| all.iter().map(|pattern| pattern.parse()).collect()).transpose();
     Ok(Grant {
         scopes: Scopes::from_bits(scopes).ok_or(MALFORMED)?,
+        spaces: None,
         tables: tables.map_err(|_| MALFORMED)?,
         key_prefix: key_prefix.to_owned(),
     })
@@ -90,6 +113,17 @@ mod tests {
             let earlier = decode_exact::<(u8, Option<Vec<&str>>, &str)>(PRINCIPAL, &bytes);
             assert_eq!(earlier.ok(), (count == 1).then(|| (3, Some(vec!["t"]), "k")));
             assert_eq!(grants.protocol_min() <= 4, count == 1);
+            assert_eq!(from_wire(decode_exact(PRINCIPAL, &bytes).unwrap()), Ok(grants));
+        }
+    }
+
+    #[test]
+    fn a_reader_of_protocol_4_refuses_a_grant_with_spaces() {
+        for names in [&[][..], &["default"], &["eu", "*"]] {
+            let grants = Grants::from(Grant { spaces: space_patterns(names).ok(), ..Grant::ALL });
+            let bytes = append(PRINCIPAL, Vec::new(), &to_wire(&grants).unwrap()).unwrap();
+            assert!(decode_exact::<(u8, Option<Vec<&str>>, &str)>(PRINCIPAL, &bytes).is_err());
+            assert_eq!(grants.protocol_min(), 5);
             assert_eq!(from_wire(decode_exact(PRINCIPAL, &bytes).unwrap()), Ok(grants));
         }
     }

@@ -270,6 +270,9 @@ fn tokens_and_principals() {
     golden("token", access::secret().reveal().as_bytes());
     let text = golden("principal", encode_principal(&access::principal()).unwrap().as_bytes());
     assert_eq!(decode_principal(str::from_utf8(&text).unwrap()), Ok(access::principal()));
+    let with_spaces = access::principal_with_spaces();
+    let text = golden("principal-spaces", encode_principal(&with_spaces).unwrap().as_bytes());
+    assert_eq!(decode_principal(str::from_utf8(&text).unwrap()), Ok(with_spaces));
     let several = access::principal_of_several_grants();
     let text = golden("principal-grants", encode_principal(&several).unwrap().as_bytes());
     assert_eq!(decode_principal(str::from_utf8(&text).unwrap()), Ok(several));
@@ -377,6 +380,7 @@ fn every_golden_file_is_checked() {
         "token",
         "principal",
         "principal-grants",
+        "principal-spaces",
         "token-pull",
         "token-push",
         "token-reply",

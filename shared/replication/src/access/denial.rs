@@ -1,6 +1,7 @@
 //! A denial tells a client which permission it lacks. It names only the request and the client's own grants.
 
 use super::{KeyPrefixes, Scope};
+use crate::space::SpaceName;
 
 /// The reason why no grant covers a request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,6 +39,12 @@ pub enum Denial {
     /// The request concerns all tables.
     #[error("this call needs its scope in a grant without `tables` and `key_prefix`")]
     Confined,
+    /// No grant has the space, or only grants for other spaces cover the request.
+    #[error("the token has no grant for this call in the space \"{0}\"")]
+    Space(SpaceName),
+    /// The request concerns all spaces.
+    #[error("this call needs the scope {0} for all spaces, in a grant with `\"spaces\":[\"*\"]`")]
+    AllSpaces(Scope),
 }
 
 fn subject(key: &str) -> String {

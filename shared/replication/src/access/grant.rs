@@ -1,9 +1,9 @@
-//! A grant holds some scopes, and confines them to some tables and keys. A principal has [several](super::Grants).
+//! A grant holds some scopes, and confines them to some spaces, tables and keys. A principal has [several](super::Grants).
 
 use core::fmt;
 use core::str::FromStr;
 
-use super::{Scope, Scopes};
+use super::{Scope, Scopes, SpacePattern};
 use crate::TableName;
 
 /// One permission of a principal.
@@ -11,6 +11,8 @@ use crate::TableName;
 pub struct Grant {
     /// The kinds of request.
     pub scopes: Scopes,
+    /// The spaces. `None` stands for `default`, or for all if the grant may administer all tables and keys.
+    pub spaces: Option<Vec<SpacePattern>>,
     /// The tables, or `None` for all.
     pub tables: Option<Vec<TablePattern>>,
     /// The start of every key. It is empty for all keys.
@@ -28,11 +30,17 @@ pub struct TablePatternError;
 
 impl Grant {
     /// The grant of everything.
-    pub const ALL: Self =
-        Self { scopes: Scopes::of(Scope::Administer), tables: None, key_prefix: String::new() };
+    pub const ALL: Self = Self {
+        scopes: Scopes::of(Scope::Administer),
+        spaces: None,
+        tables: None,
+        key_prefix: String::new(),
+    };
 
     /// The most table patterns of one grant.
     pub const TABLES_MAX: usize = 64;
+    /// The most spaces that one grant names.
+    pub const SPACES_MAX: usize = 64;
 
     /// Returns true if it has `scope` for all keys of `table` that begin with `key`.
     pub fn allows(&self, scope: Scope, table: &str, key: &str) -> bool {
@@ -44,9 +52,19 @@ impl Grant {
         self.scopes.allows(scope) && self.covers_table(table)
     }
 
-    /// Returns true if both have the same scopes and tables.
+    /// Returns true if both have the same scopes, spaces and tables.
     pub fn differs_only_in_prefix(&self, other: &Self) -> bool {
-        self.scopes == other.scopes && self.tables == other.tables
+        self.scopes == other.scopes && self.spaces == other.spaces && self.tables == other.tables
+    }
+
+    /// Returns true if it holds in every space that matches `wanted`.
+    pub fn covers_spaces(&self, wanted: SpacePattern) -> bool {
+        match (&self.spaces, wanted) {
+            (Some(named), _) => named.iter().any(|pattern| pattern.includes(wanted)),
+            (None, SpacePattern::Named(name)) if name.is_default() => true,
+            // Its holder could issue any token anyway.
+            (None, _) => self.allows(Scope::Administer, "", ""),
+        }
     }
 
     pub(super) fn covers_table(&self, table: &str) -> bool {

@@ -3,11 +3,14 @@
 //!
 //! So no check takes a key without its scope and its table, and one grant must have all three. Grants only add:
 //! none takes away what another allows.
+//!
+//! Those checks ignore spaces, because a request keeps only [the grants for its space](Grants::in_space).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Denial, Grant, KeyPrefixes, Scope};
+use super::{Denial, Grant, KeyPrefixes, Scope, SpacePattern, TablePattern};
+use crate::space::SpaceName;
 
 /// The characters of a key or a table's name that a denial repeats.
 const SHOWN_CHARACTERS: usize = 200;
@@ -25,6 +28,8 @@ struct GrantIndex {
     /// For the grants that differ only in their prefix: the place of the first, and the keys of all.
     unions: Vec<(usize, KeyPrefixes)>,
     bytes: usize,
+    /// True if no grant names spaces, so that all hold in `default`.
+    is_for_default: bool,
 }
 
 /// More grants than a forwarded request can carry.
@@ -59,13 +64,15 @@ impl Grants {
         }
         let mut alike = BTreeMap::new();
         for (place, grant) in given.iter().enumerate() {
-            let (_, prefixes) =
-                alike.entry((grant.scopes, &grant.tables)).or_insert((place, Vec::new()));
+            let (_, prefixes) = alike
+                .entry((grant.scopes, &grant.spaces, &grant.tables))
+                .or_insert((place, Vec::new()));
             prefixes.push(grant.key_prefix.as_str());
         }
         let unite = |(place, prefixes)| (place, KeyPrefixes::from_iter(prefixes));
         let unions = alike.into_values().map(unite).collect();
-        Self(Some(Arc::new(GrantIndex { bytes: bytes(&given), given, unions })))
+        let is_for_default = given.iter().all(|grant| grant.spaces.is_none());
+        Self(Some(Arc::new(GrantIndex { bytes: bytes(&given), given, unions, is_for_default })))
     }
 
     /// Returns the grants as they were given.
@@ -81,7 +88,7 @@ impl Grants {
         }
     }
 
-    /// Returns the size of the prefixes and the table patterns. Adjacent grants that differ only in their prefix
+    /// Returns the size of the prefixes and the patterns. Adjacent grants that differ only in their prefix
     /// share their patterns.
     pub fn bytes(&self) -> usize {
         self.0.as_ref().map_or(0, |index| index.bytes)
@@ -157,6 +164,38 @@ impl Grants {
         // Only `*` matches the empty name.
         if self.allows(scope, "", "") { Ok(()) } else { Err(Denial::Confined) }
     }
+
+    /// Checks that one grant has `scope` for all spaces, tables and keys.
+    pub fn check_all_spaces(&self, scope: Scope) -> Result<(), Denial> {
+        self.check_unconfined(scope)?;
+        let has_all =
+            |grant: &Grant| grant.allows(scope, "", "") && grant.covers_spaces(SpacePattern::All);
+        if self.as_slice().iter().any(has_all) { Ok(()) } else { Err(Denial::AllSpaces(scope)) }
+    }
+
+    /// Returns the grants that hold in `space`, or `None` if all do.
+    pub fn in_space(&self, space: SpaceName) -> Result<Option<Self>, Denial> {
+        let Some(index) = &self.0 else { return Ok(None) };
+        if index.is_for_default && space.is_default() {
+            return Ok(None);
+        }
+        let holds = |grant: &&Grant| grant.covers_spaces(SpacePattern::Named(space));
+        match index.given.iter().filter(holds).count() {
+            0 => Err(Denial::Space(space)),
+            count if count == index.given.len() => Ok(None),
+            _ => Ok(Some(Self::indexed(index.given.iter().filter(holds).cloned().collect()))),
+        }
+    }
+
+    /// Returns true if the list of spaces shows `space`. The whole list is part of the state of `default`.
+    pub fn may_see_space(&self, space: SpaceName) -> bool {
+        self.as_slice().iter().any(|grant| {
+            let sees_state =
+                grant.scopes.allows(Scope::Monitor) || grant.scopes.allows(Scope::Operate);
+            grant.covers_spaces(SpacePattern::Named(space))
+                || sees_state && grant.covers_spaces(SpacePattern::Named(SpaceName::default()))
+        })
+    }
 }
 
 impl From<Grant> for Grants {
@@ -180,9 +219,12 @@ impl GrantIndex {
 
 fn bytes(grants: &[Grant]) -> usize {
     let runs = grants.chunk_by(Grant::differs_only_in_prefix);
-    let patterns = runs.flat_map(|run| run[0].tables.iter().flatten());
+    let patterns = runs.flat_map(|run| {
+        let tables = run[0].tables.iter().flatten().map(TablePattern::as_str);
+        tables.chain(run[0].spaces.iter().flatten().map(SpacePattern::as_str))
+    });
     // Each pattern travels with its length.
-    let pattern_bytes: usize = patterns.map(|pattern| pattern.as_str().len() + 1).sum();
+    let pattern_bytes: usize = patterns.map(|pattern| pattern.len() + 1).sum();
     pattern_bytes + grants.iter().map(|grant| grant.key_prefix.len()).sum::<usize>()
 }
 

@@ -10,7 +10,7 @@ use tombolo_replication::access::Principal;
 
 /// The most JWTs that are kept.
 const VERIFIED_MAX: NonZeroUsize = NonZeroUsize::new(10_000).unwrap();
-/// The most table patterns in all their grants.
+/// The most patterns of tables and spaces in all their grants.
 const VERIFIED_PATTERNS_MAX: usize = 200_000;
 
 /// The principal and the end in s since 1970 of each verified JWT, by its hash.
@@ -43,7 +43,14 @@ impl VerifiedJwts {
 }
 
 fn patterns(principal: &Principal) -> usize {
-    principal.grants.as_slice().iter().map(|grant| grant.tables.as_ref().map_or(1, Vec::len)).sum()
+    principal
+        .grants
+        .as_slice()
+        .iter()
+        .map(|grant| {
+            grant.tables.as_ref().map_or(1, Vec::len) + grant.spaces.as_ref().map_or(0, Vec::len)
+        })
+        .sum()
 }
 
 #[cfg(test)]

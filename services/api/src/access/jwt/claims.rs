@@ -4,9 +4,13 @@ use core::num::NonZeroU32;
 
 use serde_json::{Map, Value};
 use tombolo_replication::Key;
-use tombolo_replication::access::{Grant, Grants, Principal, RequestLimits, Scope, TablePattern};
+use tombolo_replication::access::{
+    Grant, Grants, Principal, RequestLimits, Scope, SpacePattern, TablePattern,
+};
+use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Jwt, PrefixTemplate};
 
+use super::ID_PREFIX;
 use super::rules::{self, TOO_MANY_GRANTS};
 use crate::problem::BadCredential;
 
@@ -45,7 +49,8 @@ pub(super) fn is_among(value: &Value, accepted: &[String]) -> bool {
 /// Maps verified claims to a principal.
 pub(super) fn principal(settings: &Jwt, claims: &Claims) -> Result<Principal, BadCredential> {
     let subject = claims.get("sub").and_then(Value::as_str).filter(|it| !it.is_empty());
-    let id = subject.map(|subject| format!("jwt:{subject}")).filter(|id| Principal::is_name(id));
+    let id =
+        subject.map(|subject| format!("{ID_PREFIX}{subject}")).filter(|id| Principal::is_name(id));
     let id = id.ok_or(BadCredential::Jwt("has an empty, long or unprintable subject"))?;
     let grants = if settings.rules.0.is_empty() {
         single_grant(settings, claims)?.into()
@@ -67,9 +72,32 @@ fn single_grant(settings: &Jwt, claims: &Claims) -> Result<Grant, BadCredential>
         settings.scopes.iter().copied().filter(|scope| has_scope(settings, claims, *scope));
     Ok(Grant {
         scopes: scopes.collect(),
+        spaces: picked_spaces(settings, claims, &settings.spaces)?,
         tables: Some(picked_tables(settings, claims, &settings.tables)?),
         key_prefix: key_prefix(&settings.key_prefix, claims)?,
     })
+}
+
+/// Returns those of `allowed` that `jwt.spaces_claim` picks. If `allowed` is empty, the claim picks among all.
+pub(super) fn picked_spaces(
+    settings: &Jwt,
+    claims: &Claims,
+    allowed: &[SpacePattern],
+) -> Result<Option<Vec<SpacePattern>>, BadCredential> {
+    let Some(mut named) = words(claims, &settings.spaces_claim) else {
+        return Ok((!allowed.is_empty()).then(|| allowed.to_vec()));
+    };
+    if claim(claims, &settings.spaces_claim).is_none_or(Value::is_null) {
+        named.push(SpaceName::DEFAULT);
+    }
+    let allowed = if allowed.is_empty() { &[SpacePattern::All] } else { allowed };
+    let named = named.iter().filter_map(|word| word.parse().ok());
+    let both = named.flat_map(|one| allowed.iter().filter_map(move |other| other.meet(one)));
+    let spaces: Vec<_> = both.collect();
+    if spaces.len() > Grant::SPACES_MAX {
+        return Err(BadCredential::Jwt("names too many spaces"));
+    }
+    Ok(Some(spaces))
 }
 
 /// Returns those of `allowed` that `jwt.tables_claim` picks.
@@ -183,6 +211,30 @@ mod tests {
             let claims = json!({"sub": "al", "access": {"shop.example": {"roles": [role]}}});
             let grant = single_grant(&settings, claims.as_object().unwrap()).unwrap();
             assert_eq!(grant.scopes.iter().collect::<Vec<_>>(), scopes, "{role}");
+        }
+    }
+
+    #[test]
+    fn a_claim_picks_among_the_allowed_spaces_and_its_absence_picks_default() {
+        let parse =
+            |names: &str| names.split_whitespace().map(|name| name.parse().unwrap()).collect();
+        for (allowed, claimed, picked) in [
+            ("", json!("eu us"), Some("eu us")),
+            ("", Value::Null, Some("default")),
+            ("", json!(["EU", 7]), Some("")),
+            ("eu", Value::Null, Some("")),
+            ("eu default", json!(["eu", "us"]), Some("eu")),
+            ("eu default", json!("*"), Some("eu default")),
+            ("*", json!(vec!["eu"; Grant::SPACES_MAX + 1]), None),
+        ] {
+            let settings =
+                Jwt { spaces: parse(allowed), spaces_claim: "home".to_owned(), ..Jwt::default() };
+            let grant = single_grant(&settings, json!({"home": claimed}).as_object().unwrap());
+            assert_eq!(
+                grant.ok().map(|grant| grant.spaces.unwrap()),
+                picked.map(parse),
+                "{claimed}"
+            );
         }
     }
 

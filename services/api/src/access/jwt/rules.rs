@@ -10,7 +10,7 @@ use tombolo_replication::Key;
 use tombolo_replication::access::{Grant, Grants, Scope, Scopes};
 use tombolo_settings::{Jwt, JwtRule};
 
-use super::claims::{Claims, claim, has_scope, is_among, picked_tables};
+use super::claims::{Claims, claim, has_scope, is_among, picked_spaces, picked_tables};
 use crate::problem::{BadCredential, excerpt};
 
 pub(super) const TOO_MANY_GRANTS: BadCredential =
@@ -60,6 +60,12 @@ impl<'a> Evaluation<'a> {
         if !self.meets_conditions() {
             return Ok(Vec::new());
         }
+        let spaces = picked_spaces(self.settings, self.claims, &self.rule.spaces)?;
+        if spaces.as_ref().is_some_and(Vec::is_empty) {
+            let name = &self.settings.spaces_claim;
+            self.reasons.push(format!("the claim {name:?} names no space of the rule"));
+            return Ok(Vec::new());
+        }
         let scopes = self.scopes(claimed);
         let tables = picked_tables(self.settings, self.claims, &self.rule.tables)?;
         if !self.rule.tables.iter().all(|table| tables.contains(table)) {
@@ -69,7 +75,12 @@ impl<'a> Evaluation<'a> {
         if scopes == Scopes::default() || tables.is_empty() {
             return Ok(Vec::new());
         }
-        let grant = |key_prefix| Grant { scopes, tables: Some(tables.clone()), key_prefix };
+        let grant = |key_prefix| Grant {
+            scopes,
+            spaces: spaces.clone(),
+            tables: Some(tables.clone()),
+            key_prefix,
+        };
         Ok(self.prefixes()?.into_iter().map(grant).collect())
     }
 

@@ -11,6 +11,7 @@ use tombolo_actors::ClientContext;
 use tombolo_bodies::tokens::CallVerdictBody;
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::Ttl;
+use tombolo_replication::space::SpaceName;
 
 use super::bad;
 use crate::http::route::{self, ListenerKind, MatchedPath, Property, Route, Rule, Variable, Verb};
@@ -32,7 +33,7 @@ const NO_SUCH_CALL: &str = "the REST API has no call with that method and path; 
 #[serde(deny_unknown_fields, expecting = "a call")]
 pub(super) struct CallBody {
     method: String,
-    /// The path, with its query.
+    /// The path, with its query. Without `/spaces/NAME`, it is in this request's space.
     path: String,
     /// The JSON text of a transaction, a batch or a read of several items.
     body: Option<String>,
@@ -47,7 +48,9 @@ impl CallBody {
     ) -> Result<CallVerdictBody, Problem> {
         let method: Method = self.method.parse().map_err(|_| bad(NO_SUCH_CALL))?;
         let verb = Verb::from_method(&method).ok_or_else(|| bad(NO_SUCH_CALL))?;
-        let uri = escape(&self.path, verb).ok_or_else(|| bad(NO_SUCH_CALL))?;
+        let (named, path) = split_space(&self.path)?;
+        let space = named.unwrap_or_else(|| cx.region.settings().space_name());
+        let uri = escape(path, verb).ok_or_else(|| bad(NO_SUCH_CALL))?;
         let listener = ListenerKind::Admin;
         let path = MatchedPath::parse(uri.path(), listener).ok_or_else(|| bad(NO_SUCH_CALL))?;
         let rule = path.route.rule(verb).ok_or_else(|| bad(NO_SUCH_CALL))?;
@@ -67,26 +70,30 @@ impl CallBody {
             trace: None,
             audit: None,
         };
-        let (allowed, detail) = match self.check(cx, &mut request, path.route, rule) {
+        let (allowed, detail) = match self.check(cx, &mut request, space, path.route, rule) {
             Ok(()) => (true, self.remark(&request, path.route, rule).map(str::to_owned)),
             Err(problem) if problem.refusal() == Some(AccessRefusal::Forbidden) => {
                 (false, Some(problem.detail(Subject::Other)))
             }
             Err(problem) => return Err(bad(format!("the call is malformed: {problem}"))),
         };
-        Ok(CallVerdictBody { path: request.target().to_owned(), allowed, detail })
+        let prefix = named.map(|space| format!("/spaces/{space}")).unwrap_or_default();
+        Ok(CallVerdictBody { path: prefix + request.target(), allowed, detail })
     }
 
     fn check(
         &self,
         cx: &ApiContext,
         request: &mut ApiRequest<'_>,
+        space: SpaceName,
         route: Route,
         rule: Rule,
     ) -> Result<(), Problem> {
-        let grants = request.context.grants();
         let table = request.path_value(Variable::Table).map(|_| request.name()).transpose()?;
-        rule.check(grants, table.as_deref())?;
+        if let Some(principal) = &mut request.context.principal {
+            *principal = rule.admit(principal, space, table.as_deref())?;
+        }
+        let grants = request.context.grants();
         let table = table.unwrap_or_default();
         let names_item =
             request.path_value(Variable::Key).is_some() || route.has(Property::KeyInQuery);
@@ -108,7 +115,7 @@ impl CallBody {
                 let table = request.query().non_empty("table")?.unwrap_or_default();
                 grants.check_some_key(scope, &table)?;
             }
-            (Route::Home, Rule::Table(scope), _) => {
+            (Route::Home, Rule::Table(scope), _) if space == cx.region.settings().space_name() => {
                 if let Some(table) = cx.region.view().catalog().by_name(&table) {
                     check_group(cx, grants, scope, table.shape.strategy)?;
                 }
@@ -171,6 +178,13 @@ fn check_writes(cx: &ApiContext, request: &mut ApiRequest<'_>, body: &str) -> Re
         checked.map_err(|problem| problem.at(index, entry.subject()))?;
     }
     Ok(())
+}
+
+/// Takes `/spaces/NAME` off a path.
+fn split_space(path: &str) -> Result<(Option<SpaceName>, &str), Problem> {
+    let Some(rest) = path.strip_prefix("/spaces/") else { return Ok((None, path)) };
+    let (name, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    Ok((Some(name.parse::<SpaceName>().map_err(|error| bad(error.to_string()))?), path))
 }
 
 /// Escapes a typed path, also the slashes of its key. A guess does no harm here, and the verdict shows it.

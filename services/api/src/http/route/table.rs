@@ -1,7 +1,7 @@
 //! This table declares every route once. The router, the checks of access, the audit log, the labels of metrics
 //! and the API reference all read it.
 //!
-//! `admin("/v1/members").get(State).post(Cluster(Administer))` says that only the admin listener serves this path,
+//! `admin("/v1/members").get(State).post(AllSpaces(Administer))` says that only the admin listener serves this path,
 //! that it takes these two methods, and which [rule](super::Rule) each of them has.
 
 use tombolo_replication::access::Scope::{Administer, Monitor, Operate, Read, Write};
@@ -10,7 +10,7 @@ use super::Property::{
     ChangesNothing, Console, FollowersRead, KeyInQuery, NeedsData, NotForwarded, PeersAct,
     PeersRead, SinceProtocol4, Unaudited,
 };
-use super::Rule::{Any, Cluster, Open, Page, Scope, Settle, State, Table};
+use super::Rule::{AllSpaces, Any, AnySpace, Cluster, Open, Page, Scope, Settle, State, Table};
 use super::row::{RouteRow, admin, api};
 use super::rule::CHANGE_TABLE;
 
@@ -71,7 +71,7 @@ routes! {
     ConflictDismiss = api("/v1/conflicts/{id}/dismiss").post(Settle).with(&[NeedsData]);
     ConflictUndo = api("/v1/conflicts/{id}/undo").post(Settle).with(&[NeedsData]);
     Region = api("/v1/region").get(State);
-    Explain = api("/v1/access/explain").post(Any).with(&[ChangesNothing]);
+    Explain = api("/v1/access/explain").post(AnySpace).with(&[ChangesNothing]);
     Live = api("/livez").get(Open);
     Ready = api("/readyz").get(Open);
 
@@ -93,8 +93,9 @@ routes! {
     LinkPause = admin("/v1/links/{peer}/pause").post(Cluster(Operate)).with(&[PeersAct]);
     LinkResume = admin("/v1/links/{peer}/resume").post(Cluster(Operate)).with(&[PeersAct]);
     LinkResync = admin("/v1/links/{peer}/resync").post(Cluster(Operate)).with(&[PeersAct]);
-    Members = admin("/v1/members").get(State).post(Cluster(Administer)).with(&[PeersRead]);
-    Member = admin("/v1/members/{region}").delete(Cluster(Administer));
+    // A new member gets the tokens, and could take the place of a region that holds a space.
+    Members = admin("/v1/members").get(State).post(AllSpaces(Administer)).with(&[PeersRead]);
+    Member = admin("/v1/members/{region}").delete(AllSpaces(Administer));
     Spaces = admin("/v1/spaces").get(Any).with(&[NeedsData, PeersRead]);
     Space = admin("/v1/spaces/{name}")
         .get(Any).put(Cluster(Administer)).delete(Cluster(Administer))
@@ -108,8 +109,8 @@ routes! {
     Verifications = admin("/v1/verifications").get(State).with(&[PeersRead]);
     // The messages of events name tables, so the grant must cover all of them.
     Events = admin("/v1/events").get(Cluster(Monitor)).with(&[PeersRead]);
-    Tokens = admin("/v1/tokens").get(Cluster(Administer)).post(Cluster(Administer));
-    Token = admin("/v1/tokens/{id}").delete(Cluster(Administer));
+    Tokens = admin("/v1/tokens").get(AllSpaces(Administer)).post(AllSpaces(Administer));
+    Token = admin("/v1/tokens/{id}").delete(AllSpaces(Administer));
     Audit = admin("/v1/audit").get(Cluster(Administer)).with(&[PeersRead]);
     Metrics = admin("/metrics").get(Scope(Monitor));
 

@@ -25,11 +25,17 @@ impl Api {
     ) -> Result<(), Problem> {
         let region = &self.cx().region;
         let access = &self.0.access;
+        // The gate gives these to `default`, but the console's calls pass no gate.
+        if matches!(route, Route::Tokens | Route::Token) && region.settings().space.is_some() {
+            return Err(Problem::NoSuchRoute { escaped: None });
+        }
         let is_action = route.is_audited(verb);
         let is_from_peer = matches!(request.source, Source::Peer);
         let is_remote_action = is_from_peer && route.has(Property::PeersAct);
         // Reading tokens or the audit log is no action, but an attempt without the right is recorded.
-        if (is_action || matches!(rule, Rule::Cluster(_))) && !is_from_peer || is_remote_action {
+        if (is_action || matches!(rule, Rule::Cluster(_) | Rule::AllSpaces(_))) && !is_from_peer
+            || is_remote_action
+        {
             let action = format!("{} {}", verb.name(), route.template());
             request.audit =
                 Some(Box::new(AuditTrail::begin(region.audit(), action, request.uri.path())));

@@ -19,6 +19,7 @@ pub(crate) fn secret() -> Secret {
 pub(crate) fn principal() -> Principal {
     let grant = Grant {
         scopes: [Scope::Read, Scope::Operate].into_iter().collect(),
+        spaces: None,
         tables: Some(vec!["carts".parse().unwrap(), "app_*".parse().unwrap()]),
         key_prefix: "é/".to_owned(),
     };
@@ -31,6 +32,12 @@ pub(crate) fn principal_of_several_grants() -> Principal {
     let second = Grant { key_prefix: "b/".to_owned(), ..first.clone() };
     let third = Grant { key_prefix: "b/c/".to_owned(), ..Grant::ALL };
     Principal { grants: Grants::new(vec![first, second, third]).unwrap(), ..principal() }
+}
+
+pub(crate) fn principal_with_spaces() -> Principal {
+    let spaces = Some(vec!["eu".parse().unwrap(), "*".parse().unwrap()]);
+    let grants = Grants::new(vec![Grant { spaces, ..Grant::ALL }, Grant::ALL]).unwrap();
+    Principal { grants, ..principal() }
 }
 
 fn tokens() -> Vec<Token> {

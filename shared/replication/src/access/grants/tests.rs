@@ -6,7 +6,7 @@ use crate::access::Scopes;
 
 fn grant(scope: Scope, tables: &[&str], key_prefix: &str) -> Grant {
     let tables = Some(tables.iter().map(|text| text.parse().unwrap()).collect());
-    Grant { scopes: Scopes::of(scope), tables, key_prefix: key_prefix.to_owned() }
+    Grant { scopes: Scopes::of(scope), spaces: None, tables, key_prefix: key_prefix.to_owned() }
 }
 
 #[test]
@@ -92,4 +92,39 @@ fn the_number_and_the_size_of_grants_are_limited() {
     assert_eq!(Grants::new(long.clone()).unwrap().bytes(), Grants::BYTES_MAX);
     long.push(grant(Read, &["t"], ""));
     assert_eq!(Grants::new(long), Err(TooManyGrants));
+}
+
+fn in_spaces(names: &[&str], grant: Grant) -> Grant {
+    Grant { spaces: Some(names.iter().map(|name| name.parse().unwrap()).collect()), ..grant }
+}
+
+#[test]
+fn a_grant_without_spaces_leaves_default_only_if_it_administers_everything() {
+    for (given, spaces) in [
+        (grant(Read, &["*"], ""), &["default"][..]),
+        (grant(Administer, &["a*"], ""), &["default"]),
+        (grant(Administer, &["*"], "k"), &["default"]),
+        (grant(Administer, &["*"], ""), &["default", "eu", "us"]),
+        (in_spaces(&["*"], Grant::ALL), &["default", "eu", "us"]),
+        (in_spaces(&["default", "eu"], Grant::ALL), &["default", "eu"]),
+        (in_spaces(&["eu"], Grant::ALL), &["eu"]),
+        (in_spaces(&[], Grant::ALL), &[]),
+    ] {
+        let grants = Grants::from(given);
+        for name in ["default", "eu", "us"] {
+            let space = name.parse().unwrap();
+            let expected =
+                if spaces.contains(&name) { Ok(None) } else { Err(Denial::Space(space)) };
+            assert_eq!(grants.in_space(space), expected, "{grants:?}");
+        }
+        assert_eq!(grants.check_all_spaces(Administer).is_ok(), spaces.contains(&"us"));
+    }
+}
+
+#[test]
+fn one_grant_lends_no_space_to_another() {
+    let everywhere = in_spaces(&["*"], grant(Administer, &["*"], "k"));
+    let grants = Grants::new(vec![everywhere.clone(), in_spaces(&["eu"], Grant::ALL)]).unwrap();
+    assert_eq!(grants.in_space(SpaceName::default()), Ok(Some(everywhere.into())));
+    assert_eq!(grants.check_all_spaces(Administer), Err(Denial::AllSpaces(Administer)));
 }
