@@ -49,6 +49,7 @@ class Proxy(ThreadingHTTPServer):
         self.region = urlsplit(region).netloc
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.faults = faults
+        self.paths: list[str] = []
         self.keys: list[str | None] = []
         self.key_lives: list[str | None] = []
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
@@ -63,6 +64,7 @@ class Relay(BaseHTTPRequestHandler):
 
     def relay(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.server.paths.append(self.path)
         if self.command != "GET":
             self.server.keys.append(self.headers["Idempotency-Key"])
             self.server.key_lives.append(self.headers["Idempotency-TTL"])

@@ -66,7 +66,7 @@ pub enum SessionTokenError {
         actual: usize,
     },
     /// The base64 or the hash is invalid: the token is corrupt, forged, or from another cluster.
-    #[error("the session token is corrupt or belongs to another cluster")]
+    #[error("the session token is corrupt or belongs to another cluster or space")]
     Damaged,
     /// The token is authentic, but this release cannot decode it.
     #[error(transparent)]

@@ -202,7 +202,9 @@ impl Region {
             }
         };
         if is_lost(wait).await? && is_lost(LOSS_WAIT.saturating_sub(wait)).await? {
-            return Err(self.expired("it includes changes that no reachable region has"));
+            return Err(self.expired(
+                "it includes changes that no reachable region has, or is from another space",
+            ));
         }
         Ok(())
     }

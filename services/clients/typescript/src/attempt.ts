@@ -37,6 +37,11 @@ export interface Call {
 
 export interface Region {
     url: string;
+    /** The start of every path. */
+    prefix: string;
+    /** Its part in the client's space, and the time until which that counts as known. */
+    role: "member" | "relays" | "refuses";
+    roleUntil: number;
     avoidedUntil: number;
     /** True from a request without an answer until the next answer. */
     isSilent?: boolean;
@@ -65,6 +70,8 @@ export interface Reply {
     token?: string | undefined;
     /** True if the region has dropped changes from the session. */
     hasLoss?: boolean;
+    /** True if another region has answered through this one. */
+    isRelayed?: boolean;
 }
 
 /** Makes one attempt. It never throws. */
@@ -95,7 +102,7 @@ async function attempt(options: ClientOptions, region: Region, call: Call, sessi
     try {
         const { method, body } = call;
         const init = { method, headers, body, signal, cache: "no-store", redirect: "manual" } as const;
-        const response = await send(region.url + call.target, init);
+        const response = await send(region.url + region.prefix + call.target, init);
         region.isSilent = false;
         region.hasAnswered = true;
         region.distrust = undefined;
@@ -104,6 +111,7 @@ async function attempt(options: ClientOptions, region: Region, call: Call, sessi
             region: response.headers.get("Tombolo-Region") ?? undefined,
             token: response.headers.get("Tombolo-Session") ?? undefined,
             hasLoss: response.headers.has("Tombolo-Session-Lost"),
+            isRelayed: response.headers.has("Tombolo-Served-By"),
         };
     } catch (caught) {
         if (call.signal?.aborted) return { failure: new Failure(asError(call.signal.reason), true) };

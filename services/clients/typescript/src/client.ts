@@ -281,9 +281,9 @@ export class Client {
     }
 
     #with(options: ClientOptions): Client {
-        const urls = this.#cluster.regions.map((region) => region.url);
+        const urls = this.#cluster.space.regions.slice(0, 1).map((region) => region.url);
         const other = new Client(urls, { ...this.#options, ...options });
-        other.#cluster.regions = this.#cluster.regions;
+        other.#cluster.space = this.#cluster.space;
         return other;
     }
 }

@@ -2,6 +2,7 @@
 //
 // A call that has had no effect may go to any region. A write that may have arrived stays with its region, which
 // recognizes its key. It moves only if every region would recognize the key, or if a second application is harmless.
+// A region that relays to a space may pick another member each time, so it does not count as recognizing a key.
 //
 // A call that regions refuse for its session until its time is up makes the session give up the lost changes.
 
@@ -13,6 +14,7 @@ import {
     TomboloError,
     Unreachable,
     Untrusted,
+    isOutside,
     isPersonal,
     isStale,
     isTransient,
@@ -20,6 +22,7 @@ import {
 import { isLost, salvage, surviving, withView } from "./loss.js";
 import { type Header, Session } from "./session.js";
 import type { BatchResult, ClientOptions, OnSessionLoss, Problem, Table } from "./shapes.js";
+import { Space } from "./space.js";
 
 const PAUSE_MS_MIN = 50;
 export const PAUSE_MS_MAX = 1000;
@@ -30,7 +33,7 @@ const KEY_TOO_OLD = "Half of idempotency_ttl_s has passed, so a repetition might
 
 export class Cluster {
     readonly session: Session;
-    regions: readonly Region[];
+    space: Space;
     /** The regions that have failed for this client alone, each with the time until which it asks them last. */
     readonly #avoided = new Map<Region, number>();
     readonly #send: Send;
@@ -39,13 +42,7 @@ export class Cluster {
     readonly #keyLifeS: number | undefined;
 
     constructor(urls: readonly string[], options: ClientOptions) {
-        if (urls.length === 0) throw new TypeError("A client needs at least one region");
-        this.regions = urls.map((url) => {
-            if (!/^https?:\/\/[^/]/.test(url)) {
-                throw new TypeError(`Region "${url}" must begin with http:// or https:// and a host`);
-            }
-            return { url: new URL(url).href.replace(/\/+$/, ""), avoidedUntil: 0 };
-        });
+        this.space = new Space(urls, options);
         this.#send = sender(options);
         this.#retryMs = options.retry_ms ?? 10_000;
         this.#onSessionLoss = options.on_session_loss ?? "refuse";
@@ -80,7 +77,14 @@ export class Cluster {
             let header: Header | undefined;
             let failure: Failure;
             try {
-                if (call.write && !reached && region.isSilent) await this.#ping(region, call);
+                if (this.space.needsRole(region)) {
+                    await this.space.askRole(region, call.signal);
+                    if (region.role === "relays" && !reached && !tried.has(region)) {
+                        tried.add(region);
+                        region = this.#best();
+                        continue;
+                    }
+                } else if (call.write && !reached && region.isSilent) await this.#ping(region, call);
                 header = isFree ? undefined : call.firstHeader;
                 header ??= await this.session.header((part) => this.#join(region, call, part));
                 if (!reached) this.#reportLoss(call);
@@ -92,8 +96,8 @@ export class Cluster {
                 failure = caught;
             }
             tried.add(region);
-            // A region's answer says more than another region's silence.
-            if (!(error instanceof Refused && failure.error instanceof Unreachable)) error = failure.error;
+            this.space.learn(region, failure.error);
+            if (!error || weight(failure.error) >= weight(error)) error = failure.error;
             if (isStale(failure.error)) stale = header;
             if (call.write && failure.mayHaveApplied && !reached) {
                 reached = region;
@@ -111,7 +115,9 @@ export class Cluster {
                 if (reached) isFree ||= await this.#haveDurableHomes(call);
                 region = reached && !isFree ? reached : this.#best();
             }
-            if (tried.has(region)) {
+            if (reached && reached.role !== "member" && !isFree) break;
+            // Refusals could name new regions for ever.
+            if (tried.has(region) || tried.size > 2 * this.space.regions.length) {
                 const waitMs = Math.max(failure.retryAfterMs, (pauseMs * (1 + Math.random())) / 2);
                 if (this.#distrust() || performance.now() + waitMs > deadline) break;
                 await pause(waitMs, call.signal);
@@ -126,17 +132,19 @@ export class Cluster {
         throw new OutcomeUnknown(error, reached.url, key, () => this.call({ ...call, signal: undefined }, reached));
     }
 
-    /** Returns the first healthy region, or else the one whose failure is oldest. */
+    /** Returns the first healthy member or else region, or else the one whose failure is oldest. */
     #best(): Region {
         const now = performance.now();
         const rank = (region: Region) => Math.max(now, region.avoidedUntil, this.#avoided.get(region) ?? 0);
-        return this.regions.reduce((best, region) => (rank(region) < rank(best) ? region : best));
+        const relays = (region: Region) => Number(region.role === "relays" && now < region.roleUntil);
+        const compare = (one: Region, other: Region) => rank(one) - rank(other) || relays(one) - relays(other);
+        return this.space.regions.reduce((best, region) => (compare(region, best) < 0 ? region : best));
     }
 
     /** Returns an error if a certificate was refused, and no region has shown that the authority is right. */
     #distrust(): Untrusted | undefined {
-        if (this.regions.some((region) => region.hasAnswered && !region.distrust)) return undefined;
-        const error = this.regions.find((region) => region.distrust)?.distrust;
+        if (this.space.regions.some((region) => region.hasAnswered && !region.distrust)) return undefined;
+        const error = this.space.regions.find((region) => region.distrust)?.distrust;
         return error && new Untrusted(error.message, { cause: error.cause });
     }
 
@@ -161,7 +169,9 @@ export class Cluster {
     }
 
     async #join(region: Region, { signal }: Call, header: Header): Promise<void> {
-        const reply = await this.#send(region, { ...LIVE, signal }, header.tokens);
+        // The process answers /livez, and knows no sessions of a space.
+        const target = this.space.prefix ? "/readyz" : LIVE.target;
+        const reply = await this.#send(region, { ...LIVE, target, signal }, header.tokens);
         this.session.update(header, reply.token);
         if (reply.failure) throw new Failure(reply.failure.error, false);
     }
@@ -192,7 +202,8 @@ export class Cluster {
 
     /** Gives up the changes that no reachable region has. Returns true if the header's era has ended. */
     async #renewIfLost({ signal }: Call, stale: Header, tried = new Set<Region>()): Promise<boolean> {
-        const regions = this.regions.filter((region) => !(region.isSilent && tried.has(region)));
+        const serving = this.space.regions.filter((region) => region.role !== "refuses");
+        const regions = serving.filter((region) => !(region.isSilent && tried.has(region)));
         const mayGiveUp = this.#onSessionLoss !== "wait" && stale.tokens && stale.era === this.session.era;
         if (mayGiveUp && (await isLost(this.#send, regions, stale.tokens, signal))) {
             await this.session.renew(stale.era, () => {
@@ -233,6 +244,12 @@ export class Cluster {
         this.session.add(await withView(this.#send, region, defines.table));
         return table;
     }
+}
+
+/** A member's answer says more than another's silence, and that says more than an outsider's refusal. */
+function weight(error: Error): number {
+    if (isOutside(error)) return 0;
+    return error instanceof Unreachable ? 1 : 2;
 }
 
 /** Marks the failed entries of a repeated batch, which its first attempt may have written. */

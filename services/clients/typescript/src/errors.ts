@@ -104,6 +104,11 @@ export function isStale(error: unknown): boolean {
     return error instanceof Refused && error.code === "stale_replica";
 }
 
+/** Returns true if a region does not hold the space, and does not relay. */
+export function isOutside(error: unknown): boolean {
+    return error instanceof Refused && error.code === "outside_space";
+}
+
 /** Returns true if a region has failed for a client's session or token, and may serve all others. */
 export function isPersonal(error: unknown): boolean {
     return isStale(error) || (error instanceof Refused && error.code === "jwks_unavailable");
@@ -112,5 +117,6 @@ export function isPersonal(error: unknown): boolean {
 /** Returns true if a later attempt or another region may succeed. */
 export function isTransient(error: unknown): boolean {
     if (!(error instanceof Refused)) return error instanceof Unreachable && !(error instanceof Untrusted);
-    return error.status >= 500 || error.status === 408 || error.status === 429 || error.code === "not_a_member";
+    if (error.code === "not_a_member" || isOutside(error)) return true;
+    return error.status >= 500 || error.status === 408 || error.status === 429;
 }

@@ -11,6 +11,8 @@ export type Token = string | (() => string | Promise<string>);
 export type Selector = Readonly<Record<string, unknown>>;
 
 export interface ClientOptions {
+    /** The space of all calls. The default is "default". */
+    space?: string;
     token?: Token;
     /** The `session` of an earlier client. */
     session?: string;
@@ -229,6 +231,10 @@ export interface Problem {
     shares?: Record<string, number>;
     /** The regions that the request waits for. */
     regions?: string[];
+    /** For `outside_space`: the space, its regions, and the URLs of some of them. */
+    space?: string;
+    members?: string[];
+    urls?: Record<string, string>;
     /** For `table_exists`: the differences, the alteration that makes the safe ones, and its condition. */
     differences?: Difference[];
     patch?: Alteration;

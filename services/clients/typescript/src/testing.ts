@@ -13,6 +13,8 @@ import type { ClientOptions } from "./shapes.js";
 export interface ClusterOptions {
     /** Names that `tombolo demo --list` shows. The default is us-east, eu-west and ap-southeast. */
     regions?: readonly string[];
+    /** The spaces to create, by name. */
+    spaces?: Record<string, SpaceGoal>;
     /** Further settings of every region, as TOML. */
     settings?: string;
     /** Requires access tokens or JWTs, over plain HTTP. */
@@ -25,6 +27,13 @@ export interface ClusterOptions {
     ports?: string;
     /** The default is TOMBOLO_BIN, or `tombolo` in the PATH. */
     binary?: string;
+}
+
+/** The body of `PUT /v1/spaces/NAME`. */
+export interface SpaceGoal {
+    regions?: readonly string[];
+    witness?: string | null;
+    outside?: "relay" | "refuse";
 }
 
 export interface TestRegion {
@@ -151,6 +160,11 @@ class TestCluster {
     /** Returns a JWT that the regions accept. `iss`, `aud` and `exp` have defaults. */
     async signJwt(claims: Record<string, unknown>): Promise<string> {
         return ((await this.#supervisor.ask({ sign_jwt: claims })) as { jwt: string }).jwt;
+    }
+
+    /** Creates or changes a space, and waits until it is active. */
+    putSpace(name: string, goal: SpaceGoal): Promise<void> {
+        return this.#execute({ put_spaces: { [name]: goal } });
     }
 
     /** Cuts the link between two regions, or all links of one. Clients still reach both. */

@@ -65,6 +65,8 @@ class Reply:
     token: str | None = None
     # True if the region has dropped changes from the session.
     has_loss: bool = False
+    # True if another region has answered through this one.
+    is_relayed: bool = False
 
     @property
     def refusal(self) -> Refused | None:
@@ -121,6 +123,7 @@ class Sender:
             region=answer.headers.get("tombolo-region"),
             token=answer.headers.get("tombolo-session"),
             has_loss="tombolo-session-lost" in answer.headers,
+            is_relayed="tombolo-served-by" in answer.headers,
         )
 
     async def _current_token(self) -> str:

@@ -13,10 +13,11 @@ from ._attempt import Sender
 from ._blocking import BlockingRuntime, iterate, run
 from ._calls import Calls
 from ._cluster import Cluster
-from ._region import Region, trusting
+from ._region import trusting
 from ._runtime import Runtime
 from ._session import Session
 from ._shapes import OnSessionLoss
+from ._space import Space
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -30,6 +31,7 @@ class BaseClient(ABC, Generic[TokenResult]):
         self,
         regions: str | Sequence[str],
         *,
+        space: str | None = None,
         token: str | Callable[[], TokenResult] | None = None,
         ca: str | os.PathLike[str] | ssl.SSLContext | None = None,
         session: str = "",
@@ -38,7 +40,7 @@ class BaseClient(ABC, Generic[TokenResult]):
         on_session_loss: OnSessionLoss = "refuse",
         idempotency_ttl_s: int | None = None,
     ) -> None:
-        """`regions` lists the URLs of API listeners, the nearest first.
+        """`regions` lists the URLs of API listeners, the nearest first. With `space`, all calls go to that space.
 
         `token` is a token or a JWT, or a function that returns the current one. `ca` is the PEM file of a private
         authority, or a whole TLS context. An attempt may be silent for `timeout_s` beyond the waits that it asks for.
@@ -61,7 +63,7 @@ class BaseClient(ABC, Generic[TokenResult]):
         runtime = self._runtime()
         self._cluster = Cluster(
             runtime,
-            [Region(runtime, url, tls) for url in urls],
+            Space(runtime, "default" if space is None else space, urls, tls),
             Sender(runtime, token, timeout_s),
             Session(runtime, session),
             retry_s,

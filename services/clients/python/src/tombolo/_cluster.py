@@ -2,6 +2,7 @@
 
 A call that has had no effect may go to any region. A write that may have arrived stays with its region, which
 recognizes its key. It moves only if every region would recognize the key, or if a second application is harmless.
+A region that relays to a space may pick another member each time, so it does not count as recognizing a key.
 
 A call that regions refuse for its session until its time is up makes the session give up the lost changes.
 """
@@ -23,6 +24,7 @@ from ._errors import (
     TomboloError,
     Unreachable,
     Untrusted,
+    is_outside,
     is_personal,
     is_stale,
     is_transient,
@@ -32,6 +34,7 @@ from ._region import Region
 from ._runtime import Runtime
 from ._session import Header, Session
 from ._shapes import OnSessionLoss
+from ._space import Space
 
 PAUSE_S_MIN = 0.05
 PAUSE_S_MAX = 1.0
@@ -45,7 +48,7 @@ class Cluster:
     """The regions, credentials and session of a client."""
 
     runtime: Runtime
-    regions: Sequence[Region]
+    space: Space
     sender: Sender
     session: Session
     retry_s: float
@@ -67,13 +70,19 @@ class Cluster:
         tried: set[Region] = set()
         pause_s = PAUSE_S_MIN
         region = reached if reached and not is_free else self._best()
-        refused: Refused | None = None
+        telling: Exception | None = None
         # The header that a region has last refused as stale.
         stale: Header | None = None
         while True:
             header: Header | None = None
             try:
-                if call.is_write and not reached and region.is_silent:
+                if self.space.needs_role(region):
+                    await self.space.ask_role(self.sender, region)
+                    if region.role == "relays" and not reached and region not in tried:
+                        tried.add(region)
+                        region = self._best()
+                        continue
+                elif call.is_write and not reached and region.is_silent:
                     await self._ping(region)
                 header = None if is_free else call.first_header
                 header = header or await self.session.header(partial(self._join, region, region.silences))
@@ -86,8 +95,8 @@ class Cluster:
             except Failure as caught:
                 failure = caught
             tried.add(region)
-            # A region's answer says more than another region's silence.
-            refused = failure.error if isinstance(failure.error, Refused) else refused
+            await self.space.learn(region, failure.error)
+            telling = max(failure.error, telling or failure.error, key=_weight)
             stale = header if is_stale(failure.error) else stale
             if call.is_write and failure.may_have_applied and not reached:
                 reached = region
@@ -104,7 +113,10 @@ class Cluster:
                 self._avoid(region, failure.error)
                 is_free = is_free or (reached is not None and await self._have_durable_homes(call.tables))
                 region = reached if reached and not is_free else self._best()
-            if region in tried:
+            if reached and reached.role != "member" and not is_free:
+                break
+            # Refusals could name new regions for ever.
+            if region in tried or len(tried) > 2 * len(self.space.regions):
                 wait_s = max(failure.retry_after_s, random.uniform(pause_s / 2, pause_s))
                 if self._distrust() or time.monotonic() + wait_s > deadline:
                     break
@@ -113,9 +125,9 @@ class Cluster:
         is_renewed = stale and may_renew and is_transient(failure.error) and await self._renew_if_lost(stale, tried)
         if is_renewed and (not reached or is_free):
             return await self.call(call, reached, may_renew=False)
-        error = failure.error
+        error = telling
         if isinstance(error, Unreachable):
-            error = refused or self._distrust() or error
+            error = self._distrust() or error
         if reached:
             # A refusal of a repetition does not prove that the first attempt had no effect.
             raise self._doubt(error, call, reached) from error
@@ -133,7 +145,7 @@ class Cluster:
             await self.runtime.sleep(PAUSE_S_MAX)
 
     async def close(self) -> None:
-        for region in self.regions:
+        for region in self.space.regions:
             await region.pool.close()
 
     def _doubt(self, cause: Exception, call: Call, reached: Region) -> OutcomeUnknown:
@@ -147,15 +159,20 @@ class Cluster:
             region.avoided_until = time.monotonic() + AVOID_S
 
     def _best(self) -> Region:
-        """Returns the first healthy region, or else the one whose failure is oldest."""
+        """Returns the first healthy member or else region, or else the one whose failure is oldest."""
         now = time.monotonic()
-        return min(self.regions, key=lambda region: max(now, region.avoided_until, self._avoided.get(region, 0)))
+
+        def rank(region: Region) -> tuple[float, bool]:
+            relays = region.role == "relays" and now < region.role_until
+            return max(now, region.avoided_until, self._avoided.get(region, 0)), relays
+
+        return min(self.space.regions, key=rank)
 
     def _distrust(self) -> Untrusted | None:
         """Returns an error if a certificate was refused, and no region has shown that the authority is right."""
-        if any(region.has_answered and not region.distrust for region in self.regions):
+        if any(region.has_answered and not region.distrust for region in self.space.regions):
             return None
-        causes = [f"{region.url}: {region.distrust}" for region in self.regions if region.distrust]
+        causes = [f"{region.url}: {region.distrust}" for region in self.space.regions if region.distrust]
         return Untrusted(causes[0]) if causes else None
 
     async def _have_durable_homes(self, tables: frozenset[str]) -> bool:
@@ -176,7 +193,9 @@ class Cluster:
         # Calls take turns here, and all others of the session wait. They must not time out one after the other.
         if region.has_fallen_silent(silences):
             raise Failure(Unreachable(f"{region.url} does not answer"), may_have_applied=False)
-        reply = await self.sender.send(region, Call("GET", "/livez", skips_queue=True), header.tokens)
+        # The process answers /livez, and knows no sessions of a space.
+        path = "/readyz" if self.space.prefix else "/livez"
+        reply = await self.sender.send(region, Call("GET", path, skips_queue=True), header.tokens)
         self.session.update(header, reply.token)
         if reply.failure:
             raise Failure(reply.failure.error, may_have_applied=False)
@@ -202,7 +221,8 @@ class Cluster:
 
     async def _renew_if_lost(self, stale: Header, tried: Collection[Region] = ()) -> bool:
         """Gives up the changes that no reachable region has. Returns true if the header's era has ended."""
-        regions = [region for region in self.regions if not (region.is_silent and region in tried)]
+        regions = [region for region in self.space.regions if region.role != "refuses"]
+        regions = [region for region in regions if not (region.is_silent and region in tried)]
         may_give_up = self.on_session_loss != "wait" and stale.tokens and stale.era == self.session.era
         if may_give_up and await is_lost(self.sender, regions, stale.tokens):
             await self.session.renew(stale.era, partial(self._survive, regions))
@@ -243,6 +263,13 @@ class Cluster:
         # The token of a refusal does not cover the definition.
         self.session.add(await with_view(self.sender, region, call.defines))
         return shown.result
+
+
+def _weight(error: Exception) -> int:
+    """A member's answer says more than another's silence, and that says more than an outsider's refusal."""
+    if is_outside(error):
+        return 0
+    return 1 if isinstance(error, Unreachable) else 2
 
 
 def _doubt_refusals(results: list[dict[str, Any]]) -> list[dict[str, Any]]:

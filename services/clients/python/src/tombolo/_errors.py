@@ -98,6 +98,11 @@ def is_stale(error: Exception | None) -> bool:
     return isinstance(error, Refused) and error.code == "stale_replica"
 
 
+def is_outside(error: Exception | None) -> bool:
+    """Returns true if a region does not hold the space, and does not relay."""
+    return isinstance(error, Refused) and error.code == "outside_space"
+
+
 def is_personal(error: Exception) -> bool:
     """Returns true if a region has failed for a client's session or token, and may serve all others."""
     return is_stale(error) or (isinstance(error, Refused) and error.code == "jwks_unavailable")
@@ -107,4 +112,4 @@ def is_transient(error: Exception) -> bool:
     """Returns true if a later attempt or another region may succeed."""
     if not isinstance(error, Refused):
         return isinstance(error, Unreachable) and not isinstance(error, Untrusted)
-    return error.status >= 500 or error.status in (408, 429) or error.code == "not_a_member"
+    return error.status >= 500 or error.status in (408, 429) or error.code in ("not_a_member", "outside_space")

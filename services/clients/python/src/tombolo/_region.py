@@ -2,6 +2,7 @@
 
 import os
 import ssl
+from typing import Literal
 from urllib.parse import urlsplit
 
 from ._runtime import Answer, NoAnswer, Request, Runtime
@@ -13,7 +14,7 @@ NAME_MISMATCHES = (62, 64)
 class Region:
     """The API listener of one region. All sessions and users share its connections and its health."""
 
-    def __init__(self, runtime: Runtime, url: str, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, runtime: Runtime, url: str, tls: ssl.SSLContext | None, prefix: str) -> None:
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname:
             raise ValueError(f"Region {url!r} must begin with http:// or https:// and a host")
@@ -23,11 +24,13 @@ class Region:
         self.has_answered = False
         # The reason why the latest connection refused the region's certificate.
         self.distrust: str | None = None
-        self.base_path = parts.path.rstrip("/")
+        self.base_path = parts.path.rstrip("/") + prefix
+        self.is_tls = parts.scheme == "https"
+        # Its part in the client's space, and the time until which that counts as known.
+        self.role: Literal["member", "relays", "refuses"] = "member"
+        self.role_until = 0.0
         self.avoided_until = 0.0
-        self.pool = runtime.pool(
-            parts.netloc, (tls or ssl.create_default_context()) if parts.scheme == "https" else None
-        )
+        self.pool = runtime.pool(parts.netloc, (tls or ssl.create_default_context()) if self.is_tls else None)
         # The number of requests without an answer, and the cause of the latest.
         self.silences = 0
         self._silence = ""

@@ -243,6 +243,10 @@ class Problem(TypedDict):
     shares: NotRequired[dict[str, int]]
     # The regions that the request waits for.
     regions: NotRequired[list[str]]
+    # For `outside_space`: the space, its regions, and the URLs of some of them.
+    space: NotRequired[str]
+    members: NotRequired[list[str]]
+    urls: NotRequired[dict[str, str]]
     # For `table_exists`: the differences, the alteration that makes the safe ones, and its condition.
     differences: NotRequired[list[Difference]]
     patch: NotRequired[Definition]

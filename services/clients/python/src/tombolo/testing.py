@@ -127,6 +127,10 @@ class Cluster:
         """Returns a JWT that the regions accept. `iss`, `aud` and `exp` have defaults."""
         return str(self._supervisor.ask({"sign_jwt": dict(claims)})["jwt"])
 
+    def put_space(self, name: str, goal: Mapping[str, object]) -> None:
+        """Creates or changes a space, such as `{"regions": ["eu-west"]}`, and waits until it is active."""
+        self._execute(put_spaces={name: dict(goal)})
+
     def cut(self, region: str, peer: str | None = None) -> None:
         """Cuts the link between two regions, or all links of one. Clients still reach both."""
         self._execute(cut=[region] if peer is None else [region, peer])
@@ -165,6 +169,7 @@ class Cluster:
 def start_cluster(
     *,
     regions: Sequence[str] | None = None,
+    spaces: Mapping[str, Mapping[str, object]] | None = None,
     settings: str = "",
     tokens: bool = False,
     tls: bool = False,
@@ -176,14 +181,14 @@ def start_cluster(
 
     `regions` takes names that `tombolo demo --list` shows; the default is us-east, eu-west and ap-southeast. `settings`
     is TOML for every region. `tokens` requires access tokens or JWTs over plain HTTP, and `tls` over TLS. With
-    `wan="real"`, the links have the latency between the real places.
+    `wan="real"`, the links have the latency between the real places. `spaces` has the goals of `put_space`.
 
     `ports` defaults to TOMBOLO_TEST_PORTS, or "10000-19999". `binary` defaults to TOMBOLO_BIN, or `tombolo`.
     """
     options = {"regions": regions, "settings": settings, "tokens": tokens, "tls": tls, "wan": wan, "ports": ports}
     supervisor = _Supervisor(os.fspath(binary or os.environ.get("TOMBOLO_BIN") or "tombolo"))
     try:
-        return Cluster(supervisor, supervisor.ask(options))
+        return Cluster(supervisor, supervisor.ask({**options, "spaces": spaces} if spaces else options))
     except BaseException:
         supervisor.close()
         raise

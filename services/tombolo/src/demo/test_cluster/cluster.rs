@@ -37,6 +37,7 @@ enum ClusterCommand {
     Restart(String),
     Converged { timeout_ms: u64 },
     SignJwt(Map<String, Value>),
+    PutSpaces(Map<String, Value>),
 }
 
 /// The ends of a link, the lesser first.
@@ -65,6 +66,7 @@ impl TestCluster {
             process.spawn()?;
         }
         cluster.wait_until(Condition::Elected, START_TIMEOUT).await?;
+        cluster.put_spaces(options.spaces.clone()).await?;
         Ok(cluster)
     }
 
@@ -174,11 +176,24 @@ impl TestCluster {
             ClusterCommand::Converged { timeout_ms } => {
                 self.wait_until(Condition::Converged, Duration::from_millis(timeout_ms)).await?;
             }
+            ClusterCommand::PutSpaces(goals) => self.put_spaces(goals).await?,
             ClusterCommand::SignJwt(claims) => {
                 return Ok(json!({"jwt": self.issuer.sign(claims, &self.jwt)?}));
             }
         }
         Ok(self.describe())
+    }
+
+    async fn put_spaces(&mut self, goals: Map<String, Value>) -> anyhow::Result<()> {
+        for (name, goal) in goals {
+            let space = name.parse().with_context(|| format!("invalid space {name:?}"))?;
+            let observer = self.observer.clone();
+            let region = self.running().into_iter().next().context("no region runs")?;
+            tokio::task::spawn_blocking(move || observer.put_space(&region, space, &goal))
+                .await??;
+            self.wait_until(Condition::Elected, START_TIMEOUT).await?;
+        }
+        Ok(())
     }
 
     fn process(&mut self, name: &str) -> anyhow::Result<&mut RegionProcess> {

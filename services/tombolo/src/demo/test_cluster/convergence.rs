@@ -1,30 +1,33 @@
-//! Asks the running regions of a test cluster whether they are ready, linked and equal.
+//! Asks the running regions of a test cluster whether they are ready, linked and equal, in every space.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
+use tombolo_bodies::spaces::{SpaceBody, SpacesBody};
 use tombolo_causality::RegionId;
-use ureq::Agent;
+use tombolo_replication::space::SpaceName;
+use ureq::{Agent, RequestBuilder};
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const PUT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A state that a command waits for.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Condition {
     /// The regions serve requests, and the links that are not cut are up.
     Linked,
-    /// They also know a leader of the agreement, so a table can be defined.
+    /// They also know a leader of the agreement, so a table can be defined. Every space is active.
     Elected,
     /// They have the same changes, data and access tokens.
     Converged,
 }
 
 /// A region that runs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct RunningRegion {
     pub(super) name: RegionId,
     pub(super) admin_url: String,
@@ -56,6 +59,51 @@ impl Observer {
         condition: Condition,
         regions: &[RunningRegion],
     ) -> anyhow::Result<()> {
+        self.check_space(condition, regions)?;
+        let mut members = BTreeMap::<_, Vec<_>>::new();
+        for region in regions {
+            let SpacesBody { spaces } = serde_json::from_str(&self.text(region, "/v1/spaces")?)?;
+            for SpaceBody { name, state, regions: listed, .. } in spaces {
+                if name == SpaceName::DEFAULT || state == "dropping" {
+                    continue;
+                }
+                let may_change = !matches!(condition, Condition::Elected);
+                ensure!(may_change || state == "active", "the space {name} is {state}");
+                if listed.contains(&region.name.to_string()) {
+                    let admin_url = format!("{}/spaces/{name}", region.admin_url);
+                    members
+                        .entry(name)
+                        .or_default()
+                        .push(RunningRegion { admin_url, ..region.clone() });
+                }
+            }
+        }
+        for (name, regions) in members {
+            self.check_space(condition, &regions)
+                .with_context(|| format!("in the space {name}"))?;
+        }
+        Ok(())
+    }
+
+    /// Creates or changes a space through `region`. It blocks.
+    pub(super) fn put_space(
+        &self,
+        region: &RunningRegion,
+        name: SpaceName,
+        goal: &Value,
+    ) -> anyhow::Result<()> {
+        let request = self.agent.put(format!("{}/v1/spaces/{name}", region.admin_url));
+        let config = self.authorized(request).config().http_status_as_error(false);
+        let request = config.timeout_global(Some(PUT_TIMEOUT)).build();
+        let mut response = request.content_type("application/json").send(goal.to_string())?;
+        let body: Value = serde_json::from_str(&response.body_mut().read_to_string()?)?;
+        let detail = body["detail"].as_str().unwrap_or_default();
+        ensure!(body["outcome"] != "not_applied", "the space {name} was refused: {detail}");
+        ensure!(body["outcome"] != "unknown", "the space {name} was not agreed: {detail}");
+        Ok(())
+    }
+
+    fn check_space(&self, condition: Condition, regions: &[RunningRegion]) -> anyhow::Result<()> {
         for region in regions {
             self.check_links(region)?;
             match condition {
@@ -115,11 +163,15 @@ impl Observer {
         Ok(serde_json::from_str(&self.text(region, path)?)?)
     }
 
-    fn text(&self, region: &RunningRegion, path: &str) -> anyhow::Result<String> {
-        let mut request = self.agent.get(format!("{}{path}", region.admin_url));
-        if let Some(token) = &self.token {
-            request = request.header("authorization", format!("Bearer {token}"));
+    fn authorized<B>(&self, request: RequestBuilder<B>) -> RequestBuilder<B> {
+        match &self.token {
+            Some(token) => request.header("authorization", format!("Bearer {token}")),
+            None => request,
         }
+    }
+
+    fn text(&self, region: &RunningRegion, path: &str) -> anyhow::Result<String> {
+        let request = self.authorized(self.agent.get(format!("{}{path}", region.admin_url)));
         let text = request.call().and_then(|mut response| response.body_mut().read_to_string());
         text.with_context(|| format!("cannot read {path} of {}", region.name))
     }

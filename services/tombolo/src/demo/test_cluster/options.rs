@@ -26,6 +26,8 @@ const RESERVED: [&str; 9] = [
 #[serde(default, deny_unknown_fields)]
 pub(super) struct ClusterOptions {
     regions: Option<Vec<String>>,
+    /// The bodies of `PUT /v1/spaces/NAME`.
+    pub(super) spaces: serde_json::Map<String, serde_json::Value>,
     wan: Option<DemoLatency>,
     pub(super) tokens: bool,
     pub(super) tls: bool,
@@ -62,6 +64,7 @@ impl ClusterOptions {
         let given: Table = self.settings.parse().context("the settings are not TOML")?;
         let mut file: Table = planned.to_toml().parse()?;
         for (name, section) in given {
+            ensure!(name != "spaces", "a test cluster takes no [spaces]; use the option spaces");
             let target = file.entry(&name).or_insert_with(|| Table::new().into());
             let (Value::Table(target), Value::Table(section)) = (target, section) else {
                 bail!("the setting {name} is outside any section");

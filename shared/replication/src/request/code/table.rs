@@ -70,7 +70,7 @@ error_codes! {
         meaning: "The cursor is damaged, or belongs to another listing."
         remedy: "Send `next` unchanged, or start again without a cursor."
     BadSessionToken("bad_session_token", 400, NotApplied, Final, "Invalid session token")
-        meaning: "The session token is damaged, or comes from another cluster or secret."
+        meaning: "The session token is damaged, or comes from another cluster, space or secret."
         remedy: "Start a new session without a session token."
     UnsupportedMediaType("unsupported_media_type", 415, NotApplied, Final, "Unsupported media type")
         meaning: "The body is not declared as JSON, or is compressed."
