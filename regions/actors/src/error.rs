@@ -130,6 +130,9 @@ pub enum SubmitError {
     /// The region is stopping. Nothing was done.
     #[error("the region is stopping")]
     Stopping,
+    /// The region is leaving the space. Nothing was done.
+    #[error("this region is leaving the space; retry, or use another region")]
+    Leaving,
     /// The table has another home, or a takeover is under way. Nothing was done.
     #[error("this region is not the table's home region")]
     NotHome,
@@ -262,6 +265,14 @@ pub enum MemberError {
     /// The region was asked to remove itself, but only a remaining member can confirm that. Nothing was done.
     #[error("a region cannot remove itself; send the request to another member")]
     SelfRemoval,
+    /// The list of spaces does not give this space to the region. Nothing was done.
+    #[error("{region} is not a region of space {space}; list it with `tombolo spaces` first")]
+    NotListed {
+        /// The region to be added.
+        region: RegionId,
+        /// The space.
+        space: tombolo_replication::space::SpaceName,
+    },
     /// The deciding region does not know yet which earlier catalog changes its peers hold. Nothing was done.
     #[error(
         "still waiting for {} to report earlier table and member changes; if a region is permanently \

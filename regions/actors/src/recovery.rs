@@ -3,6 +3,7 @@
 pub(crate) mod backup_restore;
 pub(crate) mod backups;
 pub(crate) mod duplicate_process;
+pub(crate) mod erasure_check;
 pub(crate) mod forks;
 pub(crate) mod identity_check;
 pub(crate) mod inspection;

@@ -17,6 +17,7 @@ mod procedures;
 mod pruner;
 mod redis_cache;
 mod space_list;
+mod space_members;
 mod staleness;
 mod start;
 mod sweep;

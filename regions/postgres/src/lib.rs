@@ -11,6 +11,7 @@
 mod connection;
 mod dialect;
 mod dialer;
+mod erasure;
 mod failure;
 mod founding;
 mod node;

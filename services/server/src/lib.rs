@@ -5,6 +5,7 @@
 
 pub mod backups;
 mod disk;
+mod erasure;
 pub mod logging;
 mod memory;
 pub mod open_files;

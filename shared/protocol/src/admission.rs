@@ -3,6 +3,7 @@
 //! It trusts the hello only as far as the connection does not contradict it.
 
 use tombolo_causality::RegionId;
+use tombolo_replication::space::{CopyState, Space};
 use tombolo_replication::{Admission, Membership};
 
 use crate::{HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode};
@@ -20,6 +21,8 @@ pub struct AdmissionPolicy<'a> {
     pub needs_certificate: bool,
     /// The members known to the listener. A witness has no list.
     pub members: Option<&'a Membership>,
+    /// The listed space, if the listener is a copy of one.
+    pub space: Option<&'a Space>,
     /// The reason why the agreement takes no connection now, if there is one.
     pub agreement_unavailable: Option<&'a str>,
 }
@@ -82,10 +85,36 @@ impl AdmissionPolicy<'_> {
             let detail = "the handshake names a replica of another region".to_owned();
             return Err((RefusalCode::Malformed, detail));
         }
+        if hello.purpose == Purpose::Erase {
+            self.check_has_left(hello.region)?;
+            return self.protocols.negotiate(hello);
+        }
         self.check_purpose(hello, caller.standing)?;
+        self.check_listed(hello)?;
         let protocol = self.protocols.negotiate(hello)?;
         caller.standing.check(self.region, hello.region)?;
         Ok(protocol)
+    }
+
+    /// A space admits only the regions that the list names, whatever its own members are.
+    fn check_listed(&self, hello: &Hello) -> Result<(), HandshakeRefusal> {
+        let Some(space) = self.space else { return Ok(()) };
+        let region = hello.region;
+        let is_witness = hello.purpose == Purpose::Agree && space.witness == Some(region);
+        if is_witness || space.copy(region).is_some_and(|copy| copy.state.runs()) {
+            return Ok(());
+        }
+        Err((RefusalCode::UnknownRegion, format!("{region} is not a region of space {}", space.name)))
+    }
+
+    /// Either the list or the members may lag, so both must say that `region` has left.
+    fn check_has_left(&self, region: RegionId) -> Result<(), HandshakeRefusal> {
+        let state = self.space.and_then(|space| space.copy(region)).map(|copy| copy.state);
+        let is_removed = |members: &Membership| members.contains(self.region) && !members.contains(region);
+        if matches!(state, Some(CopyState::Erasing | CopyState::Erased)) && self.members.is_some_and(is_removed) {
+            return Ok(());
+        }
+        Err((RefusalCode::Unavailable, format!("{} cannot confirm that {region} has left the space", self.region)))
     }
 
     fn check_purpose(&self, hello: &Hello, standing: Standing) -> Result<(), HandshakeRefusal> {
@@ -135,6 +164,7 @@ impl AdmissionPolicy<'_> {
 #[cfg(test)]
 mod tests {
     use tombolo_causality::{Dot, Incarnation, ReplicaId, VersionVector};
+    use tombolo_replication::space::{Outside, SpaceCopy, SpaceId};
     use tombolo_replication::{MemberAddress, MemberCommand};
 
     use super::*;
@@ -182,6 +212,7 @@ mod tests {
             protocols,
             needs_certificate: false,
             members,
+            space: None,
             agreement_unavailable: None,
         }
     }
@@ -209,6 +240,31 @@ mod tests {
         assert_eq!(chosen(1, 1), Ok(1));
         assert_eq!(chosen(2, 9), Ok(2));
         assert_eq!(chosen(3, 9), Err(RefusalCode::Protocol));
+    }
+
+    #[test]
+    fn a_space_admits_listed_regions_and_confirms_only_a_removed_ones_erasure() {
+        let members = members();
+        let admits = |from, state, purpose| {
+            let space = Space {
+                id: SpaceId(1),
+                name: "eu".parse().unwrap(),
+                founders: Vec::new(),
+                copies: vec![SpaceCopy { region: region(from), state, since: 1 }],
+                witness: Some(region("b")),
+                outside: Outside::Relay,
+                is_dropped: false,
+            };
+            let policy = AdmissionPolicy { space: Some(&space), ..policy(Some(&members)) };
+            admit(policy, &Hello { purpose, ..hello(from) }, Standing::Linked).is_ok()
+        };
+        assert!(admits("b", CopyState::Leaving, Purpose::CatchUp));
+        assert!(!admits("b", CopyState::Erased, Purpose::CatchUp));
+        assert!(admits("b", CopyState::Erased, Purpose::Agree));
+        assert!(!admits("new", CopyState::Erased, Purpose::Agree));
+        assert!(admits("gone", CopyState::Erasing, Purpose::Erase));
+        assert!(!admits("gone", CopyState::Joining, Purpose::Erase));
+        assert!(!admits("b", CopyState::Erasing, Purpose::Erase));
     }
 
     #[test]

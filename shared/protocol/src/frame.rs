@@ -256,6 +256,8 @@ pub enum Purpose {
     History,
     /// Exchange agreement packets in both directions.
     Agree,
+    /// Learn that the dialer has left a space, and which changes the peer holds. The welcome ends the connection.
+    Erase,
 }
 
 impl Purpose {

@@ -11,6 +11,7 @@
 
 mod command;
 mod goal;
+mod members;
 mod name;
 mod refusal;
 #[cfg(test)]
@@ -20,6 +21,7 @@ use tombolo_causality::{Dot, RegionId};
 
 pub use self::command::SpaceCommand;
 pub use self::goal::{SpaceGoal, WitnessGoal};
+pub use self::members::{MemberFacts, MemberStep};
 pub use self::name::{SpaceId, SpaceName, SpaceNameError};
 pub use self::refusal::SpaceRefusal;
 

@@ -14,6 +14,7 @@ use tombolo_protocol::{
     AdmissionPolicy, DialingPeer, Frame, HandshakeRefusal, Hello, Protocols, Purpose,
 };
 use tombolo_replication::Gate;
+use tombolo_replication::space::SpaceId;
 use tombolo_settings::Settings;
 use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::HandshakeError;
@@ -27,6 +28,7 @@ use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_
 use crate::peers::endpoint::DialError;
 use crate::peers::links::Links;
 use crate::status::membership_view::MembershipView;
+use crate::status::spaces::SpacesStatus;
 
 /// The reason for a refusal before the region is open.
 pub(crate) const STARTING: &str = "the region is starting";
@@ -55,6 +57,8 @@ pub(crate) struct PeerAdmission {
     links: Arc<Links>,
     /// A witness has no list of members.
     membership: Option<Arc<MembershipView>>,
+    space: Option<SpaceId>,
+    spaces: SpacesStatus,
     permits: Arc<Semaphore>,
     hello_timeout: Duration,
 }
@@ -69,9 +73,16 @@ impl PeerAdmission {
             cluster: settings.cluster.id.as_str().to_owned(),
             links,
             membership,
+            space: settings.space.map(|space| space.id),
+            spaces: SpacesStatus::default(),
             permits: Arc::new(Semaphore::new(settings.replication.unauthenticated_connections_max)),
             hello_timeout: settings.replication.hello_timeout,
         }
+    }
+
+    /// Makes a space refuse the regions that this list does not name.
+    pub(crate) fn with_list(self, spaces: &SpacesStatus) -> Self {
+        Self { spaces: spaces.clone(), ..self }
     }
 
     /// Accepts connections for ever, and passes the admitted ones to `service`.
@@ -165,12 +176,14 @@ impl PeerAdmission {
         let region = hello.region;
         let transport = agreement.map(|it| &*it.transport);
         let members = self.membership.as_ref().map(|membership| membership.members());
+        let known = self.spaces.get();
         let policy = AdmissionPolicy {
             cluster: &self.cluster,
             region: self.links.own(),
             protocols: Protocols::SUPPORTED,
             needs_certificate: self.needs_certificate(),
             members: members.as_deref(),
+            space: self.space.and_then(|id| known.list.as_ref()?.get(id)),
             agreement_unavailable: match transport {
                 Some(transport) => transport.is_full().then_some("too many regions are connected"),
                 None => Some(STARTING),

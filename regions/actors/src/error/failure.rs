@@ -79,7 +79,7 @@ impl SubmitError {
             Self::CatchingUp => ErrorCode::CatchingUp,
             Self::NotAMember => ErrorCode::NotAMember,
             Self::SettingsDiffer { .. } => ErrorCode::SettingsDiffer,
-            Self::Stopping => ErrorCode::Stopping,
+            Self::Stopping | Self::Leaving => ErrorCode::Stopping,
             Self::Refused(refusal) => refusal.into(),
             Self::ItemsTooLarge(_) => ErrorCode::ValueTooLarge,
             Self::Unreadable { .. } | Self::TextExceedsMemory { .. } => {

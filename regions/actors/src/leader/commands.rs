@@ -249,6 +249,9 @@ impl LeaderActor {
 
     /// Fails if clients' writes are refused now.
     pub(super) fn check_admission(&self) -> Result<(), SubmitError> {
+        if self.membership_status.has_stopped_writes() {
+            return Err(SubmitError::Leaving);
+        }
         let Some(error) = self.admission_error() else { return Ok(()) };
         if matches!(error, SubmitError::Overloaded) {
             self.metrics.refused_overlay.inc();

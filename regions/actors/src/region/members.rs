@@ -76,12 +76,18 @@ impl Region {
                 .await
                 .or_else(|error| if is_lost { Ok(()) } else { Err(error) })?;
         }
+        if let MemberCommand::Add { region, .. } = command
+            && let Some(space) = self.settings().space
+            && !self.listed_space().is_some_and(|listed| listed.admits(region))
+        {
+            return Err(MemberError::NotListed { region, space: space.name });
+        }
         self.0.members.call(command).await
     }
 
     /// Gives every acknowledged write a majority of the present members, if a `balanced` table relies on it.
     /// Otherwise two removals could leave a write with fewer copies than the lower R is sure to find.
-    async fn spread_before_removal(&self, region: RegionId) -> Result<(), MemberError> {
+    pub(super) async fn spread_before_removal(&self, region: RegionId) -> Result<(), MemberError> {
         let members = self.members();
         let is_balanced = |strategy| matches!(strategy, Strategy::Quorum(it) if it.preset == Some(Preset::Balanced));
         // A read of two members or fewer asks them all.

@@ -62,6 +62,7 @@ impl Region {
             let parts = Box::pin(boot::start(storage, process, settings, engine)).await?;
             let region = Self(Arc::new(parts)).with_escrow().with_pruner().with_evictor();
             let region = region.with_space_list();
+            let region = region.with_space_members();
             region.date_feed().await;
             Ok(region)
         })

@@ -122,6 +122,7 @@ impl ReplicationListener {
             Purpose::Forward => self.serve_forwarding(caller()?, reader, writer).await,
             Purpose::Verify => self.serve_verification(caller()?, reader, writer).await,
             Purpose::CatchUp => self.serve_state_transfer(caller()?, reader, writer).await,
+            Purpose::Erase => self.confirm_erasure(protocol, writer).await,
             Purpose::Agree => {
                 let agreement = self.agreement().ok_or(ConnectionError::Stopped)?;
                 Ok(agreement.transport.serve(hello.region, protocol, reader, writer).await)
@@ -171,6 +172,25 @@ impl ReplicationListener {
         welcome.dialer_position = welcome.dialer_position.or_further(received);
         writer.write(&Frame::Welcome(welcome)).await?;
         Ok(())
+    }
+
+    /// Tells a region that has left the space which changes are durable here.
+    async fn confirm_erasure(&self, protocol: u8, mut writer: FrameWriter) -> ConnectionEnd {
+        let view = self.views.load_full();
+        let own = self.open.borrow().as_ref().map(|open| open.own);
+        let Some(replica) = own.filter(|_| !self.transfer.is_running()) else {
+            return Err(self.refuse(&mut writer, starting()).await);
+        };
+        let welcome = Welcome {
+            replica,
+            protocol,
+            vector: (**view.vector()).clone(),
+            horizon: view.catalog().horizon().clone(),
+            dialer_position: StreamPosition::default(),
+            knows_more_members: false,
+        };
+        writer.write(&Frame::Welcome(welcome)).await?;
+        Ok(ConnectionError::Closed)
     }
 
     /// Serves history requests against the current stream positions.

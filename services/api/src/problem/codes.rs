@@ -199,6 +199,7 @@ fn member_code(error: &MemberError) -> Code {
         | MemberError::SequencerUnreachable { .. }
         | MemberError::Undecided { .. }
         | MemberError::NotPromoted => Code::MembershipPending,
+        MemberError::NotListed { .. } => Code::SpaceConflict,
         MemberError::SelfRemoval => Code::AskedToLeave,
         MemberError::Submit(error) => error.failure().code,
         _ => Code::StorageFailed,

@@ -54,7 +54,7 @@ impl LocalMember {
             catalog: Catalog::changes(named, view.vector()),
             digest: *digest,
             is_ready,
-            is_leaving: self.health.has_given_up_lead(),
+            is_leaving: self.health.has_given_up_lead() || self.membership_status.yields_lead(),
             ..RegionFacts::default()
         }
     }

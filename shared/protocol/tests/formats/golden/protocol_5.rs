@@ -66,6 +66,7 @@ pub(crate) fn frames() -> Vec<(&'static str, Frame)> {
         knows_more_members: false,
     };
     vec![
+        ("frame-hello-erase", Frame::Hello(Hello { purpose: Purpose::Erase, ..hello.clone() })),
         ("frame-hello-protocol-5", Frame::Hello(hello)),
         ("frame-welcome-protocol-5", Frame::Welcome(welcome)),
     ]

@@ -1,0 +1,53 @@
+//! A region that leaves a space removes its local backups of it, scheduled or not.
+//!
+//! Other regions and spaces may share the directory. So a backup's manifest or name decides, and not its place.
+
+use std::path::{Path, PathBuf};
+
+use tombolo_settings::Settings;
+use tombolo_storage::backup::{BackupManifest, MANIFEST_FILE, STATE_FILE, TOKEN_FILE};
+use tombolo_storage::disk::CopyOnWriteDisk;
+
+use super::entries;
+use crate::backups::ScheduledName;
+
+/// Returns this region's backups of the space, with the interrupted ones.
+pub(super) fn find(settings: &Settings) -> anyhow::Result<Vec<PathBuf>> {
+    let mut backups = Vec::new();
+    let mut unvisited = Vec::from_iter(settings.backup.directory.path().map(Path::to_owned));
+    while let Some(directory) = unvisited.pop() {
+        let paths = entries(&directory)?.into_iter();
+        unvisited.extend(paths.filter(|path| path.is_dir() && !path.is_symlink()));
+        if is_own(&directory, settings) {
+            backups.push(directory);
+        }
+    }
+    Ok(backups)
+}
+
+fn is_own(backup: &Path, settings: &Settings) -> bool {
+    let owner = (settings.cluster.id.as_str(), settings.region.name.as_str());
+    if let Ok(manifest) = BackupManifest::read(backup) {
+        return (manifest.cluster.as_str(), manifest.author.region.as_str()) == owner;
+    }
+    if let Some(name) = backup.file_name().and_then(|name| ScheduledName::parse(name.to_str()?)) {
+        return (name.cluster, name.region) == owner;
+    }
+    // A kill has left it without an owner. A backup that is being written is locked.
+    let folder = Path::new(Settings::SPACES_FOLDER).join(settings.space_name().as_str());
+    settings.backup.directory.path().is_some_and(|root| root.ends_with(folder))
+        && backup.join(STATE_FILE).exists()
+        && !backup.join(MANIFEST_FILE).exists()
+        && CopyOnWriteDisk::open(backup).is_ok()
+}
+
+/// Removes the manifest last, so that a repetition finds the rest. Another backup within this one stays.
+pub(super) fn remove(backup: &Path) -> anyhow::Result<()> {
+    for file in [STATE_FILE, TOKEN_FILE, MANIFEST_FILE] {
+        super::remove(&backup.join(file))?;
+    }
+    if !entries(backup)?.iter().any(|path| path.is_dir()) {
+        super::remove(backup)?;
+    }
+    Ok(())
+}
