@@ -20,7 +20,7 @@ pub struct S3Endpoint(String);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum S3AddressError {
     /// It is no [`S3Url`].
-    #[error("expected s3://BUCKET/PREFIX, made of letters, digits and the signs - _ . = /")]
+    #[error("expected s3://BUCKET/PREFIX, made of letters, digits and the signs - _ . = + /")]
     Url,
     /// It is no [`S3Endpoint`].
     #[error("expected https://HOST or http://HOST, with an optional port")]
@@ -39,7 +39,7 @@ impl FromStr for S3Url {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let path = text.strip_prefix("s3://").ok_or(S3AddressError::Url)?.trim_end_matches('/');
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.=".contains(c);
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.=+".contains(c);
         let is_name = |name: &str| !matches!(name, "" | "." | "..") && name.chars().all(is_plain);
         path.split('/').all(is_name).then(|| Self(path.to_owned())).ok_or(S3AddressError::Url)
     }
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn a_url_has_a_bucket_and_a_plain_prefix() {
         assert_eq!("s3://b".parse::<S3Url>().unwrap().parts(), ("b", ""));
-        assert_eq!("s3://b/x/y/".parse::<S3Url>().unwrap().parts(), ("b", "x/y"));
+        assert_eq!("s3://b/x/y+z/".parse::<S3Url>().unwrap().parts(), ("b", "x/y+z"));
         for bad in ["s3://", "b/x", "s3://b//x", "s3://b/../x", "s3://id:secret@b", "s3://b?x"] {
             assert_eq!(bad.parse::<S3Url>(), Err(S3AddressError::Url), "{bad}");
         }

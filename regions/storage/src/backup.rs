@@ -30,7 +30,7 @@ pub use self::manifest::{BackupManifest, ManifestError};
 pub use self::permissions::make_backups_private;
 pub(crate) use self::restoring::is_half_restored;
 pub use self::restoring::{RestoreError, RestoreOptions, restore, restore_disk};
-pub use self::target::{BackupTarget, BackupTargetError};
+pub use self::target::{BackupTarget, BackupTargetError, create_space_root};
 use crate::disk::Disk;
 use crate::layer::weight;
 use crate::state::{BulkRow, FILE, OpenMode, StateCheckpoint, StateDatabase};

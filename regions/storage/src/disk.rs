@@ -30,6 +30,9 @@ pub(crate) use real::LOCK_NAME;
 pub use real::{DiskOpenError, RealDisk, sync_parent};
 pub use records::RecordDisk;
 
+/// The folders of a data directory that belong to other spaces: their copies, and their witnesses.
+pub const SPACE_FOLDERS: [&str; 2] = ["spaces", "witnesses"];
+
 /// The most data that background work writes per sync. Clients wait for journal syncs, which queue behind it.
 pub(crate) const SYNC_CHUNK_BYTES: u64 = 256 << 10;
 

@@ -54,7 +54,7 @@ pub enum StorageError {
     },
     /// A restore into this directory did not finish.
     #[error(
-        "the data directory holds an unfinished restore; empty it and restore the backup again"
+        "the data directory holds an unfinished restore; empty it and restore the backup again, but keep any folder `spaces`"
     )]
     HalfRestored,
     /// The directory belongs to another region or another cluster.
@@ -264,8 +264,8 @@ mod tests {
         let full = StorageError::Disk(io::Error::other("no space left on device"));
         assert_eq!(
             with_causes(&RestoreError::from(full)),
-            "cannot write the data directory; remove it before you retry: disk error: \
-             no space left on device"
+            "cannot write the data directory; empty it before you retry, but keep any folder `spaces`: \
+             disk error: no space left on device"
         );
     }
 }

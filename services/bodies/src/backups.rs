@@ -20,4 +20,7 @@ pub struct BackupBody {
     #[cfg_attr(feature = "openapi", schema(format = DateTime))]
     pub taken_at: String,
     pub duration_ms: u64,
+    /// In a backup of `default`, the other spaces. Each needs a backup of its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omitted_spaces: Vec<String>,
 }

@@ -166,6 +166,8 @@ pub(crate) enum CliError {
     Runtime(#[source] io::Error),
     #[error("cannot recover {}: {source}", directory.display())]
     Recover { directory: PathBuf, source: Box<ForkRecoveryError> },
+    #[error(transparent)]
+    StoredSpace(#[from] crate::stored_spaces::StoredSpaceError),
     #[error("{place} holds no region's data; for a region in a database, pass its --config")]
     NoRegionData { place: String },
     /// The data or the cluster does not allow an export of unshipped writes.
@@ -224,6 +226,7 @@ impl CliError {
     pub(crate) fn code(&self) -> u8 {
         match self {
             Self::Usage { .. } | Self::Header { .. } => 2,
+            Self::StoredSpace(error) => error.exit_code(),
             Self::Refused(ProblemReply { status: 404, .. })
             | Self::Missing { .. }
             | Self::NoManifest { .. }

@@ -11,6 +11,7 @@ mod output;
 mod simulate;
 mod storage_check;
 mod storage_init;
+mod stored_spaces;
 
 use std::process::ExitCode;
 
@@ -35,8 +36,8 @@ pub fn run() -> ExitCode {
         CliCommand::Completions { shell } => cli::completions(shell),
         CliCommand::Man { dir } => cli::manual_pages(&dir),
         CliCommand::Health(arguments) => health::run(&arguments),
-        CliCommand::StorageCheck(arguments) => storage_check::run(&arguments),
-        CliCommand::StorageInit(arguments) => storage_init::run(&arguments),
+        CliCommand::StorageCheck(arguments) => storage_check::run(&arguments, asking.space()),
+        CliCommand::StorageInit(arguments) => storage_init::run(&arguments, asking.space()),
         other => return commands::run(&asking, &other),
     };
     let code = match done {

@@ -2,24 +2,21 @@
 
 use std::io::Write as _;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow, ensure};
 use tombolo_postgres::Postgres;
-use tombolo_settings::Settings;
+use tombolo_replication::space::SpaceName;
+use tombolo_settings::{Settings, Storage};
 use tombolo_storage::database::{Database as _, contract};
 
 use crate::cli::{StorageCheck, exit_with_usage_error};
 use crate::output::{LossyStdout, print_note};
+use crate::stored_spaces::section_settings;
 
-pub(crate) fn run(arguments: &StorageCheck) -> anyhow::Result<()> {
-    // The parser of the command line would print an invalid URL with its password.
-    let url = arguments.database.parse().context("invalid URL");
+pub(crate) fn run(arguments: &StorageCheck, space: Option<SpaceName>) -> anyhow::Result<()> {
     let region = format!("r{:016x}", getrandom::u64()?);
     let mut settings = Settings::for_region(region.parse()?, "");
     settings.cluster.id = "storage-check".parse()?;
-    settings.storage.url = Some(url.unwrap_or_else(|error| exit_with_usage_error(&error)));
-    settings.storage.password_file.clone_from(&arguments.password_file);
-    settings.storage.ca_file.clone_from(&arguments.ca_file);
-    settings.storage.single_copy = arguments.single_copy;
+    settings.storage = storage(arguments, space)?;
 
     let database = Postgres::scratch(&settings)?;
     database.lease()?;
@@ -41,4 +38,24 @@ pub(crate) fn run(arguments: &StorageCheck) -> anyhow::Result<()> {
     checked?;
     removed?;
     printed.context("cannot write to standard output")
+}
+
+fn storage(arguments: &StorageCheck, space: Option<SpaceName>) -> anyhow::Result<Storage> {
+    if let Some(file) = &arguments.config {
+        let storage = section_settings(Settings::load(file, std::env::vars_os())?, space).storage;
+        ensure!(storage.url.is_some(), "storage.url is not set");
+        return Ok(storage);
+    }
+    if space.is_some() {
+        exit_with_usage_error(&anyhow!("--space needs --config, which names the space's database"));
+    }
+    // The parser of the command line would print an invalid URL with its password.
+    let url = arguments.database.as_deref().unwrap_or_default().parse().context("invalid URL");
+    Ok(Storage {
+        url: Some(url.unwrap_or_else(|error| exit_with_usage_error(&error))),
+        password_file: arguments.password_file.clone(),
+        ca_file: arguments.ca_file.clone(),
+        single_copy: arguments.single_copy,
+        ..Storage::default()
+    })
 }

@@ -21,7 +21,7 @@ use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{TokenFile, encode_position};
 
 use super::manifest::{self, BackupManifest, ManifestError};
-use crate::disk::{AtPath as _, Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk};
+use crate::disk::{AtPath as _, Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS};
 use crate::journal::{Journal, OpenError};
 use crate::records::{small_file, token_file};
 use crate::state::{FILE, OpenMode, StateDatabase};
@@ -93,7 +93,7 @@ pub enum RestoreError {
     #[error(transparent)]
     Directory(#[from] DiskOpenError),
     /// The data directory could not be written; it is marked as half restored.
-    #[error("cannot write the data directory; remove it before you retry: {0}")]
+    #[error("cannot write the data directory; empty it before you retry, but keep any folder `spaces`: {0}")]
     Storage(#[from] StorageError),
     /// The restored store opens, but its content does not match the manifest.
     #[error("the restored data does not match the backup's manifest")]
@@ -210,7 +210,7 @@ fn identity(manifest: &BackupManifest, options: &RestoreOptions) -> Result<Ident
     Ok(Identity { cluster, replica: ReplicaId::new(region, options.incarnation) })
 }
 
-/// Ignores a previous owner's lock file and a mount point's `lost+found`.
+/// Ignores a previous owner's lock file, a mount point's `lost+found`, and the other spaces.
 fn is_empty(directory: &Path) -> Result<bool, DiskOpenError> {
     let failed = |source| DiskOpenError::Io { directory: directory.to_owned(), source };
     let entries = match fs::read_dir(directory) {
@@ -219,7 +219,7 @@ fn is_empty(directory: &Path) -> Result<bool, DiskOpenError> {
     };
     for entry in entries {
         let name = entry.map_err(failed)?.file_name();
-        if name != LOCK_NAME && name != "lost+found" {
+        if name != LOCK_NAME && name != "lost+found" && SPACE_FOLDERS.iter().all(|folder| name != *folder) {
             return Ok(false);
         }
     }

@@ -12,7 +12,7 @@ use std::{fs, io};
 
 use super::manifest;
 use crate::disk::exhausted::is_full;
-use crate::disk::{DiskOpenError, LOCK_NAME, RealDisk, create_directory, sync_parent};
+use crate::disk::{DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS, create_directory, sync_parent};
 use crate::records::token_file;
 use crate::state;
 
@@ -79,7 +79,7 @@ impl BackupTarget {
         if names.is_empty() {
             return Err(outside("the path is that directory itself"));
         }
-        let directory = root.canonicalize();
+        let directory = create_space_root(root).and_then(|()| root.canonicalize());
         let directory =
             directory.map_err(|source| BackupTargetError::Io { path: root.to_owned(), source })?;
         let mut target = Self { directory, created: Vec::new() };
@@ -158,6 +158,19 @@ impl BackupTarget {
             }
         }
     }
+}
+
+/// Creates `root` if it is `DIRECTORY/spaces/NAME`. It never creates `DIRECTORY`, whose volume may not be mounted.
+pub fn create_space_root(root: &Path) -> io::Result<()> {
+    let [copies, _] = SPACE_FOLDERS;
+    let Some(spaces) = root.parent().filter(|parent| parent.ends_with(copies)) else { return Ok(()) };
+    for directory in [spaces, root] {
+        match create_directory(directory) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            created => created.and_then(|()| sync_parent(directory))?,
+        }
+    }
+    Ok(())
 }
 
 /// Shortens a requested path for a message.

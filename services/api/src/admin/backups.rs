@@ -26,7 +26,7 @@ pub(crate) struct BackupRequestBody {
     path: String,
 }
 
-fn backup_body(CompletedBackup { path, manifest, duration }: CompletedBackup) -> BackupBody {
+fn backup_body(CompletedBackup { path, manifest, duration }: CompletedBackup, omitted_spaces: Vec<String>) -> BackupBody {
     BackupBody {
         path: path.display().to_string(),
         vector: vector_object(&manifest.vector),
@@ -35,6 +35,7 @@ fn backup_body(CompletedBackup { path, manifest, duration }: CompletedBackup) ->
         bytes: manifest.state_bytes,
         taken_at: rfc3339::text(manifest.taken_at_ms),
         duration_ms: u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
+        omitted_spaces,
     }
 }
 
@@ -45,7 +46,10 @@ pub(crate) async fn write(
 ) -> Result<HttpResponse, Problem> {
     let path = parse(&request.json(cx).await?)?;
     request.note("path", &path.to_string_lossy());
-    let body = backup_body(cx.region.back_up(path, RecordedBy::Region).await?);
+    let backup = cx.region.back_up(path, RecordedBy::Region).await?;
+    let view = cx.region.view();
+    let spaces = view.catalog().spaces().live().map(|space| space.name.to_string());
+    let body = backup_body(backup, spaces.collect());
     Ok(cx.responses.serialize(StatusCode::CREATED, &body))
 }
 

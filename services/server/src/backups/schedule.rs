@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use tombolo_actors::{RecordedBy, Region, RegionBackupError};
 use tombolo_settings::Backup;
 use tombolo_settings::Settings;
-use tombolo_storage::backup::LastBackups;
+use tombolo_storage::backup::{LastBackups, create_space_root};
 use tombolo_storage::{lower_thread_priority, with_causes};
 
 use super::client::StopSignal;
@@ -98,7 +98,7 @@ impl Schedule {
         // A node that regains the lease may still be aborting its last upload.
         let permit = Arc::clone(&self.upload).acquire_owned().await?;
         let mut backups =
-            self.in_background(|it| it.series.sweep(&LocalRepository(&it.directory))).await?;
+            self.in_background(Self::sweep).await?;
         backups.retain(|backup| backup.is_readable);
         let now_ms = region.now_ms();
         let is_recent = |it: &_| !time_left(it, self.settings.interval, now_ms).is_zero();
@@ -120,6 +120,12 @@ impl Schedule {
             self.record(region, |last| &mut last.succeeded_at_ms).await;
         }
         Ok(newest)
+    }
+
+    fn sweep(&self) -> anyhow::Result<Vec<ScheduledBackup>> {
+        let directory = &self.directory;
+        create_space_root(directory).with_context(|| format!("cannot create {}", directory.display()))?;
+        self.series.sweep(&LocalRepository(directory))
     }
 
     /// Uploads a written backup and prunes the others. Returns false if that was done before.

@@ -8,6 +8,7 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub(crate) struct Backup {
     /// The directory to create: an absolute path on the region's machine, inside its backup.directory.
+    /// That of a space is the folder spaces/NAME there, unless the space has its own.
     pub(crate) path: String,
 }
 
@@ -28,9 +29,11 @@ pub(crate) struct BackupsArgs {
 /// since the backup. With --table, the items go into a new table of the running cluster at --url. If --config
 /// sets storage.url and --to is absent, the region is restored into that database.
 ///
+/// A backup holds one space. Restore `default` first, and then each other space with --space and --config.
+///
 /// Exits with 3 if there is no such backup or table. Exits with 4 if the target is not empty, the backup is
 /// another region's, or the new table exists.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct Restore {
     /// The backup: a directory on this machine, or `s3://BUCKET/PREFIX/NAME`.
     #[arg(long, value_name = "DIR|URL")]

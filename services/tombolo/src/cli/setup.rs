@@ -74,7 +74,11 @@ pub(crate) struct Doctor {
 pub(crate) struct StorageCheck {
     /// The database, as in the setting storage.url.
     #[arg(value_name = "URL", env = "TOMBOLO__STORAGE__URL", hide_env_values = true)]
-    pub(crate) database: String,
+    #[arg(required_unless_present = "config")]
+    pub(crate) database: Option<String>,
+    /// Check the database of this settings file instead, or with --space that of a space.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
     /// A file with the password.
     #[arg(long, value_name = "FILE", env = "TOMBOLO__STORAGE__PASSWORD_FILE")]
     pub(crate) password_file: Option<PathBuf>,

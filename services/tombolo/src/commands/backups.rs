@@ -4,6 +4,7 @@
 mod database;
 mod latest;
 mod source;
+mod spaces;
 mod table;
 mod table_export;
 
@@ -22,6 +23,7 @@ use crate::cli::{Backup, BackupsArgs, OutputFormat, Restore};
 use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, plain, with_spinner};
+use crate::stored_spaces::{StoredSpaces, copy_settings, section_settings};
 
 pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result<(), CliError> {
     let admin = cx.options.admin();
@@ -29,10 +31,11 @@ pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
     let call =
         RestCall::new("POST", &admin, RestTarget::at("/v1/backups")).json(body).without_timeout();
     let reply = cx.client.send(call)?;
+    let BackupBody { path, items, bytes, taken_at, duration_ms, omitted_spaces, .. } = reply.read()?;
+    spaces::note_omitted(&omitted_spaces);
     if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let BackupBody { path, items, bytes, taken_at, duration_ms, .. } = reply.read()?;
     let mut grid = Grid::new(["TAKEN AT", "ITEMS", "BYTES", "DURATION MS", "PATH"]);
     let numbers = [items, bytes, duration_ms].map(|number| number.to_string());
     let [items, bytes, duration_ms] = numbers;
@@ -42,9 +45,13 @@ pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
 
 pub(super) fn list(cx: &mut CommandContext<'_>, arguments: &BackupsArgs) -> Result<(), CliError> {
     let settings = load_settings(arguments.config.as_deref())?;
+    let space = cx.options.space();
+    let settings = settings.map(|settings| section_settings(settings, space));
+    let mut backups = source::list(&spaces::folder(&arguments.location, space), settings.as_ref())?;
+    backups.retain(|(_, manifest)| space.is_none() || spaces::is_space(&manifest.cluster));
     let mut grid = Grid::new(["TAKEN AT", "CLUSTER", "REGION", "ITEMS", "BYTES", "PATH"]);
     let mut objects = Vec::new();
-    for (path, manifest) in source::list(&arguments.location, settings.as_ref())? {
+    for (path, manifest) in backups {
         let BackupManifest { cluster, author, items, state_bytes: bytes, taken_at_ms, .. } =
             manifest;
         let path = path.display().to_string();
@@ -70,14 +77,25 @@ pub(super) fn list(cx: &mut CommandContext<'_>, arguments: &BackupsArgs) -> Resu
 }
 
 pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Result<(), CliError> {
+    let space = cx.options.space();
+    let from = spaces::folder(&arguments.from, space.filter(|_| arguments.latest));
+    let arguments = &Restore { from, ..arguments.clone() };
     let Restore { from, config, new_name, .. } = arguments;
-    let settings = load_settings(config.as_deref())?;
+    if space.is_some() && arguments.to.is_some() {
+        let detail = "the settings decide where a space is stored; pass --config instead of --to";
+        return Err(CliError::Usage { detail: detail.to_owned() });
+    }
+    let settings = match load_settings(config.as_deref())? {
+        Some(settings) if new_name.is_some() => Some(section_settings(settings, space)),
+        Some(settings) => Some(copy_settings(settings, space)?),
+        None => None,
+    };
     let settings = settings.as_ref();
     let target =
         new_name.as_ref().map(|name| TargetTable::check(cx, name, arguments)).transpose()?;
     let mut restore =
         |from: &Path| restore_from(cx, from.to_owned(), arguments, settings, target.as_ref());
-    if arguments.latest { latest::restore(arguments, settings, restore) } else { restore(from) }
+    if arguments.latest { latest::restore(arguments, settings, space, restore) } else { restore(from) }
 }
 
 fn restore_from(
@@ -99,6 +117,7 @@ fn restore_from(
         let to = PathBuf::from(url.to_string());
         return match with_spinner("restoring", || database::restore(local, settings, *foreign)) {
             Ok((manifest, identity)) => {
+                if settings.space.is_none() { spaces::note_unrestored(StoredSpaces::read(settings)); }
                 print_restored(cx, ("database", "DATABASE", &to), &manifest, &identity)
             }
             Err(error) => Err(CliError::Restore { from, to, source: Box::new(error) }),
@@ -108,6 +127,7 @@ fn restore_from(
     let to = to.clone().or_else(configured_dir).unwrap_or_default();
     match with_spinner("restoring", || tombolo_actors::restore(local, &to, settings, *foreign)) {
         Ok((manifest, identity)) => {
+            spaces::note_unrestored(StoredSpaces::in_directory(&to, settings));
             print_restored(cx, ("data_dir", "DATA DIRECTORY", &to), &manifest, &identity)
         }
         Err(error) => Err(CliError::Restore { from, to, source: Box::new(error) }),

@@ -8,13 +8,14 @@ use super::CommandContext;
 use crate::cli::{OutputFormat, RecoverFork};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
+use crate::stored_spaces::copy_settings;
 
 pub(super) fn recover(
     cx: &mut CommandContext<'_>,
     arguments: &RecoverFork,
 ) -> Result<(), CliError> {
     let settings = Settings::load(&arguments.config, std::env::vars_os());
-    let settings = settings.map_err(CliError::Settings)?;
+    let settings = copy_settings(settings.map_err(CliError::Settings)?, cx.options.space())?;
     if settings.storage.url.is_some() {
         let detail = "recover-fork works only on a data directory, but storage.url is set";
         return Err(CliError::Usage { detail: detail.to_owned() });

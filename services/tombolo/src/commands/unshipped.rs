@@ -6,15 +6,13 @@ mod survey;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::sync::Arc;
-use std::thread;
-use std::time::Instant;
 
 use serde_json::json;
 use tombolo_actors::{StartError, StoppedRegion};
 use tombolo_postgres::Postgres;
+use tombolo_replication::space::SpaceName;
 use tombolo_settings::Settings;
 use tombolo_storage::StorageError;
-use tombolo_storage::database::{Database as _, DatabaseError};
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
 use tombolo_unshipped::{ExportSummary, UnshippedError, export};
 
@@ -23,9 +21,7 @@ use super::CommandContext;
 use crate::cli::{ExportUnshipped, OutputFormat};
 use crate::failure::CliError;
 use crate::output::{plain, print_note, with_spinner};
-
-/// The number of looks at a lease within its duration.
-const LEASE_POLLS: u32 = 10;
+use crate::stored_spaces::StoredSpaces;
 
 pub(super) fn run(
     cx: &mut CommandContext<'_>,
@@ -34,7 +30,10 @@ pub(super) fn run(
     let settings = arguments.config.as_ref().map(|file| Settings::load(file, std::env::vars_os()));
     let settings = settings.transpose().map_err(CliError::Settings)?;
     let (place, region) =
-        with_spinner("opening the region's data", || open(arguments, settings.as_ref()))?;
+        with_spinner("opening the region's data", || match cx.options.space() {
+Some(space) => open_space(arguments.data_dir.as_deref(), settings.as_ref(), space),
+None => open(arguments.data_dir.as_deref(), settings.as_ref()),
+})?;
     let region = region.ok_or_else(|| CliError::NoRegionData { place: place.clone() })?;
     let mut members = ReportedCluster::ask(&cx.client, cx.options.admin(), &region)?;
 
@@ -50,10 +49,10 @@ pub(super) fn run(
 
 /// Opens the region's data, and names its place.
 fn open(
-    arguments: &ExportUnshipped,
+    data_dir: Option<&Path>,
     settings: Option<&Settings>,
 ) -> Result<(String, Option<StoppedRegion>), CliError> {
-    let directory = match (&arguments.data_dir, settings) {
+    let directory = match (data_dir, settings) {
         (Some(directory), _) => directory,
         (None, Some(settings)) if let Some(url) = &settings.storage.url => {
             let place = format!("the database {url}");
@@ -68,6 +67,22 @@ fn open(
     let place = directory.display().to_string();
     let region = open_directory(&place, directory, settings)?;
     Ok((place, region))
+}
+
+/// Works like [`open`], for the region's copy of `space`.
+fn open_space(
+    data_dir: Option<&Path>,
+    settings: Option<&Settings>,
+    space: SpaceName,
+) -> Result<(String, Option<StoppedRegion>), CliError> {
+    let stored = match (data_dir, settings) {
+        (Some(directory), _) => StoredSpaces::in_directory(directory, settings)?,
+        (None, Some(settings)) => StoredSpaces::read(settings)?,
+        (None, None) => return open(None, None),
+    };
+    let space = stored.identity(space)?;
+    let directory = data_dir.map(|root| root.join(Settings::SPACES_FOLDER).join(space.id.to_string()));
+    open(directory.as_deref(), settings.map(|settings| settings.for_stored_space(space)).as_ref())
 }
 
 fn open_directory(
@@ -87,25 +102,10 @@ fn open_directory(
 fn open_database(place: &str, settings: &Settings) -> Result<Option<StoppedRegion>, CliError> {
     let unusable = |error| failed(place, StorageError::from(error));
     let Some(database) = Postgres::open(settings).map_err(unusable)? else { return Ok(None) };
-    if is_lease_renewed(&database, settings).map_err(unusable)? {
+    if database.idle_lease().map_err(unusable)?.is_none() {
         return Err(still_runs(place));
     }
     StoppedRegion::in_database(Arc::new(database), settings).map_err(|error| failed(place, error))
-}
-
-/// Returns true if a node renews the lease. A killed node has not freed it, so this may wait for its duration.
-fn is_lease_renewed(database: &Postgres, settings: &Settings) -> Result<bool, DatabaseError> {
-    let first = database.lease()?;
-    let began = Instant::now();
-    while first.holder != 0 && began.elapsed() < settings.storage.lease {
-        // The database does not announce a renewal. An early look would do no harm.
-        thread::park_timeout(settings.storage.lease / LEASE_POLLS);
-        let now = database.lease()?;
-        if now != first {
-            return Ok(now.holder != 0);
-        }
-    }
-    Ok(false)
 }
 
 fn still_runs(place: &str) -> CliError {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rustix::fs::{AtFlags, CWD, RenameFlags, StatxAttributes, StatxFlags, renameat_with, statx};
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_settings::Settings;
-use tombolo_storage::disk::{Disk, RealDisk, sync_parent};
+use tombolo_storage::disk::{Disk, RealDisk, SPACE_FOLDERS, sync_parent};
 
 use super::rewrite::{ForkedDisk, Rewritten};
 use super::{ForkRecovery, ForkRecoveryError};
@@ -65,6 +65,12 @@ fn exchange(data_dir: &Path, new: &Path, own: ReplicaId) -> Result<PathBuf, Fork
     };
     let exchanged = renameat_with(CWD, new, CWD, data_dir, RenameFlags::EXCHANGE);
     exchanged.map_err(|error| failed(data_dir)(error.into()))?;
+    // The other spaces have histories of their own, and stay in the data directory.
+    for folder in SPACE_FOLDERS.into_iter().filter(|folder| new.join(folder).exists()) {
+        let from = new.join(folder);
+        let to = data_dir.join(folder);
+        fs::rename(&from, &to).and_then(|()| sync_parent(&to)).map_err(failed(&from))?;
+    }
     let old_directory = beside(data_dir, &format!("forked-{}", own.incarnation));
     fs::rename(new, &old_directory).map_err(failed(&old_directory))?;
     sync_parent(data_dir).map_err(failed(data_dir))?;
@@ -80,6 +86,18 @@ mod tests {
         for data_dir in ["/var/region", "/var/region/", "/var//region/."] {
             assert_eq!(beside(Path::new(data_dir), "anew"), Path::new("/var/region.anew"));
         }
+    }
+
+    #[test]
+    fn the_other_spaces_stay_in_the_data_directory() {
+        let folder = tempfile::tempdir().unwrap();
+        let [data_dir, new] = ["data", "new"].map(|name| folder.path().join(name));
+        for path in [data_dir.join("spaces/1"), data_dir.join("journal"), new.clone()] {
+            fs::create_dir_all(path).unwrap();
+        }
+        let old = exchange(&data_dir, &new, "a:0000000000000001:0".parse().unwrap()).unwrap();
+        assert!(data_dir.join("spaces/1").exists() && !old.join("spaces").exists());
+        assert!(old.join("journal").exists());
     }
 
     #[test]

@@ -9,11 +9,13 @@ use std::path::Path;
 use anyhow::anyhow;
 use tombolo_actors::RegionRestoreError;
 use tombolo_server::backups::{BackupFault, DownloadError, Repository, RetryTime, ScheduledName};
+use tombolo_replication::space::SpaceName;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::RestoreError;
 use tombolo_storage::with_causes;
 
 use super::source::{self, note_skipped};
+use super::spaces::is_space;
 use crate::cli::Restore;
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
@@ -29,6 +31,7 @@ struct LatestSearch<'a> {
     repository: &'a dyn Repository,
     /// The owner that the settings name.
     wanted: Option<String>,
+    space: Option<SpaceName>,
     candidates: BTreeSet<Candidate>,
     /// The owners that may be meant, with those whose backups cannot be read.
     owners: BTreeSet<String>,
@@ -43,10 +46,11 @@ struct LatestSearch<'a> {
 pub(super) fn restore(
     arguments: &Restore,
     settings: Option<&Settings>,
+    space: Option<SpaceName>,
     mut restore_from: impl FnMut(&Path) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
     let repository = source::repository(&arguments.from, settings)?;
-    let mut search = LatestSearch::new(arguments, settings, &*repository)?;
+    let mut search = LatestSearch::new(arguments, settings, space, &*repository)?;
     while let Some(folder) = search.take_newest()? {
         if search.has_unreadable {
             print_note(&plain(&format!("taking {folder}, the newest of the other backups")));
@@ -63,7 +67,8 @@ pub(super) fn restore(
         search.skip(&folder, &BackupFault::Unreadable { cause });
     }
     let location = arguments.from.clone();
-    let owner = search.wanted.unwrap_or_else(|| "any region".to_owned());
+    let any = space.map_or("any region".to_owned(), |space| format!("space {space}"));
+    let owner = search.wanted.unwrap_or(any);
     if search.has_unreadable {
         let location = location.display();
         return Err(CliError::Repository(anyhow!(
@@ -106,15 +111,19 @@ impl<'a> LatestSearch<'a> {
     fn new(
         arguments: &'a Restore,
         settings: Option<&Settings>,
+        space: Option<SpaceName>,
         repository: &'a dyn Repository,
     ) -> Result<Self, CliError> {
-        let wanted = settings.filter(|_| !arguments.foreign).map(|settings| {
+        // The region may be running during the restore of a table, so the id of a space is unknown.
+        let is_known = space.is_none() || arguments.table.is_none();
+        let wanted = settings.filter(|_| is_known && !arguments.foreign).map(|settings| {
             owner(arguments, settings.cluster.id.as_str(), settings.region.name.as_str())
         });
         let mut search = Self {
             arguments,
             repository,
             wanted,
+            space,
             candidates: BTreeSet::new(),
             owners: BTreeSet::new(),
             unanswered: Vec::new(),
@@ -162,7 +171,7 @@ impl<'a> LatestSearch<'a> {
     }
 
     fn wants(&self, owner: &str) -> bool {
-        self.wanted.as_deref().is_none_or(|wanted| wanted == owner)
+        self.wanted.as_deref().is_none_or(|wanted| wanted == owner) && is_space(owner) == self.space.is_some()
     }
 
     fn skip(&mut self, folder: &str, fault: &BackupFault) {
