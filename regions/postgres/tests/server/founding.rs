@@ -196,3 +196,19 @@ fn a_role_needs_rights_only_in_its_schema() {
     let refusal = scratch(&rows).lease().unwrap_err().to_string();
     assert!(refusal.contains("CREATE SCHEMA tombolo_check AUTHORIZATION rows"), "{refusal}");
 }
+
+#[test]
+fn an_erasure_spares_a_new_holder_and_no_late_node_undoes_it() {
+    let server = Server::new().unwrap();
+    let settings = settings(&server.url());
+    let directory = TempDir::new().unwrap();
+    let late = node(&settings, &directory);
+    late.lease().unwrap();
+    let eraser = Postgres::open(&settings).unwrap().unwrap();
+    let idle = eraser.idle_lease().unwrap().unwrap();
+    fill(&late);
+    assert_eq!(eraser.erase(idle), Err(DatabaseError::Fenced));
+    eraser.erase(late.lease().unwrap()).unwrap();
+    assert_waits(&late, "is missing");
+    assert!(Postgres::open(&settings).unwrap().is_none());
+}
