@@ -22,7 +22,8 @@ use crate::connection::{SqlConnection, column};
 use crate::dialect::Dialect;
 
 const VERSION: i64 = 1;
-pub(crate) const TABLES: [&str; 7] = ["version", "spaces", "locks", "nodes", "journal", "records", "state"];
+pub(crate) const TABLES: [&str; 7] =
+    ["version", "spaces", "locks", "nodes", "journal", "records", "state"];
 /// The room for a cluster's id in a schema's name. The server truncates a name to 63 bytes.
 const CLUSTER_BYTES: usize = 30;
 

@@ -34,7 +34,11 @@ struct IdleSchema {
 /// Erases the stopped copy or witness that `settings` describe. It blocks, and may be repeated.
 ///
 /// Fails while saved writes wait for the operator, because the region holds some of the space's data until then.
-pub(crate) async fn erase(process: &Process, settings: &Settings, space: &Space) -> anyhow::Result<()> {
+pub(crate) async fn erase(
+    process: &Process,
+    settings: &Settings,
+    space: &Space,
+) -> anyhow::Result<()> {
     let directory = &settings.region.data_dir;
     let disk = RealDisk::open(directory)?;
     let schema = IdleSchema::open(settings)?;
@@ -103,7 +107,10 @@ impl IdleSchema {
 }
 
 /// Opens the data in the directory and in the schema. After a change of the settings, both may have some.
-fn open_stores(settings: &Settings, schema: Option<&IdleSchema>) -> anyhow::Result<Vec<StoppedRegion>> {
+fn open_stores(
+    settings: &Settings,
+    schema: Option<&IdleSchema>,
+) -> anyhow::Result<Vec<StoppedRegion>> {
     let files = CopyOnWriteDisk::unlocked(&settings.region.data_dir);
     let mut stores = Vec::from_iter(StoppedRegion::in_directory(files, Some(settings))?);
     if let Some(schema) = schema {

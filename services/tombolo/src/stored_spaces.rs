@@ -58,7 +58,10 @@ impl StoredSpaces {
         })
     }
 
-    pub(crate) fn in_directory(directory: &Path, settings: Option<&Settings>) -> Result<Self, StoredSpaceError> {
+    pub(crate) fn in_directory(
+        directory: &Path,
+        settings: Option<&Settings>,
+    ) -> Result<Self, StoredSpaceError> {
         match CopyOnWriteDisk::open(directory) {
             Ok(disk) => Self::of(StoppedRegion::in_directory(disk, settings)),
             Err(DiskOpenError::Locked { .. }) => Err(StoredSpaceError::Running),
@@ -68,7 +71,10 @@ impl StoredSpaces {
 
     fn of(opened: Result<Option<StoppedRegion>, StartError>) -> Result<Self, StoredSpaceError> {
         let stopped = opened.map_err(Box::new)?.ok_or(StoredSpaceError::NoList)?;
-        Ok(Self { region: stopped.identity.replica.region, catalog: Arc::clone(stopped.view.catalog()) })
+        Ok(Self {
+            region: stopped.identity.replica.region,
+            catalog: Arc::clone(stopped.view.catalog()),
+        })
     }
 
     /// Returns the spaces of which the region runs a copy.
@@ -85,7 +91,10 @@ impl StoredSpaces {
 }
 
 /// Derives the settings of the region's copy of `space`. Without a space, returns them as they are.
-pub(crate) fn copy_settings(settings: Settings, space: Option<SpaceName>) -> Result<Settings, StoredSpaceError> {
+pub(crate) fn copy_settings(
+    settings: Settings,
+    space: Option<SpaceName>,
+) -> Result<Settings, StoredSpaceError> {
     let Some(name) = space else { return Ok(settings) };
     let stored = StoredSpaces::read(&settings)?;
     let id = stored.identity(name)?.id;

@@ -104,17 +104,26 @@ impl AdmissionPolicy<'_> {
         if is_witness || space.copy(region).is_some_and(|copy| copy.state.runs()) {
             return Ok(());
         }
-        Err((RefusalCode::UnknownRegion, format!("{region} is not a region of space {}", space.name)))
+        Err((
+            RefusalCode::UnknownRegion,
+            format!("{region} is not a region of space {}", space.name),
+        ))
     }
 
     /// Either the list or the members may lag, so both must say that `region` has left.
     fn check_has_left(&self, region: RegionId) -> Result<(), HandshakeRefusal> {
         let state = self.space.and_then(|space| space.copy(region)).map(|copy| copy.state);
-        let is_removed = |members: &Membership| members.contains(self.region) && !members.contains(region);
-        if matches!(state, Some(CopyState::Erasing | CopyState::Erased)) && self.members.is_some_and(is_removed) {
+        let is_removed =
+            |members: &Membership| members.contains(self.region) && !members.contains(region);
+        if matches!(state, Some(CopyState::Erasing | CopyState::Erased))
+            && self.members.is_some_and(is_removed)
+        {
             return Ok(());
         }
-        Err((RefusalCode::Unavailable, format!("{} cannot confirm that {region} has left the space", self.region)))
+        Err((
+            RefusalCode::Unavailable,
+            format!("{} cannot confirm that {region} has left the space", self.region),
+        ))
     }
 
     fn check_purpose(&self, hello: &Hello, standing: Standing) -> Result<(), HandshakeRefusal> {

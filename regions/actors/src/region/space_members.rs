@@ -9,7 +9,9 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::leader::CatalogCommand;
-use tombolo_replication::space::{CopyReport, CopyStatus, MemberFacts, MemberStep, Space, SpaceCopy};
+use tombolo_replication::space::{
+    CopyReport, CopyStatus, MemberFacts, MemberStep, Space, SpaceCopy,
+};
 use tombolo_replication::{MemberAddress, MemberCommand, TableDefinition, Takeover};
 
 use super::Region;
@@ -128,7 +130,8 @@ impl SpaceMembers {
         let goal = self.goal.get_or_insert_with(|| VersionVector::clone(region.view().vector()));
         let deadline = Instant::now() + region.0.members.catalog_order.wait;
         for heir in heirs {
-            let held = region.0.replicas.until(deadline, |_| region.holds(*heir, goal).then_some(()));
+            let held =
+                region.0.replicas.until(deadline, |_| region.holds(*heir, goal).then_some(()));
             held.await.ok_or(StepError::Unshipped(*heir))?;
         }
         self.goal = None;
@@ -192,7 +195,9 @@ impl Region {
         self.0.membership_status.set_yields_lead(space.yields_lead(&facts));
         let mut steps = space.member_steps(&facts);
         if let Some(report) = self.process().spaces.get().own.get(&space.id) {
-            steps.retain(|step| !matches!(step, MemberStep::Finish(copy) if report.finished.contains(copy)));
+            steps.retain(
+                |step| !matches!(step, MemberStep::Finish(copy) if report.finished.contains(copy)),
+            );
         }
         steps
     }

@@ -31,7 +31,14 @@ impl MembershipStatus {
         removal: Option<Removal>,
     ) -> Self {
         let reported_by = removal.map_or_else(OnceLock::new, |removal| removal.told_by.into());
-        Self { own, disk, membership, reported_by, has_stopped_writes: false.into(), yields_lead: false.into() }
+        Self {
+            own,
+            disk,
+            membership,
+            reported_by,
+            has_stopped_writes: false.into(),
+            yields_lead: false.into(),
+        }
     }
 
     pub(crate) fn is_reported_removed(&self) -> bool {
@@ -65,11 +72,13 @@ impl MembershipStatus {
         if self.is_reported_removed() {
             return;
         }
-        if !self.has_stopped_writes() { tracing::error!(
-            %told_by,
-            "this region was removed from the cluster and refuses writes; to rejoin, keep this data \
-             directory and start on an empty one"
-        ); }
+        if !self.has_stopped_writes() {
+            tracing::error!(
+                %told_by,
+                "this region was removed from the cluster and refuses writes; to rejoin, keep this data \
+                 directory and start on an empty one"
+            );
+        }
         let removal = Removal { told_by };
         if let Err(error) = removal.write(&*self.disk) {
             // The next connection reports it again.

@@ -93,7 +93,9 @@ pub enum RestoreError {
     #[error(transparent)]
     Directory(#[from] DiskOpenError),
     /// The data directory could not be written; it is marked as half restored.
-    #[error("cannot write the data directory; empty it before you retry, but keep any folder `spaces`: {0}")]
+    #[error(
+        "cannot write the data directory; empty it before you retry, but keep any folder `spaces`: {0}"
+    )]
     Storage(#[from] StorageError),
     /// The restored store opens, but its content does not match the manifest.
     #[error("the restored data does not match the backup's manifest")]
@@ -219,7 +221,10 @@ fn is_empty(directory: &Path) -> Result<bool, DiskOpenError> {
     };
     for entry in entries {
         let name = entry.map_err(failed)?.file_name();
-        if name != LOCK_NAME && name != "lost+found" && SPACE_FOLDERS.iter().all(|folder| name != *folder) {
+        if name != LOCK_NAME
+            && name != "lost+found"
+            && SPACE_FOLDERS.iter().all(|folder| name != *folder)
+        {
             return Ok(false);
         }
     }

@@ -12,7 +12,9 @@ use std::{fs, io};
 
 use super::manifest;
 use crate::disk::exhausted::is_full;
-use crate::disk::{DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS, create_directory, sync_parent};
+use crate::disk::{
+    DiskOpenError, LOCK_NAME, RealDisk, SPACE_FOLDERS, create_directory, sync_parent,
+};
 use crate::records::token_file;
 use crate::state;
 
@@ -163,7 +165,9 @@ impl BackupTarget {
 /// Creates `root` if it is `DIRECTORY/spaces/NAME`. It never creates `DIRECTORY`, whose volume may not be mounted.
 pub fn create_space_root(root: &Path) -> io::Result<()> {
     let [copies, _] = SPACE_FOLDERS;
-    let Some(spaces) = root.parent().filter(|parent| parent.ends_with(copies)) else { return Ok(()) };
+    let Some(spaces) = root.parent().filter(|parent| parent.ends_with(copies)) else {
+        return Ok(());
+    };
     for directory in [spaces, root] {
         match create_directory(directory) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}

@@ -26,7 +26,10 @@ pub(crate) struct BackupRequestBody {
     path: String,
 }
 
-fn backup_body(CompletedBackup { path, manifest, duration }: CompletedBackup, omitted_spaces: Vec<String>) -> BackupBody {
+fn backup_body(
+    CompletedBackup { path, manifest, duration }: CompletedBackup,
+    omitted_spaces: Vec<String>,
+) -> BackupBody {
     BackupBody {
         path: path.display().to_string(),
         vector: vector_object(&manifest.vector),

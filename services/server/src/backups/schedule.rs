@@ -97,8 +97,7 @@ impl Schedule {
     async fn round(&self, region: &Region) -> anyhow::Result<ScheduledBackup> {
         // A node that regains the lease may still be aborting its last upload.
         let permit = Arc::clone(&self.upload).acquire_owned().await?;
-        let mut backups =
-            self.in_background(Self::sweep).await?;
+        let mut backups = self.in_background(Self::sweep).await?;
         backups.retain(|backup| backup.is_readable);
         let now_ms = region.now_ms();
         let is_recent = |it: &_| !time_left(it, self.settings.interval, now_ms).is_zero();
@@ -124,7 +123,8 @@ impl Schedule {
 
     fn sweep(&self) -> anyhow::Result<Vec<ScheduledBackup>> {
         let directory = &self.directory;
-        create_space_root(directory).with_context(|| format!("cannot create {}", directory.display()))?;
+        create_space_root(directory)
+            .with_context(|| format!("cannot create {}", directory.display()))?;
         self.series.sweep(&LocalRepository(directory))
     }
 

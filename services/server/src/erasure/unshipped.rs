@@ -29,7 +29,11 @@ impl LivingCluster for HeldChanges<'_> {
 }
 
 /// Succeeds once each write of `stores` is with a member, or durably in the file in `directory`.
-pub(super) fn save(stores: &[StoppedRegion], answers: &ErasureAnswers, directory: &Path) -> anyhow::Result<()> {
+pub(super) fn save(
+    stores: &[StoppedRegion],
+    answers: &ErasureAnswers,
+    directory: &Path,
+) -> anyhow::Result<()> {
     let causes = answers.missing.iter().map(|(region, cause)| format!("{region}: {cause}"));
     let causes = causes.collect::<Vec<_>>().join("; ");
     let Some(held) = &answers.held else {
@@ -39,10 +43,13 @@ pub(super) fn save(stores: &[StoppedRegion], answers: &ErasureAnswers, directory
         return Ok(());
     }
     if !answers.missing.is_empty() {
-        bail!("cannot tell which writes only this region holds until every member answers ({causes})");
+        bail!(
+            "cannot tell which writes only this region holds until every member answers ({causes})"
+        );
     }
     let file = directory.join(FILE);
-    let writes = write(stores, held, &file).with_context(|| format!("cannot write {}", file.display()))?;
+    let writes =
+        write(stores, held, &file).with_context(|| format!("cannot write {}", file.display()))?;
     if writes > 0 {
         tracing::error!(writes, file = %file.display(), "saved the writes that no member of the space has");
     }

@@ -31,7 +31,8 @@ pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
     let call =
         RestCall::new("POST", &admin, RestTarget::at("/v1/backups")).json(body).without_timeout();
     let reply = cx.client.send(call)?;
-    let BackupBody { path, items, bytes, taken_at, duration_ms, omitted_spaces, .. } = reply.read()?;
+    let BackupBody { path, items, bytes, taken_at, duration_ms, omitted_spaces, .. } =
+        reply.read()?;
     spaces::note_omitted(&omitted_spaces);
     if cx.printer.format == OutputFormat::Json {
         return Ok(cx.printer.line(&reply.body)?);
@@ -95,7 +96,11 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
         new_name.as_ref().map(|name| TargetTable::check(cx, name, arguments)).transpose()?;
     let mut restore =
         |from: &Path| restore_from(cx, from.to_owned(), arguments, settings, target.as_ref());
-    if arguments.latest { latest::restore(arguments, settings, space, restore) } else { restore(from) }
+    if arguments.latest {
+        latest::restore(arguments, settings, space, restore)
+    } else {
+        restore(from)
+    }
 }
 
 fn restore_from(
@@ -117,7 +122,9 @@ fn restore_from(
         let to = PathBuf::from(url.to_string());
         return match with_spinner("restoring", || database::restore(local, settings, *foreign)) {
             Ok((manifest, identity)) => {
-                if settings.space.is_none() { spaces::note_unrestored(StoredSpaces::read(settings)); }
+                if settings.space.is_none() {
+                    spaces::note_unrestored(StoredSpaces::read(settings));
+                }
                 print_restored(cx, ("database", "DATABASE", &to), &manifest, &identity)
             }
             Err(error) => Err(CliError::Restore { from, to, source: Box::new(error) }),

@@ -29,11 +29,10 @@ pub(super) fn run(
 ) -> Result<(), CliError> {
     let settings = arguments.config.as_ref().map(|file| Settings::load(file, std::env::vars_os()));
     let settings = settings.transpose().map_err(CliError::Settings)?;
-    let (place, region) =
-        with_spinner("opening the region's data", || match cx.options.space() {
-Some(space) => open_space(arguments.data_dir.as_deref(), settings.as_ref(), space),
-None => open(arguments.data_dir.as_deref(), settings.as_ref()),
-})?;
+    let (place, region) = with_spinner("opening the region's data", || match cx.options.space() {
+        Some(space) => open_space(arguments.data_dir.as_deref(), settings.as_ref(), space),
+        None => open(arguments.data_dir.as_deref(), settings.as_ref()),
+    })?;
     let region = region.ok_or_else(|| CliError::NoRegionData { place: place.clone() })?;
     let mut members = ReportedCluster::ask(&cx.client, cx.options.admin(), &region)?;
 
@@ -81,7 +80,8 @@ fn open_space(
         (None, None) => return open(None, None),
     };
     let space = stored.identity(space)?;
-    let directory = data_dir.map(|root| root.join(Settings::SPACES_FOLDER).join(space.id.to_string()));
+    let directory =
+        data_dir.map(|root| root.join(Settings::SPACES_FOLDER).join(space.id.to_string()));
     open(directory.as_deref(), settings.map(|settings| settings.for_stored_space(space)).as_ref())
 }
 

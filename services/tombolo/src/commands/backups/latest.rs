@@ -8,8 +8,8 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use tombolo_actors::RegionRestoreError;
-use tombolo_server::backups::{BackupFault, DownloadError, Repository, RetryTime, ScheduledName};
 use tombolo_replication::space::SpaceName;
+use tombolo_server::backups::{BackupFault, DownloadError, Repository, RetryTime, ScheduledName};
 use tombolo_settings::Settings;
 use tombolo_storage::backup::RestoreError;
 use tombolo_storage::with_causes;
@@ -171,7 +171,8 @@ impl<'a> LatestSearch<'a> {
     }
 
     fn wants(&self, owner: &str) -> bool {
-        self.wanted.as_deref().is_none_or(|wanted| wanted == owner) && is_space(owner) == self.space.is_some()
+        self.wanted.as_deref().is_none_or(|wanted| wanted == owner)
+            && is_space(owner) == self.space.is_some()
     }
 
     fn skip(&mut self, folder: &str, fault: &BackupFault) {

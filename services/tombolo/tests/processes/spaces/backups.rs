@@ -35,7 +35,9 @@ fn run(region: &LocalRegion, backups: &Path, code: i32, line: &str) -> CliRun {
 
 /// A manual backup is refused while a scheduled one runs.
 fn await_schedules(region: &LocalRegion) {
-    eventually("both spaces have a backup", || region.log().matches("scheduled backup finished").count() == 2);
+    eventually("both spaces have a backup", || {
+        region.log().matches("scheduled backup finished").count() == 2
+    });
 }
 
 #[test]
@@ -51,7 +53,8 @@ fn a_moved_table_leaves_the_old_files_with_a_rebuild() {
     a.client().send("PUT", &item("people", ANSWERED), &retried, b"1").unwrap().expect(201);
     await_schedules(a);
 
-    fs::write(backups.join("people.ndjson"), run(a, backups, 0, "export people --whole").out).unwrap();
+    fs::write(backups.join("people.ndjson"), run(a, backups, 0, "export people --whole").out)
+        .unwrap();
     run(a, backups, 0, "put people --from BACKUPS/people.ndjson --space eu");
     run(a, backups, 0, "tables drop people --yes");
     let taken = run(a, backups, 0, "backup BACKUPS/fresh");

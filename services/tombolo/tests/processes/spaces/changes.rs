@@ -38,14 +38,21 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
     let [a] = create("eu", [cluster.at("a")]);
     let b = cluster.at("b").in_space("eu");
     let [copy_of_a, copy_of_b] = ["a", "b"].map(|name| {
-        cluster.at(name).data_dir.join("spaces").join(directory(cluster.at("a"), "eu").file_name().unwrap())
+        cluster
+            .at(name)
+            .data_dir
+            .join("spaces")
+            .join(directory(cluster.at("a"), "eu").file_name().unwrap())
     });
     a.define("notes", "register");
     a.define("stock", "bounded_counter");
     a.define_with("homed", "register", &home_at("a", "async"));
     a.put("stock", "tea", 10);
     let unlisted = json!({"region": "b", "replication": cluster.at("b").replication});
-    assert_eq!(a.send_admin("POST", "/v1/members", Some(&unlisted)).expect(409)["code"], "space_conflict");
+    assert_eq!(
+        a.send_admin("POST", "/v1/members", Some(&unlisted)).expect(409)["code"],
+        "space_conflict"
+    );
     alter(cluster.at("a"), &["a", "b"]);
     await_regions(cluster.at("b"), &["a", "b"]);
 
@@ -81,7 +88,8 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
     let remove = ["members", "remove", "b", "--lost", "--space=eu"];
     eventually("b is removed", || CliRun::at(cluster.at("a"), &remove).code == 0);
     let config = cluster.at("b").settings_file.to_str().unwrap();
-    let exported = CliRun::at(cluster.at("a"), &["export-unshipped", "--config", config, "--space=eu"]);
+    let exported =
+        CliRun::at(cluster.at("a"), &["export-unshipped", "--config", config, "--space=eu"]);
     assert_eq!(exported.json()["key"], "stranded");
     cluster.at("a").wait_leader(&["b"]);
     alter(cluster.at("a"), &["a"]);
@@ -90,7 +98,10 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
         listed(cluster.at("b"), "eu")["here"]["error"].to_string().contains("unshipped.ndjson")
     });
     let saved = copy_of_b.join("unshipped.ndjson");
-    assert_eq!(serde_json::from_slice::<Value>(&fs::read(&saved).unwrap()).unwrap(), exported.json());
+    assert_eq!(
+        serde_json::from_slice::<Value>(&fs::read(&saved).unwrap()).unwrap(),
+        exported.json()
+    );
     assert!(!holds(&copy_of_b, MARKER) && !backup_of_b.exists());
     fs::remove_file(saved).unwrap();
     await_regions(cluster.at("a"), &["a"]);

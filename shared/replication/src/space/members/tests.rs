@@ -96,7 +96,10 @@ fn others_remove_only_a_region_that_is_lost_or_has_taken_no_write() {
     assert_eq!(steps(Leaving, facts(&counted)), []);
     assert_eq!(steps(Erased, facts(&counted)), []);
     assert_eq!(steps(Lost, facts(&counted)), [RemoveAbsent(c)]);
-    assert_eq!(steps(Leaving, MemberFacts { unstarted: &[c], ..facts(&counted) }), [RemoveAbsent(c)]);
+    assert_eq!(
+        steps(Leaving, MemberFacts { unstarted: &[c], ..facts(&counted) }),
+        [RemoveAbsent(c)]
+    );
     let joining = with_joining(&["a", "b"], "c");
     assert_eq!(steps(Leaving, facts(&joining)), [CancelJoin(c)]);
     assert_eq!(steps(Erased, facts(&joining)), [RemoveAbsent(c)]);
