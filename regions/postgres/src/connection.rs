@@ -31,6 +31,8 @@ use crate::warnings;
 pub(crate) const STATEMENT_TIME_MAX: Duration = Duration::from_secs(10);
 /// The time for which a call waits for a table under maintenance.
 pub(crate) const LOCK_WAIT: Duration = Duration::from_secs(4);
+/// A session forgets its statements at this number, because those of dropped spaces would pile up.
+const PREPARED_STATEMENTS: usize = 1_024;
 
 /// Locks a mutex whose value is valid at every step.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -52,6 +54,7 @@ impl fmt::Debug for Driver {
 /// A session with the server. Dropping it closes the socket, which rolls an open transaction back.
 #[derive(Debug)]
 pub(crate) struct SqlConnection {
+    /// The schema of the current call.
     pub(crate) schema: SqlSchema,
     client: Client,
     /// `None` once the session has ended.
@@ -124,7 +127,11 @@ impl SqlConnection {
         }
         let resolved = self.schema.resolve(sql);
         let statement = self.wait(pin!(self.client.prepare(&resolved)))?;
-        lock(&self.statements).insert(sql.to_owned(), statement.clone());
+        let mut statements = lock(&self.statements);
+        if statements.len() >= PREPARED_STATEMENTS {
+            statements.clear();
+        }
+        statements.insert(sql.to_owned(), statement.clone());
         Ok(statement)
     }
 

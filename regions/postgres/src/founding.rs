@@ -44,7 +44,7 @@ impl Postgres {
     /// Connects, and creates nothing. Returns `None` if the database has nothing of the region.
     pub fn open(settings: &Settings) -> Result<Option<Self>, DatabaseError> {
         let database = Self::with(settings, Creation::Explicit)?;
-        let connection = database.pool.take(Lane::Read)?;
+        let connection = database.take(Lane::Read)?;
         match connection.schema.survey(&connection)? {
             Survey::NoTables | Survey::NoRows => Ok(None),
             Survey::Partial(part) => Err(half_restored(&connection.schema, &part)),
@@ -55,7 +55,7 @@ impl Postgres {
     /// Connects, and creates the schema if the database has nothing of the region. Waiting nodes go on waiting.
     pub fn open_or_create(settings: &Settings) -> Result<Self, DatabaseError> {
         let database = Self::with(settings, Creation::Explicit)?;
-        let connection = database.pool.take(Lane::Write)?;
+        let connection = database.take(Lane::Write)?;
         let schema = &connection.schema;
         match schema.survey(&connection)? {
             Survey::NoTables => schema.create(&connection)?,
@@ -69,7 +69,7 @@ impl Postgres {
     /// Tells all nodes to accept the schema as it is, even if it is empty. That ends with the schema's rows.
     pub fn found(settings: &Settings) -> Result<Founded, DatabaseError> {
         let database = Self::open_or_create(settings)?;
-        let connection = database.pool.take(Lane::Write)?;
+        let connection = database.take(Lane::Write)?;
         let founded = if connection.has_identity()? { Founded::Existing } else { Founded::Empty };
         connection.record_founding(Founder::Operator)?;
         Ok(founded)

@@ -17,13 +17,14 @@ mod founding;
 mod node;
 mod pin;
 mod pool;
+mod pools;
 mod reads;
 mod schema;
 mod socket;
 mod warnings;
 mod writes;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use tombolo_settings::Settings;
@@ -33,11 +34,11 @@ use tombolo_storage::database::{
 };
 
 use crate::connection::LOCK_WAIT;
-use crate::dialer::Dialer;
 pub use crate::founding::Founded;
 pub use crate::node::NodeDatabase;
 use crate::pin::Pin;
-use crate::pool::{Lane, Pool};
+use crate::pool::{Lane, Pool, Pooled};
+pub use crate::pools::Pools;
 use crate::schema::{Creation, SqlSchema};
 use crate::writes::FencedWrite;
 
@@ -50,6 +51,8 @@ pub struct Postgres {
     pool: Arc<Pool>,
     schema: SqlSchema,
     lease: Duration,
+    /// The last result of [`Database::shared_pin`].
+    shared_pin: Mutex<Weak<Pin>>,
 }
 
 impl Postgres {
@@ -64,10 +67,21 @@ impl Postgres {
     }
 
     fn with(settings: &Settings, creation: Creation) -> Result<Self, DatabaseError> {
+        Self::pooled(&Pools::default(), settings, creation)
+    }
+
+    fn pooled(
+        pools: &Pools,
+        settings: &Settings,
+        creation: Creation,
+    ) -> Result<Self, DatabaseError> {
         let schema = SqlSchema::of(settings, creation);
-        let dialer = Dialer::new(settings, schema.clone())?;
-        let pool = Pool::new(dialer, settings.storage.connections_max);
-        Ok(Self { pool, schema, lease: settings.storage.lease })
+        let pool = pools.get(settings, &schema)?;
+        Ok(Self { pool, schema, lease: settings.storage.lease, shared_pin: Mutex::default() })
+    }
+
+    fn take(&self, lane: Lane) -> Result<Pooled, DatabaseError> {
+        self.pool.take(&self.schema, lane)
     }
 
     /// Returns the statement that [`Self::remove`] runs.
@@ -77,7 +91,7 @@ impl Postgres {
 
     /// Removes the region's schema with all its data. Of a borrowed schema, it removes only its own tables.
     pub fn remove(self) -> Result<(), DatabaseError> {
-        let connection = self.pool.take(Lane::StateWrite)?;
+        let connection = self.take(Lane::StateWrite)?;
         connection.run(&self.removal())
     }
 }
@@ -94,14 +108,14 @@ impl DatabaseReader for Postgres {
             Area::Journal | Area::Records => Lane::Read,
             Area::State => Lane::StateRead,
         };
-        let connection = self.pool.take(lane)?;
+        let connection = self.take(lane)?;
         connection.outwait_locks(LOCK_WAIT, || connection.read(area, selection, bytes_max))
     }
 }
 
 impl Database for Postgres {
     fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
-        let connection = self.pool.take(Lane::Lease)?;
+        let connection = self.take(Lane::Lease)?;
         connection.outwait_locks(LOCK_WAIT, || connection.lease())
     }
 
@@ -110,11 +124,11 @@ impl Database for Postgres {
             self.pool.resize();
             self.pool.check_enough_for_holder()?;
         }
-        self.pool.take(Lane::Lease)?.transfer(expected, holder)
+        self.take(Lane::Lease)?.transfer(expected, holder)
     }
 
     fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError> {
-        let connection = self.pool.take(Lane::Append)?;
+        let connection = self.take(Lane::Append)?;
         FencedWrite { connection: &connection, fence, area: Area::Journal, idle_max: self.lease }
             .append(entries)
     }
@@ -137,12 +151,12 @@ impl Database for Postgres {
         }
         let idle_max =
             if area == Area::State { self.lease.max(STATE_IDLE_MIN) } else { self.lease };
-        let connection = self.pool.take(lane)?;
+        let connection = self.take(lane)?;
         FencedWrite { connection: &connection, fence, area, idle_max }.commit(revision, batch)
     }
 
     fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError> {
-        let connection = self.pool.take(Lane::Write)?;
+        let connection = self.take(Lane::Write)?;
         match value {
             Some(value) => connection.upsert(Area::Nodes, &[(key.into(), value.into())])?,
             None => return connection.delete(Area::Nodes, &[key.into()]),
@@ -153,7 +167,15 @@ impl Database for Postgres {
     }
 
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
-        Ok(Box::new(Pin::new(self.pool.take(Lane::Pin)?)?))
+        Ok(Box::new(Pin::new(self.take(Lane::Pin)?)?))
+    }
+
+    fn shared_pin(&self) -> Result<Arc<dyn DatabaseReader>, DatabaseError> {
+        Ok(Pin::shared(self)?)
+    }
+
+    fn resize_pool(&self) {
+        self.pool.resize();
     }
 
     fn connections(&self) -> ConnectionCounts {
@@ -161,7 +183,7 @@ impl Database for Postgres {
     }
 
     fn transaction_ids(&self) -> Result<Option<TransactionIds>, DatabaseError> {
-        let connection = self.pool.take(Lane::Read)?;
+        let connection = self.take(Lane::Read)?;
         connection.dialect().transaction_ids(&connection)
     }
 }

@@ -20,11 +20,11 @@ use tombolo_storage::disk::{CopyOnWriteDisk, Disk};
 use tombolo_storage::{KnownRegion, StorageError, with_causes};
 
 use self::admission::{Admission, NodeMemory};
-use crate::Postgres;
 use crate::connection::{SqlConnection, lock};
 use crate::founding::{Founder, Founding};
 use crate::pool::Lane;
 use crate::schema::Creation;
+use crate::{Pools, Postgres};
 
 /// A region's schema as a node uses it. The node founds the region only if it knows of no earlier data.
 #[derive(Debug)]
@@ -43,8 +43,17 @@ pub struct NodeDatabase {
 impl NodeDatabase {
     /// Reads what the node's data `directory` knows. It does not use the network.
     pub fn new(settings: &Settings, directory: Arc<dyn Disk>) -> Result<Self, StorageError> {
+        Self::pooled(&Pools::default(), settings, directory)
+    }
+
+    /// Works like [`Self::new`], and shares its connections with the other users of `pools`.
+    pub fn pooled(
+        pools: &Pools,
+        settings: &Settings,
+        directory: Arc<dyn Disk>,
+    ) -> Result<Self, StorageError> {
         Ok(Self {
-            postgres: Postgres::with(settings, Creation::Explicit)?,
+            postgres: Postgres::pooled(pools, settings, Creation::Explicit)?,
             memory: Mutex::new(NodeMemory::new(KnownRegion::read(&*directory)?)),
             directory,
             wait: Mutex::default(),
@@ -58,7 +67,7 @@ impl NodeDatabase {
         let directory = CopyOnWriteDisk::unlocked(directory);
         let mut memory = NodeMemory::new(KnownRegion::read(&directory)?);
         let postgres = Postgres::with(settings, Creation::Explicit)?;
-        let admission = match postgres.pool.take(Lane::Read) {
+        let admission = match postgres.take(Lane::Read) {
             Ok(connection) => {
                 let admission = memory.admit(&connection)?;
                 if matches!(admission, Admission::CreateTables) {
@@ -108,7 +117,7 @@ impl NodeDatabase {
 
     fn examine(&self) -> Result<(), DatabaseError> {
         self.is_admitted.store(false, Ordering::SeqCst);
-        let connection = self.postgres.pool.take(Lane::Read);
+        let connection = self.postgres.take(Lane::Read);
         let mut memory = lock(&self.memory);
         let admission = match connection {
             Ok(connection) => self.enter(&mut memory, &connection),
@@ -174,7 +183,7 @@ impl NodeDatabase {
 
     /// An announcement has no fence. So its own statement checks that the tables were neither emptied nor restored.
     fn announce_if_intact(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError> {
-        let connection = self.postgres.pool.take(Lane::Write)?;
+        let connection = self.postgres.take(Lane::Write)?;
         let schema = &connection.schema;
         let revision = self.revision.load(Ordering::SeqCst).cast_signed();
         let is_intact = format!(
@@ -250,6 +259,14 @@ impl Database for NodeDatabase {
 
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
         self.call(|| self.postgres.pin())
+    }
+
+    fn shared_pin(&self) -> Result<Arc<dyn DatabaseReader>, DatabaseError> {
+        self.call(|| self.postgres.shared_pin())
+    }
+
+    fn resize_pool(&self) {
+        self.postgres.resize_pool();
     }
 
     fn connections(&self) -> ConnectionCounts {

@@ -3,34 +3,88 @@
 //! A transaction keeps its locks, and the server cannot see a deadlock that passes through us: `REINDEX` waits for a
 //! pin, which ends only after a call that waits for `REINDEX`. So each read rolls back to a savepoint. That frees
 //! its locks, and keeps the snapshot.
+//!
+//! A snapshot covers all schemas. So the candidates of all spaces share one session for their pins.
 
-use std::sync::Mutex;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use tombolo_storage::database::{Area, DatabaseError, DatabaseReader, Page, Selection};
 
 use crate::connection::lock;
-use crate::failure;
-use crate::pool::Pooled;
-use crate::schema::table;
+use crate::pool::{Lane, PIN_WAIT_MAX, Pooled};
+use crate::schema::{SqlSchema, table};
+use crate::{Postgres, failure};
 
 const UNLOCK: &str = "ROLLBACK TO SAVEPOINT unlocked";
 /// The time for which a read waits for a table under maintenance. Its failure would end a backup.
 const PINNED_LOCK_WAIT: Duration = Duration::from_secs(30);
+/// The age at which a shared snapshot is replaced.
+const SHARED_TIME: Duration = Duration::from_secs(1);
 
-/// Threads that share a pin take turns.
+/// An open transaction. Threads that share it take turns.
 #[derive(Debug)]
-pub(crate) struct Pin(Mutex<Pooled>);
+pub(crate) struct SqlSnapshot {
+    connection: Mutex<Pooled>,
+    began: Instant,
+}
 
-impl Pin {
-    pub(crate) fn new(connection: Pooled) -> Result<Self, DatabaseError> {
+impl SqlSnapshot {
+    fn begin(connection: Pooled) -> Result<Arc<Self>, DatabaseError> {
         // The first read takes the snapshot.
         connection.run(&format!(
             "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SAVEPOINT unlocked; \
              SELECT version FROM {}.version; {UNLOCK}",
             connection.schema
         ))?;
-        Ok(Self(Mutex::new(connection)))
+        Ok(Arc::new(Self { connection: Mutex::new(connection), began: Instant::now() }))
+    }
+
+    /// Returns the pool's latest snapshot.
+    fn shared(database: &Postgres) -> Result<Arc<Self>, DatabaseError> {
+        let asked = Instant::now();
+        let mut shared = lock(&database.pool.snapshot);
+        if let Some(snapshot) = shared.upgrade()
+            && snapshot.began.elapsed() < SHARED_TIME
+            && lock(&snapshot.connection).is_current()
+        {
+            return Ok(snapshot);
+        }
+        // The waits of many spaces must not add up.
+        if asked.elapsed() >= PIN_WAIT_MAX / 2 {
+            return Err(DatabaseError::Unavailable("no connection is free for a snapshot".into()));
+        }
+        let snapshot = Self::begin(database.take(Lane::Pin)?)?;
+        *shared = Arc::downgrade(&snapshot);
+        Ok(snapshot)
+    }
+}
+
+/// One schema in a snapshot.
+#[derive(Debug)]
+pub(crate) struct Pin {
+    snapshot: Arc<SqlSnapshot>,
+    schema: SqlSchema,
+    lock_wait: Duration,
+}
+
+impl Pin {
+    pub(crate) fn new(connection: Pooled) -> Result<Self, DatabaseError> {
+        let schema = connection.schema.clone();
+        Ok(Self { snapshot: SqlSnapshot::begin(connection)?, schema, lock_wait: PINNED_LOCK_WAIT })
+    }
+
+    /// Its reads make one attempt, so that a locked table of one space does not stop the others.
+    pub(crate) fn shared(database: &Postgres) -> Result<Arc<Self>, DatabaseError> {
+        let mut last = lock(&database.shared_pin);
+        let snapshot = SqlSnapshot::shared(database)?;
+        if let Some(pin) = last.upgrade().filter(|pin| Arc::ptr_eq(&pin.snapshot, &snapshot)) {
+            return Ok(pin);
+        }
+        let pin =
+            Arc::new(Self { snapshot, schema: database.schema.clone(), lock_wait: Duration::ZERO });
+        *last = Arc::downgrade(&pin);
+        Ok(pin)
     }
 }
 
@@ -41,8 +95,9 @@ impl DatabaseReader for Pin {
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
-        let connection = lock(&self.0);
-        let page = connection.outwait_locks(PINNED_LOCK_WAIT, || {
+        let mut connection = lock(&self.snapshot.connection);
+        connection.set_schema(&self.schema);
+        let page = connection.outwait_locks(self.lock_wait, || {
             let page = read_checked(&connection, area, selection, bytes_max);
             connection.send(UNLOCK);
             page
@@ -76,8 +131,8 @@ fn read_checked(
     Err(DatabaseError::Unavailable(format!("the table {table} was rewritten during a snapshot")))
 }
 
-impl Drop for Pin {
+impl Drop for SqlSnapshot {
     fn drop(&mut self) {
-        lock(&self.0).send("ROLLBACK");
+        lock(&self.connection).send("ROLLBACK");
     }
 }

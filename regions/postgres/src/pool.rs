@@ -1,4 +1,4 @@
-//! A node has one pool. `storage.connections_max` bounds it, and the server may allow fewer sessions still.
+//! A node has one pool for a database. `storage.connections_max` bounds it, and the server may allow fewer sessions still.
 //!
 //! For example, two nodes share a role that may open ten. A call that gets no new session then waits for one of the
 //! node's own, and sessions that stay idle are closed for the other node's sake.
@@ -7,7 +7,7 @@ mod occupancy;
 mod sessions;
 
 use std::ops::Deref;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -16,14 +16,16 @@ use tombolo_storage::database::{ConnectionCounts, DatabaseError};
 
 pub(crate) use self::occupancy::Lane;
 use self::occupancy::PoolStep;
-use self::sessions::{PoolSessions, RefusedLogin};
+use self::sessions::{PoolCall, PoolSessions, RefusedLogin};
 use crate::connection::{STATEMENT_TIME_MAX, SqlConnection, lock};
 use crate::dialect::Dialect;
 use crate::dialer::{DialError, Dialer, PrimarySession};
+use crate::pin::SqlSnapshot;
+use crate::schema::SqlSchema;
 use crate::warnings;
 
 /// A candidate takes pins while it watches the lease, so a longer wait would delay a takeover.
-const PIN_WAIT_MAX: Duration = Duration::from_secs(1);
+pub(crate) const PIN_WAIT_MAX: Duration = Duration::from_secs(1);
 /// A holder cannot commit the state with fewer: one for the lease, one for a pin, and one for the commit.
 const HOLDER_SESSIONS: usize = 3;
 /// The pause after a failed login.
@@ -37,6 +39,8 @@ const WAIT_STEP: Duration = Duration::from_millis(100);
 pub(crate) struct Pool {
     sessions: Mutex<PoolSessions>,
     dialer: Dialer,
+    /// The latest snapshot of the shared pins.
+    pub(crate) snapshot: Mutex<Weak<SqlSnapshot>>,
 }
 
 /// The end of a call's wait.
@@ -48,26 +52,38 @@ enum PoolGrant {
 
 impl Pool {
     pub(crate) fn new(dialer: Dialer, connections_max: usize) -> Arc<Self> {
-        Arc::new(Self { sessions: Mutex::new(PoolSessions::new(connections_max)), dialer })
+        let sessions = Mutex::new(PoolSessions::new(connections_max));
+        Arc::new(Self { sessions, dialer, snapshot: Mutex::default() })
+    }
+
+    /// Notes that several spaces use the pool.
+    pub(crate) fn share(&self) {
+        lock(&self.sessions).is_shared = true;
     }
 
     /// Returns a connection outside any transaction.
-    pub(crate) fn take(self: &Arc<Self>, lane: Lane) -> Result<Pooled, DatabaseError> {
+    pub(crate) fn take(
+        self: &Arc<Self>,
+        schema: &SqlSchema,
+        lane: Lane,
+    ) -> Result<Pooled, DatabaseError> {
+        let call = PoolCall { schema: schema.key(), lane };
         let wait = if lane == Lane::Pin { PIN_WAIT_MAX } else { STATEMENT_TIME_MAX };
         let deadline = Instant::now() + wait;
         let mut logins = 0;
         // One login can outlast the deadline, if it passes dead addresses.
         while logins <= Storage::CONNECTIONS_MIN || Instant::now() < deadline {
-            match self.wait(lane, deadline) {
+            match self.wait(call, deadline) {
                 PoolGrant::Session(session) => {
                     let mut pooled =
-                        Pooled { session: Some(session), lane, pool: Arc::clone(self) };
+                        Pooled { session: Some(session), call, pool: Arc::clone(self) };
                     if pooled.prepare()? {
+                        pooled.set_schema(schema);
                         return Ok(pooled);
                     }
                 }
                 PoolGrant::Login => {
-                    self.log_in(lane)?;
+                    self.log_in(call)?;
                     logins += 1;
                 }
                 PoolGrant::Nothing => break,
@@ -78,7 +94,8 @@ impl Pool {
 
     /// Keeps a session free for renewals during the next `lease`.
     pub(crate) fn reserve_for(&self, lease: Duration) {
-        lock(&self.sessions).holder_until = Some(Instant::now() + lease);
+        let mut sessions = lock(&self.sessions);
+        sessions.holder_until = sessions.holder_until.max(Some(Instant::now() + lease));
     }
 
     /// Closes the sessions that have expired. A node with too few opens more, before other clients take their places.
@@ -90,13 +107,13 @@ impl Pool {
         let begin_login = |sessions: &mut PoolSessions| {
             let is_due = sessions.has_too_few() && sessions.occupancy().can_grow();
             if is_due {
-                sessions.logins.add(Lane::Write);
+                sessions.logins.push(PoolCall::SPARE);
             }
             is_due
         };
         for _ in 0..Storage::CONNECTIONS_MIN {
             if self.change(begin_login)
-                && let Err(cause) = self.log_in(Lane::Write)
+                && let Err(cause) = self.log_in(PoolCall::SPARE)
             {
                 tracing::debug!(%cause, "cannot open a spare connection to the database");
                 return;
@@ -121,27 +138,27 @@ impl Pool {
 
     pub(crate) fn counts(&self) -> ConnectionCounts {
         let sessions = lock(&self.sessions);
-        let pinned = sessions.busy.of(Lane::Pin);
+        let pinned = sessions.occupancy().busy.of(Lane::Pin);
         ConnectionCounts {
             idle: sessions.idle.len(),
-            busy: sessions.busy.total() - pinned,
+            busy: sessions.busy.len() - pinned,
             pinned,
             waiting_calls: sessions.queue.len(),
         }
     }
 
     /// Waits until a call may take a session or open one. The grant counts for its lane.
-    fn wait(&self, lane: Lane, deadline: Instant) -> PoolGrant {
+    fn wait(&self, call: PoolCall, deadline: Instant) -> PoolGrant {
         let decide = |sessions: &mut PoolSessions| {
             sessions.idle.retain(|idle| self.dialer.is_current(&idle.session));
-            let grant = match sessions.admit(lane) {
+            let grant = match sessions.admit(call) {
                 PoolStep::TakeIdle => {
                     let idle = sessions.idle.pop()?;
-                    sessions.busy.add(lane);
+                    sessions.busy.push(call);
                     PoolGrant::Session(idle.session)
                 }
                 PoolStep::LogIn => {
-                    sessions.logins.add(lane);
+                    sessions.logins.push(call);
                     // One login finds out whether they succeed again.
                     if let Some(refused) = &mut sessions.refused {
                         refused.at = Instant::now();
@@ -150,7 +167,7 @@ impl Pool {
                 }
                 PoolStep::Wait if Instant::now() >= deadline => PoolGrant::Nothing,
                 PoolStep::Wait => {
-                    sessions.enqueue(lane);
+                    sessions.enqueue(call);
                     return None;
                 }
             };
@@ -166,10 +183,10 @@ impl Pool {
     }
 
     /// Ends a granted login with one more idle session, or with a pause. It fails if waiting would not help.
-    fn log_in(&self, lane: Lane) -> Result<(), DatabaseError> {
+    fn log_in(&self, call: PoolCall) -> Result<(), DatabaseError> {
         let dialed = self.dialer.dial();
         self.change(|sessions| {
-            sessions.logins.remove(lane);
+            call.remove_from(&mut sessions.logins);
             sessions.refused = None;
             let (cause, pause) = match dialed {
                 Ok(session) => {
@@ -220,13 +237,26 @@ impl Pool {
 #[derive(Debug)]
 pub(crate) struct Pooled {
     session: Option<Box<PrimarySession>>,
-    lane: Lane,
+    call: PoolCall,
     pool: Arc<Pool>,
 }
 
 impl Pooled {
     pub(crate) fn dialect(&self) -> Dialect {
         self.session().dialect
+    }
+
+    pub(crate) fn set_schema(&mut self, schema: &SqlSchema) {
+        if let Some(session) = &mut self.session {
+            schema.set_dialect(session.dialect);
+            session.connection.schema = schema.clone();
+        }
+    }
+
+    /// Returns true if no statement has failed, and new calls go to the same server.
+    pub(crate) fn is_current(&self) -> bool {
+        self.exchange();
+        self.pool.dialer.is_current(self.session())
     }
 
     /// Readies an idle session for a call. Returns false if the server has ended it, or has turned read-only.
@@ -262,7 +292,7 @@ impl Drop for Pooled {
     fn drop(&mut self) {
         let Some(session) = self.session.take() else { return };
         self.pool.change(|sessions| {
-            sessions.busy.remove(self.lane);
+            self.call.remove_from(&mut sessions.busy);
             let connection = &session.connection;
             if connection.has_timed_out() || connection.is_read_only() {
                 // Each idle session with that server would cost another failure.

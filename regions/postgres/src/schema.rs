@@ -55,7 +55,7 @@ pub(crate) struct SqlSchema(Arc<SchemaFacts>);
 struct SchemaFacts {
     name: String,
     creation: Creation,
-    /// Set by the first login.
+    /// Set by its first session.
     dialect: OnceLock<Dialect>,
     /// The text before each table's name, if the tables are in another schema.
     borrowed: OnceLock<String>,
@@ -81,13 +81,22 @@ impl SqlSchema {
         }))
     }
 
+    /// Returns a number that no other schema of this process has now.
+    pub(crate) fn key(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
+    pub(crate) fn set_dialect(&self, dialect: Dialect) {
+        self.0.dialect.get_or_init(|| dialect);
+    }
+
     /// Refuses a newer schema to a new session, and creates a missing one if that is due at the login.
     pub(crate) fn migrate(
         &self,
         connection: &SqlConnection,
         dialect: Dialect,
     ) -> Result<(), DatabaseError> {
-        self.0.dialect.get_or_init(|| dialect);
+        self.set_dialect(dialect);
         let exists = self.0.borrowed.get().is_some() || self.has_version(connection)?;
         if exists || self.0.creation == Creation::Explicit {
             return Ok(());

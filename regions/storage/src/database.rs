@@ -13,6 +13,7 @@ pub(crate) mod registry;
 use core::fmt::Debug;
 use core::ops::Range;
 use std::io;
+use std::sync::Arc;
 
 pub use self::memory::MemoryDatabase;
 
@@ -139,6 +140,14 @@ pub trait Database: DatabaseReader {
     ///
     /// Each read asks the server, and fails if that has restarted or was restored since.
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError>;
+
+    /// Returns a pin of the last second or so, possibly the same as before. The spaces of a node share its session.
+    fn shared_pin(&self) -> Result<Arc<dyn DatabaseReader>, DatabaseError> {
+        self.pin().map(Arc::from)
+    }
+
+    /// Closes idle connections, and opens spare ones. An announcement does the same.
+    fn resize_pool(&self) {}
 
     /// Counts this node's connections, without blocking.
     fn connections(&self) -> ConnectionCounts {

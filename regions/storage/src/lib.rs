@@ -34,7 +34,7 @@ mod view;
 pub use collections::{CachePool, CollectionCache, CollectionUse, Found, ItemPin, Unloaded};
 pub use current_space::{current_space, in_current_space, in_space, set_current_space};
 pub use database::lease::{Candidate, Lease, LeaseOptions};
-pub use database::registry::{NodeRecord, Registry};
+pub use database::registry::{NodeRecord, NodeSpaces, Registry, SpaceLease, SpaceReport};
 pub use disk::RecordDisk;
 pub use disk::exhausted::Exhausted;
 pub use disk::space::{DiskShortage, DiskSpace, SPACE_RETRY_INTERVAL};

@@ -16,6 +16,7 @@ mod name;
 mod refusal;
 #[cfg(test)]
 mod tests;
+pub mod placement;
 
 use tombolo_causality::{Dot, RegionId};
 

@@ -11,6 +11,7 @@ use crate::access::cluster_tokens::ClusterTokens;
 use crate::error::StartError;
 use crate::host::data_directory::{memory_budget, store_options};
 use crate::host::port::ReplicationPort;
+use crate::region::Roster;
 use crate::status::spaces::SpacesStatus;
 
 /// The parts that all spaces of a process share. Cloning shares them.
@@ -28,6 +29,7 @@ pub struct Process {
     pub port: ReplicationPort,
     /// The list of spaces.
     pub spaces: SpacesStatus,
+    pub(crate) roster: Arc<Roster>,
 }
 
 impl Process {
@@ -43,11 +45,11 @@ impl Process {
             cache_pool:
             CachePool::default(),
             spaces: SpacesStatus::default(),
+roster: Arc::new(Roster::new(settings)),
         }
     }
 
-    ///,
-        Counts the spaces beside `default` that the region holds. Any node may have to run all of them.
+    /// Counts the spaces beside `default` that the region holds. Any node may have to run all of them.
     fn count_copies(&self, settings: &Settings) -> usize {
         let known = self.spaces.get();
         let spaces = known.list.iter().flat_map(|list| list.live());

@@ -1,8 +1,10 @@
 //! A node is one process of a region whose storage is a database. It takes the lease, and keeps it renewed.
 
+use core::time::Duration;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::{Instant, sleep, sleep_until};
+use tombolo_replication::space::placement::Standing;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{Database, DatabaseError};
 use tombolo_storage::disk::Disk;
@@ -14,15 +16,24 @@ use super::{Thread, clock, is_simulated};
 use crate::error::StartError;
 
 /// The longest time between two looks at the lease.
-const POLL_INTERVAL: core::time::Duration = core::time::Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The same for a space whose holder is at work. A node watches many of those.
+const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A node of a region. Cloning shares it.
 #[derive(Clone, Debug)]
 pub struct Node {
     database: Arc<dyn Database>,
     options: LeaseOptions,
+    is_in_space: bool,
     candidate: Arc<Mutex<Candidate>>,
     status: Arc<Mutex<CandidateStatus>>,
+}
+
+/// The result of a look at the lease.
+enum LeaseLook {
+    Taken(Arc<Lease>),
+    Missed { standing: Standing, expects_vacancy: bool },
 }
 
 #[derive(Debug)]
@@ -55,6 +66,7 @@ impl Node {
         Ok(Self {
             database,
             options,
+            is_in_space: settings.space.is_some(),
             candidate: Arc::new(candidate.into()),
             status: Arc::new(status.into()),
         })
@@ -82,6 +94,15 @@ impl Node {
 
     /// Waits until this node holds the lease, and renews it until it ends. An earlier lease must have ended.
     pub async fn acquire(&self) -> Result<Arc<Lease>, StartError> {
+        self.acquire_in_turn(&|_| {}, &|| Duration::ZERO).await
+    }
+
+    /// `report` gets this node's standing after each look. `delay` returns the time for which other nodes come first.
+    pub(crate) async fn acquire_in_turn(
+        &self,
+        report: &(dyn Fn(Standing) + Sync),
+        delay: &(dyn Fn() -> Duration + Sync),
+    ) -> Result<Arc<Lease>, StartError> {
         if lock(&self.status).is_used {
             *lock(&self.status) = CandidateStatus {
                 id: new_id()?,
@@ -91,29 +112,49 @@ impl Node {
             };
         }
         let mut saved = Instant::now();
+        report(Standing::Waiting);
         loop {
-            if let Some(lease) = self.try_acquire().await? {
-                return Ok(lease);
-            }
+            let pause = match self.try_acquire(delay()).await? {
+                LeaseLook::Taken(lease) => return Ok(lease),
+                LeaseLook::Missed { standing, expects_vacancy } => {
+                    report(standing);
+                    if self.is_in_space && !expects_vacancy {
+                        SPACE_POLL_INTERVAL
+                    } else {
+                        POLL_INTERVAL
+                    }
+                }
+            };
             if saved.elapsed() >= self.options.duration {
                 saved = Instant::now();
                 self.save().await;
             }
-            sleep(POLL_INTERVAL.min(self.options.interval())).await;
+            sleep(pause.min(self.options.interval())).await;
         }
     }
 
-    async fn try_acquire(&self) -> Result<Option<Arc<Lease>>, StorageError> {
+    async fn try_acquire(&self, delay: Duration) -> Result<LeaseLook, StorageError> {
         let candidate = Arc::clone(&self.candidate);
         let id = self.id();
         let polled = in_background(move || {
             let mut candidate = lock(&candidate);
-            Ok((candidate.poll(id)?, candidate.holder()))
+            let look = match candidate.poll_after(id, delay)? {
+                Some(lease) => LeaseLook::Taken(lease),
+                None => LeaseLook::Missed {
+                    standing: if candidate.is_watching() {
+                        Standing::Watching
+                    } else {
+                        Standing::Waiting
+                    },
+                    expects_vacancy: candidate.expects_vacancy(),
+                },
+            };
+            Ok((look, candidate.holder()))
         });
         let polled = polled.await;
         let mut status = lock(&self.status);
         match polled {
-            Ok((Some(lease), _)) => {
+            Ok((LeaseLook::Taken(lease), _)) => {
                 tracing::info!("this node has taken the lease");
                 *status = CandidateStatus {
                     id,
@@ -122,9 +163,13 @@ impl Node {
                     holder: Ok(Some(id)),
                 };
                 self.keep(&lease);
-                return Ok(Some(lease));
+                return Ok(LeaseLook::Taken(lease));
             }
-            Ok((None, holder)) => (status.has_connected, status.holder) = (true, Ok(holder)),
+            Ok((missed, holder)) => {
+                status.has_connected = true;
+                status.holder = Ok(holder);
+                return Ok(missed);
+            }
             Err(error) => match error.database() {
                 None => return Err(error),
                 // Wrong settings end a start. A node that has once reached the database waits for the operator.
@@ -136,7 +181,7 @@ impl Node {
                 }
             },
         }
-        Ok(None)
+        Ok(LeaseLook::Missed { standing: Standing::Absent, expects_vacancy: false })
     }
 
     /// Renews `lease` on a thread of its own, which no other work can delay.

@@ -53,6 +53,15 @@ impl Nodes {
         engines: (Arc<dyn Engine>, Arc<dyn TextEngine>),
         serve: impl Fn(Region) -> T,
     ) -> Infallible {
+        let follow = async || self.follow_holders(&engines, &serve).await;
+        if self.settings.space.is_some() { self.while_read(follow).await } else { follow().await }
+    }
+
+    async fn follow_holders<T>(
+        &self,
+        engines: &(Arc<dyn Engine>, Arc<dyn TextEngine>),
+        serve: impl Fn(Region) -> T,
+    ) -> Infallible {
         let mut logged = String::new();
         loop {
             self.await_holder().await;

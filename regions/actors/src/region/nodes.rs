@@ -1,15 +1,24 @@
 //! A node announces itself in its region's database, and learns there which node holds the lease.
 
+mod claim;
+mod readers;
+mod roster;
+mod turns;
+
+use core::sync::atomic::AtomicUsize;
 use core::time::Duration;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
+use tombolo_replication::space::placement::Standing;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{ConnectionCounts, DatabaseError};
 use tombolo_storage::{NodeRecord, Registry};
 
+use self::claim::LeaseClaim;
+pub(crate) use self::roster::Roster;
 use crate::boot::process::Process;
 use crate::error::StartError;
 use crate::host::node::Node;
@@ -18,12 +27,14 @@ use crate::status::metrics::{IntCounter, metrics};
 
 /// The longest time between two looks at the registry.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The time between two resizes of a space's pool.
+const RESIZE_INTERVAL: Duration = Duration::from_secs(5);
 /// A holder gives its lease up after an outage of this many lease durations.
 const OUTAGE_DURATIONS: u32 = 3;
 /// The time for a former holder's last answers to arrive.
 const LAST_ANSWERS_WAIT: Duration = Duration::from_millis(250);
 
-/// This node's knowledge of its region's nodes.
+/// This node's knowledge of its region's nodes, in one space.
 #[derive(Debug)]
 pub struct Nodes {
     /// The counters of this process, over all its roles.
@@ -32,7 +43,8 @@ pub struct Nodes {
     pub(super) settings: Settings,
     pub(super) process: Process,
     own: Mutex<NodeRecord>,
-    own_changed: Notify,
+    /// The recent reads that a follower could answer.
+    reads: AtomicUsize,
     known: watch::Sender<KnownNodes>,
 }
 
@@ -70,9 +82,10 @@ impl Nodes {
             (None, port) if listener.ip().is_unspecified() => format!("{machine}:{port}"),
             (None, _) => listener.to_string(),
         };
+        let random = clock::random().map_err(StartError::Random)?;
         let own = NodeRecord {
             name: settings.storage.node.clone().unwrap_or_else(|| address(settings.listen.api)),
-            relay_key: clock::random().map_err(StartError::Random)?,
+            relay_key: *process.roster.relay_key.get_or_init(|| random),
             pid: std::process::id(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             api: address(settings.listen.api),
@@ -82,10 +95,14 @@ impl Nodes {
             ..NodeRecord::default()
         };
         let metrics = NodeMetrics::default();
+        let known = process.roster.change(&settings, |claim| {
+            claim.own.redis.clone_from(&own.redis);
+            claim.ask(node.id(), Standing::Waiting, None);
+            claim.known.clone()
+        });
+        let known = known.unwrap_or_default();
         let own = Mutex::new(own);
-        let own_changed = Notify::new();
-        let known = watch::Sender::default();
-        Ok(Self { metrics, node, settings, process, own, own_changed, known })
+        Ok(Self { metrics, node, settings, process, own, reads: AtomicUsize::new(0), known })
     }
 
     /// The node's settings.
@@ -139,7 +156,8 @@ impl Nodes {
     /// Announces whether this node answers reads itself.
     pub fn set_serves_reads(&self, serves_reads: bool) {
         if core::mem::replace(&mut self.record().serves_reads, serves_reads) != serves_reads {
-            self.own_changed.notify_one();
+            self.change_claim(|claim| claim.set_serves_reads(serves_reads));
+            self.process.roster.changed.notify_one();
         }
     }
 
@@ -153,12 +171,15 @@ impl Nodes {
     }
 
     async fn keep_registry(&self, leaving: &Notify) -> Result<(), StartError> {
+        if self.settings.space.is_some() {
+            return self.resize_pool(leaving).await;
+        }
         let lease = self.settings.storage.lease;
         let mut registry = Registry::new(Arc::clone(self.node.database()), lease);
         let mut read_at = Instant::now();
         let mut has_failed = false;
         loop {
-            let own = self.own();
+            let own = self.process.roster.complete(self.own(), &self.process.spaces.get());
             let database = Arc::clone(self.node.database());
             let polled = host::blocking(move || {
                 // A full database refuses the entry, and still tells who the holder is.
@@ -179,10 +200,11 @@ impl Nodes {
                 read_at = Instant::now();
             }
             self.learn(read, read_at.elapsed());
+            self.tell_spaces();
             tokio::select! {
                 biased;
                 () = leaving.notified() => break,
-                _ = timeout(POLL_INTERVAL.min(lease / 8), self.own_changed.notified()) => {}
+                _ = timeout(POLL_INTERVAL.min(lease / 8), self.process.roster.changed.notified()) => {}
             }
         }
         if let Err(cause) =
@@ -193,19 +215,38 @@ impl Nodes {
         Ok(())
     }
 
+    /// `default` announces this node for all spaces. But a space may have a database of its own.
+    async fn resize_pool(&self, leaving: &Notify) -> Result<(), StartError> {
+        while timeout(RESIZE_INTERVAL, leaving.notified()).await.is_err() {
+            let database = Arc::clone(self.node.database());
+            host::blocking(move || database.resize_pool()).await.map_err(|_| StartError::Thread)?;
+        }
+        Ok(())
+    }
+
+    fn tell_spaces(&self) {
+        let Process { roster, spaces, .. } = &self.process;
+        let known = self.known.borrow();
+        if known.outage.is_some() {
+            return roster.interrupt();
+        }
+        let reports = roster.learn(known.holder, known.nodes.clone());
+        if spaces.get().of_nodes != reports {
+            spaces.update(|spaces| spaces.of_nodes = reports);
+        }
+    }
+
+    fn change_claim(&self, change: impl FnOnce(&mut LeaseClaim)) {
+        self.process.roster.change(&self.settings, change);
+    }
+
     fn learn(&self, read: Result<(u64, Vec<NodeRecord>), DatabaseError>, outage: Duration) {
         let own = self.record().relay_key;
         self.known.send_if_modified(|known| {
             let next = match read {
-                Ok((holder, nodes)) => {
-                    let others = nodes.into_iter().filter(|it| it.relay_key != own);
-                    let mut next =
-                        KnownNodes { holder, nodes: others.map(Arc::new).collect(), outage: None };
-                    if holder == known.holder && next.holder().is_none() {
-                        // A holder whose announcements are late can still answer.
-                        next.nodes.extend(known.holder().cloned());
-                    }
-                    next
+                Ok((holder, mut nodes)) => {
+                    nodes.retain(|node| node.relay_key != own);
+                    known.next(holder, nodes)
                 }
                 Err(cause) if outage < OUTAGE_DURATIONS * self.settings.storage.lease => {
                     KnownNodes {
@@ -226,6 +267,16 @@ impl Nodes {
 }
 
 impl KnownNodes {
+    fn next(&self, holder: u64, others: Vec<NodeRecord>) -> Self {
+        let mut next =
+            Self { holder, nodes: others.into_iter().map(Arc::new).collect(), outage: None };
+        if holder == self.holder && next.holder().is_none() {
+            // A holder whose announcements are late can still answer.
+            next.nodes.extend(self.holder().cloned());
+        }
+        next
+    }
+
     fn holder(&self) -> Option<&Arc<NodeRecord>> {
         self.nodes.iter().find(|node| node.id == self.holder)
     }

@@ -6,6 +6,8 @@
 
 /// Each kind of call may use a tenth of the pool, or else this many sessions. Pins may use more.
 const LANE_SESSIONS: usize = 3;
+/// The sessions that a pool of several spaces keeps open.
+pub(super) const SHARED_SESSIONS: usize = 8;
 
 /// A kind of call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,12 +31,12 @@ impl ByLane {
         self.0[lane as usize]
     }
 
-    pub(super) fn add(&mut self, lane: Lane) {
-        self.0[lane as usize] += 1;
-    }
-
-    pub(super) fn remove(&mut self, lane: Lane) {
-        self.0[lane as usize] -= 1;
+    pub(super) fn count(lanes: impl Iterator<Item = Lane>) -> Self {
+        let mut counts = Self::default();
+        for lane in lanes {
+            counts.0[lane as usize] += 1;
+        }
+        counts
     }
 
     pub(super) fn total(&self) -> usize {
@@ -58,6 +60,10 @@ pub(super) struct Occupancy {
     pub(super) busy: ByLane,
     /// The logins that are under way.
     pub(super) logins: ByLane,
+    /// The sessions and logins that other spaces have in the call's lane.
+    pub(super) of_other_spaces: usize,
+    /// True if several spaces use the pool.
+    pub(super) is_shared: bool,
     /// True if this node renews the lease. Only then are sessions reserved for that, and for appends.
     pub(super) is_holder: bool,
     /// False after a failed login.
@@ -74,8 +80,7 @@ impl Occupancy {
     }
 
     pub(super) fn admit(&self, lane: Lane) -> PoolStep {
-        let share = LANE_SESSIONS.max(self.connections_max / 10);
-        if lane != Lane::Pin && self.busy.of(lane) + self.logins.of(lane) >= share {
+        if self.has_used_share(lane) {
             PoolStep::Wait
         } else if self.idle > self.reserved(lane) && (lane != Lane::Pin || self.has_room_for_pin())
         {
@@ -87,9 +92,29 @@ impl Occupancy {
         }
     }
 
+    /// All spaces together get one session more than each alone, so that one with a locked table stops no other.
+    fn has_used_share(&self, lane: Lane) -> bool {
+        let share = LANE_SESSIONS.max(self.connections_max / 10);
+        let used = self.busy.of(lane) + self.logins.of(lane);
+        match lane {
+            // A space makes one append at a time.
+            Lane::Pin | Lane::Append => false,
+            _ => used > share || used - self.of_other_spaces >= share,
+        }
+    }
+
+    /// Returns the number of sessions that only leases may use. One space's call may wait for a lock.
+    pub(super) fn lease_sessions(&self) -> usize {
+        if self.is_shared && self.open() >= SHARED_SESSIONS { 2 } else { 1 }
+    }
+
+    fn kept_for_leases(&self) -> usize {
+        if self.is_holder { self.lease_sessions() } else { 0 }
+    }
+
     /// Returns the number of idle sessions that a call in `lane` must leave.
     fn reserved(&self, lane: Lane) -> usize {
-        let for_lease = usize::from(self.is_holder && self.busy.of(Lane::Lease) == 0);
+        let for_lease = self.kept_for_leases().saturating_sub(self.busy.of(Lane::Lease));
         let state_calls = self.busy.of(Lane::StateRead) + self.busy.of(Lane::StateWrite);
         let for_append = usize::from(self.busy.of(Lane::Append) == 0);
         match lane {
@@ -110,7 +135,7 @@ impl Occupancy {
 
     /// Returns true if one more pin leaves a session for ordinary calls.
     fn has_room_for_pin(&self) -> bool {
-        self.open() - self.busy.of(Lane::Pin) > 1 + usize::from(self.is_holder)
+        self.open() - self.busy.of(Lane::Pin) > 1 + self.kept_for_leases()
     }
 }
 
@@ -122,14 +147,12 @@ mod tests {
 
     /// Returns a holder's pool of four open sessions.
     fn full(lanes: &[Lane]) -> Occupancy {
-        let mut busy = ByLane::default();
-        for lane in lanes {
-            busy.add(*lane);
-        }
         Occupancy {
             connections_max: 4,
             idle: 4 - lanes.len(),
-            busy,
+            busy: ByLane::count(lanes.iter().copied()),
+            of_other_spaces: 0,
+            is_shared: false,
             logins: ByLane::default(),
             is_holder: true,
             may_log_in: true,
@@ -157,6 +180,17 @@ mod tests {
         assert_eq!([StateRead, Append].map(|lane| pool.admit(lane)), [Wait, TakeIdle]);
         let within = |connections_max| Occupancy { connections_max, ..full(&[StateRead; 3]) };
         assert_eq!([30, 40].map(|bound| within(bound).admit(StateRead)), [Wait, LogIn]);
+    }
+
+    #[test]
+    fn a_space_whose_calls_hang_leaves_the_others_a_session_of_each_kind() {
+        let shared =
+            Occupancy { connections_max: 8, idle: 5, is_shared: true, ..full(&[StateRead; 3]) };
+        assert_eq!(shared.admit(StateRead), Wait);
+        assert_eq!(Occupancy { of_other_spaces: 3, ..shared }.admit(StateRead), TakeIdle);
+        let busy = ByLane::count([Append; 6].into_iter().chain([Lease]));
+        let pool = Occupancy { busy, idle: 1, ..shared };
+        assert_eq!([Append, Lease].map(|lane| pool.admit(lane)), [Wait, TakeIdle]);
     }
 
     #[test]

@@ -3,6 +3,8 @@
 //! Each node rewrites its entry twice per lease duration. A reader removes an entry that it has seen unchanged for
 //! two durations, so no clocks are compared. The registry decides nothing about the lease.
 
+mod spaces;
+
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,6 +12,7 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::spaces::{NodeSpaces, SpaceLease, SpaceReport};
 use crate::database::{Area, Database, DatabaseError, KeyValue, Selection};
 
 /// The first byte of an entry's key. It is the number of the format.
@@ -17,7 +20,7 @@ const FORMAT: u8 = 1;
 /// The most nodes of one region that are read.
 const NODES_MAX: usize = 64;
 /// A generous size of one entry.
-const ENTRY_BYTES: usize = 4 << 10;
+const ENTRY_BYTES: usize = 32 << 10;
 
 /// The facts that a node announces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +48,9 @@ pub struct NodeRecord {
     pub certificate: Option<String>,
     /// True if it answers reads itself.
     pub serves_reads: bool,
+    /// Its part in the other spaces. A release without spaces has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spaces: Option<NodeSpaces>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -87,8 +87,30 @@ impl Candidate {
         self.seen.map(|(record, _)| record.holder).filter(|holder| *holder != 0)
     }
 
+    /// Returns true if this node has watched enough renewals to keep the incarnation.
+    pub fn is_watching(&self) -> bool {
+        let watched = self.watch.as_ref().zip(self.seen);
+        watched.is_some_and(|(watch, (record, _))| watch.covers(record.revision))
+    }
+
+    /// Returns true if the lease is free, or has missed half of its renewals.
+    pub fn expects_vacancy(&self) -> bool {
+        self.seen.is_some_and(|(record, since)| {
+            record.holder == 0 || (self.options.now)() - since > self.options.duration / 2
+        })
+    }
+
     /// Reads the lease, and takes it under the random `id` if it may. An id serves for one lease.
     pub fn poll(&mut self, id: u64) -> Result<Option<Arc<Lease>>, StorageError> {
+        self.poll_after(id, Duration::ZERO)
+    }
+
+    /// Works like [`Self::poll`], but leaves a vacant lease to other nodes for `delay`.
+    pub fn poll_after(
+        &mut self,
+        id: u64,
+        delay: Duration,
+    ) -> Result<Option<Arc<Lease>>, StorageError> {
         // A failed poll begins the wait again, because the holder could not renew either.
         let before = self.seen.take();
         let watch = self.watch.take();
@@ -116,7 +138,11 @@ impl Candidate {
         }
         self.is_rolled_back |= record.revision < self.least_revision()
             || own.is_some_and(|own| own.check() == Err(DatabaseError::Fenced));
-        if !is_free && !self.has_run_out(now - since)? {
+        let waited = now - since;
+        if record.holder == 0 && waited < delay {
+            return Ok(None);
+        }
+        if !is_free && !self.has_run_out(waited.saturating_sub(delay))? {
             return Ok(None);
         }
         match self.take(record, id) {

@@ -1,8 +1,9 @@
 //! A watch shows a candidate that the database has lost nothing since the holder's last renewal.
 //!
 //! A server that restarts or fails over may lose commits between two polls. It also ends its pins, so a watch always
-//! has one. It takes the next at each renewal, because an old pin holds back the database's vacuum.
+//! has one. It keeps taking the next, because an old pin holds back the database's vacuum.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use tombolo_causality::Incarnation;
@@ -15,8 +16,7 @@ use crate::database::{Area, Database, DatabaseError, DatabaseReader, pages};
 pub(super) struct Watch {
     continuity: Continuity,
     polled_at: Instant,
-    pin: Box<dyn DatabaseReader>,
-    pinned_revision: u64,
+    pin: Arc<dyn DatabaseReader>,
 }
 
 impl Watch {
@@ -28,17 +28,22 @@ impl Watch {
         options: LeaseOptions,
     ) -> Result<Self, DatabaseError> {
         let polled_at = (options.now)();
-        let before = match watch.and_then(|watch| watch.extend(revision, polled_at)) {
-            Some(watch) if watch.pinned_revision == revision => return Ok(watch),
-            before => before,
-        };
-        let pin = database.pin()?;
-        let pinned_revision = pages::revision(&*pin, Area::Nodes)?;
-        let continuity = match before.and_then(|watch| watch.extend(pinned_revision, polled_at)) {
+        let before = watch.and_then(|watch| watch.extend(revision, polled_at));
+        let pin = database.shared_pin()?;
+        let continuity = match before {
+            Some(before) if Arc::ptr_eq(&before.pin, &pin) => before.continuity,
             Some(before) => before.finish()?,
-            None => Continuity::new(pinned_revision, options.duration),
+            None => {
+                // A shared pin may have ended already, or be older than the region.
+                pages::revision(&*pin, Area::Nodes)?;
+                Continuity::new(database.lease()?.revision, options.duration)
+            }
         };
-        Ok(Self { continuity, polled_at, pin, pinned_revision })
+        Ok(Self { continuity, polled_at, pin })
+    }
+
+    pub(super) fn covers(&self, revision: u64) -> bool {
+        self.continuity.covers(revision)
     }
 
     /// Returns the incarnation whose changes are all in the database. Call it after the transfer of the lease.
