@@ -10,12 +10,11 @@ mod streams;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
 
+use crate::cluster::retry;
 use crate::http;
 use crate::run::{BenchRun, Benchmark};
 
@@ -71,13 +70,8 @@ pub(crate) async fn define(
     definition: &Value,
 ) -> anyhow::Result<()> {
     let path = format!("/v1/tables/{table}");
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        match http::call(server, "PUT", &path, Some(&definition.to_string())).await {
-            Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(100)).await,
-            defined => return defined.map(drop).context("cannot define a table"),
-        }
-    }
+    let define = async || http::call(server, "PUT", &path, Some(&definition.to_string())).await;
+    retry(Duration::from_millis(100), TIMEOUT, define).await.map(drop)
 }
 
 /// Returns a distinct key. An odd multiplier scatters the keys over the table.

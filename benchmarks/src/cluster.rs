@@ -10,7 +10,6 @@ mod secure;
 mod tree;
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
@@ -19,7 +18,7 @@ use tombolo_harness::settings::cluster_settings;
 use tombolo_harness::{ProcessSession, free_address};
 use tombolo_settings::Settings;
 
-use crate::binary::Binary;
+use crate::run::BenchSite;
 use crate::{http, load};
 pub(crate) use distance::{EmulatedWan, NetworkOptions, one_way, one_way_min};
 pub(crate) use process::ServerProcess;
@@ -52,42 +51,48 @@ pub(crate) struct BenchCluster {
 }
 
 impl BenchCluster {
-    /// Starts one region per name in `folder`, waits for all links and creates the benchmark table.
+    /// Starts one region per name in a new folder, waits for all links and creates the benchmark table.
     pub(crate) async fn start(
-        binary: &Binary,
-        folder: &Path,
+        site: &BenchSite,
         names: &[&str],
         adjust: impl Fn(&mut Settings),
     ) -> anyhow::Result<Self> {
-        let mut settings = cluster_settings(names, folder, free_address);
+        let site = &site.nested()?;
+        let mut settings = cluster_settings(names, site.folder(), free_address);
         settings.iter_mut().for_each(adjust);
-        let cluster = Self::run(binary, folder, settings, ProcessSession::Shared).await?;
+        let cluster = Self::run(site, settings, ProcessSession::Shared).await?;
         cluster.define(load::TABLE_PATH, "register").await?;
         Ok(cluster)
     }
 
-    /// Starts a single region in its own process session and creates the benchmark table.
-    pub(crate) async fn start_alone(
-        binary: &Binary,
-        folder: &Path,
+    /// Does the same for a single region.
+    pub(crate) async fn start_one(
+        site: &BenchSite,
         name: &str,
+        adjust: impl Fn(&mut Settings),
     ) -> anyhow::Result<BenchRegion> {
-        let settings = cluster_settings(&[name], folder, free_address);
-        let cluster = Self::run(binary, folder, settings, ProcessSession::Own).await?;
+        Ok(Self::start(site, &[name], adjust).await?.regions.remove(0))
+    }
+
+    /// Starts a single region in its own process session and creates the benchmark table.
+    pub(crate) async fn start_alone(site: &BenchSite, name: &str) -> anyhow::Result<BenchRegion> {
+        let site = &site.nested()?;
+        let settings = cluster_settings(&[name], site.folder(), free_address);
+        let cluster = Self::run(site, settings, ProcessSession::Own).await?;
         cluster.define(load::TABLE_PATH, "register").await?;
         cluster.regions.into_iter().next().context("the cluster has no regions")
     }
 
     /// Starts one region per place in `names`, with the real latencies between them. Creates no table.
     pub(crate) async fn start_apart(
-        binary: &Binary,
-        folder: &Path,
+        site: &BenchSite,
         names: &[&str],
         network: NetworkOptions,
     ) -> anyhow::Result<(Self, EmulatedWan)> {
-        let mut settings = cluster_settings(names, folder, free_address);
+        let site = &site.nested()?;
+        let mut settings = cluster_settings(names, site.folder(), free_address);
         let distance = EmulatedWan::between(&mut settings, network)?;
-        Ok((Self::run(binary, folder, settings, ProcessSession::Shared).await?, distance))
+        Ok((Self::run(site, settings, ProcessSession::Shared).await?, distance))
     }
 
     /// Creates the table at `path` with the data type's default resolver.
@@ -98,14 +103,13 @@ impl BenchCluster {
     }
 
     async fn run(
-        binary: &Binary,
-        folder: &Path,
+        site: &BenchSite,
         settings: Vec<Settings>,
         session: ProcessSession,
     ) -> anyhow::Result<Self> {
         let mut regions = Vec::new();
         for settings in settings {
-            regions.push(BenchRegion::start(binary, folder, settings, session)?);
+            regions.push(BenchRegion::start(site, settings, session)?);
         }
         for region in &mut regions {
             region.wait_ready().await?;
@@ -138,14 +142,30 @@ impl BenchCluster {
         Ok(())
     }
 
+    /// Returns the CPU time of each of `count` writes in the first two regions, in µs, with their background work.
+    pub(crate) async fn cpu_us_each<T>(
+        &self,
+        count: u32,
+        writes: impl Future<Output = anyhow::Result<T>>,
+    ) -> anyhow::Result<[f64; 2]> {
+        let settled_cpu = async || {
+            self.wait_converged(Duration::from_mins(1)).await?;
+            self.wait_idle().await?;
+            anyhow::Ok([self.regions[0].process.cpu()?, self.regions[1].process.cpu()?])
+        };
+        let before = settled_cpu().await?;
+        writes.await?;
+        let after = settled_cpu().await?;
+        let spent = [0, 1].map(|nth| after[nth].saturating_sub(before[nth]));
+        Ok(spent.map(|cpu| cpu.as_secs_f64() * 1e6 / f64::from(count)))
+    }
+
     /// Fails unless all regions hold the same items. The regions must have converged.
     pub(crate) async fn check_digests(&self) -> anyhow::Result<()> {
         let mut digests = Vec::new();
         let mut shown = Vec::new();
         for region in &self.regions {
-            let digest =
-                http::call_as(&region.credentials, region.admin, "GET", "/v1/digests", None)
-                    .await?;
+            let digest = region.get("/v1/digests").await?;
             shown.push(format!("{}: {digest}", region.name()));
             if digest["digest"].as_str().is_none() {
                 bail!("the response has no digest: {digest}");
@@ -162,20 +182,34 @@ impl BenchCluster {
     }
 
     pub(crate) async fn wait_linked(&self) -> anyhow::Result<()> {
-        let started = Instant::now();
         for region in &self.regions {
-            while !region.links().await?.iter().all(|link| link.state == "up") {
-                if started.elapsed() > LINK_TIMEOUT {
-                    let links = region.links().await?;
-                    bail!(
-                        "the links of {} are not ready after {LINK_TIMEOUT:?}: {links:?}",
-                        region.name()
-                    );
-                }
-                sleep(POLL_INTERVAL).await;
-            }
+            let check = async || {
+                let links = region.links().await?;
+                ensure!(
+                    links.iter().all(|link| link.state == "up"),
+                    "{}: {links:?}",
+                    region.name()
+                );
+                Ok(())
+            };
+            retry(POLL_INTERVAL, LINK_TIMEOUT, check).await.context("the links are not ready")?;
         }
         Ok(())
+    }
+}
+
+/// Repeats `attempt` every `interval` until it succeeds. Returns its last error after `timeout`.
+pub(crate) async fn retry<T>(
+    interval: Duration,
+    timeout: Duration,
+    attempt: impl AsyncFn() -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let started = Instant::now();
+    loop {
+        match attempt().await {
+            Err(_) if started.elapsed() < timeout => sleep(interval).await,
+            result => return result,
+        }
     }
 }
 

@@ -10,13 +10,12 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use clap::Args;
 use serde::Serialize;
-use tempfile::TempDir;
 use tokio::task::spawn_blocking;
 use tombolo_harness::free_address;
 
 use self::load::{CollectionCommand, CollectionLoad};
 use crate::cluster::BenchCluster;
-use crate::report::{self, GoalThreshold, ReportTable, median, quotient};
+use crate::report::{GoalThreshold, ReportTable, median, quotient};
 use crate::run::{BenchRun, Benchmark};
 
 const SMALL: u64 = 100;
@@ -87,12 +86,9 @@ impl Options {
             FilledPair::start(run, large, sequence[0]).await?,
         ];
         for &connections in &self.connections {
-            let mut rounds = Vec::new();
-            for round in 1..=self.rounds {
-                report::progress(&format!("{sequence:?} × {connections}, round {round}"));
-                let turn = async |side: usize| sides[side].run(sequence, connections).await;
-                rounds.push(run.report.surroundings.round(round, 2, turn).await?);
-            }
+            let name = format!("{sequence:?} × {connections}");
+            let turn = async |side: usize| sides[side].run(sequence, connections).await;
+            let rounds = run.report.surroundings.rounds(&name, self.rounds, 2, turn).await?;
             for (nth, command) in sequence.iter().enumerate() {
                 let name = format!("{} × {connections}", command.name());
                 let costs = |side: usize| rounds.iter().map(|round| round[side][nth]).collect();
@@ -110,7 +106,7 @@ impl Options {
 }
 
 /// The mean cost of one command in a round.
-#[derive(Clone, Copy)]
+#[derive(Debug, Clone, Copy)]
 struct CommandCost {
     writer_cpu_us: f64,
     peer_cpu_us: f64,
@@ -165,7 +161,6 @@ struct FilledPair {
     cluster: BenchCluster,
     redis: SocketAddr,
     load: CollectionLoad,
-    _folder: TempDir,
 }
 
 /// The work of a pair since its start.
@@ -182,19 +177,16 @@ impl FilledPair {
         load: CollectionLoad,
         command: CollectionCommand,
     ) -> anyhow::Result<Self> {
-        let folder = tempfile::tempdir_in(run.folder())?;
         let redis = free_address();
-        let cluster =
-            BenchCluster::start(&run.binary, folder.path(), &["writer", "peer"], |settings| {
-                settings.region.memory_bytes_max = MEMORY_BYTES;
-                settings.listen.redis =
-                    (settings.region.name.as_str() == "writer").then_some(redis);
-            })
-            .await?;
+        let cluster = BenchCluster::start(&run.site, &["writer", "peer"], |settings| {
+            settings.region.memory_bytes_max = MEMORY_BYTES;
+            settings.listen.redis = (settings.region.name.as_str() == "writer").then_some(redis);
+        })
+        .await?;
         spawn_blocking(move || load.fill(redis, command))
             .await?
             .context("cannot fill the collection")?;
-        Ok(Self { cluster, redis, load, _folder: folder })
+        Ok(Self { cluster, redis, load })
     }
 
     async fn run(

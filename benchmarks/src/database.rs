@@ -1,8 +1,6 @@
 //! The `database` benchmark measures a region on PostgreSQL: its writes, its memory and its takeovers.
 
-use std::fs::{self, Permissions};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -59,9 +57,7 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo on PostgreSQL";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        // The servers may run as another user.
-        fs::set_permissions(run.folder(), Permissions::from_mode(0o711))?;
-        let primary = Server::new_in(run.folder())?;
+        let primary = Server::new_in(run.site.folder())?;
         let _standbys =
             (0..self.standbys).map(|_| primary.standby()).collect::<Result<Vec<_>, _>>()?;
         run.report.push("Database", &primary.query("SELECT version()")?, None);
@@ -87,13 +83,12 @@ impl Options {
         memory_mib: u32,
     ) -> anyhow::Result<GrowingRegion> {
         let url = Some(primary.url().parse()?);
-        let names = [name];
-        let cluster = BenchCluster::start(&run.binary, run.folder(), &names, |settings| {
+        let region = BenchCluster::start_one(&run.site, name, |settings| {
             settings.storage.url.clone_from(&url);
             settings.storage.single_copy = self.standbys == 0;
             settings.region.memory_bytes_max = (memory_mib as usize) << 20;
         });
-        Ok(GrowingRegion::new(cluster.await?.regions.pop().context("the cluster has no regions")?))
+        Ok(GrowingRegion::new(region.await?))
     }
 
     async fn compare_writes(&self, run: &mut BenchRun, primary: &Server) -> anyhow::Result<()> {
@@ -118,12 +113,8 @@ impl Options {
             let seconds = if round > self.rounds { 60 } else { self.seconds };
             let turn = async |side| {
                 if side == 1 {
-                    let load = BenchLoad {
-                        trial: round,
-                        work: RequestKind::Put,
-                        length: LoadLength::seconds(1, self.seconds),
-                        ..fill
-                    };
+                    let length = LoadLength::seconds(1, self.seconds);
+                    let load = BenchLoad::put(fill.server, self.keys, round, length);
                     return Ok(load.run_in(&StoreProtocol::Postgres).await?.per_second());
                 }
                 let started = Instant::now();
@@ -207,7 +198,7 @@ impl Options {
             ReportTable::new("", [("new node ready s", 2), ("takeover s", 2), ("its peak MiB", 0)]);
         for (name, signal) in [("SIGKILL", Signal::KILL), ("SIGSTOP", Signal::STOP)] {
             let started = Instant::now();
-            let mut node = holder.region.start_node(&run.binary, &run.folder().join(name)).await?;
+            let mut node = holder.region.start_node(&run.site).await?;
             let ready = started.elapsed().as_secs_f64();
             let written =
                 holder.run(RequestKind::Put, LoadLength::seconds(0, self.seconds)).await?.written;
@@ -223,7 +214,7 @@ impl Options {
             node.process.wait_answer(async || timeout(PROBE_TIMEOUT, write()).await?).await?;
             let took = started.elapsed().as_secs_f64();
             holder.region = node;
-            holder.client().await?.read_back(&written).await.context(name)?;
+            holder.read_back(&written).await.context(name)?;
             table.push(name, [ready, took, quotient(holder.region.process.peak_bytes()?, 1 << 20)]);
             run.report.add_goal(
                 &format!("seconds from the holder's {name} to the next write"),

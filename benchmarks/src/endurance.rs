@@ -66,21 +66,18 @@ impl Benchmark for Options {
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let plan = EndurancePlan::new(self);
         let program = users::build()?;
-        let (mut cluster, token) = BenchCluster::start_with_tokens(
-            &run.binary,
-            run.folder(),
-            &REGIONS,
-            plan.base_port,
-            |settings| plan.adjust(settings),
-        )
-        .await?;
+        let (mut cluster, token) =
+            BenchCluster::start_with_tokens(&run.site, &REGIONS, plan.base_port, |settings| {
+                plan.adjust(settings)
+            })
+            .await?;
         let mut states = [RegionState::Healthy; REGIONS.len()];
         let before = EnduranceSample::take(&cluster, &states, None).await?;
         sleep(EMPTY_TIME).await;
         let empty = [before, EnduranceSample::take(&cluster, &states, None).await?];
 
         report::progress("preparing the users");
-        let mut users = Users::start(&program, run.folder(), &plan, &cluster, &token).await?;
+        let mut users = Users::start(&program, run.site.folder(), &plan, &cluster, &token).await?;
         let mut history = SampleHistory::new(plan, empty);
         let measured = async {
             endure(&plan, &mut cluster, &mut states, &mut users, &mut history).await?;

@@ -141,15 +141,9 @@ mod tests {
             answers: ResponseSizes { put_bytes: 80, get_bytes: 200 },
         };
         let load = |trial, work| {
-            let length = LoadLength::Requests(1_001);
-            BenchLoad {
-                server: options.address,
-                connections: 8,
-                keys: load::KEYS,
-                trial,
-                work,
-                length,
-            }
+            let puts =
+                BenchLoad::put(options.address, load::KEYS, trial, LoadLength::Requests(1_001));
+            BenchLoad { connections: 8, work, ..puts }
         };
         actix_web::rt::System::new().block_on(async {
             let server = server(&options).unwrap();

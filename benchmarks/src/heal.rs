@@ -54,13 +54,8 @@ impl Benchmark for Options {
 
     /// Fails unless the region catches up from the log alone and ends with the same items.
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let (cluster, wan) = BenchCluster::start_apart(
-            &run.binary,
-            run.folder(),
-            &REGIONS,
-            NetworkOptions::default(),
-        )
-        .await?;
+        let (cluster, wan) =
+            BenchCluster::start_apart(&run.site, &REGIONS, NetworkOptions::default()).await?;
         cluster.define(load::TABLE_PATH, "register").await?;
         let mut clients = Foreground::new(&cluster, self.rate)?;
         BenchLoad::fill(cluster.regions[0].api, load::KEYS).run().await?;

@@ -30,7 +30,7 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, nine idle regions";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let (demo, _) = start_demo(run, run.folder(), &PLACES, self.base_port).await?;
+        let (demo, _) = start_demo(run, run.site.folder(), &PLACES, self.base_port).await?;
         let mut percents = Vec::new();
         for _ in 0..=self.rounds {
             let before = demo.cpu()?;

@@ -46,8 +46,7 @@ impl Benchmark for Options {
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let network = NetworkOptions::default();
-        let (mut cluster, wan) =
-            BenchCluster::start_apart(&run.binary, run.folder(), &REGIONS, network).await?;
+        let (mut cluster, wan) = BenchCluster::start_apart(&run.site, &REGIONS, network).await?;
         wan.set_round_trip(REGIONS[0], REGIONS[1], Duration::from_millis(self.round_trip_ms))?;
         cluster.define(&format!("/v1/tables/{TABLE}"), "register").await?;
         let [donor, recipient] = cluster.regions.as_mut_slice() else {
@@ -126,13 +125,9 @@ impl Options {
 /// Starts the empty region, and returns the time until it is ready. Then ends the `arrivals`.
 async fn join(region: &mut BenchRegion, arrivals: &Arrivals) -> anyhow::Result<Duration> {
     let started = Instant::now();
-    region.start_again();
-    let admin = region.admin;
-    region
-        .process
-        .wait_answer(async || http::call(admin, "GET", "/v1/region", None).await.map(drop))
-        .await?;
-    while http::call(admin, "GET", "/v1/region", None).await?["catching_up"] == true {
+    region.start_again()?;
+    region.process.wait_ready(region.admin, "/v1/region").await?;
+    while region.get("/v1/region").await?["catching_up"] == true {
         ensure!(started.elapsed() < JOIN_TIMEOUT, "the region is not ready after {JOIN_TIMEOUT:?}");
         sleep(POLL_INTERVAL).await;
     }

@@ -12,14 +12,13 @@ use tokio::time::Instant;
 use crate::cluster::{BenchCluster, BenchRegion};
 use crate::disk;
 use crate::http::{self, KeepAliveConnection};
-use crate::load::{BenchLoad, LoadLength, RequestKind, StoreClient, StoreProtocol};
+use crate::load::{BenchLoad, LoadLength, StoreProtocol};
 use crate::report::{
     self, BenchReport, GoalThreshold, ReportTable, median, mib, per_second, quotient, whole,
 };
 use crate::run::{BenchRun, Benchmark};
 
 const ITEMS: u32 = 10_000;
-const CONNECTIONS: u32 = 64;
 /// The load has this many parts, each with a row in the report.
 const PARTS: u32 = 10;
 const COUNTERS_PATH: &str = "/v1/tables/counters";
@@ -65,11 +64,10 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, one region with millions of idempotency keys";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let mut cluster =
-            BenchCluster::start(&run.binary, run.folder(), &["us-east"], |settings| {
-                settings.region.memory_bytes_max = (self.memory_mib as usize) << 20;
-            })
-            .await?;
+        let mut cluster = BenchCluster::start(&run.site, &["us-east"], |settings| {
+            settings.region.memory_bytes_max = (self.memory_mib as usize) << 20;
+        })
+        .await?;
         cluster.define(COUNTERS_PATH, "counter").await?;
         let region = cluster.regions.pop().context("the cluster has no regions")?;
         let mut subject = KeyedRegion { region, trials: 0 };
@@ -178,20 +176,12 @@ impl KeyedRegion {
     async fn write(&mut self, protocol: &StoreProtocol, length: LoadLength) -> anyhow::Result<f64> {
         self.trials += 1;
         let server = self.region.api;
-        let trial = self.trials;
-        let load = BenchLoad {
-            server,
-            connections: CONNECTIONS,
-            keys: ITEMS,
-            trial,
-            work: RequestKind::Put,
-            length,
-        };
+        let load = BenchLoad::put(server, ITEMS, self.trials, length);
         let began = Instant::now();
         let outcome = load.run_in(protocol).await?;
         self.region.wait_flushed().await?;
         let rate = per_second(outcome.answered, began.elapsed());
-        StoreClient::open(server, protocol).await?.read_back(&outcome.written).await?;
+        protocol.read_back(server, &outcome.written).await?;
         self.region.process.wait_idle().await?;
         Ok(rate)
     }

@@ -62,8 +62,7 @@ impl Benchmark for Options {
         let probe = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let bandwidth_bytes_per_s = NonZeroU64::new(self.megabits * 125_000);
         let network = NetworkOptions { bandwidth_bytes_per_s, probe: Some(probe.local_addr()?) };
-        let (cluster, wan) =
-            BenchCluster::start_apart(&run.binary, run.folder(), places, network).await?;
+        let (cluster, wan) = BenchCluster::start_apart(&run.site, places, network).await?;
         let pools: Vec<_> = cluster.regions.iter().map(|it| ConnectionPool::new(it.api)).collect();
         for subject in SUBJECTS {
             let defined = pools[0].send("PUT", &subject.table(), Some(&subject.definition())).await;

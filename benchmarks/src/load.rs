@@ -100,6 +100,11 @@ impl BenchLoad {
         Self { server, connections: 64, keys, trial: 0, work: RequestKind::Fill, length }
     }
 
+    /// Returns the load that overwrites random items.
+    pub(crate) fn put(server: SocketAddr, keys: u32, trial: u32, length: LoadLength) -> Self {
+        Self { trial, work: RequestKind::Put, length, ..Self::fill(server, keys) }
+    }
+
     /// Connects, runs to the end and returns once every request is answered.
     pub(crate) async fn run(&self) -> anyhow::Result<LoadResults> {
         self.run_in(&StoreProtocol::Tombolo).await

@@ -67,59 +67,73 @@ enum BenchAction {
     Floor(floor::Options),
 }
 
-/// The benchmarks.
-#[derive(Debug, Subcommand)]
-enum Measure {
+macro_rules! benchmarks {
+    ($($(#[$help:meta])+ $name:ident($options:ty),)+) => {
+        /// The benchmarks.
+        #[derive(Debug, Subcommand)]
+        enum Measure {
+            $($(#[$help])+ $name(BenchCommand<$options>),)+
+        }
+
+        impl Measure {
+            async fn run(&self) -> anyhow::Result<FinishedRun> {
+                match self { $(Self::$name(command) => command.run().await,)+ }
+            }
+        }
+    };
+}
+
+benchmarks! {
     /// Durable PUTs and GETs of one region, compared with the raw disk and a minimal server.
-    Write(BenchCommand<write::Options>),
+    Write(write::Options),
     /// Speed, memory, disk and restarts of one region as the number of items grows.
-    Growth(BenchCommand<growth::Options>),
+    Growth(growth::Options),
     /// Memory, disk and the cost of a write over half an hour, with three users, an outage and restarts.
-    Endurance(BenchCommand<endurance::Options>),
+    Endurance(endurance::Options),
     /// Ten million idempotency keys in bounded memory, and keyed writes compared with unkeyed ones.
-    Keys(BenchCommand<keys::Options>),
+    Keys(keys::Options),
     /// Writes, memory and takeovers of a region on Postgres.
-    Database(BenchCommand<database::Options>),
+    Database(database::Options),
     /// The cost of an add to a set of 100 and of 100,000 elements, in the writer and in a peer.
-    Sets(BenchCommand<sets::Options>),
+    Sets(sets::Options),
     /// The cost of Redis commands at a hundred and at a million elements, in the writer and in a peer.
-    Collections(BenchCommand<collections::Options>),
+    Collections(collections::Options),
     /// Loading a file, updates of documents, streams of the change feed, expiry, and bounded counters.
-    Application(BenchCommand<application::Options>),
+    Application(application::Options),
     /// Durable PUTs, compared with those of another binary.
-    Versus(BenchCommand<versus::Options>),
+    Versus(versus::Options),
     /// The cost of a partition and the recovery from it, under load.
-    Heal(BenchCommand<heal::Options>),
+    Heal(heal::Options),
     /// The speed at which an empty region copies the state over a long link, while writes go on.
-    Join(BenchCommand<join::Options>),
+    Join(join::Options),
     /// Replication bytes per write, and how much connected peers slow down writes.
-    Wire(BenchCommand<wire::Options>),
+    Wire(wire::Options),
     /// Durable PUTs with TLS and tokens, compared with the same without.
-    Security(BenchCommand<security::Options>),
+    Security(security::Options),
     /// Local write latency and replication delay, with realistic latency between regions.
-    Latency(BenchCommand<latency::Options>),
+    Latency(latency::Options),
     /// The same load on Redis, Postgres, etcd and a Couch-compatible server.
-    Peers(BenchCommand<peers::Options>),
+    Peers(peers::Options),
     /// Batches, compared with pipelined writes to Redis.
-    Batches(BenchCommand<peers::batches::Options>),
+    Batches(peers::batches::Options),
     /// Redis commands, compared with Redis by redis-benchmark.
-    Redis(BenchCommand<peers::commands::Options>),
+    Redis(peers::commands::Options),
     /// Short scans, compared with those of Postgres.
-    Scans(BenchCommand<peers::scans::Options>),
+    Scans(peers::scans::Options),
     /// Filtered counts and scans, compared with those of Postgres.
-    Filters(BenchCommand<peers::filters::Options>),
+    Filters(peers::filters::Options),
     /// The CPU time of nine idle regions.
-    Idle(BenchCommand<idle::Options>),
+    Idle(idle::Options),
     /// The core workloads of YCSB, from several regions at once.
-    Workloads(BenchCommand<workloads::Options>),
+    Workloads(workloads::Options),
     /// Latency, staleness and failures of every strategy; writes docs/reference/strategies-measured.md.
-    Strategies(BenchCommand<strategies::Options>),
+    Strategies(strategies::Options),
     /// The time that the demo takes to start, and that regions take to report a fault.
-    Reactions(BenchCommand<reactions::Options>),
+    Reactions(reactions::Options),
     /// Runs the benchmarks that have goals, and fails unless every goal is met.
-    Ratios(BenchCommand<ratios::Options>),
+    Ratios(ratios::Options),
     /// Runs the benchmarks whose figures are published, and writes those into both READMEs.
-    Publish(BenchCommand<publish::Options>),
+    Publish(publish::Options),
 }
 
 /// The floor runs in this executable and must have the same allocator as the store.
@@ -160,38 +174,6 @@ async fn until_signal(work: impl Future<Output = anyhow::Result<()>>) -> anyhow:
         _ = terminate.recv() => bail!("terminated"),
         _ = hang_up.recv() => bail!("the terminal was closed"),
         _ = quit.recv() => bail!("received SIGQUIT"),
-    }
-}
-
-impl Measure {
-    async fn run(&self) -> anyhow::Result<FinishedRun> {
-        match self {
-            Self::Write(command) => command.run().await,
-            Self::Growth(command) => command.run().await,
-            Self::Endurance(command) => command.run().await,
-            Self::Keys(command) => command.run().await,
-            Self::Database(command) => command.run().await,
-            Self::Sets(command) => command.run().await,
-            Self::Collections(command) => command.run().await,
-            Self::Application(command) => command.run().await,
-            Self::Versus(command) => command.run().await,
-            Self::Heal(command) => command.run().await,
-            Self::Join(command) => command.run().await,
-            Self::Wire(command) => command.run().await,
-            Self::Security(command) => command.run().await,
-            Self::Latency(command) => command.run().await,
-            Self::Peers(command) => command.run().await,
-            Self::Batches(command) => command.run().await,
-            Self::Redis(command) => command.run().await,
-            Self::Scans(command) => command.run().await,
-            Self::Filters(command) => command.run().await,
-            Self::Idle(command) => command.run().await,
-            Self::Workloads(command) => command.run().await,
-            Self::Strategies(command) => command.run().await,
-            Self::Reactions(command) => command.run().await,
-            Self::Ratios(command) => command.run().await,
-            Self::Publish(command) => command.run().await,
-        }
     }
 }
 

@@ -82,6 +82,23 @@ impl MachineNoise {
         }
     }
 
+    /// Runs `count` rounds of the comparison `name`.
+    pub(crate) async fn rounds<T: fmt::Debug>(
+        &mut self,
+        name: &str,
+        count: u32,
+        sides: usize,
+        mut take: impl AsyncFnMut(usize) -> anyhow::Result<T>,
+    ) -> anyhow::Result<Vec<Vec<T>>> {
+        let mut rounds = Vec::new();
+        for nth in 1..=count {
+            let trials = self.round(nth, sides, &mut take).await?;
+            report::progress(&format!("{name}, round {nth} of {count}: {trials:.1?}"));
+            rounds.push(trials);
+        }
+        Ok(rounds)
+    }
+
     fn accepts(&mut self, stolen_share: f64) -> bool {
         let is_accepted = stolen_share <= STOLEN_SHARE_MAX || self.taken_again >= REPEATS_MAX;
         if is_accepted {

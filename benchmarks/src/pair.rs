@@ -7,12 +7,12 @@ use hdrhistogram::Histogram;
 use tokio::time::Instant;
 
 use crate::cluster::BenchCluster;
-use crate::load::{self, BenchLoad, LoadLength, RequestKind, StoreClient, StoreProtocol};
+use crate::load::{self, BenchLoad, LoadLength, StoreProtocol};
 use crate::report::{self, BenchReport, Percentiles, ReportTable, median, per_second};
+use crate::run::BenchSite;
 
 /// All regions; the first is written to.
 pub(crate) const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
-const CONNECTIONS: u32 = 64;
 const WARM_UP: Duration = Duration::from_secs(1);
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -43,7 +43,7 @@ impl ClusterPair {
     pub(crate) async fn measure(self, report: &mut BenchReport) -> anyhow::Result<Vec<f64>> {
         let Self { keys, measured, .. } = self;
         for side in &self.sides {
-            side.load(0, keys, RequestKind::Fill, LoadLength::Requests(keys.into())).await?;
+            side.load(BenchLoad::fill(side.cluster.regions[0].api, keys)).await?;
         }
         let mut trial = 0;
         let mut rounds = Vec::new();
@@ -53,7 +53,7 @@ impl ClusterPair {
                 report::progress(&format!("round {round} of {}, {}", self.rounds, side.name));
                 trial += 1;
                 let length = LoadLength::Time { warm_up: WARM_UP, measured };
-                side.load(trial, keys, RequestKind::Put, length).await
+                side.load(BenchLoad::put(side.cluster.regions[0].api, keys, trial, length)).await
             });
             rounds.push(taken.await?);
         }
@@ -93,21 +93,23 @@ impl ClusterPair {
 }
 
 impl ComparedCluster {
+    /// Starts the first `regions` with default settings.
+    pub(crate) async fn start(
+        name: &'static str,
+        site: &BenchSite,
+        regions: usize,
+    ) -> anyhow::Result<Self> {
+        let cluster = BenchCluster::start(site, &REGIONS[..regions], |_| {}).await?;
+        Ok(Self { name, cluster, protocol: StoreProtocol::Tombolo })
+    }
+
     /// Runs a trial, reads it back, and waits until the cluster is idle, so that neither side pays for the other.
-    async fn load(
-        &self,
-        trial: u32,
-        keys: u32,
-        work: RequestKind,
-        length: LoadLength,
-    ) -> anyhow::Result<ClusterTrial> {
-        let server = self.cluster.regions.first().context("the cluster has no regions")?.api;
-        let load = BenchLoad { server, connections: CONNECTIONS, keys, trial, work, length };
+    async fn load(&self, load: BenchLoad) -> anyhow::Result<ClusterTrial> {
         let outcome = load.run_in(&self.protocol).await.context(self.name)?;
         let answered = Instant::now();
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
         let convergence = answered.elapsed();
-        StoreClient::open(server, &self.protocol).await?.read_back(&outcome.written).await?;
+        self.protocol.read_back(load.server, &outcome.written).await?;
         self.cluster.wait_idle().await?;
         Ok(ClusterTrial { latency_ns: outcome.latency_ns, convergence })
     }

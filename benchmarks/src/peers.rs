@@ -19,7 +19,6 @@ pub(crate) mod scans;
 mod store;
 mod tombolo;
 
-use std::fs;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -27,7 +26,7 @@ use clap::Args;
 use serde::Serialize;
 
 pub(crate) use self::postgres::POSTGRES_TABLE;
-use crate::load::{self, BenchLoad, KEYS, LoadLength, RequestKind, StoreClient};
+use crate::load::{self, BenchLoad, KEYS, LoadLength, RequestKind};
 use crate::report;
 use crate::run::{BenchRun, Benchmark};
 use crate::trial::LoadTrial;
@@ -66,7 +65,7 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo and other stores, the same work in turns";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let installed = StorePrograms::fetch()?;
+        let installed = StorePrograms::fetch(&run.site)?;
         let mut bench = Bench { options: self, run, installed, trial: 0, terms: Vec::new() };
         let mut columns = Vec::new();
         let measured = bench.measure(&mut columns).await;
@@ -148,8 +147,7 @@ impl Bench<'_> {
                     };
                     let trial = LoadTrial::run(&running.processes, &running.protocol, &load);
                     let trial = trial.await.context(title)?;
-                    let mut reader = StoreClient::open(running.server, &running.protocol).await?;
-                    reader.read_back(&trial.written).await?;
+                    running.protocol.read_back(running.server, &trial.written).await?;
                     Ok(trial)
                 });
                 for (turn, column) in taken.await?.into_iter().zip(&mut *columns) {
@@ -170,10 +168,8 @@ impl Bench<'_> {
 
     /// Starts a store in its own folder and preloads all items, or a tenth if it has a replica.
     async fn start(&self, store: ComparedStore, copies: Copies) -> anyhow::Result<RunningStore> {
-        let folder = self.run.folder().join(format!("{store:?}-{copies:?}"));
-        fs::create_dir(&folder)?;
         report::progress(&format!("starting {}", store.title()));
-        let running = store.start(&self.run.binary, &self.installed, &folder, copies).await;
+        let running = store.start(&self.installed, copies).await;
         let running = running.with_context(|| format!("cannot start {}", store.title()))?;
         if store != ComparedStore::Pouchdb {
             let keys = if copies == Copies::None { store.keys() } else { store.keys() / 10 };

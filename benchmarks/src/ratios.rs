@@ -117,7 +117,7 @@ pub(crate) fn gather(goals: &mut Vec<PerformanceGoal>, found: Vec<PerformanceGoa
 
 /// Runs a benchmark on the same binary.
 pub(crate) async fn measure(line: &str, run: &BenchRun) -> anyhow::Result<FinishedRun> {
-    let binary = run.binary.path.to_str().context("the binary's path is not valid UTF-8")?;
+    let binary = run.site.binary.path.to_str().context("the binary's path is not valid UTF-8")?;
     let words = ["ratios"].into_iter().chain(line.split(' ')).chain(["--binary", binary]);
     let BenchAction::Measure(benchmark) = BenchCli::try_parse_from(words)?.action else {
         bail!("`{line}` is not a benchmark")

@@ -50,10 +50,10 @@ impl Benchmark for Options {
         let mut rounds = Vec::new();
         for _ in 0..self.rounds {
             run.report.surroundings.sample().await?;
-            let folder = tempfile::tempdir_in(run.folder())?;
+            let folder = tempfile::tempdir_in(run.site.folder())?;
             let first = start_demo(run, folder.path(), &REGIONS, self.base_port).await?.1;
             let again = start_demo(run, folder.path(), &REGIONS, self.base_port).await?.1;
-            let cluster = BenchCluster::start(&run.binary, folder.path(), &REGIONS, |_| {}).await?;
+            let cluster = BenchCluster::start(&run.site, &REGIONS, |_| {}).await?;
             let [lag, breakers, pause] = report_faults(&cluster).await?;
             rounds.push([first, again, lag, breakers, pause]);
         }
@@ -72,7 +72,8 @@ pub(crate) async fn start_demo(
     regions: &[&str],
     base_port: u16,
 ) -> anyhow::Result<(ServerProcess, Duration)> {
-    let binary = without_settings(Tether::kill(ProcessSession::Shared).command(&run.binary.path));
+    let binary =
+        without_settings(Tether::kill(ProcessSession::Shared).command(&run.site.binary.path));
     let mut command = demo_command(binary, folder, base_port, regions);
     let log = folder.join("demo.log");
     let began = Instant::now();

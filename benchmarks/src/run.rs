@@ -1,7 +1,9 @@
 //! Runs a benchmark with the binary under test and a temporary folder. A failed run is reported too.
 
-use std::fs::File;
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
@@ -41,9 +43,15 @@ pub(crate) struct BenchCommand<B: Args> {
 
 #[derive(Debug)]
 pub(crate) struct BenchRun {
-    pub(crate) binary: Binary,
+    pub(crate) site: BenchSite,
     pub(crate) report: BenchReport,
-    folder: TempDir,
+}
+
+/// A binary, and a folder for its data on the measured disk. The folder is removed with the last clone.
+#[derive(Debug, Clone)]
+pub(crate) struct BenchSite {
+    pub(crate) binary: Rc<Binary>,
+    folder: Rc<TempDir>,
 }
 
 #[derive(Debug)]
@@ -54,8 +62,11 @@ pub(crate) struct FinishedRun {
     pub(crate) measured: anyhow::Result<()>,
 }
 
-impl BenchRun {
-    /// Returns the temporary data folder, which is on the measured disk.
+impl BenchSite {
+    pub(crate) fn nested(&self) -> anyhow::Result<Self> {
+        Ok(Self { folder: TempDir::new_in(self.folder())?.into(), ..self.clone() })
+    }
+
     pub(crate) fn folder(&self) -> &Path {
         self.folder.path()
     }
@@ -72,10 +83,13 @@ impl<B: Benchmark> BenchCommand<B> {
         let binary = Binary::find(self.binary.as_deref())?;
         let prefix = format!("tombolo-{}-", B::NAME);
         let folder = tempfile::Builder::new().prefix(&prefix).tempdir_in(binary::target_dir()?)?;
+        // PostgreSQL may run as another user.
+        fs::set_permissions(&folder, Permissions::from_mode(0o711))?;
         let circumstances = RunMetadata::now(&binary, folder.path())?;
         let report = BenchReport::new(B::NAME, B::TITLE, circumstances, &self.benchmark)?;
         report::show(&report.head())?;
-        let mut run = BenchRun { binary, report, folder };
+        let site = BenchSite { binary: binary.into(), folder: folder.into() };
+        let mut run = BenchRun { site, report };
         run.report.surroundings.sample().await?;
         let measured = self.benchmark.measure(&mut run).await;
         if let Err(error) = &measured {

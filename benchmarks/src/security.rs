@@ -36,21 +36,12 @@ impl Benchmark for Options {
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let names = &REGIONS[..self.regions.into()];
-        let folders = [tempfile::tempdir_in(run.folder())?, tempfile::tempdir_in(run.folder())?];
-        let plain = BenchCluster::start(&run.binary, folders[0].path(), names, |_| {}).await?;
-        let (secure, credentials) =
-            BenchCluster::start_secure(&run.binary, folders[1].path(), names).await?;
+        let plain = ComparedCluster::start("without", &run.site, names.len()).await?;
+        let (secure, credentials) = BenchCluster::start_secure(&run.site, names).await?;
         let protocol = StoreProtocol::SecureTombolo(credentials);
         let pair = ClusterPair {
             title: "Writes with TLS and tokens",
-            sides: [
-                ComparedCluster {
-                    name: "without",
-                    cluster: plain,
-                    protocol: StoreProtocol::Tombolo,
-                },
-                ComparedCluster { name: "TLS and tokens", cluster: secure, protocol },
-            ],
+            sides: [plain, ComparedCluster { name: "TLS and tokens", cluster: secure, protocol }],
             keys: self.items,
             rounds: self.rounds,
             measured: Duration::from_secs(self.seconds),

@@ -82,9 +82,8 @@ impl Options {
         connections: u16,
         is_large_first: bool,
     ) -> anyhow::Result<[[f64; 2]; 2]> {
-        let folder = tempfile::tempdir_in(run.folder())?;
         let regions = ["us-east", "eu-west"];
-        let cluster = BenchCluster::start(&run.binary, folder.path(), &regions, |_| {}).await?;
+        let cluster = BenchCluster::start(&run.site, &regions, |_| {}).await?;
         cluster.define(TABLE_PATH, "set").await?;
         let sizes = [(SMALL, ADDS_PER_SMALL_SET), (LARGE, self.adds)];
         let mut costs = [[0.0; 2]; 2];
@@ -111,23 +110,16 @@ impl Trial {
     /// Returns the CPU time of an add in each role, in µs.
     async fn run(&self, cluster: &BenchCluster) -> anyhow::Result<[f64; 2]> {
         let [writer, peer] = cluster.regions.as_slice() else { bail!("expected two regions") };
-        let settled_cpu = async || {
-            cluster.wait_converged(TIMEOUT).await?;
-            cluster.wait_idle().await?;
-            anyhow::Ok([writer.process.cpu()?, peer.process.cpu()?])
-        };
         self.fill(writer.api).await?;
-        let before = settled_cpu().await?;
-        try_join_all((0..self.connections).map(|nth| self.add(writer.api, nth))).await?;
-        let after = settled_cpu().await?;
+        let writes = try_join_all((0..self.connections).map(|nth| self.add(writer.api, nth)));
+        let costs = cluster.cpu_us_each(self.sets * self.adds_per_set, writes).await?;
         for set in 0..self.sets {
             let item = http::call(peer.api, "GET", &self.path(set), None).await?;
             let found = item["value"].as_array().context("the value is not an array")?.len();
             let expected = usize::try_from(self.elements + self.adds_per_set)?;
             ensure!(found == expected, "the peer has {found} of {expected} elements");
         }
-        let adds = f64::from(self.sets * self.adds_per_set);
-        Ok([0, 1].map(|role| after[role].saturating_sub(before[role]).as_secs_f64() * 1e6 / adds))
+        Ok(costs)
     }
 
     async fn fill(&self, server: SocketAddr) -> anyhow::Result<()> {

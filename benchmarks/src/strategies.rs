@@ -14,7 +14,6 @@ mod many_tables;
 mod picture;
 mod tables;
 
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -63,7 +62,7 @@ impl Benchmark for Options {
         }
         progress("latency and staleness");
         let healthy = {
-            let (cluster, _wan) = start(run, "healthy").await?;
+            let (cluster, _wan) = start(run).await?;
             healthy::measure(&cluster, self.samples).await?
         };
         tables::writes(&healthy).add_to(&mut run.report);
@@ -72,7 +71,7 @@ impl Benchmark for Options {
         let mut outcomes = Vec::new();
         for failure in FailureScenario::ALL {
             progress(failure.title());
-            let (mut cluster, wan) = start(run, &format!("{failure:?}")).await?;
+            let (mut cluster, wan) = start(run).await?;
             let found = Box::pin(failure.measure(&mut cluster, &wan)).await?;
             broken.extend(found.iter().filter_map(|outcome| outcome.broken(failure)));
             if failure == FailureScenario::Home {
@@ -109,9 +108,9 @@ fn failover_goal(outcomes: &[FailureImpact]) -> PerformanceGoal {
     PerformanceGoal::new("home failover, unplanned, s", GoalThreshold::AtMost(5.0), longest)
 }
 
-/// Starts a cluster in the subfolder `name`, with a table for each configuration.
-async fn start(run: &mut BenchRun, name: &str) -> anyhow::Result<(BenchCluster, EmulatedWan)> {
-    let (cluster, wan) = start_empty(run, name).await?;
+/// Starts a cluster with a table for each configuration.
+async fn start(run: &mut BenchRun) -> anyhow::Result<(BenchCluster, EmulatedWan)> {
+    let (cluster, wan) = start_empty(run).await?;
     for configuration in &CONFIGURATIONS {
         let definition = configuration.definition().to_string();
         http::call(cluster.regions[0].api, "PUT", &configuration.path(), Some(&definition)).await?;
@@ -119,12 +118,7 @@ async fn start(run: &mut BenchRun, name: &str) -> anyhow::Result<(BenchCluster, 
     Ok((cluster, wan))
 }
 
-async fn start_empty(
-    run: &mut BenchRun,
-    name: &str,
-) -> anyhow::Result<(BenchCluster, EmulatedWan)> {
+async fn start_empty(run: &mut BenchRun) -> anyhow::Result<(BenchCluster, EmulatedWan)> {
     run.report.surroundings.sample().await?;
-    let folder = run.folder().join(name);
-    fs::create_dir(&folder)?;
-    BenchCluster::start_apart(&run.binary, &folder, &REGIONS, NetworkOptions::default()).await
+    BenchCluster::start_apart(&run.site, &REGIONS, NetworkOptions::default()).await
 }

@@ -7,8 +7,7 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::binary::Binary;
-use crate::cluster::BenchCluster;
-use crate::load::{self, StoreProtocol};
+use crate::load;
 use crate::pair::{ClusterPair, ComparedCluster, REGIONS};
 use crate::report::GoalThreshold;
 use crate::run::{BenchRun, Benchmark};
@@ -29,16 +28,12 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, writes beside those of an earlier binary";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let folders = [tempfile::tempdir_in(run.folder())?, tempfile::tempdir_in(run.folder())?];
-        let side = async |name, binary: &Binary, nth: usize| {
-            let cluster =
-                BenchCluster::start(binary, folders[nth].path(), &REGIONS, |_| {}).await?;
-            anyhow::Ok(ComparedCluster { name, cluster, protocol: StoreProtocol::Tombolo })
-        };
-        let earlier = Binary::find(Some(&self.earlier))?;
+        let mut earlier = run.site.clone();
+        earlier.binary = Binary::find(Some(&self.earlier))?.into();
+        let side = |name, site| ComparedCluster::start(name, site, REGIONS.len());
         let pair = ClusterPair {
             title: "Writes of two binaries",
-            sides: [side("earlier", &earlier, 0).await?, side("this", &run.binary, 1).await?],
+            sides: [side("earlier", &earlier).await?, side("this", &run.site).await?],
             keys: load::KEYS,
             rounds: self.rounds,
             measured: Duration::from_secs(3),

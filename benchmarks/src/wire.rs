@@ -3,12 +3,10 @@
 //! A relay counts the bytes between two regions. Each workload runs with one client, whose writes travel
 //! alone, and with many, whose writes share batches. Heartbeats are measured first and subtracted.
 
-mod peers;
 mod texts;
 mod workload;
 
 use std::cell::Cell;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -17,11 +15,12 @@ use futures_util::future::try_join_all;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
-use crate::binary::Binary;
 use crate::cluster::{BenchCluster, EmulatedWan, NetworkOptions};
 use crate::http::{self, KeepAliveConnection};
+use crate::load;
+use crate::pair::{ClusterPair, ComparedCluster};
 use crate::report::{self, BenchReport, GoalThreshold, ReportTable, per_second, quotient, whole};
-use crate::run::{BenchRun, Benchmark};
+use crate::run::{BenchRun, BenchSite, Benchmark};
 use workload::{GeneratedRequest, RequestGenerator, WireWorkload};
 
 const REGIONS: [&str; 2] = ["us-east", "eu-west"];
@@ -45,25 +44,27 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, bytes between regions, and writes with live peers";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let folder = tempfile::tempdir_in(run.folder())?;
-        self.count(&run.binary, folder.path(), &mut run.report).await?;
+        self.count(&run.site, &mut run.report).await?;
         run.report.surroundings.sample().await?;
-        let folder = tempfile::tempdir_in(run.folder())?;
-        peers::measure(self, &run.binary, folder.path(), &mut run.report).await?;
+        let side = |name, regions| ComparedCluster::start(name, &run.site, regions);
+        let pair = ClusterPair {
+            title: "Writes with live peers",
+            sides: [side("alone", 1).await?, side("two live peers", 3).await?],
+            keys: load::KEYS,
+            rounds: self.rounds,
+            measured: Duration::from_secs(self.seconds),
+        };
+        let ratios = pair.measure(&mut run.report).await?;
+        let name = "PUT/s with two live peers ÷ alone, 64 connections";
+        run.report.add_median_goal(name, GoalThreshold::AtLeast(0.5), &ratios);
         run.report.surroundings.sample().await
     }
 }
 
 impl Options {
     /// Measures the bytes of every workload.
-    async fn count(
-        &self,
-        binary: &Binary,
-        folder: &Path,
-        report: &mut BenchReport,
-    ) -> anyhow::Result<()> {
-        let started =
-            BenchCluster::start_apart(binary, folder, &REGIONS, NetworkOptions::default());
+    async fn count(&self, site: &BenchSite, report: &mut BenchReport) -> anyhow::Result<()> {
+        let started = BenchCluster::start_apart(site, &REGIONS, NetworkOptions::default());
         let (cluster, wan) = started.await?;
         for workload in WireWorkload::ALL {
             cluster.define(workload.table(), workload.data_type()).await?;

@@ -65,7 +65,7 @@ impl Benchmark for Options {
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let Self { items, regions, connections, seconds, warm_up_seconds, rounds, .. } = *self;
         let names = &PLACES[..usize::try_from(regions)?];
-        let cluster = BenchCluster::start(&run.binary, run.folder(), names, |_| {}).await?;
+        let cluster = BenchCluster::start(&run.site, names, |_| {}).await?;
         let servers: Vec<_> = cluster.regions.iter().map(|region| region.api).collect();
         let mut driver = YcsbDriver::new(&servers, StoreProtocol::Tombolo, items, connections);
         driver.popularity = self.popularity;

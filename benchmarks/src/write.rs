@@ -18,9 +18,7 @@ use crate::cluster::BenchCluster;
 use crate::disk::SyncProbe;
 use crate::floor::{Floor, ResponseSizes};
 use crate::http::{self, KeepAliveConnection};
-use crate::load::{
-    self, BenchLoad, KeyNumber, LoadLength, RequestKind, StoreClient, StoreProtocol,
-};
+use crate::load::{self, BenchLoad, KeyNumber, LoadLength, RequestKind, StoreProtocol};
 use crate::loopback::EchoProbe;
 use crate::report::{self, Percentiles};
 use crate::run::{BenchRun, Benchmark};
@@ -78,15 +76,14 @@ impl Benchmark for Options {
 impl Options {
     /// Runs all rounds. Results from before an error are kept.
     async fn compare(&self, run: &mut BenchRun, all: &mut [FloorComparison]) -> anyhow::Result<()> {
-        let mut cluster =
-            BenchCluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
+        let mut cluster = BenchCluster::start(&run.site, &["us-east"], |_| {}).await?;
         let region = &mut cluster.regions[0];
         let protocol = StoreProtocol::Tombolo;
         report::progress("filling the table");
         let mut load = BenchLoad::fill(region.api, load::KEYS);
         load.run().await?;
-        let floor = Floor::start(run.folder(), response_sizes(region.api).await?).await?;
-        let mut disk = SyncProbe::create(&run.folder().join("sync.probe"))?;
+        let floor = Floor::start(run.site.folder(), response_sizes(region.api).await?).await?;
+        let mut disk = SyncProbe::create(&run.site.folder().join("sync.probe"))?;
         let mut loopback = EchoProbe::start()?;
         let mut written = Vec::new();
         region.process.wait_idle().await?;
@@ -114,7 +111,7 @@ impl Options {
                     probe()?;
                     if load.work == RequestKind::Put {
                         written.clone_from(&trial.written);
-                        StoreClient::open(region.api, &protocol).await?.read_back(&written).await?;
+                        protocol.read_back(region.api, &written).await?;
                     }
                     Ok(trial)
                 });
@@ -125,8 +122,7 @@ impl Options {
             }
         }
         region.crash_and_start().await.context("after a SIGKILL")?;
-        let mut reader = StoreClient::open(region.api, &protocol).await?;
-        reader.read_back(&written).await.context("after a SIGKILL")
+        protocol.read_back(region.api, &written).await.context("after a SIGKILL")
     }
 }
 

@@ -18,8 +18,7 @@ const COLLECTION_TIMEOUT: Duration = Duration::from_mins(30);
 
 pub(super) async fn measure(run: &mut BenchRun, items: u32) -> anyhow::Result<()> {
     report::progress(&format!("expiry: writing {items} items"));
-    let folder = tempfile::tempdir_in(run.folder())?;
-    let cluster = BenchCluster::start(&run.binary, folder.path(), &REGIONS[..1], |settings| {
+    let cluster = BenchCluster::start(&run.site, &REGIONS[..1], |settings| {
         settings.items.removals_forgotten_every = Duration::from_hours(24);
         settings.changes.bytes_max = Some(0);
     });
@@ -30,9 +29,7 @@ pub(super) async fn measure(run: &mut BenchRun, items: u32) -> anyhow::Result<()
     let full = settled_bytes(region).await?;
 
     report::progress("expiry: collecting");
-    region.change_settings(|settings| {
-        settings.items.removals_forgotten_every = Duration::from_secs(1);
-    })?;
+    region.settings.items.removals_forgotten_every = Duration::from_secs(1);
     region.crash_and_start().await?;
     let began = Instant::now();
     let is_done =

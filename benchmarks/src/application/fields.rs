@@ -8,7 +8,7 @@ use anyhow::{bail, ensure};
 use futures_util::future::try_join_all;
 use serde_json::{Map, json};
 
-use super::{TIMEOUT, define};
+use super::define;
 use crate::cluster::BenchCluster;
 use crate::http::{self, KeepAliveConnection};
 use crate::pair::REGIONS;
@@ -23,9 +23,7 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<(
     let mut costs = Vec::new();
     for round in 0..rounds {
         report::progress(&format!("fields, round {} of {rounds}", round + 1));
-        let folder = tempfile::tempdir_in(run.folder())?;
-        let cluster =
-            BenchCluster::start(&run.binary, folder.path(), &REGIONS[..2], |_| {}).await?;
+        let cluster = BenchCluster::start(&run.site, &REGIONS[..2], |_| {}).await?;
         define(cluster.regions[0].api, "documents", &json!({ "type": "document" })).await?;
         let mut by_size = [[0.0; 2]; 2];
         for nth in if round % 2 == 0 { [0, 1] } else { [1, 0] } {
@@ -53,23 +51,15 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<(
 /// Returns the CPU time of an update in the writer and in the peer, in µs.
 async fn trial(cluster: &BenchCluster, fields: u32) -> anyhow::Result<[f64; 2]> {
     let [writer, peer] = cluster.regions.as_slice() else { bail!("expected two regions") };
-    let settled_cpu = async || {
-        cluster.wait_converged(TIMEOUT).await?;
-        cluster.wait_idle().await?;
-        anyhow::Ok([writer.process.cpu()?, peer.process.cpu()?])
-    };
     let path = format!("/v1/tables/documents/items/{fields}");
     let mut document: Map<_, _> = (0..fields).map(|nth| (format!("f{nth}"), json!(-1))).collect();
     http::call(writer.api, "PUT", &path, Some(&json!(document).to_string())).await?;
-    let before = settled_cpu().await?;
-    try_join_all((0..CONNECTIONS).map(|nth| update(writer.api, &path, fields, nth))).await?;
-    let after = settled_cpu().await?;
+    let writes = try_join_all((0..CONNECTIONS).map(|nth| update(writer.api, &path, fields, nth)));
+    let costs = cluster.cpu_us_each(UPDATES, writes).await?;
     document.extend((0..UPDATES).map(|update| (format!("f{}", update % fields), json!(update))));
     let item = http::call(peer.api, "GET", &path, None).await?;
     ensure!(item["value"] == json!(document), "the peer lacks an update");
-    Ok([0, 1].map(|role| {
-        after[role].saturating_sub(before[role]).as_secs_f64() * 1e6 / f64::from(UPDATES)
-    }))
+    Ok(costs)
 }
 
 /// Makes the updates of connection `nth`. No other connection writes its fields.

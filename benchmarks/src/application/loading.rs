@@ -1,7 +1,6 @@
 //! This part times `tombolo put --from`, from the command's start to its end.
 
 use std::fmt::Write as _;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
@@ -11,7 +10,6 @@ use tokio::time::Instant;
 
 use super::{TIMEOUT, define, key, value};
 use crate::cluster::{BenchCluster, NetworkOptions};
-use crate::http;
 use crate::pair::REGIONS;
 use crate::report::{self, GoalThreshold, ReportTable, median, per_second};
 use crate::run::BenchRun;
@@ -24,17 +22,13 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<(
     let mut distant = Vec::new();
     for round in 1..=rounds {
         report::progress(&format!("loading, round {round} of {rounds}"));
-        let folder = tempfile::tempdir_in(run.folder())?;
-        let cluster =
-            BenchCluster::start(&run.binary, folder.path(), &REGIONS[..1], |_| {}).await?;
+        let cluster = BenchCluster::start(&run.site, &REGIONS[..1], |_| {}).await?;
         define(cluster.regions[0].api, "rows", &json!({ "type": "register" })).await?;
-        local.push(load(run, &cluster, cluster.regions[0].api, LOCAL_ROWS).await?);
+        local.push(load(run, &cluster, LOCAL_ROWS).await?);
         drop(cluster);
 
-        let folder = tempfile::tempdir_in(run.folder())?;
         let network = NetworkOptions::default();
-        let (cluster, _wan) =
-            BenchCluster::start_apart(&run.binary, folder.path(), &REGIONS, network).await?;
+        let (cluster, _wan) = BenchCluster::start_apart(&run.site, &REGIONS, network).await?;
         let strategy =
             json!({ "mode": "leader_follower", "home": REGIONS[1], "acks": "semi_sync" });
         define(
@@ -43,7 +37,7 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<(
             &json!({ "type": "register", "strategy": strategy }),
         )
         .await?;
-        distant.push(load(run, &cluster, cluster.regions[0].api, DISTANT_ROWS).await?);
+        distant.push(load(run, &cluster, DISTANT_ROWS).await?);
     }
     let mut table = ReportTable::new("put --from", [("rows/s", 0)]);
     for (name, goal, rates) in
@@ -64,17 +58,13 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<(
     Ok(())
 }
 
-/// Loads a file through `server`, and checks that every region has all rows. Returns the rows per second.
-async fn load(
-    run: &BenchRun,
-    cluster: &BenchCluster,
-    server: SocketAddr,
-    rows: u32,
-) -> anyhow::Result<f64> {
-    let file = run.folder().join("rows.jsonl");
+/// Loads a file through the first region, and checks that every region has all rows. Returns the rows per second.
+async fn load(run: &BenchRun, cluster: &BenchCluster, rows: u32) -> anyhow::Result<f64> {
+    let region = &cluster.regions[0];
+    let file = run.site.folder().join("rows.jsonl");
     write_rows(&file, rows)?;
-    let mut command = Command::new(&run.binary.path);
-    command.args(["put", "rows", "--url", &server.to_string(), "--from"]).arg(&file);
+    let mut command = Command::new(&run.site.binary.path);
+    command.args(["put", "rows", "--url", &region.api.to_string(), "--from"]).arg(&file);
     let began = Instant::now();
     let output = tokio::task::spawn_blocking(move || command.output()).await??;
     let rate = per_second(rows.into(), began.elapsed());
@@ -83,7 +73,7 @@ async fn load(
     }
     cluster.wait_converged(TIMEOUT).await?;
     cluster.check_digests().await?;
-    let digest = http::call(cluster.regions[0].admin, "GET", "/v1/digests", None).await?;
+    let digest = region.get("/v1/digests").await?;
     ensure!(digest["items"] == rows, "expected {rows} items: {digest}");
     Ok(rate)
 }

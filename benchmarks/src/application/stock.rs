@@ -16,7 +16,7 @@ use crate::cluster::{BenchCluster, NetworkOptions};
 use crate::http::{self, KeepAliveConnection};
 use crate::load;
 use crate::pair::REGIONS;
-use crate::report::{self, GoalThreshold, Percentiles, ReportTable, median, per_second};
+use crate::report::{GoalThreshold, Percentiles, ReportTable, median, per_second};
 use crate::run::BenchRun;
 
 /// The baseline, and then the type that is compared with it. Each names its table.
@@ -27,17 +27,11 @@ const STOCK: u64 = 1_000_000_000;
 const MEASURED: Duration = Duration::from_secs(3);
 
 pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<()> {
-    let folder = tempfile::tempdir_in(run.folder())?;
     let network = NetworkOptions::default();
-    let (cluster, _wan) =
-        BenchCluster::start_apart(&run.binary, folder.path(), &REGIONS, network).await?;
+    let (cluster, _wan) = BenchCluster::start_apart(&run.site, &REGIONS, network).await?;
     prepare(&cluster).await?;
-    let mut results = Vec::new();
-    for round in 1..=rounds {
-        report::progress(&format!("stock, round {round} of {rounds}"));
-        let sides = async |side: usize| trial(&cluster, TYPES[side]).await;
-        results.push(run.report.surroundings.round(round, TYPES.len(), sides).await?);
-    }
+    let turn = async |side: usize| trial(&cluster, TYPES[side]).await;
+    let results = run.report.surroundings.rounds("stock", rounds, TYPES.len(), turn).await?;
     cluster.check_digests().await?;
     for region in &cluster.regions {
         let borrowed = region.metric("tombolo_borrow_rounds_total").await?;

@@ -17,7 +17,7 @@ use crate::cluster::BenchCluster;
 use crate::http::{self, KeepAliveConnection};
 use crate::load;
 use crate::pair::REGIONS;
-use crate::report::{self, GoalThreshold, Percentiles, ReportTable, median};
+use crate::report::{GoalThreshold, Percentiles, ReportTable, median};
 use crate::run::BenchRun;
 
 const STREAMS: usize = 1_000;
@@ -32,19 +32,12 @@ const SIDES: [(&str, f64); 2] = [("1,000 streams", 20.0), ("1,000 filtered strea
 pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<()> {
     let files = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files })?;
-    let parent = run.folder().to_owned();
-    let mut delays = Vec::new();
-    for round in 1..=rounds {
-        report::progress(&format!("streams, round {round} of {rounds}"));
-        let turn = async |side| {
-            let folder = tempfile::tempdir_in(&parent)?;
-            let cluster =
-                BenchCluster::start(&run.binary, folder.path(), &REGIONS[..1], |_| {}).await?;
-            let trial = timeout(TIMEOUT, trial(cluster.regions[0].api, side == 1)).await;
-            trial.context("a stream has missed an entry")?
-        };
-        delays.push(run.report.surroundings.round(round, SIDES.len(), turn).await?);
-    }
+    let turn = async |side| {
+        let cluster = BenchCluster::start(&run.site, &REGIONS[..1], |_| {}).await?;
+        let trial = timeout(TIMEOUT, trial(cluster.regions[0].api, side == 1)).await;
+        trial.context("a stream has missed an entry")?
+    };
+    let delays = run.report.surroundings.rounds("streams", rounds, SIDES.len(), turn).await?;
     let mut table =
         ReportTable::new("from a write's request to its entry", [("p50 ms", 2), ("p99 ms", 2)]);
     for (side, (name, goal_ms)) in SIDES.into_iter().enumerate() {

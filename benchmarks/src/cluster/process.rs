@@ -13,6 +13,7 @@ use tombolo_harness::Process;
 
 use super::{POLL_INTERVAL, tree};
 use crate::http;
+use crate::run::BenchSite;
 
 /// The timeout for a server's first response.
 const START_TIMEOUT: Duration = Duration::from_mins(1);
@@ -30,12 +31,14 @@ const LOG_TAIL_BYTES: usize = 4 << 10;
 pub(crate) struct ServerProcess {
     name: String,
     process: Process,
+    /// Keeps the folder of a region.
+    pub(super) site: Option<BenchSite>,
 }
 
 impl ServerProcess {
     /// Starts `command` and appends its output to the file `log`.
     pub(crate) fn start(name: &str, command: &mut Command, log: &Path) -> Self {
-        Self { name: name.to_owned(), process: Process::start_logged(command, log) }
+        Self { name: name.to_owned(), process: Process::start_logged(command, log), site: None }
     }
 
     /// Waits until a GET of `path` returns 2xx. Fails with the log if the process exits or times out.

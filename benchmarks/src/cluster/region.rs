@@ -2,22 +2,22 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use serde::Deserialize;
+use serde_json::Value;
 use tokio::time::Instant;
 use tombolo_harness::settings::listeners;
 use tombolo_harness::{
     ProcessSession, Tether, free_address, metric_in, serve_command, without_settings,
 };
-use tombolo_settings::LogLevel;
-use tombolo_settings::Settings;
+use tombolo_settings::{LogLevel, Settings};
 
 use super::{POLL_INTERVAL, ReportedVector, ServerProcess, poll};
-use crate::binary::Binary;
 use crate::http::{self, ClientCredentials, KeepAliveConnection};
+use crate::run::BenchSite;
 
 const MATERIALIZE_TIMEOUT: Duration = Duration::from_mins(10);
 
@@ -31,10 +31,9 @@ pub(crate) struct BenchRegion {
     pub(crate) data_dir: PathBuf,
     /// The credentials for calls that set it up and observe it.
     pub(super) credentials: ClientCredentials,
-    name: String,
-    binary: PathBuf,
-    settings: Settings,
-    settings_file: PathBuf,
+    site: BenchSite,
+    /// The settings of its next start.
+    pub(crate) settings: Settings,
     session: ProcessSession,
 }
 
@@ -48,54 +47,36 @@ pub(crate) struct ReportedLink {
     pub(crate) inbound_lag_ms: Option<f64>,
     /// The circuit breakers of all paths. Older releases report none.
     #[serde(default)]
-    pub(crate) breakers: Vec<serde_json::Value>,
-}
-
-#[derive(Deserialize)]
-struct ReportedLinks {
-    links: Vec<ReportedLink>,
-}
-
-#[derive(Deserialize)]
-struct VectorBody {
-    version_vector: ReportedVector,
+    pub(crate) breakers: Vec<Value>,
 }
 
 impl BenchRegion {
-    /// Writes the settings into `folder` and starts the process.
+    /// Writes the settings into the site's folder and starts the process.
     pub(super) fn start(
-        binary: &Binary,
-        folder: &Path,
+        site: &BenchSite,
         mut settings: Settings,
         session: ProcessSession,
     ) -> anyhow::Result<Self> {
         settings.log.level = LogLevel::Warn;
-        let name = settings.region.name.as_str().to_owned();
-        let settings_file = folder.join(format!("{name}.toml"));
-        fs::write(&settings_file, without_defaults(&settings)?)
-            .with_context(|| format!("cannot write {}", settings_file.display()))?;
-        let process = serve(&name, &binary.path, &settings_file, session);
         Ok(Self {
             api: settings.listen.api,
             admin: settings.listen.admin,
-            process,
+            process: serve(site, &settings, session)?,
             data_dir: settings.region.data_dir.clone(),
             credentials: ClientCredentials::default(),
-            name,
-            binary: binary.path.clone(),
+            site: site.clone(),
             settings,
-            settings_file,
             session,
         })
     }
 
-    /// Starts another node of this region in the new `folder`, and waits until it is ready.
-    pub(crate) async fn start_node(&self, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
-        fs::create_dir(folder)?;
+    /// Starts another node of this region, and waits until it is ready.
+    pub(crate) async fn start_node(&self, site: &BenchSite) -> anyhow::Result<Self> {
+        let site = &site.nested()?;
         let mut settings = self.settings.clone();
         settings.listen = listeners(free_address);
-        settings.region.data_dir = folder.join(&self.name);
-        let mut node = Self::start(binary, folder, settings, self.session)?;
+        settings.region.data_dir = site.folder().join(self.name());
+        let mut node = Self::start(site, settings, self.session)?;
         node.wait_ready().await?;
         Ok(node)
     }
@@ -104,12 +85,6 @@ impl BenchRegion {
         let probe =
             async || http::call_as(&self.credentials, self.api, "GET", "/readyz", None).await;
         self.process.wait_answer(async || probe().await.map(drop)).await
-    }
-
-    /// Changes the settings of the next start.
-    pub(crate) fn change_settings(&mut self, change: impl Fn(&mut Settings)) -> anyhow::Result<()> {
-        change(&mut self.settings);
-        Ok(fs::write(&self.settings_file, without_defaults(&self.settings)?)?)
     }
 
     /// Kills the region and restarts it on the same data.
@@ -121,25 +96,29 @@ impl BenchRegion {
     /// Restarts a killed region on the same data. Returns the time until it is ready.
     pub(crate) async fn restart(&mut self) -> anyhow::Result<Duration> {
         let started = Instant::now();
-        self.start_again();
+        self.start_again()?;
         self.wait_ready().await?;
         Ok(started.elapsed())
     }
 
     /// Starts a killed region, and does not wait for it.
-    pub(crate) fn start_again(&mut self) {
-        self.process = serve(&self.name, &self.binary, &self.settings_file, self.session);
+    pub(crate) fn start_again(&mut self) -> anyhow::Result<()> {
+        self.process = serve(&self.site, &self.settings, self.session)?;
+        Ok(())
     }
 
     pub(crate) fn name(&self) -> &str {
-        &self.name
+        self.settings.region.name.as_str()
+    }
+
+    /// Calls the admin listener.
+    pub(crate) async fn get(&self, path: &str) -> anyhow::Result<Value> {
+        http::call_as(&self.credentials, self.admin, "GET", path, None).await
     }
 
     pub(crate) async fn vector(&self) -> anyhow::Result<ReportedVector> {
         let body = http::call_as(&self.credentials, self.api, "GET", "/v1/region", None).await?;
-        let body: VectorBody =
-            serde_json::from_value(body).context("the response has no version vector")?;
-        Ok(body.version_vector)
+        ReportedVector::deserialize(&body["version_vector"]).context("no version vector")
     }
 
     /// Fetches one metric by its name and labels, spelled as in `/metrics`.
@@ -149,7 +128,8 @@ impl BenchRegion {
 
     /// Finds one metric among those that were fetched.
     pub(crate) fn metric_in(&self, metrics: &str, series: &str) -> anyhow::Result<u64> {
-        metric_in(series, metrics).with_context(|| format!("{} has no metric {series}", self.name))
+        metric_in(series, metrics)
+            .with_context(|| format!("{} has no metric {series}", self.name()))
     }
 
     /// Fetches all metrics in the Prometheus text format.
@@ -172,20 +152,17 @@ impl BenchRegion {
     pub(crate) async fn wait_flushed(&self) -> anyhow::Result<()> {
         let is_flushed = async || Ok(self.metric("tombolo_overlay_layers").await? <= 1);
         let flushed = poll(POLL_INTERVAL, MATERIALIZE_TIMEOUT, is_flushed).await;
-        flushed.with_context(|| format!("{} did not flush its write buffers", self.name))
+        flushed.with_context(|| format!("{} did not flush its write buffers", self.name()))
     }
 
     pub(crate) async fn links(&self) -> anyhow::Result<Vec<ReportedLink>> {
-        let body = http::call_as(&self.credentials, self.admin, "GET", "/v1/links", None).await?;
-        let body: ReportedLinks =
-            serde_json::from_value(body).context("the response lists no links")?;
-        Ok(body.links)
+        Vec::deserialize(&self.get("/v1/links").await?["links"]).context("no list of links")
     }
 
     pub(crate) async fn link(&self, peer: &str) -> anyhow::Result<ReportedLink> {
         let links = self.links().await?;
         let link = links.into_iter().find(|link| link.peer == peer);
-        link.with_context(|| format!("{} has no link to {peer}", self.name))
+        link.with_context(|| format!("{} has no link to {peer}", self.name()))
     }
 }
 
@@ -206,14 +183,18 @@ fn without_defaults(settings: &Settings) -> anyhow::Result<String> {
 
 /// Starts a region, with its log beside its settings.
 fn serve(
-    name: &str,
-    binary: &Path,
-    settings_file: &Path,
+    site: &BenchSite,
+    settings: &Settings,
     session: ProcessSession,
-) -> ServerProcess {
-    let binary = without_settings(Tether::kill(session).command(binary));
-    let log = settings_file.with_extension("log");
-    ServerProcess::start(name, &mut serve_command(binary, settings_file), &log)
+) -> anyhow::Result<ServerProcess> {
+    let name = settings.region.name.as_str();
+    let file = site.folder().join(format!("{name}.toml"));
+    fs::write(&file, without_defaults(settings)?).context("cannot write the settings")?;
+    let binary = without_settings(Tether::kill(session).command(&site.binary.path));
+    let log = file.with_extension("log");
+    let mut process = ServerProcess::start(name, &mut serve_command(binary, &file), &log);
+    process.site = Some(site.clone());
+    Ok(process)
 }
 
 #[cfg(test)]

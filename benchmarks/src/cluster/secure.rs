@@ -1,33 +1,31 @@
 //! Starts regions that require tokens, with or without TLS. The binary's own commands make the credentials.
 
 use std::net::TcpListener;
-use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
 use tombolo_harness::settings::cluster_settings;
 use tombolo_harness::{ProcessSession, free_address, loopback};
-use tombolo_settings::Settings;
-use tombolo_settings::{TlsMode, TlsSettings};
+use tombolo_settings::{Settings, TlsMode, TlsSettings};
 
 use super::{BenchCluster, BenchRegion};
-use crate::binary::Binary;
 use crate::http::{self, ClientCredentials};
 use crate::load;
+use crate::run::BenchSite;
 
 impl BenchCluster {
     /// Does what [`Self::start`] does, with TLS and tokens. Also returns the credentials of an application.
     pub(crate) async fn start_secure(
-        binary: &Binary,
-        folder: &Path,
+        site: &BenchSite,
         names: &[&str],
     ) -> anyhow::Result<(Self, ClientCredentials)> {
-        let tombolo = |arguments: &[&str]| output_of(binary, folder, arguments);
+        let site = &site.nested()?;
+        let tombolo = |arguments: &[&str]| output_of(site, arguments);
         tombolo(&["certs", "init"])?;
-        let file = |name: &str| folder.join("certs").join(name);
+        let file = |name: &str| site.folder().join("certs").join(name);
         let anonymous = ClientCredentials::trusting(&file("ca.pem"));
-        let all = cluster_settings(names, folder, free_address);
+        let all = cluster_settings(names, site.folder(), free_address);
         let mut regions = Vec::new();
         for (name, mut settings) in names.iter().zip(all) {
             tombolo(&["certs", "issue", name])?;
@@ -41,10 +39,10 @@ impl BenchCluster {
                 key_file: Some(file(&format!("{name}.key"))),
                 ..TlsSettings::default()
             };
-            regions.push(BenchRegion::start(binary, folder, settings, ProcessSession::Shared)?);
+            regions.push(BenchRegion::start(site, settings, ProcessSession::Shared)?);
         }
         let admin = regions.first().context("the cluster has no regions")?.admin;
-        let (cluster, token) = Self::sign_in(binary, folder, regions, &anonymous).await?;
+        let (cluster, token) = Self::sign_in(site, regions, &anonymous).await?;
         let operator = anonymous.with_token(&token);
         cluster.define(load::TABLE_PATH, "register").await?;
         // Without `read`, answers would lack the value, and be cheaper than those without a token.
@@ -58,8 +56,7 @@ impl BenchCluster {
     ///
     /// The regions listen on the ports after `base_port`, so that no connection takes the port of one that is down.
     pub(crate) async fn start_with_tokens(
-        binary: &Binary,
-        folder: &Path,
+        site: &BenchSite,
         names: &[&str],
         base_port: u16,
         adjust: impl Fn(&mut Settings),
@@ -69,7 +66,7 @@ impl BenchCluster {
                 .with_context(|| format!("cannot listen on port {port}"))?;
         }
         let mut port = base_port;
-        let all = cluster_settings(names, folder, || {
+        let all = cluster_settings(names, site.folder(), || {
             port += 1;
             loopback(port)
         });
@@ -77,15 +74,14 @@ impl BenchCluster {
         for mut settings in all {
             settings.security.tokens = true;
             adjust(&mut settings);
-            regions.push(BenchRegion::start(binary, folder, settings, ProcessSession::Shared)?);
+            regions.push(BenchRegion::start(site, settings, ProcessSession::Shared)?);
         }
-        Self::sign_in(binary, folder, regions, &ClientCredentials::default()).await
+        Self::sign_in(site, regions, &ClientCredentials::default()).await
     }
 
     /// Waits until the regions are linked and know an operator's token, which it returns.
     async fn sign_in(
-        binary: &Binary,
-        folder: &Path,
+        site: &BenchSite,
         mut regions: Vec<BenchRegion>,
         anonymous: &ClientCredentials,
     ) -> anyhow::Result<(Self, String)> {
@@ -95,7 +91,7 @@ impl BenchCluster {
         }
         let first = regions.first().context("the cluster has no regions")?;
         let config = format!("{}.toml", first.name());
-        let token = output_of(binary, folder, &["tokens", "recover", "--config", &config])?;
+        let token = output_of(site, &["tokens", "recover", "--config", &config])?;
         let operator = anonymous.with_token(token.trim());
         for region in &mut regions {
             region.credentials = operator.clone();
@@ -110,10 +106,10 @@ impl BenchCluster {
     }
 }
 
-/// Runs a command of the binary in `folder`, without settings from the environment.
-fn output_of(binary: &Binary, folder: &Path, arguments: &[&str]) -> anyhow::Result<String> {
-    let output =
-        Command::new(&binary.path).args(arguments).current_dir(folder).env_clear().output()?;
+/// Runs a command of the binary in its folder, without settings from the environment.
+fn output_of(site: &BenchSite, arguments: &[&str]) -> anyhow::Result<String> {
+    let mut command = Command::new(&site.binary.path);
+    let output = command.args(arguments).current_dir(site.folder()).env_clear().output()?;
     let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "`tombolo {}` failed: {errors}", arguments.join(" "));
     Ok(String::from_utf8(output.stdout)?)

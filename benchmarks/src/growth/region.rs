@@ -30,15 +30,13 @@ pub(crate) struct GrowingRegion {
 impl GrowingRegion {
     pub(super) async fn start(run: &BenchRun, name: &str) -> anyhow::Result<Self> {
         // The goal for disk use leaves out the journal that is kept for the change feed.
-        let has_feed = run.binary.has_feed()?;
-        let names = [name];
-        let cluster = BenchCluster::start(&run.binary, run.folder(), &names, |settings| {
+        let has_feed = run.site.binary.has_feed()?;
+        let region = BenchCluster::start_one(&run.site, name, |settings| {
             if has_feed {
                 settings.changes.bytes_max = Some(0);
             }
         });
-        let region = cluster.await?.regions.pop().context("the cluster has no regions")?;
-        Ok(Self::new(region))
+        Ok(Self::new(region.await?))
     }
 
     /// Takes an empty region.
@@ -53,7 +51,7 @@ impl GrowingRegion {
         let started = Instant::now();
         let rate = |written: u32| per_second((written - before).into(), started.elapsed());
         let connections = (0..FILL_CONNECTIONS).map(|_| async {
-            let mut client = self.client().await?;
+            let mut client = StoreClient::open(self.region.api, &StoreProtocol::Tombolo).await?;
             while next.get() < items {
                 let end = items.min(next.get() + FILL_BATCH_ITEMS);
                 let write = |key| (KeyNumber(key), WriteNumber(key.into()));
@@ -78,7 +76,7 @@ impl GrowingRegion {
         let cpu_before = self.region.process.cpu()?;
         let outcome = self.load(work, length).run().await?;
         let cpu = self.region.process.cpu()?.saturating_sub(cpu_before);
-        self.client().await?.read_back(&outcome.written).await?;
+        self.read_back(&outcome.written).await?;
         Ok(LoadTrial::new(&outcome, cpu))
     }
 
@@ -107,7 +105,7 @@ impl GrowingRegion {
         };
         let (written, ()) = tokio::try_join!(writes, kill)?;
         let took = self.region.restart().await.context("after a SIGKILL")?.as_secs_f64();
-        self.client().await?.read_back(&written).await.context("after a SIGKILL")?;
+        self.read_back(&written).await.context("after a SIGKILL")?;
         self.progress(&format!("ready {took:.2} s after a SIGKILL"));
         Ok(took)
     }
@@ -132,12 +130,15 @@ impl GrowingRegion {
     }
 
     async fn restart_with_bound(&mut self, bytes: usize) -> anyhow::Result<()> {
-        self.region.change_settings(|settings| settings.region.memory_bytes_max = bytes)?;
+        self.region.settings.region.memory_bytes_max = bytes;
         self.region.crash_and_start().await
     }
 
-    pub(crate) async fn client(&self) -> anyhow::Result<StoreClient> {
-        StoreClient::open(self.region.api, &StoreProtocol::Tombolo).await
+    pub(crate) async fn read_back(
+        &self,
+        written: &[(KeyNumber, WriteNumber)],
+    ) -> anyhow::Result<()> {
+        StoreProtocol::Tombolo.read_back(self.region.api, written).await
     }
 
     fn load(&self, work: RequestKind, length: LoadLength) -> BenchLoad {

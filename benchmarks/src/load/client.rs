@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
 use tokio::time::sleep;
@@ -113,22 +113,6 @@ impl StoreClient {
         self.dialect.value(&self.received[..answer.bytes]).map(Some)
     }
 
-    /// Fails unless every write reads back as acknowledged.
-    pub(crate) async fn read_back(
-        &mut self,
-        written: &[(KeyNumber, WriteNumber)],
-    ) -> anyhow::Result<()> {
-        for (key, stamp) in written {
-            let shown = self.value(*key).await?;
-            if shown != Some(parsed_value(*stamp)?) {
-                bail!(
-                    "an acknowledged write is missing: {key} is {shown:?}, {stamp:?} was written"
-                );
-            }
-        }
-        Ok(())
-    }
-
     async fn read(&mut self, key: KeyNumber) -> anyhow::Result<StoreReply> {
         let request = self.dialect.get(key);
         self.stream.send(request).await.context(StoreDisconnected)?;
@@ -159,6 +143,23 @@ impl StoreClient {
     }
 }
 
+impl StoreProtocol {
+    /// Fails unless every write reads back as acknowledged.
+    pub(crate) async fn read_back(
+        &self,
+        server: SocketAddr,
+        written: &[(KeyNumber, WriteNumber)],
+    ) -> anyhow::Result<()> {
+        let mut client = StoreClient::open(server, self).await?;
+        for (key, stamp) in written {
+            let shown = client.value(*key).await?;
+            let is_kept = shown == Some(parsed_value(*stamp)?);
+            ensure!(is_kept, "an acknowledged write is missing: {key} is {shown:?}, not {stamp:?}");
+        }
+        Ok(())
+    }
+}
+
 impl fmt::Debug for StoreClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Client").field("stream", &self.stream).finish_non_exhaustive()
@@ -166,26 +167,32 @@ impl fmt::Debug for StoreClient {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::io::{Read as _, Write as _};
     use std::net::TcpListener;
-    use std::thread;
+    use std::thread::{self, JoinHandle};
 
     use super::*;
 
-    #[tokio::test]
-    async fn answers_are_told_apart_however_they_arrive() {
+    /// Starts a server that sends one of `answers` for each request.
+    pub(crate) fn scripted(answers: &'static [&str]) -> (SocketAddr, JoinHandle<()>) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let server = listener.local_addr().unwrap();
         let serving = thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
-            let mut request = [0; 1 << 10];
-            // The start of the second answer comes with the first.
-            for part in [&b"+OK\r\n$"[..], b"7\r\n{\"n\":1}\r\n", b"$-1\r\n", b"-ERR no\r\n"] {
-                assert!(stream.read(&mut request).unwrap() > 0);
-                stream.write_all(part).unwrap();
+            for answer in answers {
+                assert!(stream.read(&mut [0; 1 << 10]).unwrap() > 0);
+                stream.write_all(answer.as_bytes()).unwrap();
             }
         });
+        (server, serving)
+    }
+
+    #[tokio::test]
+    async fn answers_are_told_apart_however_they_arrive() {
+        // The start of the second answer comes with the first.
+        let (server, serving) =
+            scripted(&["+OK\r\n$", "7\r\n{\"n\":1}\r\n", "$-1\r\n", "-ERR no\r\n"]);
         let mut client = StoreClient::open(server, &StoreProtocol::Redis).await.unwrap();
         client.put(KeyNumber(1), WriteNumber(1)).await.unwrap();
         let value = client.value(KeyNumber(1)).await.unwrap();

@@ -178,13 +178,11 @@ impl KeyShare {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
-    use std::io::{Read as _, Write as _};
-    use std::net::TcpListener;
-    use std::thread;
     use std::time::Duration;
 
     use tokio::task::LocalSet;
 
+    use super::super::client::tests::scripted;
     use super::super::{KEYS, StoreProtocol};
     use super::*;
 
@@ -229,25 +227,9 @@ mod tests {
     async fn only_an_until_killed_load_tolerates_a_disconnect() {
         let until_killed = LoadLength::UntilKilled { after: Duration::ZERO };
         for (length, is_expected) in [(until_killed, true), (LoadLength::Requests(9), false)] {
-            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-            let server = listener.local_addr().unwrap();
-            let serving = thread::spawn(move || {
-                let (mut stream, _) = listener.accept().unwrap();
-                let mut request = [0; 1 << 10];
-                for answer in ["+OK\r\n", "+OK\r\n", ""] {
-                    assert!(stream.read(&mut request).unwrap() > 0);
-                    stream.write_all(answer.as_bytes()).unwrap();
-                }
-            });
+            let (server, serving) = scripted(&["+OK\r\n", "+OK\r\n", ""]);
             // With two items, the unanswered write goes to the first item again.
-            let load = BenchLoad {
-                server,
-                connections: 1,
-                keys: 2,
-                trial: 0,
-                work: RequestKind::Fill,
-                length,
-            };
+            let load = BenchLoad { connections: 1, length, ..BenchLoad::fill(server, 2) };
             let ended = LocalSet::new().run_until(load.run_in(&StoreProtocol::Redis)).await;
             serving.join().unwrap();
             match ended {

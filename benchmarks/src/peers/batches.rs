@@ -6,8 +6,8 @@ use serde::Serialize;
 use super::installed::StorePrograms;
 use super::redis::{self, FsyncPolicy};
 use super::tombolo;
-use crate::load::{BenchLoad, KEYS, LoadLength, RequestKind, StoreClient};
-use crate::report::{self, GoalThreshold, ReportTable, median};
+use crate::load::{BenchLoad, KEYS, LoadLength, RequestKind};
+use crate::report::{GoalThreshold, ReportTable, median};
 use crate::run::{BenchRun, Benchmark};
 
 const PIPELINED: u32 = 16;
@@ -31,9 +31,8 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo and Redis, many durable writes in a request";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let ours = tombolo::alone(&run.binary, run.folder()).await?;
-        let redis =
-            redis::alone(&StorePrograms::fetch()?, run.folder(), FsyncPolicy::Always).await?;
+        let ours = tombolo::alone(&run.site).await?;
+        let redis = redis::alone(&StorePrograms::fetch(&run.site)?, FsyncPolicy::Always).await?;
         run.report.surroundings.sample().await?;
         let mut table = ReportTable::new("items/s", [("Tombolo", 0), ("Redis", 0)]);
         let length = LoadLength::seconds(0, self.seconds);
@@ -47,8 +46,7 @@ impl Benchmark for Options {
                 let load = BenchLoad { server, connections: 64, keys: KEYS, trial, work, length };
                 let writes = async {
                     let outcome = load.run_in(&store.protocol).await?;
-                    let mut reader = StoreClient::open(server, &store.protocol).await?;
-                    reader.read_back(&outcome.written).await?;
+                    store.protocol.read_back(server, &outcome.written).await?;
                     Ok(outcome.per_second() * f64::from(items))
                 };
                 store.turn(writes).await
@@ -57,12 +55,7 @@ impl Benchmark for Options {
             turn(0).await?;
             turn(1).await?;
             let name = format!("batches of {entries}");
-            let mut rounds = Vec::new();
-            for round in 1..=self.rounds {
-                let rates = run.report.surroundings.round(round, 2, &mut turn).await?;
-                report::progress(&format!("{name}, round {round}: {rates:.0?} items/s"));
-                rounds.push(rates);
-            }
+            let rounds = run.report.surroundings.rounds(&name, self.rounds, 2, turn).await?;
             table.push(&name, [0, 1].map(|side| median(rounds.iter().map(|rates| rates[side]))));
             let ratios: Vec<_> = rounds.iter().map(|rates| rates[0] / rates[1]).collect();
             let goal = format!("{name}: items/s ÷ Redis with {PIPELINED} pipelined SETs");

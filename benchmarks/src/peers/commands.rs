@@ -13,7 +13,7 @@ use super::installed::StorePrograms;
 use super::redis::FsyncPolicy;
 use super::running::RunningStore;
 use super::tombolo;
-use crate::report::{self, GoalThreshold, ReportTable, median};
+use crate::report::{GoalThreshold, ReportTable, median};
 use crate::run::{BenchRun, Benchmark};
 
 const KEYS: u64 = 100_000;
@@ -46,9 +46,9 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo and Redis, by redis-benchmark";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let programs = &StorePrograms::fetch()?;
-        let ours = tombolo::as_redis(&run.binary, run.folder()).await?;
-        let redis = super::redis::alone(programs, run.folder(), FsyncPolicy::Always).await?;
+        let programs = &StorePrograms::fetch(&run.site)?;
+        let ours = tombolo::as_redis(&run.site).await?;
+        let redis = super::redis::alone(programs, FsyncPolicy::Always).await?;
         let sides = [&ours, &redis];
         for store in sides {
             store.turn(async { fill(store.server, "MSET", "key:# xxx", KEYS) }).await?;
@@ -107,12 +107,7 @@ impl Options {
         };
         turn(0).await?;
         turn(1).await?;
-        let mut rounds = Vec::new();
-        for round in 1..=self.rounds {
-            let rates = run.report.surroundings.round(round, 2, &mut turn).await?;
-            report::progress(&format!("{arguments}, round {round}: {rates:.0?} commands/s"));
-            rounds.push(rates);
-        }
+        let rounds = run.report.surroundings.rounds(arguments, self.rounds, 2, turn).await?;
         let rates = [0, 1].map(|side| median(rounds.iter().map(|rates| rates[side])));
         let ratios = rounds.iter().map(|rates| rates[0] / rates[1]).collect();
         Ok(PairedRates { rates, ratios, sent })

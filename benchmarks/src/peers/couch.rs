@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
@@ -28,23 +27,15 @@ pub(super) fn version() -> anyhow::Result<String> {
 }
 
 /// Starts one preloaded server.
-pub(super) async fn alone(
-    installed: &StorePrograms,
-    folder: &Path,
-) -> anyhow::Result<RunningStore> {
-    let (server, process) = start(installed, &folder.join("couch"), ProcessSession::Own).await?;
-    let protocol = StoreProtocol::Couch(fill(server).await?);
-    Ok(RunningStore { server, protocol, processes: vec![process], replica: None })
+pub(super) async fn alone(installed: &StorePrograms) -> anyhow::Result<RunningStore> {
+    let (server, process) = start(installed, ProcessSession::Own).await?;
+    Ok(RunningStore::new(server, StoreProtocol::Couch(fill(server).await?), process))
 }
 
 /// Starts a preloaded server and a continuous replica.
-pub(super) async fn replicated(
-    installed: &StorePrograms,
-    folder: &Path,
-) -> anyhow::Result<RunningStore> {
-    let (server, source) = start(installed, &folder.join("source"), ProcessSession::Shared).await?;
-    let (replica, target) =
-        start(installed, &folder.join("target"), ProcessSession::Shared).await?;
+pub(super) async fn replicated(installed: &StorePrograms) -> anyhow::Result<RunningStore> {
+    let (server, source) = start(installed, ProcessSession::Shared).await?;
+    let (replica, target) = start(installed, ProcessSession::Shared).await?;
     let protocol = StoreProtocol::Couch(fill(server).await?);
     let relay = CountingRelay::start(&[("source", server)])?;
     let replication = json!({
@@ -53,20 +44,15 @@ pub(super) async fn replicated(
         "continuous": true,
     });
     http::call(replica, "POST", "/_replicate", Some(&replication.to_string())).await?;
-    Ok(RunningStore {
-        server,
-        protocol,
-        processes: vec![target, source],
-        replica: Some(relay.into_replica(replica, 1)),
-    })
+    let replica = RunningStore::new(replica, protocol.clone(), target);
+    Ok(RunningStore::new(server, protocol, source).with_replica(replica, relay))
 }
 
 async fn start(
     installed: &StorePrograms,
-    folder: &Path,
     session: ProcessSession,
 ) -> anyhow::Result<(SocketAddr, ServerProcess)> {
-    fs::create_dir(folder)?;
+    let folder = &installed.data_folder()?;
     let server = free_address();
     fs::write(folder.join("config.json"), r#"{"log":{"level":"error"}}"#)?;
     let mut command = installed.command("pouchdb-server", folder, Tether::kill(session))?;

@@ -1,8 +1,6 @@
 //! Runs three etcd members. A majority makes each write durable before it is acknowledged.
 
-use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -23,7 +21,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Starts the members and directs writes to the leader. With copies, a relay counts their traffic.
 pub(super) async fn start(
     installed: &StorePrograms,
-    folder: &Path,
     copies: Copies,
 ) -> anyhow::Result<RunningStore> {
     let mut places = Vec::new();
@@ -43,7 +40,7 @@ pub(super) async fn start(
     let session = if copies == Copies::None { ProcessSession::Own } else { ProcessSession::Shared };
     let mut processes = Vec::new();
     for member in &members {
-        processes.push(member.start(installed, folder, &cluster.join(","), session)?);
+        processes.push(member.start(installed, &cluster.join(","), session)?);
     }
     for (process, member) in processes.iter_mut().zip(&members) {
         process
@@ -70,12 +67,10 @@ impl EtcdMember {
     fn start(
         &self,
         installed: &StorePrograms,
-        folder: &Path,
         cluster: &str,
         session: ProcessSession,
     ) -> anyhow::Result<ServerProcess> {
-        let folder = folder.join(self.name);
-        fs::create_dir(&folder)?;
+        let folder = installed.data_folder()?;
         let mut command = installed.command("etcd", &folder, Tether::kill(session))?;
         let url = |address| format!("http://{address}");
         command.args(["--name", self.name, "--data-dir", "data", "--log-level", "error"]);

@@ -48,8 +48,8 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo and PostgreSQL, filters without an index";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let ours = tombolo::alone(&run.binary, run.folder()).await?;
-        let theirs = postgres::alone(&StorePrograms::fetch()?, run.folder()).await?;
+        let ours = tombolo::alone(&run.site).await?;
+        let theirs = postgres::alone(&StorePrograms::fetch(&run.site)?).await?;
         define(ours.server, "issues", &json!({ "type": "document" })).await?;
         http::fill(ours.server, "issues", self.items, issue).await?;
         for first in (0..self.items).step_by(10_000) {
@@ -75,10 +75,7 @@ impl Benchmark for Options {
                 Ok(rate)
             };
             turn(0).await?;
-            let mut rounds = Vec::new();
-            for round in 1..=self.rounds {
-                rounds.push(run.report.surroundings.round(round, SIDES.len(), &turn).await?);
-            }
+            let rounds = run.report.surroundings.rounds(name, self.rounds, 3, turn).await?;
             table.push(name, [0, 1, 2].map(|side| median(rounds.iter().map(|rates| rates[side]))));
             let ratios: Vec<_> = rounds.iter().map(|rates| rates[0] / rates[1]).collect();
             let goal = format!("a filtered {name}: documents/s ÷ {}", SIDES[1]);

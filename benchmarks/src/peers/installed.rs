@@ -7,16 +7,18 @@ use anyhow::{Context as _, bail};
 use tombolo_harness::Tether;
 
 use crate::binary::{target_dir, workspace};
+use crate::run::BenchSite;
 
-/// The folder of the installed programs.
+/// The folder of the installed programs, and the place for their data.
 #[derive(Debug)]
 pub(super) struct StorePrograms {
     folder: PathBuf,
+    pub(super) site: BenchSite,
 }
 
 impl StorePrograms {
     /// Runs the install script, which is quick if nothing is missing.
-    pub(super) fn fetch() -> anyhow::Result<Self> {
+    pub(super) fn fetch(site: &BenchSite) -> anyhow::Result<Self> {
         let folder = target_dir()?.join("peers");
         let script = workspace().join("benchmarks/install-peers");
         let status = Command::new(&script).arg(&folder).status();
@@ -24,7 +26,12 @@ impl StorePrograms {
         if !status.success() {
             bail!("{} could not provide Redis and PostgreSQL", script.display());
         }
-        Ok(Self { folder })
+        Ok(Self { folder, site: site.clone() })
+    }
+
+    /// Creates a folder for one server, which lasts for the run.
+    pub(super) fn data_folder(&self) -> anyhow::Result<PathBuf> {
+        Ok(tempfile::tempdir_in(self.site.folder())?.keep())
     }
 
     pub(super) fn program(&self, program: &str) -> anyhow::Result<PathBuf> {

@@ -1,11 +1,8 @@
 //! Runs Postgres with a table of keys and `jsonb` values, alone or with a logical replica.
 
-use std::fs::{self, Permissions};
-use std::net::SocketAddr;
-use std::os::unix::fs::{PermissionsExt as _, chown};
-use std::path::Path;
+use std::os::unix::fs::chown;
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use tombolo_harness::{ProcessSession, Tether, free_address};
 
 use super::installed::StorePrograms;
@@ -16,33 +13,16 @@ use crate::load::{StoreProtocol, postgres};
 pub(crate) const POSTGRES_TABLE: &str =
     "CREATE TABLE bench (key text PRIMARY KEY, value jsonb NOT NULL)";
 
-pub(super) async fn alone(
-    installed: &StorePrograms,
-    folder: &Path,
-) -> anyhow::Result<RunningStore> {
-    let (server, process) =
-        start(installed, &folder.join("postgres"), WalLevel::Default, ProcessSession::Own).await?;
-    Ok(RunningStore {
-        server,
-        protocol: StoreProtocol::Postgres,
-        processes: vec![process],
-        replica: None,
-    })
+pub(super) async fn alone(installed: &StorePrograms) -> anyhow::Result<RunningStore> {
+    start(installed, WalLevel::Default, ProcessSession::Own).await
 }
 
 /// Starts a server and a subscriber to its table.
-pub(super) async fn replicated(
-    installed: &StorePrograms,
-    folder: &Path,
-) -> anyhow::Result<RunningStore> {
-    let (server, leader) =
-        start(installed, &folder.join("publisher"), WalLevel::Logical, ProcessSession::Shared)
-            .await?;
-    let (replica, follower) =
-        start(installed, &folder.join("subscriber"), WalLevel::Default, ProcessSession::Shared)
-            .await?;
-    let relay = CountingRelay::start(&[("publisher", server)])?;
-    postgres::execute(server, "CREATE PUBLICATION all_items FOR TABLE bench").await?;
+pub(super) async fn replicated(installed: &StorePrograms) -> anyhow::Result<RunningStore> {
+    let leader = start(installed, WalLevel::Logical, ProcessSession::Shared).await?;
+    let replica = start(installed, WalLevel::Default, ProcessSession::Shared).await?;
+    let relay = CountingRelay::start(&[("publisher", leader.server)])?;
+    postgres::execute(leader.server, "CREATE PUBLICATION all_items FOR TABLE bench").await?;
     let publisher = relay.address("publisher")?;
     let subscription = format!(
         "CREATE SUBSCRIPTION all_items CONNECTION \
@@ -50,13 +30,8 @@ pub(super) async fn replicated(
         publisher.ip(),
         publisher.port()
     );
-    postgres::execute(replica, &subscription).await?;
-    Ok(RunningStore {
-        server,
-        protocol: StoreProtocol::Postgres,
-        processes: vec![follower, leader],
-        replica: Some(relay.into_replica(replica, 1)),
-    })
+    postgres::execute(replica.server, &subscription).await?;
+    Ok(leader.with_replica(replica, relay))
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,18 +44,12 @@ enum WalLevel {
 
 async fn start(
     installed: &StorePrograms,
-    folder: &Path,
     wal_level: WalLevel,
     session: ProcessSession,
-) -> anyhow::Result<(SocketAddr, ServerProcess)> {
-    fs::create_dir(folder)?;
+) -> anyhow::Result<RunningStore> {
+    let folder = &installed.data_folder()?;
     let tether = Tether::postgres(session);
-    if let Some(user) = tether.user {
-        chown(folder, Some(user), Some(user))?;
-        // The user `nobody` must be able to traverse the parent folder, which may be private.
-        let above = folder.parent().context("the data folder has no parent")?;
-        fs::set_permissions(above, Permissions::from_mode(0o711))?;
-    }
+    chown(folder, tether.user, tether.user)?;
     let data = folder.join("data");
 
     let mut command = installed.command("initdb", folder, tether)?;
@@ -106,5 +75,5 @@ async fn start(
     process.wait_answer(async || postgres::execute(server, "SELECT 1").await).await?;
     postgres::execute(server, POSTGRES_TABLE).await?;
     check_ready(server, &StoreProtocol::Postgres).await?;
-    Ok((server, process))
+    Ok(RunningStore::new(server, StoreProtocol::Postgres, process))
 }

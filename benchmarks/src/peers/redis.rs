@@ -1,8 +1,6 @@
 //! Runs Redis with its append-only file, alone or with a replica.
 
-use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
 
 use rustix::process::Signal;
 use tombolo_harness::{ProcessSession, Tether, free_address};
@@ -33,46 +31,28 @@ impl FsyncPolicy {
 
 pub(super) async fn alone(
     installed: &StorePrograms,
-    folder: &Path,
     sync: FsyncPolicy,
 ) -> anyhow::Result<RunningStore> {
-    let (server, process) =
-        start(installed, &folder.join("redis"), sync, ProcessSession::Own, None).await?;
-    Ok(RunningStore {
-        server,
-        protocol: StoreProtocol::Redis,
-        processes: vec![process],
-        replica: None,
-    })
+    start(installed, sync, ProcessSession::Own, None).await
 }
 
 pub(super) async fn replicated(
     installed: &StorePrograms,
-    folder: &Path,
     sync: FsyncPolicy,
 ) -> anyhow::Result<RunningStore> {
-    let (server, leader) =
-        start(installed, &folder.join("leader"), sync, ProcessSession::Shared, None).await?;
-    let relay = CountingRelay::start(&[("leader", server)])?;
+    let leader = start(installed, sync, ProcessSession::Shared, None).await?;
+    let relay = CountingRelay::start(&[("leader", leader.server)])?;
     let upstream = Some(relay.address("leader")?);
-    let (replica, follower) =
-        start(installed, &folder.join("replica"), sync, ProcessSession::Shared, upstream).await?;
-    Ok(RunningStore {
-        server,
-        protocol: StoreProtocol::Redis,
-        processes: vec![leader, follower],
-        replica: Some(relay.into_replica(replica, 1)),
-    })
+    Ok(leader.with_replica(start(installed, sync, ProcessSession::Shared, upstream).await?, relay))
 }
 
 async fn start(
     installed: &StorePrograms,
-    folder: &Path,
     sync: FsyncPolicy,
     session: ProcessSession,
     upstream: Option<SocketAddr>,
-) -> anyhow::Result<(SocketAddr, ServerProcess)> {
-    fs::create_dir(folder)?;
+) -> anyhow::Result<RunningStore> {
+    let folder = &installed.data_folder()?;
     let server = free_address();
     // On SIGTERM, Redis also ends the children that rewrite its file.
     let tether = Tether { signal: Signal::TERM, ..Tether::kill(session) };
@@ -87,5 +67,5 @@ async fn start(
     let mut process = ServerProcess::start("Redis", &mut command, &folder.join("log"));
     process.set_stop_signal(tether.signal);
     process.wait_answer(async || check_ready(server, &StoreProtocol::Redis).await).await?;
-    Ok((server, process))
+    Ok(RunningStore::new(server, StoreProtocol::Redis, process))
 }

@@ -10,14 +10,12 @@ use hdrhistogram::Histogram;
 use tokio::time::Instant;
 
 use super::running::{RunningStore, StoreReplica};
-use crate::load::{self, BenchLoad, KeyNumber, LoadLength, RequestKind, StoreClient, WriteNumber};
+use crate::load::{self, BenchLoad, KeyNumber, LoadLength, StoreClient, WriteNumber};
 use crate::report::quotient;
 
 const ARRIVAL_TIME_MAX: Duration = Duration::from_mins(2);
 /// The longest idle time before reconnecting. Some servers close a connection after five seconds.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(1);
-/// The number of connections that write while bytes are counted.
-const CONNECTIONS: u32 = 64;
 
 #[derive(Debug, Clone)]
 pub(super) struct ReplicationCost {
@@ -91,9 +89,7 @@ async fn bytes_per_write(
     running.wait_idle().await?;
     let before = replica.carried_bytes()?;
     let length = LoadLength::Time { warm_up: Duration::ZERO, measured: time };
-    let server = running.server;
-    let connections = CONNECTIONS;
-    let load = BenchLoad { server, connections, keys, trial, work: RequestKind::Put, length };
+    let load = BenchLoad::put(running.server, keys, trial, length);
     let outcome = load.run_in(&running.protocol).await?;
     let mut reader = StoreClient::open(replica.server, &running.protocol).await?;
     for (key, stamp) in outcome.written {

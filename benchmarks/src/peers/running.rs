@@ -29,6 +29,16 @@ pub(super) struct StoreReplica {
 }
 
 impl RunningStore {
+    pub(super) fn new(server: SocketAddr, protocol: StoreProtocol, process: ServerProcess) -> Self {
+        Self { server, protocol, processes: vec![process], replica: None }
+    }
+
+    /// Adds a replica that replicates through `relay`. It ends before the server that it follows.
+    pub(super) fn with_replica(mut self, replica: Self, relay: CountingRelay) -> Self {
+        self.processes.splice(..0, replica.processes);
+        Self { replica: Some(relay.into_replica(replica.server, 1)), ..self }
+    }
+
     /// Runs `work`, and leaves the store quiet. A region is stopped, so it pays for its background work in
     /// its next turn. Another store finishes that work for free.
     pub(super) async fn turn<T>(

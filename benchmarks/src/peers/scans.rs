@@ -1,7 +1,5 @@
 //! The `scans` benchmark runs workload E of YCSB on one region and on Postgres, with the same rows.
 
-use std::fs;
-
 use clap::Args;
 use serde::Serialize;
 
@@ -34,13 +32,11 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo and PostgreSQL, short scans";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let installed = StorePrograms::fetch()?;
+        let installed = StorePrograms::fetch(&run.site)?;
         let mut names = vec!["Tombolo".to_owned()];
-        let mut stores = vec![tombolo::alone(&run.binary, run.folder()).await?];
+        let mut stores = vec![tombolo::alone(&run.site).await?];
         for column in COLUMN_TYPES {
-            let folder = run.folder().join(column);
-            fs::create_dir(&folder)?;
-            let store = postgres::alone(&installed, &folder).await?;
+            let store = postgres::alone(&installed).await?;
             execute(store.server, &format!("ALTER TABLE bench ALTER value TYPE {column}")).await?;
             // Postgres would plan each scan anew, because its limit is a parameter.
             execute(store.server, "ALTER ROLE bench SET plan_cache_mode = force_generic_plan")
@@ -49,7 +45,6 @@ impl Benchmark for Options {
             names.push(format!("PostgreSQL, {column}"));
         }
         let mut drivers = Vec::new();
-        let mut rounds = Vec::new();
         for (store, name) in stores.iter().zip(&names) {
             report::progress(&format!("loading {name}"));
             let mut driver =
@@ -61,15 +56,11 @@ impl Benchmark for Options {
         for store in &stores[1..] {
             execute(store.server, "VACUUM ANALYZE bench").await?;
         }
-        for round in 1..=self.rounds {
-            let turn = async |side: usize| {
-                let scans = drivers[side].work(YcsbWorkload::E, 1, self.seconds);
-                Ok(stores[side].turn(scans).await?.per_second())
-            };
-            let rates = run.report.surroundings.round(round, stores.len(), turn).await?;
-            report::progress(&format!("round {round}: {rates:.0?}/s"));
-            rounds.push(rates);
-        }
+        let turn = async |side: usize| {
+            let scans = drivers[side].work(YcsbWorkload::E, 1, self.seconds);
+            Ok(stores[side].turn(scans).await?.per_second())
+        };
+        let rounds = run.report.surroundings.rounds("/s", self.rounds, stores.len(), turn).await?;
         let ratios = |side: usize| rounds.iter().map(|it| it[0] / it[side]).collect::<Vec<_>>();
         let mut table = ReportTable::new("", [("/s", 0), ("Tombolo ÷ it", 2)]);
         for (side, name) in names.iter().enumerate() {

@@ -1,7 +1,5 @@
 //! Lists the compared stores and their properties.
 
-use std::path::Path;
-
 use clap::ValueEnum;
 use serde::Serialize;
 
@@ -9,7 +7,6 @@ use super::installed::StorePrograms;
 use super::redis::FsyncPolicy;
 use super::running::RunningStore;
 use super::{couch, etcd, postgres, redis, tombolo};
-use crate::binary::Binary;
 use crate::load::KEYS;
 
 /// A store in the comparison.
@@ -93,29 +90,27 @@ impl ComparedStore {
         !matches!(self, Self::Etcd | Self::Pouchdb)
     }
 
-    /// Starts the store in `folder` and waits until it accepts requests.
+    /// Starts the store and waits until it accepts requests.
     pub(super) async fn start(
         self,
-        binary: &Binary,
         installed: &StorePrograms,
-        folder: &Path,
         copies: Copies,
     ) -> anyhow::Result<RunningStore> {
         let sync = if self == Self::Redis { FsyncPolicy::Always } else { FsyncPolicy::EverySecond };
         match (self, copies) {
-            (Self::Tombolo, Copies::None) => tombolo::alone(binary, folder).await,
-            (Self::Tombolo, Copies::Some) => tombolo::replicated(binary, folder).await,
+            (Self::Tombolo, Copies::None) => tombolo::alone(&installed.site).await,
+            (Self::Tombolo, Copies::Some) => tombolo::replicated(&installed.site).await,
             (Self::Redis | Self::RedisEverysec, Copies::None) => {
-                redis::alone(installed, folder, sync).await
+                redis::alone(installed, sync).await
             }
             (Self::Redis | Self::RedisEverysec, Copies::Some) => {
-                redis::replicated(installed, folder, sync).await
+                redis::replicated(installed, sync).await
             }
-            (Self::Postgres, Copies::None) => postgres::alone(installed, folder).await,
-            (Self::Postgres, Copies::Some) => postgres::replicated(installed, folder).await,
-            (Self::Etcd, _) => etcd::start(installed, folder, copies).await,
-            (Self::Pouchdb, Copies::None) => couch::alone(installed, folder).await,
-            (Self::Pouchdb, Copies::Some) => couch::replicated(installed, folder).await,
+            (Self::Postgres, Copies::None) => postgres::alone(installed).await,
+            (Self::Postgres, Copies::Some) => postgres::replicated(installed).await,
+            (Self::Etcd, _) => etcd::start(installed, copies).await,
+            (Self::Pouchdb, Copies::None) => couch::alone(installed).await,
+            (Self::Pouchdb, Copies::Some) => couch::replicated(installed).await,
         }
     }
 }

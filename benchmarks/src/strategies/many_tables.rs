@@ -40,7 +40,7 @@ pub(super) async fn measure(run: &mut BenchRun) -> anyhow::Result<CaptionedTable
 /// Returns the seconds from the home's end until all `count` tables take writes.
 async fn fail_over(run: &mut BenchRun, count: usize) -> anyhow::Result<f64> {
     progress(&format!("failover of {count} tables"));
-    let (mut cluster, _wan) = start_empty(run, &format!("tables-{count}")).await?;
+    let (mut cluster, _wan) = start_empty(run).await?;
     let definition = Configuration::LeaderFollower { acks: "semi_sync" }.definition().to_string();
     for nth in 0..count {
         let path = format!("/v1/tables/t{nth}");
