@@ -5,6 +5,7 @@
 
 mod distance;
 mod process;
+mod quota;
 mod region;
 mod secure;
 mod tree;
@@ -22,8 +23,9 @@ use crate::run::BenchSite;
 use crate::{http, load};
 pub(crate) use distance::{EmulatedWan, NetworkOptions, one_way, one_way_min};
 pub(crate) use process::ServerProcess;
+pub(crate) use quota::CpuQuota;
 pub(crate) use region::BenchRegion;
-pub(crate) use tree::own_cpu;
+pub(crate) use tree::{own_cpu, tree_cpu};
 
 /// The places of the demo.
 pub(crate) const PLACES: [&str; 9] = [

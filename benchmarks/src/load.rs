@@ -52,6 +52,8 @@ pub(crate) struct BenchLoad {
 pub(crate) enum RequestKind {
     /// Write the items in order, one per request.
     Fill,
+    /// The same, and remember every write. No item may get two.
+    Insert,
     /// Write random items. Each connection has its own share.
     Put,
     /// The same, with this many items in a request.

@@ -32,6 +32,7 @@ mod report;
 mod run;
 mod security;
 mod sets;
+mod spaces;
 mod strategies;
 mod trial;
 mod versus;
@@ -94,6 +95,8 @@ benchmarks! {
     Keys(keys::Options),
     /// Writes, memory and takeovers of a region on Postgres.
     Database(database::Options),
+    /// The writes of four nodes with eight spaces, compared with those of one node, and a kill.
+    Spaces(spaces::Options),
     /// The cost of an add to a set of 100 and of 100,000 elements, in the writer and in a peer.
     Sets(sets::Options),
     /// The cost of Redis commands at a hundred and at a million elements, in the writer and in a peer.

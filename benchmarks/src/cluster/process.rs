@@ -22,8 +22,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(10);
 /// A server is idle after consecutive quiet windows of this length.
 const IDLE_WINDOW: Duration = Duration::from_millis(200);
 const IDLE_WINDOWS: u32 = 2;
-/// Clock ticks that timers and heartbeats may take in a window.
-const IDLE_TICKS_MAX: u64 = 1;
+/// The CPU time that timers and heartbeats may take in a window.
+const IDLE_CPU_MAX: Duration = Duration::from_millis(10);
 const LOG_TAIL_BYTES: usize = 4 << 10;
 
 /// A running process with its descendants. Dropping it kills it, since its data is discarded anyway.
@@ -79,7 +79,7 @@ impl ServerProcess {
 
     /// Returns the CPU time used, to the clock tick.
     pub(crate) fn cpu(&self) -> anyhow::Result<Duration> {
-        self.cpu_ticks().map(tree::time_of)
+        tree::tree_cpu(self.pid())
     }
 
     /// Returns the resident memory with that of descendants. Shared pages are split among their users.
@@ -91,14 +91,14 @@ impl ServerProcess {
     pub(crate) async fn wait_idle(&self) -> anyhow::Result<()> {
         let started = Instant::now();
         let mut quiet_windows = 0;
-        let mut ticks = self.cpu_ticks()?;
+        let mut cpu = self.cpu()?;
         while quiet_windows < IDLE_WINDOWS {
             if started.elapsed() > IDLE_TIMEOUT {
                 bail!("{} did not become idle within {IDLE_TIMEOUT:?}", self.name);
             }
             sleep(IDLE_WINDOW).await;
-            let ticks_before = std::mem::replace(&mut ticks, self.cpu_ticks()?);
-            let is_quiet = ticks - ticks_before <= IDLE_TICKS_MAX;
+            let before = std::mem::replace(&mut cpu, self.cpu()?);
+            let is_quiet = cpu <= before + IDLE_CPU_MAX;
             quiet_windows = if is_quiet { quiet_windows + 1 } else { 0 };
         }
         Ok(())
@@ -125,12 +125,6 @@ impl ServerProcess {
     fn log_tail(&self) -> String {
         let mut log = self.log();
         log.split_off(log.floor_char_boundary(log.len().saturating_sub(LOG_TAIL_BYTES)))
-    }
-
-    fn cpu_ticks(&self) -> anyhow::Result<u64> {
-        // An unreaped child keeps its pid, so this never reads another process.
-        tree::cpu_ticks(self.pid())
-            .with_context(|| format!("cannot read the process statistics of {}", self.name))
     }
 }
 

@@ -33,14 +33,14 @@ pub(crate) fn own_cpu() -> anyhow::Result<Duration> {
     ticks_of(&Process::myself()?).map(time_of).context("cannot read the CPU time of this process")
 }
 
-/// Converts clock ticks to a duration.
-pub(super) fn time_of(ticks: u64) -> Duration {
-    Duration::from_millis(ticks * 1_000 / procfs::ticks_per_second().max(1))
+/// Returns the tree's CPU time, to the clock tick. An unreaped child keeps its pid, so it is never another's.
+pub(crate) fn tree_cpu(root: u32) -> anyhow::Result<Duration> {
+    sum(root, ticks_of).map(time_of).with_context(|| format!("cannot read process {root}"))
 }
 
-/// Returns the tree's CPU time in clock ticks.
-pub(super) fn cpu_ticks(root: u32) -> ProcResult<u64> {
-    sum(root, ticks_of)
+/// Converts clock ticks to a duration.
+fn time_of(ticks: u64) -> Duration {
+    Duration::from_millis(ticks * 1_000 / procfs::ticks_per_second().max(1))
 }
 
 fn ticks_of(process: &Process) -> ProcResult<u64> {
@@ -79,7 +79,7 @@ mod tests {
 
         let pid = shell.id();
         assert!(sum(pid, |_| Ok(1)).unwrap() >= 2);
-        assert!(cpu_ticks(pid).unwrap() > 0);
+        assert!(!tree_cpu(pid).unwrap().is_zero());
         assert!(resident_bytes(pid).unwrap() > 0);
 
         shell.stdin.take().unwrap().write_all(b"").unwrap();

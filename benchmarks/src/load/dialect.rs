@@ -18,6 +18,7 @@ use serde_json::Value;
 use super::{KeyNumber, WriteNumber};
 use crate::http::ClientCredentials;
 pub(crate) use couch::{DATABASE_PATH, Revisions};
+use tombolo::TomboloDialect;
 
 /// The client side of a protocol on one connection.
 pub(super) trait Dialect: fmt::Debug {
@@ -67,6 +68,8 @@ pub(crate) enum StoreProtocol {
     KeyedTombolo,
     /// The same over TLS, with a token on each request.
     SecureTombolo(ClientCredentials),
+    /// Single writes and reads below the prefix of a space.
+    InSpace(String),
     /// RESP 2: SET and GET.
     Redis,
     /// Postgres' extended protocol: prepared statements on a table with a `jsonb` column.
@@ -79,15 +82,13 @@ pub(crate) enum StoreProtocol {
 
 impl StoreProtocol {
     pub(super) fn dialect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn Dialect>> {
+        let plain = || TomboloDialect::new(server, ClientCredentials::default());
         Ok(match self {
-            Self::Tombolo => {
-                Box::new(tombolo::TomboloDialect::new(server, ClientCredentials::default()))
-            }
-            Self::KeyedTombolo => Box::new(
-                tombolo::TomboloDialect::new(server, ClientCredentials::default()).with_keys(),
-            ),
-            Self::SecureTombolo(credentials) => {
-                Box::new(tombolo::TomboloDialect::new(server, credentials.clone()))
+            Self::Tombolo => Box::new(plain()),
+            Self::KeyedTombolo => Box::new(plain().with_keys()),
+            Self::SecureTombolo(secrets) => Box::new(TomboloDialect::new(server, secrets.clone())),
+            Self::InSpace(prefix) => {
+                Box::new(TomboloDialect::below(prefix, server, ClientCredentials::default()))
             }
             Self::Redis => Box::new(redis::RedisDialect::new()),
             Self::Postgres => Box::new(postgres::PostgresDialect::new()?),

@@ -123,8 +123,10 @@ impl LoadWorker {
             if self.window.measures(answered_at) {
                 super::record(&mut self.latency_ns.borrow_mut(), answered_at - sent_at);
             }
-            if self.work != RequestKind::Get {
+            if self.work != RequestKind::Insert {
                 self.written.truncate(REMEMBERED - 1);
+            }
+            if self.work != RequestKind::Get {
                 self.written.push_front(items[items.len() - 1]);
             }
             sent_at = answered_at;
@@ -134,7 +136,7 @@ impl LoadWorker {
 
     fn next(&mut self, answered: u64) -> (KeyNumber, WriteNumber) {
         let key = match self.work {
-            RequestKind::Fill => self.share.key(answered),
+            RequestKind::Fill | RequestKind::Insert => self.share.key(answered),
             _ => self.share.key(self.random.random()),
         };
         self.stamp = self.stamp.next();

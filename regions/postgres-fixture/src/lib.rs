@@ -85,6 +85,11 @@ impl Server {
         self.port
     }
 
+    /// Returns the id of the server's first process, while it runs.
+    pub fn pid(&self) -> Option<u32> {
+        self.process.as_ref().map(Child::id)
+    }
+
     /// Returns the value for `storage.url`.
     pub fn url(&self) -> String {
         Self::url_of(&[self])

@@ -25,7 +25,11 @@ pub(super) struct TomboloDialect {
 
 impl TomboloDialect {
     pub(super) fn new(server: SocketAddr, credentials: ClientCredentials) -> Self {
-        let path = format!("{ITEMS_PATH}{}", KeyNumber(0));
+        Self::below("", server, credentials)
+    }
+
+    pub(super) fn below(prefix: &str, server: SocketAddr, credentials: ClientCredentials) -> Self {
+        let path = format!("{prefix}{ITEMS_PATH}{}", KeyNumber(0));
         let put = http::request(server, "PUT", &path, Some(&value(WriteNumber(0))));
         let get = http::request(server, "GET", &path, None);
         let [put, get] = [put, get].map(|request| Template::new(credentials.authorize(request)));
