@@ -3,6 +3,8 @@
 mod claim;
 mod readers;
 mod roster;
+#[cfg(test)]
+mod tests;
 mod turns;
 
 use core::sync::atomic::AtomicUsize;

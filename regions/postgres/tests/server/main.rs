@@ -3,6 +3,7 @@
 
 mod founding;
 mod sessions;
+mod spaces;
 
 use std::time::{Duration, Instant};
 use std::{fs, thread};
