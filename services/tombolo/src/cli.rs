@@ -14,6 +14,7 @@ mod resolvers;
 mod setup;
 mod simulate;
 mod spaces;
+mod space;
 mod strategy;
 mod tables;
 mod ttl;
@@ -78,7 +79,7 @@ pub(crate) enum CliCommand {
     /// Check that the region of a settings file is ready on this machine.
     ///
     /// It asks /readyz, needs no token and checks no certificate. Exits with 1 unless the region is ready.
-    #[command(args = ClientArgs::hidden_except(&[]))]
+    #[command(args = ClientArgs::hidden_except(&["space"]))]
     Health(HealthArgs),
     /// Run a cluster on this machine, with realistic latency between its regions.
     #[command(args = ClientArgs::hidden_except(&[]))]

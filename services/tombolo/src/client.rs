@@ -1,12 +1,13 @@
 //! The REST client sends requests over persistent connections.
 //!
-//! It follows no redirects, uses no proxies and never retries. Response sizes are
+//! It follows no redirects but those to a space's members, uses no proxies and never retries. Response sizes are
 //! bounded, and so are waits unless a call opts out.
 
 mod address;
 mod problem;
 mod resource;
 mod session;
+mod space;
 mod token;
 
 use std::path::PathBuf;
@@ -17,6 +18,7 @@ use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 use tombolo_bodies::items::PageBody;
+use tombolo_replication::space::SpaceName;
 use ureq::Agent;
 use ureq::http::header::AUTHORIZATION;
 use ureq::http::{HeaderValue, Request, Response};
@@ -25,7 +27,9 @@ pub(crate) use self::address::Address;
 pub(crate) use self::problem::ProblemReply;
 pub(crate) use self::resource::RestTarget;
 pub(crate) use self::session::{CliSession, SessionSource};
+use self::space::SpaceRoutes;
 pub(crate) use self::token::TokenSource;
+use crate::cli::ClientArgs;
 use crate::failure::CliError;
 
 /// The timeout for connecting.
@@ -46,6 +50,7 @@ pub(crate) struct CliClient {
     ca: Option<PathBuf>,
     authorization: Option<HeaderValue>,
     session: CliSession,
+    spaces: SpaceRoutes,
 }
 
 #[derive(Debug)]
@@ -59,6 +64,8 @@ pub(crate) struct RestCall<'a> {
     answer_bytes_max: u64,
     /// True if the request changes nothing.
     is_read: bool,
+    /// The space, if it is not that of the command.
+    space: Option<SpaceName>,
 }
 
 impl<'a> RestCall<'a> {
@@ -74,6 +81,7 @@ impl<'a> RestCall<'a> {
             timeout,
             answer_bytes_max: ANSWER_BYTES_MAX,
             is_read,
+            space: None,
         }
     }
 
@@ -110,6 +118,12 @@ impl<'a> RestCall<'a> {
     #[must_use]
     pub(crate) fn read_only(self) -> Self {
         Self { is_read: true, ..self }
+    }
+
+    /// Sends the request to `space`, whichever the command has chosen, and without a session.
+    #[must_use]
+    pub(crate) fn in_space(self, space: SpaceName) -> Self {
+        Self { space: Some(space), ..self }
     }
 
     /// Accepts a response of up to `answer_bytes_max`.
@@ -160,14 +174,13 @@ impl RestReply {
 }
 
 impl CliClient {
-    /// Creates a client that continues `session` and keeps at most `connections` idle connections per host.
-    pub(crate) fn new(
-        session: CliSession,
-        (ca, token): (Option<PathBuf>, Option<&TokenSource>),
-        connections: usize,
-    ) -> Result<Self, CliError> {
-        let authorization = token.map(TokenSource::header).transpose()?.flatten();
-        Ok(Self { agents: Default::default(), connections, ca, authorization, session })
+    /// Creates a client that keeps at most `connections` idle connections per host.
+    pub(crate) fn new(options: &ClientArgs, connections: usize) -> Result<Self, CliError> {
+        let session = CliSession::load(options.session.as_ref(), options.space())?;
+        let ca = options.ca.clone();
+        let spaces = SpaceRoutes::new(options);
+        let authorization = options.token.as_ref().map(TokenSource::header).transpose()?.flatten();
+        Ok(Self { agents: Default::default(), connections, ca, authorization, session, spaces })
     }
 
     /// Sends `token` from now on.
@@ -202,18 +215,22 @@ impl CliClient {
         &self.session
     }
 
-    /// Sends a request. Any status but 2xx is a failure.
-    pub(crate) fn send(&self, call: RestCall<'_>) -> Result<RestReply, CliError> {
-        let address = call.address.or_https_if(self.ca.is_some());
-        let url = format!("{address}{}", call.resource.target());
+    fn exchange(
+        &self,
+        address: &Address,
+        prefix: &str,
+        call: &RestCall<'_>,
+    ) -> Result<RestReply, CliError> {
+        let url = format!("{address}{prefix}{}", call.resource.target());
         let agent = self.agent(address.is_https())?;
         let is_read = call.is_read;
         let mut request = Request::builder().method(call.method).uri(&url);
         if let Some(authorization) = &self.authorization {
             request = request.header(AUTHORIZATION, authorization);
         }
-        let token = self.session.token().map(|token| (SESSION, token));
-        for (name, value) in call.headers.into_iter().chain(token) {
+        let session = call.space.is_none().then_some(&self.session);
+        let token = session.and_then(CliSession::token).map(|token| (SESSION, token));
+        for (name, value) in call.headers.iter().cloned().chain(token) {
             let value = HeaderValue::try_from(value);
             let value = value.map_err(|_| CliError::Header { name })?;
             request = request.header(name, value);
@@ -222,12 +239,12 @@ impl CliClient {
             url: url.clone(),
             detail: "the request could not be encoded".to_owned(),
         };
-        let result = match call.body {
+        let result = match call.body.as_deref() {
             Some(body) => Self::run(agent, request.body(body).map_err(malformed)?, call.timeout),
             None => Self::run(agent, request.body(()).map_err(malformed)?, call.timeout),
         };
         let response = result.map_err(|error| CliError::from_transport(&url, is_read, error))?;
-        self.receive((url, is_read), response, call.answer_bytes_max)
+        Self::receive(session, (url, is_read), response, call.answer_bytes_max)
     }
 
     fn run<B: ureq::AsSendBody>(
@@ -240,14 +257,14 @@ impl CliClient {
     }
 
     fn receive(
-        &self,
+        session: Option<&CliSession>,
         (url, is_read): (String, bool),
         mut response: Response<ureq::Body>,
         bytes_max: u64,
     ) -> Result<RestReply, CliError> {
         let token = response.headers().get(SESSION).and_then(|token| token.to_str().ok());
-        if let Some(token) = token {
-            self.session.advance(token);
+        if let Some((session, token)) = session.zip(token) {
+            session.advance(token);
         }
         let retry_after = response.headers().get("retry-after");
         let retry_after = retry_after.and_then(|seconds| seconds.to_str().ok()?.parse().ok());

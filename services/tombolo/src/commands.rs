@@ -38,7 +38,7 @@ use tombolo_storage::with_causes;
 
 pub(crate) use self::init::Placement;
 use crate::cli::{CliCommand, ClientArgs, OutputFormat};
-use crate::client::{CliClient, CliSession};
+use crate::client::CliClient;
 use crate::failure::CliError;
 use crate::output::Printer;
 
@@ -54,6 +54,7 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
     match execute(options, command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
+            let failure = with_space_advice(options, failure);
             report(options.output, &failure);
             ExitCode::from(&failure)
         }
@@ -61,8 +62,7 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
 }
 
 fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
-    let session = CliSession::load(options.session.as_ref())?;
-    let client = CliClient::new(session, (options.ca.clone(), options.token.as_ref()), load::JOBS)?;
+    let client = CliClient::new(options, load::JOBS)?;
     let mut cx = CommandContext { options, client, printer: Printer::new(options.output) };
     let result = match command {
         CliCommand::Init(arguments) => init::run(&mut cx, arguments),
@@ -113,6 +113,17 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     // A closed pipe is no failure, so it must hide none.
     let mut failures = [result, flushed, saved].into_iter().filter_map(Result::err);
     failures.find(|failure| !failure.is_broken_pipe()).map_or(Ok(()), Err)
+}
+
+/// An earlier release takes the prefix of a space for an unknown path.
+fn with_space_advice(options: &ClientArgs, failure: CliError) -> CliError {
+    match (&failure, options.space()) {
+        (CliError::Refused(problem), Some(_)) if problem.code() == Some("no_such_route") => {
+            let advice = "--space needs a region that runs 0.4.0 or later.".to_owned();
+            CliError::Advised { failure: Box::new(failure), advice }
+        }
+        _ => failure,
+    }
 }
 
 /// Prints a failure to standard error. With JSON output, a region's refusal is printed verbatim.

@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use tombolo_replication::space::SpaceName;
 use tombolo_server::{READY, load_settings, url};
 use ureq::Agent;
 
@@ -15,10 +16,11 @@ use crate::client::ProblemReply;
 use crate::failure::CliError;
 use crate::output::LossyStdout;
 
-pub(crate) fn run(arguments: &HealthArgs) -> anyhow::Result<()> {
+pub(crate) fn run(arguments: &HealthArgs, space: Option<SpaceName>) -> anyhow::Result<()> {
     let settings = load_settings(arguments.config.as_deref())?;
     let name = settings.region.name;
-    let url = url(settings.tls.admin, dialled(settings.listen.admin)) + "/readyz";
+    let prefix = space.map(|space| format!("/spaces/{space}")).unwrap_or_default();
+    let url = url(settings.tls.admin, dialled(settings.listen.admin)) + &prefix + "/readyz";
     probe(&url, Duration::from_millis(arguments.timeout_ms.into()))
         .with_context(|| format!("{name} is not {READY} at {url}"))?;
     writeln!(LossyStdout, "{name} is {READY}").context("cannot write to standard output")

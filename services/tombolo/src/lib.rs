@@ -15,14 +15,15 @@ mod stored_spaces;
 
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::CommandFactory as _;
 use tombolo_server::{ServeOptions, logging};
 
 use crate::cli::{Cli, CliCommand};
 
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
-    let Cli { command, asking } = Cli::parse();
+    let parsed = Cli::checked(&Cli::command().get_matches());
+    let Cli { command, asking } = parsed.unwrap_or_else(|error| error.exit());
     asking.hide_token();
     let done = match command {
         CliCommand::Serve(arguments) => tombolo_server::run(ServeOptions {
@@ -35,7 +36,7 @@ pub fn run() -> ExitCode {
         CliCommand::Simulate(arguments) => return simulate::run(&arguments),
         CliCommand::Completions { shell } => cli::completions(shell),
         CliCommand::Man { dir } => cli::manual_pages(&dir),
-        CliCommand::Health(arguments) => health::run(&arguments),
+        CliCommand::Health(arguments) => health::run(&arguments, asking.space()),
         CliCommand::StorageCheck(arguments) => storage_check::run(&arguments, asking.space()),
         CliCommand::StorageInit(arguments) => storage_init::run(&arguments, asking.space()),
         other => return commands::run(&asking, &other),

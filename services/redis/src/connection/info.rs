@@ -71,6 +71,7 @@ fn server(connection: &RedisConnection<'_>, fields: &mut InfoFields) {
     fields.add("redis_mode", "standalone");
     fields.add("tombolo_version", env!("CARGO_PKG_VERSION"));
     fields.add("tombolo_region", region.name());
+    fields.add("tombolo_space", region.settings().space_name());
     fields.add("os", std::env::consts::OS);
     fields.add("arch_bits", usize::BITS);
     fields.add("process_id", std::process::id());

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::{env, process};
 
 use clap::{Arg, Args, Command, ValueEnum};
+use tombolo_replication::space::SpaceName;
 
 use crate::client::{Address, SessionSource, TokenSource};
 
@@ -28,13 +29,17 @@ pub(crate) struct ClientArgs {
     /// The address of the region's admin listener. Defaults to the port of --url plus 1.
     #[arg(long, global = true, env = "TOMBOLO_ADMIN_URL", value_name = "URL", help_heading = HEADING)]
     admin_url: Option<Address>,
+    /// The space to work in. Without it, commands use the space `default`.
+    #[arg(long, global = true, env = "TOMBOLO_SPACE", value_name = "NAME", help_heading = HEADING)]
+    pub(crate) space: Option<SpaceName>,
     /// The PEM file of the CA that an https address must be signed by. The default is the system's.
     #[arg(long, global = true, env = "TOMBOLO_CA", value_name = "FILE", help_heading = HEADING)]
     pub(crate) ca: Option<PathBuf>,
     /// The access token or the JWT with which to authenticate. @FILE reads it from a file.
     #[arg(long, global = true, env = TOKEN, hide_env_values = true, value_name = "TOKEN|@FILE", help_heading = HEADING)]
     pub(crate) token: Option<TokenSource>,
-    /// A session token, to see your earlier writes in any region. @FILE keeps the token in a file.
+    /// A session token, to see your earlier writes in any region. @FILE keeps the token in a file, or for
+    /// a space in FILE.space-NAME.
     #[arg(long, global = true, value_name = "TOKEN|@FILE", help_heading = HEADING)]
     pub(crate) session: Option<SessionSource>,
     /// The output format.
@@ -59,7 +64,8 @@ impl ClientArgs {
     pub(crate) fn hidden_except(used: &[&str]) -> Vec<Arg> {
         let all = Self::augment_args(Command::new(""));
         let hide = |option: &Arg| {
-            option.clone().help_heading("Output").hide(!used.contains(&option.get_id().as_str()))
+            let heading = if option.get_id() == "space" { "Space" } else { "Output" };
+            option.clone().help_heading(heading).hide(!used.contains(&option.get_id().as_str()))
         };
         all.get_arguments().map(hide).collect()
     }
@@ -75,6 +81,16 @@ impl ClientArgs {
         {
             drop(process::Command::new(program).arg0(name).args(kept).env(TOKEN, token).exec());
         }
+    }
+
+    /// Returns the chosen space, unless that is `default`.
+    pub(crate) fn space(&self) -> Option<SpaceName> {
+        self.space.filter(|space| !space.is_default())
+    }
+
+    /// Returns the words that keep a suggested command in the chosen space.
+    pub(crate) fn space_option(&self) -> String {
+        self.space().map(|space| format!(" --space {space}")).unwrap_or_default()
     }
 
     pub(crate) fn admin(&self) -> Address {

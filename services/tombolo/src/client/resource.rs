@@ -54,6 +54,10 @@ impl RestTarget {
         parameters.iter().fold(self, |resource, (name, value)| resource.with(name, value))
     }
 
+    pub(super) fn is_below(&self, paths: &[&str]) -> bool {
+        paths.iter().any(|path| self.path.starts_with(path))
+    }
+
     pub(crate) fn target(&self) -> String {
         format!("{}{}", self.path, self.query)
     }

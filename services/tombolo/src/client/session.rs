@@ -1,7 +1,7 @@
 //! A session token records the client's reads and writes across commands.
 //!
 //! Every response carries a newer token. A token from a file is saved back to it, so the next command sees
-//! this one's effects in any region.
+//! this one's effects in any region. A token belongs to one space, so each space has its own file.
 
 use core::convert::Infallible;
 use core::str::FromStr;
@@ -9,6 +9,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+
+use tombolo_replication::space::SpaceName;
 
 use crate::failure::CliError;
 
@@ -43,11 +45,21 @@ const TOKEN_BYTES_MAX: u64 = 64 << 10;
 
 impl CliSession {
     /// Loads the token from `source`, or starts without one.
-    pub(crate) fn load(source: Option<&SessionSource>) -> Result<Self, CliError> {
+    pub(crate) fn load(
+        source: Option<&SessionSource>,
+        space: Option<SpaceName>,
+    ) -> Result<Self, CliError> {
         let (file, token) = match source {
             None => (None, None),
             Some(SessionSource::Token(token)) => (None, Some(token.clone())),
-            Some(SessionSource::File(file)) => (Some(file.clone()), read(file)?),
+            Some(SessionSource::File(file)) => {
+                let mut file = file.clone();
+                if let Some(space) = space {
+                    file.as_mut_os_string().push(format!(".space-{space}"));
+                }
+                let token = read(&file)?;
+                (Some(file), token)
+            }
         };
         Ok(Self { file, token: Mutex::new(token) })
     }
@@ -94,15 +106,23 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("token");
         let source = SessionSource::File(file.clone());
-        let session = CliSession::load(Some(&source)).unwrap();
+        let session = CliSession::load(Some(&source), None).unwrap();
         assert_eq!(session.token(), None);
         session.save().unwrap();
         assert!(!file.exists());
         session.advance("AQ");
         session.save().unwrap();
         assert_eq!(fs::read_to_string(&file).unwrap(), "AQ\n");
-        assert_eq!(CliSession::load(Some(&source)).unwrap().token().as_deref(), Some("AQ"));
+        assert_eq!(CliSession::load(Some(&source), None).unwrap().token().as_deref(), Some("AQ"));
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+
+        let in_eu = || CliSession::load(Some(&source), "eu".parse().ok()).unwrap();
+        let session = in_eu();
+        assert_eq!(session.token(), None);
+        session.advance("EU");
+        session.save().unwrap();
+        assert_eq!(in_eu().token().as_deref(), Some("EU"));
+        assert_eq!(fs::read_to_string(&file).unwrap(), "AQ\n");
     }
 
     #[test]

@@ -8,8 +8,8 @@ use serde_json::json;
 use tombolo_bodies::homes::{FailoverBody, HomeBody, StrandedWriteBody};
 
 use super::CommandContext;
-use crate::cli::{Failover, OutputFormat};
-use crate::client::{Address, RestCall, RestTarget};
+use crate::cli::{ClientArgs, Failover, OutputFormat};
+use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
 
@@ -30,7 +30,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
             RestCall::new("POST", &admin, RestTarget::at("/v1/failover")).json(body.to_string())
         }
     };
-    let reply = cx.client.send(call).map_err(|failure| advise(failure, arguments, &admin))?;
+    let reply = cx.client.send(call).map_err(|failure| advise(failure, arguments, cx.options))?;
     if let Some(change) = restore {
         return restore::run(cx, reply.read()?, change);
     }
@@ -46,7 +46,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
 }
 
 /// Adds the operator's next step to a failure, if there is one.
-fn advise(failure: CliError, arguments: &Failover, admin: &Address) -> CliError {
+fn advise(failure: CliError, arguments: &Failover, options: &ClientArgs) -> CliError {
     let Failover { table, from, to, unplanned, force, .. } = arguments;
     let table = from.as_ref().map(|from| format!("--from {from}")).or(table.clone());
     let table = table.unwrap_or_default();
@@ -55,7 +55,9 @@ fn advise(failure: CliError, arguments: &Failover, admin: &Address) -> CliError 
             "If that region is down, ask another one with --url or --admin-url.".to_owned()
         }
         (CliError::Refused(problem), Some(to)) if !force => {
-            let command = format!("tombolo failover {table} --to {to} --admin-url {admin}");
+            let admin = options.admin();
+            let space = options.space_option();
+            let command = format!("tombolo failover {table} --to {to}{space} --admin-url {admin}");
             match problem.code() {
                 Some("home_unavailable") if !unplanned => format!(
                     "A planned switchover needs the current home. If it is down, fail over without it \

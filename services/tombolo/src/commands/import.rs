@@ -9,6 +9,7 @@ mod endpoint;
 mod key;
 
 use serde_json::json;
+use tombolo_replication::space::SpaceName;
 use tombolo_resp::Reply;
 
 use self::connection::RespConnection;
@@ -17,7 +18,7 @@ use self::endpoint::RedisEndpoint;
 use super::CommandContext;
 use crate::cli::{Import, OutputFormat};
 use crate::failure::CliError;
-use crate::output::print_note;
+use crate::output::{plain, print_note};
 
 /// The number of databases of a region, and of Redis by default.
 const DATABASES: u32 = 16;
@@ -35,6 +36,16 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Import) -> Result<(),
     }
     let (mut source, mut target) = (RespConnection::open(&from)?, RespConnection::open(&to)?);
     let (info, target_info) = (source.info()?, target.info()?);
+    if let Some(space) = cx.options.space {
+        let served = target_info.lines().find_map(|line| line.strip_prefix("tombolo_space:"));
+        let served = plain(served.unwrap_or(SpaceName::DEFAULT));
+        if served != space.as_str() {
+            return usage(&format!(
+                "{} serves the space {served}; name the Redis listener of {space} with --to",
+                to.url
+            ));
+        }
+    }
     let is_shared = |line: &str| line.starts_with("run_id:") && target_info.contains(line);
     let is_one_server = source.peer == target.peer || info.lines().any(is_shared);
     if is_one_server && to.database.or(from.database) == from.database {

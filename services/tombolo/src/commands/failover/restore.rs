@@ -42,8 +42,9 @@ pub(super) fn run(
         [] => {
             let detail = format!(
                 "table {table} has no void write {} to restore in this region; `tombolo failover \
-                 {table}` lists them",
-                plain(change)
+                 {table}{}` lists them",
+                plain(change),
+                cx.options.space_option()
             );
             return Err(CliError::Usage { detail });
         }
