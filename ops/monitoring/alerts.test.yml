@@ -555,3 +555,131 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: "a has lost entries of its audit log", runbook: docs/alerts/audit-entries-lost.md }
+
+  - name: TomboloSpaceDown
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_space_up{instance="a",space="eu"}', values: 0x90 }
+      - { series: 'tombolo_space_up{instance="a",space="quiet"}', values: 0 0 1x88 }
+    alert_rule_test:
+      - { alertname: TomboloSpaceDown, eval_time: 1m, exp_alerts: [] }
+      - alertname: TomboloSpaceDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, space: eu }
+            exp_annotations: { summary: "a does not run its copy of the space eu", runbook: docs/alerts/space-down.md }
+
+  - name: TomboloSpaceChangeStuck
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_space_copies{instance="a",space="eu",state="joining"}', values: 1x90 }
+      - { series: 'tombolo_space_copies{instance="b",space="eu",state="joining"}', values: 1x90 }
+      - { series: 'tombolo_space_copies{instance="a",space="eu",state="member"}', values: 2x90 }
+      - { series: 'tombolo_space_copies{instance="a",space="quiet",state="leaving"}', values: 1x58 0x31 }
+    alert_rule_test:
+      - { alertname: TomboloSpaceChangeStuck, eval_time: 59m, exp_alerts: [] }
+      - alertname: TomboloSpaceChangeStuck
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: { severity: warning, space: eu, state: joining }
+            exp_annotations: { summary: "A copy of the space eu is still joining", runbook: docs/alerts/space-change-stuck.md }
+
+  - name: TomboloSpaceNotErased
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_space_copies{instance="a",space="eu",state="erasing"}', values: 1x90 }
+      - { series: 'tombolo_space_copies{instance="b",space="eu",state="erasing"}', values: 1x90 }
+      - { series: 'tombolo_space_copies{instance="a",space="quiet",state="erasing"}', values: 1x13 0x76 }
+    alert_rule_test:
+      - { alertname: TomboloSpaceNotErased, eval_time: 14m, exp_alerts: [] }
+      - alertname: TomboloSpaceNotErased
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, space: eu }
+            exp_annotations: { summary: "A region has not erased its copy of the space eu", runbook: docs/alerts/space-not-erased.md }
+
+  - name: A fault of a whole region raises one alert, and a fault of one space names it
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_link_state{instance="a",peer="b",state="down"}', values: 1x20 }
+      - { series: 'tombolo_link_state{instance="a",peer="b",state="down",space="eu"}', values: 1x20 }
+      - { series: 'tombolo_link_state{instance="a",peer="c",state="down"}', values: 0x20 }
+      - { series: 'tombolo_link_state{instance="a",peer="c",state="down",space="eu"}', values: 1x20 }
+      - { series: 'tombolo_start_time_seconds{instance="a"}', values: 1+1x20 }
+      - { series: 'tombolo_start_time_seconds{instance="a",space="eu"}', values: 1+1x20 }
+      - { series: 'tombolo_start_time_seconds{instance="c"}', values: 1x20 }
+      - { series: 'tombolo_start_time_seconds{instance="c",space="eu"}', values: 1+1x20 }
+      - { series: 'tombolo_agreement_silent_regions{instance="a"}', values: 1x20 }
+      - { series: 'tombolo_agreement_silent_regions{instance="a",space="eu"}', values: 1x20 }
+      - { series: 'tombolo_agreement_silent_regions{instance="c"}', values: 0x20 }
+      - { series: 'tombolo_agreement_silent_regions{instance="c",space="eu"}', values: 1x20 }
+      - { series: 'tombolo_database_up{instance="a"}', values: 0x20 }
+      - { series: 'tombolo_database_up{instance="a",space="eu"}', values: 0x20 }
+      - { series: 'tombolo_database_up{instance="c"}', values: 1x20 }
+      - { series: 'tombolo_database_up{instance="c",space="eu"}', values: 0x20 }
+      - { series: 'tombolo_wrong_clock_seconds{instance="a",region="b"}', values: 9x20 }
+      - { series: 'tombolo_wrong_clock_seconds{instance="a",region="b",space="eu"}', values: 9x20 }
+    alert_rule_test:
+      - alertname: TomboloLinkDown
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, peer: b, state: down }
+            exp_annotations: { summary: "The link from a to b is down", runbook: docs/alerts/link-down.md }
+          - exp_labels: { severity: critical, instance: a, peer: c, state: down, space: eu }
+            exp_annotations: { summary: "The link from a to c is down (space eu)", runbook: docs/alerts/link-down.md }
+      - alertname: TomboloRegionRestarting
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a keeps restarting", runbook: docs/alerts/region-restarting.md }
+          - exp_labels: { severity: warning, instance: c, space: eu }
+            exp_annotations: { summary: "c keeps restarting (space eu)", runbook: docs/alerts/region-restarting.md }
+      - alertname: TomboloVoterSilent
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a does not hear a member or witness", runbook: docs/alerts/voter-silent.md }
+          - exp_labels: { severity: warning, instance: c, space: eu }
+            exp_annotations: { summary: "c does not hear a member or witness (space eu)", runbook: docs/alerts/voter-silent.md }
+      - alertname: TomboloDatabaseDown
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a cannot use its database", runbook: docs/alerts/database-down.md }
+          - exp_labels: { severity: critical, instance: c, space: eu }
+            exp_annotations: { summary: "c cannot use its database (space eu)", runbook: docs/alerts/database-down.md }
+      - alertname: TomboloWrongClock
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, region: b }
+            exp_annotations: { summary: "The clock of b differs from the others", runbook: docs/alerts/wrong-clock.md }
+
+  - name: The series of one space neither hide nor describe the fault of another
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_backup_last_failure_time_seconds{instance="a",space="eu"}', values: 5x20 }
+      - { series: 'tombolo_backup_last_success_time_seconds{instance="a"}', values: 9x20 }
+      - { series: 'tombolo_http_requests_total{instance="a",route="/v1/tables",status="2xx"}', values: 0+9000x20 }
+      - { series: 'tombolo_http_requests_total{instance="a",route="/v1/tables",status="5xx",space="eu"}', values: 0+9x20 }
+      - { series: 'tombolo_collection_held_seconds{instance="a",peer="b",space="eu"}', values: 999x20 }
+      - { series: 'tombolo_capacity_full_in_seconds{instance="a",resource="journal"}', values: 60x20 }
+      - { series: 'tombolo_capacity_full_in_seconds{instance="a",resource="journal",space="eu"}', values: 120x20 }
+    alert_rule_test:
+      - alertname: TomboloBackupFailed
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, space: eu }
+            exp_annotations: { summary: "The last backup of a failed (space eu)", runbook: docs/alerts/backup-failed.md }
+      - alertname: TomboloServerErrors
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, space: eu }
+            exp_annotations: { summary: "a fails more than 5% of its requests (space eu)", runbook: docs/alerts/server-errors.md }
+      - alertname: TomboloCollectionHeld
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, peer: b, space: eu }
+            exp_annotations:
+              summary: "a keeps deleted items, tombstones and journal while b is away (space eu)"
+              description: "Its journal is full in 2m 0s. Bring b back, or run `tombolo members remove b --space eu`."
+              runbook: docs/alerts/collection-held.md

@@ -1,4 +1,5 @@
 # Alert rules for Tombolo. Each `runbook` is a page of this repository.
+# The series of a space have the label `space`, and those of `default` lack it. Joins and sums must keep it.
 groups:
   - name: tombolo-regions
     rules:
@@ -15,29 +16,32 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} runs but takes no writes"
+          summary: "{{ $labels.instance }} runs but takes no writes{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/region-not-ready.md
 
       - alert: TomboloDatabaseDown
-        expr: tombolo_database_up == 0
+        expr: tombolo_database_up{space=""} == 0 or ignoring (space) tombolo_database_up == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} cannot use its database"
+          summary: "{{ $labels.instance }} cannot use its database{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/database-down.md
 
       - alert: TomboloManyIncarnations
         expr: tombolo_version_vector_entries > 256 and delta(tombolo_version_vector_entries[1h]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value }} of 1,024 entries of a version vector"
+          summary: "{{ $labels.instance }} uses {{ $value }} of 1,024 entries of a version vector{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/many-incarnations.md
 
       - alert: TomboloRegionRestarting
-        expr: changes(tombolo_start_time_seconds[30m]) >= 3
+        # A restart of the process restarts all its spaces.
+        expr: |
+          changes(tombolo_start_time_seconds{space=""}[30m]) >= 3
+          or ignoring (space) changes(tombolo_start_time_seconds[30m]) >= 3
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} keeps restarting"
+          summary: "{{ $labels.instance }} keeps restarting{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/region-restarting.md
 
       - alert: TomboloNoAgreementLeader
@@ -45,19 +49,19 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} knows no leader of the agreement"
+          summary: "{{ $labels.instance }} knows no leader of the agreement{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/no-agreement-leader.md
 
       - alert: TomboloVoterSilent
-        expr: tombolo_agreement_silent_regions > 0
+        expr: tombolo_agreement_silent_regions{space=""} > 0 or ignoring (space) tombolo_agreement_silent_regions > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not hear a member or witness"
+          summary: "{{ $labels.instance }} does not hear a member or witness{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/voter-silent.md
 
       - alert: TomboloWrongClock
-        expr: max without (instance) (abs(tombolo_wrong_clock_seconds))
+        expr: max without (instance, space) (abs(tombolo_wrong_clock_seconds))
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -69,17 +73,27 @@ groups:
       - alert: TomboloLinkDown
         # A dead peer's link turns to needs_snapshot once the journal drops its changes. Its breaker still shows
         # the outage. Both halves give the series of the state "down", so the alert keeps its labels.
+        # A link that is down in `default` raises no further alert for each space.
         expr: |
-          tombolo_link_state{state="down"} == 1
-          or (
-            tombolo_link_state{state="down"}
-            and ignoring (state) tombolo_link_state{state="needs_snapshot"} == 1
-            and ignoring (state) tombolo_link_breaker_state{state="closed"} == 0
+          (
+            tombolo_link_state{state="down"} == 1
+            or (
+              tombolo_link_state{state="down"}
+              and ignoring (state) tombolo_link_state{state="needs_snapshot"} == 1
+              and ignoring (state) tombolo_link_breaker_state{state="closed"} == 0
+            )
+          ) unless (
+            tombolo_link_state{space!=""}
+            and ignoring (space, state) (
+              tombolo_link_state{space="",state="down"} == 1
+              or tombolo_link_state{space="",state="needs_snapshot"} == 1
+              and ignoring (state) tombolo_link_breaker_state{state="closed"} == 0
+            )
           )
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} is down"
+          summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} is down{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/link-down.md
 
       - alert: TomboloLinkPaused
@@ -87,7 +101,7 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} is still paused"
+          summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} is still paused{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/link-paused.md
 
       - alert: TomboloReplicationLag
@@ -97,7 +111,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} is more than 30 s behind {{ $labels.peer }}"
+          summary: "{{ $labels.instance }} is more than 30 s behind {{ $labels.peer }}{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/replication-lag.md
 
       - alert: TomboloPeerNeedsSnapshot
@@ -105,7 +119,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.peer }} lacks changes that {{ $labels.instance }} no longer keeps"
+          summary: "{{ $labels.peer }} lacks changes that {{ $labels.instance }} no longer keeps{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/peer-needs-snapshot.md
 
       - alert: TomboloBreakerFlapping
@@ -113,29 +127,56 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The {{ $labels.path }} breaker from {{ $labels.instance }} to {{ $labels.peer }} keeps opening"
+          summary: "The {{ $labels.path }} breaker from {{ $labels.instance }} to {{ $labels.peer }} keeps opening{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/breaker-flapping.md
 
       - alert: TomboloChangesSetAside
         expr: tombolo_set_aside_changes > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} could not apply changes of another region"
+          summary: "{{ $labels.instance }} could not apply changes of another region{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/changes-set-aside.md
 
       - alert: TomboloCounterDeficit
         expr: tombolo_oversold_items > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} knows bounded counters that are oversold"
+          summary: "{{ $labels.instance }} knows bounded counters that are oversold{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/counter-deficit.md
 
       - alert: TomboloRedisNeedsHome
         expr: tombolo_redis_contested_tables > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} shares a Redis queue or lock that has no home"
+          summary: "{{ $labels.instance }} shares a Redis queue or lock that has no home{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/redis-needs-home.md
+
+  - name: tombolo-spaces
+    rules:
+      - alert: TomboloSpaceDown
+        expr: tombolo_space_up == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not run its copy of the space {{ $labels.space }}"
+          runbook: docs/alerts/space-down.md
+
+      # Every region reports the list of spaces, so these two keep only the cluster's labels.
+      - alert: TomboloSpaceChangeStuck
+        expr: max by (job, space, state) (tombolo_space_copies{state=~"founding|joining|leaving"}) > 0
+        for: 60m
+        labels: { severity: warning }
+        annotations:
+          summary: "A copy of the space {{ $labels.space }} is still {{ $labels.state }}"
+          runbook: docs/alerts/space-change-stuck.md
+
+      - alert: TomboloSpaceNotErased
+        expr: max by (job, space) (tombolo_space_copies{state="erasing"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "A region has not erased its copy of the space {{ $labels.space }}"
+          runbook: docs/alerts/space-not-erased.md
 
   - name: tombolo-capacity
     rules:
@@ -145,7 +186,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit of {{ $labels.resource }}"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit of {{ $labels.resource }}{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/near-limit.md
 
       - alert: TomboloNearLimit
@@ -153,7 +194,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit of {{ $labels.resource }}"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit of {{ $labels.resource }}{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/near-limit.md
 
       # The shares and the least number are those of the console and `tombolo doctor`.
@@ -165,7 +206,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses {{ $value | humanizePercentage }} of its requests for lack of room"
+          summary: "{{ $labels.instance }} refuses {{ $value | humanizePercentage }} of its requests for lack of room{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/refusing-requests.md
 
       - alert: TomboloRefusingRequests
@@ -176,19 +217,19 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} refuses {{ $value | humanizePercentage }} of its requests for lack of room"
+          summary: "{{ $labels.instance }} refuses {{ $value | humanizePercentage }} of its requests for lack of room{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/refusing-requests.md
 
       - alert: TomboloCollectionHeld
         expr: tombolo_collection_held_seconds > 900
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} keeps deleted items, tombstones and journal while {{ $labels.peer }} is away"
+          summary: "{{ $labels.instance }} keeps deleted items, tombstones and journal while {{ $labels.peer }} is away{{ with $labels.space }} (space {{ . }}){{ end }}"
           description: >-
-            {{ range printf "tombolo_capacity_full_in_seconds{job=%q,instance=%q,resource=~'disk|journal|largest_item'}"
-            $labels.job $labels.instance | query | sortByLabel "resource" -}}
+            {{ range printf "tombolo_capacity_full_in_seconds{job=%q,instance=%q,space=%q,resource=~'disk|journal|largest_item'}"
+            $labels.job $labels.instance $labels.space | query | sortByLabel "resource" -}}
             Its {{ .Labels.resource }} is full in {{ .Value | humanizeDuration }}. {{ end -}}
-            Bring {{ $labels.peer }} back, or run `tombolo members remove {{ $labels.peer }}`.
+            Bring {{ $labels.peer }} back, or run `tombolo members remove {{ $labels.peer }}{{ with $labels.space }} --space {{ . }}{{ end }}`.
           runbook: docs/alerts/collection-held.md
 
   - name: tombolo-storage
@@ -198,7 +239,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full"
+          summary: "The disk of {{ $labels.instance }} is full{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/storage-full.md
 
       - alert: TomboloCacheReloading
@@ -206,7 +247,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} keeps loading large items that its cache cannot hold"
+          summary: "{{ $labels.instance }} keeps loading large items that its cache cannot hold{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/cache-reloading.md
 
       - alert: TomboloSlowDisk
@@ -214,7 +255,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} syncs slowly"
+          summary: "The disk of {{ $labels.instance }} syncs slowly{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/slow-disk.md
 
       - alert: TomboloBackupFailed
@@ -223,7 +264,7 @@ groups:
           unless tombolo_backup_last_success_time_seconds > tombolo_backup_last_failure_time_seconds
         labels: { severity: warning }
         annotations:
-          summary: "The last backup of {{ $labels.instance }} failed"
+          summary: "The last backup of {{ $labels.instance }} failed{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/backup-failed.md
 
       - alert: TomboloBackupOverdue
@@ -232,7 +273,7 @@ groups:
           and tombolo_backup_configured == 1
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has had no backup for 26 hours"
+          summary: "{{ $labels.instance }} has had no backup for 26 hours{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/backup-overdue.md
 
   - name: tombolo-requests
@@ -244,7 +285,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} fails more than 5% of its requests"
+          summary: "{{ $labels.instance }} fails more than 5% of its requests{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/server-errors.md
 
       - alert: TomboloOverloaded
@@ -252,7 +293,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses requests as overloaded ({{ $labels.full }})"
+          summary: "{{ $labels.instance }} refuses requests as overloaded ({{ $labels.full }}){{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/overloaded.md
 
       - alert: TomboloHomeUnavailable
@@ -260,7 +301,7 @@ groups:
         for: 3m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} cannot reach the home of a table"
+          summary: "{{ $labels.instance }} cannot reach the home of a table{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/home-unavailable.md
 
       - alert: TomboloTablesDegraded
@@ -268,7 +309,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} knows tables whose writes have fewer copies than usual"
+          summary: "{{ $labels.instance }} knows tables whose writes have fewer copies than usual{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/tables-degraded.md
 
       - alert: TomboloQuorumUnmet
@@ -276,7 +317,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Requests at {{ $labels.instance }} reach too few regions"
+          summary: "Requests at {{ $labels.instance }} reach too few regions{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/quorum-unmet.md
 
       - alert: TomboloResolverFailing
@@ -284,7 +325,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "A custom resolver fails for items of {{ $labels.instance }}"
+          summary: "A custom resolver fails for items of {{ $labels.instance }}{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/resolver-failing.md
 
       - alert: TomboloSpansDropped
@@ -334,5 +375,5 @@ groups:
         expr: increase(tombolo_audit_entries_lost_total[1h]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has lost entries of its audit log"
+          summary: "{{ $labels.instance }} has lost entries of its audit log{{ with $labels.space }} (space {{ . }}){{ end }}"
           runbook: docs/alerts/audit-entries-lost.md

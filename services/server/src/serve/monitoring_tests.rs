@@ -11,6 +11,8 @@ use tombolo_generated::{assert_current, prose};
 use super::metrics_tests::scrape;
 
 const RULES: &str = "ops/monitoring/alerts.yml";
+/// The end of a summary whose alert can concern one space.
+const SPACE_SUFFIX: &str = "{{ with $labels.space }} (space {{ . }}){{ end }}";
 
 fn path(relative: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(relative)
@@ -93,7 +95,8 @@ fn list_item(rule: &str) -> String {
         Some(time) => format!("after {}", time.replace('m', " min")),
         None => "at once".to_owned(),
     };
-    let summary = with_placeholders(field(rule, "summary").expect(name).trim_matches('"'));
+    let summary = field(rule, "summary").expect(name).trim_matches('"');
+    let summary = with_placeholders(summary.trim_end_matches(SPACE_SUFFIX));
     format!("- [{name}]({runbook}) ({severity}, {delay}): {}.", prose(&summary))
 }
 
