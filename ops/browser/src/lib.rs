@@ -18,7 +18,7 @@ pub use tab::{ENTER, TAB, Tab};
 const PATIENCE: Duration = Duration::from_secs(45);
 
 /// The pages of the navigation, as paths below `/console/`.
-pub const PAGES: [&str; 16] = [
+pub const PAGES: [&str; 17] = [
     "overview",
     "map",
     "links",
@@ -32,6 +32,7 @@ pub const PAGES: [&str; 16] = [
     "failover",
     "convergence",
     "members",
+    "spaces",
     "settings",
     "tokens",
     "audit",

@@ -32,6 +32,7 @@ services:
       <<: *storage
       TOMBOLO__STORAGE__NODE_HOST: us-east-2
       TOMBOLO__ADMIN__URL: http://localhost:7502
+      TOMBOLO__HTTP__URL: http://localhost:7501
     ports: !override ["127.0.0.1:7501:7401", "127.0.0.1:7502:7402"]
     volumes: ["us-east-2:/var/lib/tombolo"]
 

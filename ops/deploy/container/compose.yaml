@@ -23,6 +23,7 @@ services:
     environment:
       TOMBOLO__REGION__NAME: us-east
       TOMBOLO__ADMIN__URL: http://localhost:7402
+      TOMBOLO__HTTP__URL: http://localhost:7401
     ports: ["127.0.0.1:7401:7401", "127.0.0.1:7402:7402"]
     volumes: ["us-east:/var/lib/tombolo", "./tombolo.toml:/etc/tombolo/tombolo.toml:ro"]
 
@@ -31,6 +32,7 @@ services:
     environment:
       TOMBOLO__REGION__NAME: eu-west
       TOMBOLO__ADMIN__URL: http://localhost:7412
+      TOMBOLO__HTTP__URL: http://localhost:7411
     ports: ["127.0.0.1:7411:7401", "127.0.0.1:7412:7402"]
     volumes: ["eu-west:/var/lib/tombolo", "./tombolo.toml:/etc/tombolo/tombolo.toml:ro"]
 
@@ -39,6 +41,7 @@ services:
     environment:
       TOMBOLO__REGION__NAME: ap-southeast
       TOMBOLO__ADMIN__URL: http://localhost:7422
+      TOMBOLO__HTTP__URL: http://localhost:7421
     ports: ["127.0.0.1:7421:7401", "127.0.0.1:7422:7402"]
     volumes: ["ap-southeast:/var/lib/tombolo", "./tombolo.toml:/etc/tombolo/tombolo.toml:ro"]
 

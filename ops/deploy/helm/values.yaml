@@ -28,6 +28,10 @@ redis:
   # Listen for Redis clients, with a port and a Service. `ports.redis` and `services.redis` change those.
   enabled: false
 
+# The Redis ports of spaces, such as { eu: 7405 }. Each gets the Service redis-PORT, which `services` can change.
+# Other settings of [spaces.NAME] go into the settings file or `env`, such as TOMBOLO__SPACES__EU__STORAGE__URL.
+spaceRedisPorts: {}
+
 # With a database, the region can have several nodes.
 database:
   # The Secret whose key `url` holds storage.url.
@@ -68,6 +72,8 @@ restore:
   from: ""
   # Take the newest backup in the folder `from`.
   latest: false
+  # Restore this space instead of `default`, which must be there already.
+  space: ""
   # Accept a backup of another region or cluster.
   foreign: false
   # With a database, the number of the pod whose volume has the backup.

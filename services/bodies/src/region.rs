@@ -78,6 +78,12 @@ pub struct RegionBody {
     /// The URL of its console, below `admin.url`. It is null if other machines cannot reach the admin listener.
     #[cfg_attr(feature = "openapi", schema(required))]
     pub console_url: Option<String>,
+    /// The region's part in the spaces beside `default`; within a space, only in that one. It needs `monitor` for all tables.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spaces: Vec<crate::spaces::SpaceBody>,
+    /// The names of its `[spaces.NAME]` sections for which there is no space.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unused_space_sections: Vec<String>,
     /// The time of its latest successful backup.
     #[cfg_attr(feature = "openapi", schema(required, format = DateTime))]
     pub last_backup_at: Option<String>,

@@ -52,3 +52,22 @@ pub struct SpaceHereBody {
     /// The node that holds the space's lease, if the region has nodes.
     pub holder: Option<String>,
 }
+
+/// The name of the space that every region holds.
+pub const DEFAULT_SPACE: &str = "default";
+
+impl SpaceBody {
+    pub fn is_dropped(&self) -> bool {
+        self.state == "dropping"
+    }
+
+    pub fn copy(&self, region: &str) -> Option<&CopyBody> {
+        self.copies.iter().find(|copy| copy.region == region)
+    }
+
+    /// Returns the regions that take the requests of applications.
+    pub fn serving(&self) -> impl Iterator<Item = &str> {
+        let copies = self.copies.iter().filter(|copy| matches!(&*copy.state, "founding" | "member"));
+        copies.map(|copy| copy.region.as_str())
+    }
+}

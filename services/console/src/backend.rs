@@ -22,7 +22,7 @@ pub struct AdminCall {
     pub peer: Option<String>,
     /// The HTTP method, in upper case.
     pub method: &'static str,
-    /// The percent-encoded path and query.
+    /// The percent-encoded path and query. In `default`, that of a `GET` may have the prefix of another space.
     pub target: String,
     /// The request headers.
     pub headers: Vec<(&'static str, String)>,

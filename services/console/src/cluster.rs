@@ -10,6 +10,7 @@ mod members;
 mod overview;
 mod resources;
 mod settings;
+mod spaces;
 mod status;
 mod tone;
 
@@ -42,6 +43,8 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Method::Get, "members/promote") => members::confirm_promotion(cx).await,
         (Method::Post, "members/promote") => members::promote(cx).await,
         (Method::Get, "settings") => settings::show(cx).await,
+(Method::Get, "spaces") => spaces::show(cx).await,
+(Method::Get, "spaces/tables") => spaces::tables(cx).await,
         _ => return None,
     })
 }
@@ -52,5 +55,5 @@ pub(crate) async fn alarm_summaries(cx: &Context) -> Result<Vec<AlarmSummary>, E
         id: alarm.id,
         title: alarm.title,
     };
-    Ok(alarms::read(cx).await?.into_iter().map(summary).collect())
+    Ok(alarms::read_own(cx).await?.into_iter().map(summary).collect())
 }

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
 use tokio::sync::Semaphore;
+use tombolo_bodies::spaces::DEFAULT_SPACE;
+use tombolo_replication::space::SpaceName;
 
 use crate::backend::Backend;
 use crate::cluster::alarms::AlarmBadge;
@@ -41,6 +43,7 @@ pub struct AlarmSummary {
 #[derive(Clone, Debug)]
 pub struct Console {
     pub(crate) region: Arc<str>,
+    pub(crate) space: SpaceName,
     pub(crate) access: ConsoleAccess,
     pub(crate) peers: PeerCache,
     pub(crate) admin_urls: AdminUrls,
@@ -53,12 +56,18 @@ impl Console {
     pub fn new(region: String, access: ConsoleAccess) -> Self {
         Self {
             region: region.into(),
-            access,
+space: SpaceName::default(), access,
             peers: PeerCache::default(),
             admin_urls: AdminUrls::default(),
             notices: Arc::default(),
             streams: Arc::new(Semaphore::new(events::EVENT_STREAMS_MAX)),
         }
+    }
+
+    /// Makes this the console of `space`, whose calls its backend must answer.
+    #[must_use]
+    pub fn in_space(self, space: SpaceName) -> Self {
+        Self { space, ..self }
     }
 
     /// Remembers the `console_url` that `peer` reports, for links and commands.
@@ -128,6 +137,9 @@ impl Console {
             if path == "events" {
                 return events::respond(cx, Arc::clone(&self.streams));
             }
+if NavSection::of(path) == Some(NavSection::Tokens) && !cx.is_default() {
+return redirect(&request, &(cx.space_console(DEFAULT_SPACE) + "tokens"));
+}
             if path == "login" || path == "overview" && !cx.may_monitor() {
                 return redirect(&request, &NavSection::first(&cx).path());
             }
@@ -169,7 +181,8 @@ impl Console {
         let notice = number.and_then(|number| self.notices.take(cx.viewer(), number));
         let base = &url::base(&request.path);
         let alarms = AlarmBadge::read(cx).await;
-        let layout = Layout { cx, page, alarms, base, events, notice, version: assets::version() };
+let spaces = cx.space_names().await;
+let layout = Layout { spaces, cx, page, alarms, base, events, notice, version: assets::version() };
         ConsoleResponse::document(page.status.unwrap_or(200), &layout)
     }
 }

@@ -29,6 +29,8 @@ pub(crate) struct Context {
     /// The URL of the admin listener, as the browser reaches it.
     url: String,
     principal: Option<Arc<Principal>>,
+    /// The viewer with the grants for all spaces.
+    pub(crate) cluster_principal: Option<Arc<Principal>>,
     /// The form's fields, then the query's.
     params: Vec<(String, String)>,
     /// The changes that a live page has read so far.
@@ -50,7 +52,7 @@ impl Context {
             backend,
             url,
             principal: request.principal.clone(),
-            params,
+cluster_principal: request.cluster_principal.clone(), params,
             tail: Cell::default(),
         }
     }
@@ -63,6 +65,11 @@ impl Context {
     /// The URL of the admin listener, as the browser reaches it.
     pub(crate) fn url(&self) -> &str {
         &self.url
+    }
+
+    /// The space that the console shows.
+    pub(crate) fn space(&self) -> &str {
+        self.console.space.as_str()
     }
 
     /// The viewer, unless tokens are off.
@@ -122,6 +129,12 @@ impl Context {
         self.console.peers.get(&self.backend, self.principal(), peer, target)
     }
 
+    /// The same for another space that this region serves.
+    pub(crate) fn cached_in<T: DeserializeOwned>(&self, space: &str, target: &str) -> Cached<T> {
+        let target = format!("/spaces/{space}{target}");
+        self.console.peers.get(&self.backend, self.cluster_principal.as_deref(), self.region(), &target)
+    }
+
     /// The names of the cluster's members.
     pub(crate) async fn members(&self) -> Result<Vec<String>, Error> {
         Ok(self.get::<RegionBody>("/v1/region").await?.members)
@@ -134,6 +147,6 @@ impl Context {
 
     /// A command addressed to this region.
     pub(crate) fn command(&self, words: &[&str]) -> ShellCommand {
-        ShellCommand::new(&self.url, words)
+        ShellCommand::new(&self.url, words).in_space(self.space())
     }
 }

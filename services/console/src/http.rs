@@ -29,6 +29,8 @@ pub struct ConsoleRequest {
     pub is_tls: bool,
     /// The viewer, or `None` if tokens are off.
     pub principal: Option<Arc<Principal>>,
+    /// The same viewer, with the grants for all spaces.
+    pub cluster_principal: Option<Arc<Principal>>,
 }
 
 /// The console's answer.

@@ -1,6 +1,7 @@
 //! The parts that every page shares: navigation, status line, notices and errors.
 
 use askama::Template;
+use tombolo_bodies::spaces::DEFAULT_SPACE;
 
 use crate::cluster::alarms::AlarmBadge;
 use crate::context::Context;
@@ -23,6 +24,7 @@ pub(crate) enum NavSection {
     Failover,
     Convergence,
     Members,
+Spaces,
     Settings,
     Tokens,
     Audit,
@@ -51,7 +53,7 @@ const NAVIGATION: [(&str, &[NavSection]); 4] = [
     ),
     (
         "Cluster",
-        &[NavSection::Failover, NavSection::Convergence, NavSection::Members, NavSection::Settings],
+        &[NavSection::Failover, NavSection::Convergence, NavSection::Members, NavSection::Spaces, NavSection::Settings],
     ),
     ("Security", &[NavSection::Tokens, NavSection::Audit]),
 ];
@@ -76,7 +78,7 @@ impl NavSection {
     fn is_offered(self, cx: &Context) -> bool {
         match self {
             Self::Overview | Self::Latency | Self::Settings => cx.may_monitor(),
-            Self::Map | Self::Links | Self::Failover | Self::Convergence | Self::Members => {
+            Self::Map | Self::Links | Self::Failover | Self::Convergence | Self::Members | Self::Spaces => {
                 cx.may_see_cluster()
             }
             Self::Events => cx.may_see_events(),
@@ -103,10 +105,17 @@ impl NavSection {
             Self::Failover => "Failover",
             Self::Convergence => "Convergence",
             Self::Members => "Members",
+Self::Spaces => "Spaces",
             Self::Settings => "Settings",
             Self::Tokens => "Tokens",
             Self::Audit => "Audit",
         }
+    }
+
+    /// Tokens belong to the cluster. The page Spaces shows most in `default`.
+    fn link(self, cx: &Context) -> String {
+        let is_of_cluster = self == Self::Tokens || self == Self::Spaces && cx.may_monitor_space(DEFAULT_SPACE);
+        cx.space_console(if is_of_cluster { DEFAULT_SPACE } else { cx.space() }) + &self.path()
     }
 
     pub(crate) fn path(self) -> String {
@@ -130,6 +139,8 @@ pub(crate) struct Layout<'a> {
     pub(crate) events: String,
     pub(crate) notice: Option<SuccessNotice>,
     pub(crate) alarms: Option<AlarmBadge>,
+    /// The spaces to which the viewer can switch.
+    pub(crate) spaces: Vec<String>,
     /// The fingerprint of the embedded files.
     pub(crate) version: &'a str,
 }
@@ -153,6 +164,12 @@ impl Layout<'_> {
             (!sections.is_empty()).then_some((group, sections))
         };
         NAVIGATION.into_iter().filter_map(offered).collect()
+    }
+
+    /// The link to the current section in `space`.
+    fn page_in(&self, space: &str) -> String {
+        let section = self.page.section.filter(|it| !matches!(it, NavSection::Tokens | NavSection::Spaces));
+        self.cx.space_console(space) + &section.unwrap_or(NavSection::Overview).path()
     }
 
     fn current(&self) -> &'static str {

@@ -22,6 +22,7 @@ mod peer_cache;
 mod permission;
 mod regions;
 mod security;
+mod spaces;
 #[cfg(test)]
 mod tests;
 mod time;

@@ -18,6 +18,11 @@ use crate::backend::{AdminCall, AdminReply, Backend};
 const PEER_ANSWERS_MAX: usize = 256;
 const REFRESH_INTERVAL: Duration = Duration::from_millis(900);
 const TIMEOUT: Duration = Duration::from_secs(3);
+/// Another space gathers the reports of all its regions, which costs more and can take longer.
+const SPACE_REFRESH_INTERVAL: Duration = Duration::from_secs(4);
+const SPACE_TIMEOUT: Duration = Duration::from_secs(8);
+/// Its answer is forgotten after this time without a lookup, because this region may have left the space.
+const SPACE_RETENTION: Duration = Duration::from_secs(10);
 
 /// A peer's latest answer. Without value and fault, the first call is still under way.
 #[derive(Debug)]
@@ -62,7 +67,8 @@ impl PeerCache {
             }
         }
         let entry = entries.entry(key.clone()).or_default();
-        if !entry.is_refreshing && entry.asked_at.is_none_or(|at| at.elapsed() >= REFRESH_INTERVAL)
+let interval = if is_of_other_space(target) { SPACE_REFRESH_INTERVAL } else { REFRESH_INTERVAL };
+        if !entry.is_refreshing && entry.asked_at.is_none_or(|at| at.elapsed() >= interval)
         {
             entry.is_refreshing = true;
             entry.asked_at = Some(Instant::now());
@@ -77,7 +83,8 @@ impl PeerCache {
     }
 
     async fn refresh(self, backend: Arc<dyn Backend>, key: AnswerKey) {
-        let result = AdminCall::get(&key.1).at(&key.0).timeout(TIMEOUT).send(&*backend).await;
+let timeout = if is_of_other_space(&key.1) { SPACE_TIMEOUT } else { TIMEOUT };
+        let result = AdminCall::get(&key.1).at(&key.0).timeout(timeout).send(&*backend).await;
         if let Some(entry) = self.entries().get_mut(&key) {
             entry.is_refreshing = false;
             entry.fault = result.as_ref().err().map(ToString::to_string);
@@ -85,12 +92,20 @@ impl PeerCache {
                 entry.answer = Some((Instant::now(), reply));
             }
         }
+        if is_of_other_space(&key.1) {
+            drop(backend);
+            let answered_at = Instant::now();
+            tokio::time::sleep(SPACE_RETENTION).await;
+            self.entries().retain(|other, entry| *other != key || entry.asked_at > Some(answered_at));
+        }
     }
 
     fn entries(&self) -> MutexGuard<'_, BTreeMap<AnswerKey, CachedAnswer>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+fn is_of_other_space(target: &str) -> bool { target.starts_with("/spaces/") }
 
 #[cfg(test)]
 mod tests {

@@ -21,6 +21,12 @@ impl Context {
         self.has(Scope::Monitor)
     }
 
+    pub(crate) fn may_monitor_space(&self, space: &str) -> bool {
+        let Some(principal) = &self.cluster_principal else { return true };
+        let narrowed = space.parse().ok().and_then(|space| principal.in_space(space).ok());
+        narrowed.is_some_and(|principal| principal.grants.allows_some_table(Scope::Monitor))
+    }
+
     pub(crate) fn may_see_events(&self) -> bool {
         self.grants().check_unconfined(Scope::Monitor).is_ok()
     }

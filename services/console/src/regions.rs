@@ -24,7 +24,7 @@ impl AdminUrls {
     /// Keeps only a valid HTTP URL, because pages link to it.
     pub(crate) fn set(&self, region: &str, console_url: Option<&str>) {
         let url =
-            console_url.and_then(|url| url.strip_suffix("/console")).filter(|url| !url.is_empty());
+            console_url.and_then(tombolo_findings::admin_url_of).filter(|url| !url.is_empty());
         let mut urls = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match url.and_then(|url| url.parse().ok()) {
             Some(url) => urls.insert(region.to_owned(), url),
@@ -64,8 +64,8 @@ impl Context {
     pub(crate) fn command_at(&self, region: &str, words: &[&str]) -> ShellCommand {
         match self.admin_url(region) {
             _ if region == self.region() => self.command(words),
-            Some(url) => ShellCommand::new(&url, words),
-            None => ShellCommand::on_machine_of(region, words),
+            Some(url) => ShellCommand::new(&url, words).in_space(self.space()),
+            None => ShellCommand::on_machine_of(region, words).in_space(self.space()),
         }
     }
 }

@@ -17,6 +17,7 @@ mod resolvers;
 mod routing;
 mod security;
 mod sessions;
+mod spaces;
 
 use std::collections::BTreeMap;
 use std::future;
@@ -151,7 +152,7 @@ fn request(target: &str, form: Option<&str>) -> ConsoleRequest {
         host: "localhost:7402".into(),
         form,
         is_tls: false,
-        principal: None,
+principal: None, cluster_principal: None,
     }
 }
 
@@ -210,6 +211,7 @@ fn resources(region: &str) -> Value {
             "created_at": SINCE, "created_in": OWN, "expires_at": SINCE, "expired": true,
             "requests_per_s_max": 1000, "connections_max": null,
         }]},
+        "spaces": {"spaces": []},
         "capacity": {"resources": []},
         "events": {"events": [], "unreachable": []},
         "series": {"interval_s": 5, "times": [], "routes": [], "links": []},

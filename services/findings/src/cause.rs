@@ -14,6 +14,8 @@ pub(crate) enum AlarmSubject {
     Isolated,
     /// The disk of a region is full or hangs.
     Disk(String),
+    /// A region runs, but its copy of the space does not.
+    FailedCopy(String),
     /// No region is known to reach this one.
     Lost(String),
     /// One link is down.
@@ -56,7 +58,7 @@ impl AlarmSubject {
     fn hinders(&self, name: &str) -> bool {
         match self {
             Self::Isolated => true,
-            Self::Disk(region) | Self::Lost(region) | Self::CatchingUp(region) => region == name,
+            Self::Disk(region) | Self::FailedCopy(region) | Self::Lost(region) | Self::CatchingUp(region) => region == name,
             Self::Cut([one, other]) | Self::Paused { at: one, peer: other, .. } => {
                 one == name || other == name
             }
@@ -92,7 +94,7 @@ pub fn by_cause(mut alarms: Vec<Finding>) -> Vec<Finding> {
     alarms.sort_by(|one, other| one.fault.cmp(&other.fault));
     let mut roots: Vec<Finding> = Vec::new();
     for alarm in alarms {
-        match roots.iter_mut().find(|root| root.fault.explains(&alarm.fault)) {
+        match roots.iter_mut().find(|root| root.fault.explains(&alarm.fault) && root.includes_spaces_of(&alarm)) {
             Some(root) => root.absorb(alarm),
             None => roots.push(alarm),
         }
@@ -105,7 +107,7 @@ impl Finding {
     fn absorb(&mut self, mut other: Self) {
         self.severity = self.severity.min(other.severity);
         self.failing.append(&mut other.failing);
-        if self.effects.is_empty() {
+        if self.effects.is_empty() && self.spaces.first() == other.spaces.first() {
             self.effects.append(&mut other.effects);
         }
         if !other.remedies.is_empty() && !self.advice.contains(&other.advice) {

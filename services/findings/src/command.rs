@@ -2,9 +2,16 @@
 
 use std::fmt;
 
+use tombolo_bodies::spaces::DEFAULT_SPACE;
+
 /// Commands that need `--admin-url`. The others take the admin listener as their `--url`.
-const ADMIN_COMMANDS: [&str; 8] =
-    ["audit", "failover", "links", "members", "resolvers", "settings", "tokens", "verify"];
+const ADMIN_COMMANDS: [&str; 9] =
+    ["audit", "failover", "links", "members", "resolvers", "settings", "spaces", "tokens", "verify"];
+
+/// Returns false for the subcommands that act on the whole cluster.
+pub(crate) fn takes_space(subcommand: &str) -> bool {
+    !matches!(subcommand, "certs" | "spaces" | "tokens")
+}
 
 /// A `tombolo` command. Its `Display` is safe to paste, whatever the arguments hold.
 #[derive(Clone, Debug)]
@@ -12,6 +19,8 @@ pub struct ShellCommand {
     words: Vec<String>,
     arguments: Vec<String>,
     options: Vec<String>,
+    /// The space, unless it is `default`.
+    space: Option<String>,
     address: Vec<String>,
     /// The region on whose machine it must run, if it has no address.
     machine: Option<String>,
@@ -27,13 +36,25 @@ impl ShellCommand {
             arguments: Vec::new(),
             options: Vec::new(),
             address: vec![option.to_owned(), url.to_owned()],
-            machine: None,
+machine: None, space: None,
         }
     }
 
     /// The subcommand `words`, for a region whose admin listener has no known URL.
     pub fn on_machine_of(region: &str, words: &[&str]) -> Self {
         Self { address: Vec::new(), machine: Some(region.to_owned()), ..Self::new("", words) }
+    }
+
+    /// Lets the command act in `space`, unless it acts on the whole cluster.
+    #[must_use]
+    pub fn in_space(self, space: &str) -> Self {
+        let is_named = space != DEFAULT_SPACE && self.words.first().is_some_and(|word| takes_space(word));
+        Self { space: is_named.then(|| space.to_owned()), ..self }
+    }
+
+    /// Returns the space in which it acts.
+    pub fn space(&self) -> &str {
+        self.space.as_deref().unwrap_or(DEFAULT_SPACE)
     }
 
     /// Adds a positional argument.
@@ -62,12 +83,13 @@ impl ShellCommand {
 
 impl fmt::Display for ShellCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { words, arguments, options, address, machine } = self;
+        let Self { words, arguments, options, space, address, machine } = self;
+let space = space.iter().flat_map(|name| ["--space".to_owned(), name.clone()]).collect();
         let separator = vec!["--".to_owned()];
         let parts = if arguments.iter().any(|argument| argument.starts_with('-')) {
-            vec![words, options, address, &separator, arguments]
+            vec![words, options, &space, address, &separator, arguments]
         } else {
-            vec![words, arguments, options, address]
+            vec![words, arguments, options, &space, address]
         };
         f.write_str("tombolo")?;
         parts.into_iter().flatten().try_for_each(|word| write!(f, " {}", quote(word)))?;

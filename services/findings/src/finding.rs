@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tombolo_bodies::spaces::DEFAULT_SPACE;
+
 use crate::cause::AlarmSubject;
 use crate::command::ShellCommand;
 use crate::format;
@@ -14,6 +16,8 @@ pub struct Finding {
     pub severity: Severity,
     /// The check's name in the manual. Scripts may rely on it.
     pub check: &'static str,
+    /// The spaces that it concerns.
+    pub spaces: Vec<String>,
     /// The facts, in words that stand alone. It has no capital and no full stop.
     pub problem: String,
     /// The advice, in sentences. The last one is the step that `remedies` take.
@@ -69,6 +73,8 @@ pub enum RemedyAction {
     FailOverAll,
     /// The reachable regions form a new majority.
     Promote,
+    /// An outsider becomes the witness of a space.
+    AddWitness,
     /// The `member` leaves the cluster.
     Remove { member: String },
     /// The definition of `table` changes.
@@ -90,6 +96,7 @@ impl Finding {
         Self {
             severity,
             check,
+spaces: vec![DEFAULT_SPACE.to_owned()],
             problem,
             advice: advice.into(),
             remedies: Vec::new(),
@@ -118,6 +125,15 @@ impl Finding {
     /// Returns true for an error.
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error
+    }
+
+    /// Returns true if it concerns `space`.
+    pub fn concerns(&self, space: &str) -> bool {
+        self.spaces.iter().any(|name| name == space)
+    }
+
+    pub(crate) fn includes_spaces_of(&self, other: &Self) -> bool {
+        other.spaces.iter().all(|space| self.concerns(space))
     }
 
     /// Returns the advice and its commands as one text.

@@ -6,6 +6,8 @@
 //!                                └─ risks  ─▶ choices that would hurt in an outage
 //! ```
 //!
+//! A [`Survey`] does that for several spaces.
+//!
 //! Every rule is a function of the regions' reports. The crate makes no call, reads no clock and stores nothing.
 
 mod alarms;
@@ -18,6 +20,7 @@ pub mod format;
 mod impact;
 mod risks;
 mod status;
+mod survey;
 #[cfg(test)]
 mod tests;
 
@@ -31,4 +34,5 @@ pub use finding::{Finding, Remedy, RemedyAction, Severity};
 pub use impact::pause::PauseImpact;
 pub use impact::{ImpactLevel, TableImpact};
 pub use risks::risks;
-pub use status::{ClusterStatus, RegionReport};
+pub use status::{ClusterStatus, RegionReport, admin_url_of};
+pub use survey::{ExaminedSpace, Survey, unused_section};

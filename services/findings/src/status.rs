@@ -9,6 +9,7 @@ use tombolo_bodies::links::LinkBody;
 use tombolo_bodies::members::{AgreementBody, MembersBody};
 use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::settings::SettingBody;
+use tombolo_bodies::spaces::{DEFAULT_SPACE, SpaceBody, SpaceHereBody};
 use tombolo_settings::places::{PLACES, Place};
 
 use crate::capacity::of_disk_and_memory;
@@ -54,7 +55,7 @@ pub struct RegionReport {
 impl From<RegionReportsBody> for RegionReport {
     fn from(answers: RegionReportsBody) -> Self {
         let console_url = answers.region.console_url.as_deref();
-        let admin_url = console_url.and_then(|url| url.strip_suffix("/console")).map(String::from);
+        let admin_url = console_url.and_then(admin_url_of).map(String::from);
         Self {
             name: answers.region.region.clone(),
             region: Some(answers.region),
@@ -68,15 +69,17 @@ impl From<RegionReportsBody> for RegionReport {
     }
 }
 
-impl ClusterStatus {
-    /// Returns the status as the region at `admin_url` has gathered it.
-    pub fn gathered(cluster: ClusterBody, admin_url: String) -> Self {
+/// Returns the URL of the admin listener that serves the console at `console_url`.
+pub fn admin_url_of(console_url: &str) -> Option<&str> {
+    let url = console_url.strip_suffix("/console")?;
+    let in_space = url.rsplit_once("/spaces/").filter(|(_, name)| !name.contains('/'));
+    Some(in_space.map_or(url, |(listener, _)| listener))
+}
+
+impl From<ClusterBody> for ClusterStatus {
+    fn from(cluster: ClusterBody) -> Self {
         let mut reports: Vec<_> = cluster.regions.into_iter().map(RegionReport::from).collect();
-        let mut own = String::new();
-        if let Some(first) = reports.first_mut() {
-            first.admin_url = Some(admin_url);
-            own.clone_from(&first.name);
-        }
+        let own = reports.first().map(|first| first.name.clone()).unwrap_or_default();
         for UnreachableRegionBody { region, reason } in cluster.unreachable {
             reports.push(RegionReport {
                 name: region,
@@ -85,6 +88,43 @@ impl ClusterStatus {
             });
         }
         Self { own, reports }
+    }
+}
+
+impl ClusterStatus {
+    /// Returns the status as the region at `admin_url` has gathered it.
+    pub fn gathered(cluster: ClusterBody, admin_url: String) -> Self {
+        let mut status = Self::from(cluster);
+        if let Some(first) = status.reports.first_mut() {
+            first.admin_url = Some(admin_url);
+        }
+        status
+    }
+
+    /// The space whose members have reported.
+    pub fn space(&self) -> &str {
+        self.current().next().and_then(|(_, region)| region.space.as_deref()).unwrap_or(DEFAULT_SPACE)
+    }
+
+    /// Returns true for the reports of `default`, which also cover the machines.
+    pub(crate) fn is_default(&self) -> bool {
+        self.space() == DEFAULT_SPACE
+    }
+
+    /// The spaces beside `default`, as this region lists them.
+    pub fn listed_spaces(&self) -> &[SpaceBody] {
+        self.current().next().map_or(&[], |(_, region)| &region.spaces)
+    }
+
+    /// The listed spaces that have reports of their own.
+    pub fn other_spaces(&self) -> impl Iterator<Item = &SpaceBody> {
+        self.listed_spaces().iter().filter(|space| !space.is_dropped() && space.name != self.space())
+    }
+
+    /// The part of `region` in `space`, if its report is current.
+    pub fn part(&self, space: &SpaceBody, region: &str) -> Option<&SpaceHereBody> {
+        let listed = &self.report(region)?.current()?.spaces;
+        listed.iter().find(|other| other.id == space.id).map(|other| &other.here)
     }
 
     /// Returns true if a region is in a database.
@@ -184,6 +224,11 @@ impl RegionReport {
             Some(capacity) => Some(Cow::Borrowed(capacity)),
             None => region.resources.as_ref().map(of_disk_and_memory).map(Cow::Owned),
         }
+    }
+
+    /// The value of one of its settings.
+    pub(crate) fn setting(&self, key: &str) -> Option<&str> {
+        Some(&self.settings.iter().find(|setting| setting.key == key)?.value)
     }
 
     /// The release that it last reported, or a dash.

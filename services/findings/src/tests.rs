@@ -2,6 +2,7 @@
 
 mod capacity;
 mod homes;
+mod spaces;
 
 use serde_json::{Value, json};
 use tombolo_bodies::tables::TableBody;

@@ -82,7 +82,9 @@ pub(crate) enum CliCommand {
     #[command(args = ClientArgs::hidden_except(&["space"]))]
     Health(HealthArgs),
     /// Run a cluster on this machine, with realistic latency between its regions.
-    #[command(args = ClientArgs::hidden_except(&[]))]
+    ///
+    /// With --space, it also creates that space in two of its regions, and prints commands to try it.
+    #[command(args = ClientArgs::hidden_except(&["space"]))]
     Demo(Demo),
     /// Run a throwaway cluster for the test fixtures of the clients.
     ///
@@ -232,6 +234,9 @@ pub(crate) struct Demo {
     /// The nodes of each region, from 1 to 9. Each further node adds 100 to its region's ports.
     #[arg(long, default_value_t = 1, value_name = "N", requires = "postgres", value_parser = clap::value_parser!(u16).range(1..=9))]
     pub(crate) nodes: u16,
+    /// The regions of --space. The default is the last two. Its Redis port follows each one's own.
+    #[arg(long, value_delimiter = ',', value_name = "A,B")]
+    pub(crate) space_regions: Vec<RegionId>,
     /// List the available regions and exit.
     #[arg(long)]
     pub(crate) list: bool,

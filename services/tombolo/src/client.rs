@@ -42,7 +42,7 @@ pub(crate) const ANSWER_BYTES_MAX: u64 = 64 << 20;
 const SESSION: &str = "tombolo-session";
 
 /// A REST client that threads can share.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct CliClient {
     /// The agents for http and for https. Each is made at its first use.
     agents: [OnceLock<Agent>; 2],
@@ -181,6 +181,11 @@ impl CliClient {
         let spaces = SpaceRoutes::new(options);
         let authorization = options.token.as_ref().map(TokenSource::header).transpose()?.flatten();
         Ok(Self { agents: Default::default(), connections, ca, authorization, session, spaces })
+    }
+
+    /// Creates a client without the options of a command.
+    pub(crate) fn trusting(ca: Option<PathBuf>) -> Self {
+        Self { ca, ..Self::default() }
     }
 
     /// Sends `token` from now on.

@@ -8,6 +8,7 @@ mod plan;
 mod regions;
 mod security;
 mod settings_file;
+mod space;
 pub(crate) mod test_cluster;
 mod walkthrough;
 
@@ -16,20 +17,23 @@ use std::io::Write as _;
 
 use anyhow::{Context as _, bail};
 use tombolo_postgres::NodeDatabase;
+use tombolo_replication::space::SpaceName;
 use tombolo_server::{Signals, logging, open_files};
 use tombolo_settings::places::PLACES;
 use tombolo_storage::disk::RealDisk;
 
 use self::plan::DemoPlan;
 use self::regions::DemoProcesses;
+use self::space::DemoSpace;
 use crate::cli::{Demo, exit_with_usage_error};
 use crate::output::LossyStdout;
 
-pub(crate) fn run(arguments: &Demo) -> anyhow::Result<()> {
+pub(crate) fn run(arguments: &Demo, space: Option<SpaceName>) -> anyhow::Result<()> {
     if arguments.list {
         return list();
     }
-    let plan = DemoPlan::new(arguments).unwrap_or_else(|error| exit_with_usage_error(&error));
+    let mut plan = DemoPlan::new(arguments).unwrap_or_else(|error| exit_with_usage_error(&error));
+plan.space = DemoSpace::new(arguments, space).unwrap_or_else(|error| exit_with_usage_error(&error));
     logging::detach()?;
     // The relay needs two sockets per connection. Each region raises its own limit.
     open_files::raise_limit();

@@ -31,7 +31,7 @@ pub fn run() -> ExitCode {
             end_with_parent: arguments.end_with_parent,
             demo_regions: &arguments.demo_regions,
         }),
-        CliCommand::Demo(arguments) => demo::run(&arguments),
+        CliCommand::Demo(arguments) => demo::run(&arguments, asking.space()),
         CliCommand::TestCluster => demo::test_cluster::run(),
         CliCommand::Simulate(arguments) => return simulate::run(&arguments),
         CliCommand::Completions { shell } => cli::completions(shell),

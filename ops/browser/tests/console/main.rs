@@ -13,4 +13,5 @@ mod pages;
 mod regions;
 mod rules;
 mod scale;
+mod spaces;
 mod tokens;

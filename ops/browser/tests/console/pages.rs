@@ -24,6 +24,7 @@ fn content(page: &str) -> (&str, &str) {
         "failover" => ("#home-orders", "ap-southeast"),
         "convergence" => ("#digests", "eu-west"),
         "members" => ("#member-eu-west", "Confirmed"),
+        "spaces" => ("#tables-of-default", "customers"),
         "settings" => ("#expected", "ap-southeast"),
         "tokens" => ("#tokens-off", "asks for no token"),
         "audit" => ("#audit", "/v1/tables/"),

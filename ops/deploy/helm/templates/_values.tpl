@@ -20,6 +20,10 @@ so the templates repeat them, and write `(.Values.section).key` for a section th
 {{- if (.Values.redis).enabled }}
 {{- $ports = merge $ports (dict "redis" (add1 $ports.replication)) }}
 {{- end }}
+{{- /* A port's name has at most 15 characters, so it cannot hold that of a space. */}}
+{{- range .Values.spaceRedisPorts }}
+{{- $_ := set $ports (printf "redis-%d" (int .)) . }}
+{{- end }}
 {{- toJson $ports }}
 {{- end }}
 
@@ -67,6 +71,9 @@ TOMBOLO__REGION__DATA_DIR: /var/lib/tombolo/{{ . }}
 {{- end }}
 {{- if (.Values.redis).enabled }}
 TOMBOLO__LISTEN__REDIS: "0.0.0.0:{{ (include "tombolo.ports" . | fromJson).redis }}"
+{{- end }}
+{{- range $space, $port := .Values.spaceRedisPorts }}
+TOMBOLO__SPACES__{{ $space | replace "-" "_" | upper }}__LISTEN__REDIS: "0.0.0.0:{{ int $port }}"
 {{- end }}
 {{- with (.Values.tls).secret }}
 TOMBOLO__TLS__CA_FILE: /etc/tombolo-secrets/{{ . }}/ca.crt

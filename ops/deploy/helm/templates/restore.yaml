@@ -33,6 +33,10 @@ spec:
         {{- if .Values.restore.latest }}
         - --latest
         {{- end }}
+        {{- with .Values.restore.space }}
+        - --space
+        - {{ quote . }}
+        {{- end }}
         {{- if .Values.restore.foreign }}
         - --foreign
         {{- end }}

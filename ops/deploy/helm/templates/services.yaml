@@ -3,6 +3,9 @@
 {{- if (.Values.redis).enabled }}
 {{- $services = merge $services (dict "redis" (dict "type" "ClusterIP" "annotations" dict)) }}
 {{- end }}
+{{- range .Values.spaceRedisPorts }}
+{{- $services = merge $services (dict (printf "redis-%d" (int .)) (dict "type" "ClusterIP" "annotations" dict)) }}
+{{- end }}
 {{- range $listener, $service := $services }}
 ---
 apiVersion: v1
@@ -17,7 +20,7 @@ spec:
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
   # Peers and operators must also reach a region that is not ready.
-  publishNotReadyAddresses: {{ not (eq $listener "api" "redis") }}
+  publishNotReadyAddresses: {{ not (or (eq $listener "api") (hasPrefix "redis" $listener)) }}
   selector: {{- include "tombolo.selector" $ | nindent 4 }}
   ports:
     - name: {{ $listener }}

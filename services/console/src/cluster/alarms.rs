@@ -4,8 +4,10 @@
 
 mod badge;
 
+use tombolo_bodies::cluster::ClusterBody;
+use tombolo_bodies::spaces::SpaceBody;
 use tombolo_bodies::tables::{TableBody, TablesBody};
-use tombolo_findings::{Finding, Remedy, RemedyAction};
+use tombolo_findings::{Finding, Remedy, RemedyAction, ClusterStatus, ExaminedSpace, Survey};
 
 pub(crate) use self::badge::AlarmBadge;
 use super::status;
@@ -22,14 +24,40 @@ pub(super) struct RemedyLink {
 
 /// Reads one alarm for each cause, critical ones first. It waits for no peer.
 pub(super) async fn read(cx: &Context) -> Result<Vec<Finding>, Error> {
-    let mut status = status::read(cx).await?;
-    status::add_health(cx, &mut status).await?;
-    let tables = tables(cx).await?;
+    let (status, tables) = reports(cx).await?;
+    let survey = Survey::new(&status, &tables, &other_spaces(cx, &status));
+    Ok(tombolo_findings::by_cause(survey.alarms))
+}
+
+/// Reads only the alarms of this space, for its log of events. All its regions can read that.
+pub(super) async fn read_own(cx: &Context) -> Result<Vec<Finding>, Error> {
+    let (status, tables) = reports(cx).await?;
     Ok(tombolo_findings::by_cause(tombolo_findings::alarms(&status, &tables)))
 }
 
+pub(super) async fn reports(cx: &Context) -> Result<(ClusterStatus, Vec<TableBody>), Error> {
+    let mut status = status::read(cx).await?;
+    status::add_health(cx, &mut status).await?;
+    Ok((status, tables(cx).await?))
+}
+
+/// The cached reports of the other spaces that the viewer may monitor. They name keys, so an outsider reads none.
+pub(super) fn other_spaces(cx: &Context, status: &ClusterStatus) -> Vec<ExaminedSpace> {
+    let examine = |space: &SpaceBody| {
+        let cluster = cx.cached_in::<ClusterBody>(&space.name, "/v1/cluster");
+        let tables = cx.cached_in::<TablesBody>(&space.name, "/v1/tables");
+        let reports = match cluster.fault.or(tables.fault) {
+            Some(fault) => Err(fault),
+            None => Ok((ClusterStatus::gathered(cluster.value?, cx.url().to_owned()), tables.value?.tables)),
+        };
+        Some(ExaminedSpace { name: space.name.clone(), reports })
+    };
+    let readable = status.other_spaces().filter(|space| cx.serves(space) && cx.may_monitor_space(&space.name));
+    readable.filter_map(examine).collect()
+}
+
 /// Reads the tables. A region that catches up has none, and an alarm says so.
-pub(super) async fn tables(cx: &Context) -> Result<Vec<TableBody>, Error> {
+async fn tables(cx: &Context) -> Result<Vec<TableBody>, Error> {
     match cx.get::<TablesBody>("/v1/tables").await {
         Err(error) if error.code() == Some("catching_up") => Ok(Vec::new()),
         answer => Ok(answer?.tables),
@@ -39,6 +67,10 @@ pub(super) async fn tables(cx: &Context) -> Result<Vec<TableBody>, Error> {
 /// The page for `remedy`, if it has one and the viewer may take it.
 pub(super) fn review(cx: &Context, remedy: &Remedy) -> Option<RemedyLink> {
     let link = |label: String, href: String| RemedyLink { label, href };
+    let space = remedy.command.space();
+    if space != cx.space() && !matches!(remedy.action, RemedyAction::AddWitness) {
+        return Some(link(format!("Open the space {space}"), cx.space_console(space) + "overview"));
+    }
     let review = match &remedy.action {
         RemedyAction::FailOver { table, to, kind } if cx.may_move_home(table) => link(
             format!("Fail over {table}…"),

@@ -5,7 +5,7 @@ use tombolo_bodies::links::{LinkBody, LinkState};
 use tombolo_bodies::tables::CountsBody;
 use tombolo_findings::CapacityFigures;
 use tombolo_findings::LinkFigures;
-use tombolo_findings::{ClusterStatus, Finding, RemedyAction};
+use tombolo_findings::{ClusterStatus, Finding, RemedyAction, Survey};
 
 use super::alarms;
 use super::capacity::CapacityPanel;
@@ -26,20 +26,23 @@ struct OverviewPage<'a> {
     status: ClusterStatus,
     alarms: Vec<Finding>,
     risks: Vec<Finding>,
+    /// The spaces of which only the copies' states are known.
+    unexamined: Vec<String>,
     capacity: CapacityPanel,
     counts: CountsBody,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let mut status = status::read(cx).await?;
-    status::add_health(cx, &mut status).await?;
+    let (mut status, tables) = alarms::reports(cx).await?;
     status::add_settings(cx, &mut status).await?;
-    let tables = alarms::tables(cx).await?;
     let counts = cx.get("/v1/counts").await?;
-    let alarms = tombolo_findings::by_cause(tombolo_findings::alarms(&status, &tables));
-    let risks = tombolo_findings::risks(&status, &tables);
+let others = alarms::other_spaces(cx, &status);
+let Survey { alarms, risks } = Survey::new(&status, &tables, &others);
+let alarms = tombolo_findings::by_cause(alarms);
+let names = status.other_spaces().map(|space| space.name.clone());
+let unexamined = names.filter(|name| others.iter().all(|other| other.name != *name)).collect();
     let capacity = CapacityPanel::new(&status);
-    let page = OverviewPage { cx, status, alarms, risks, capacity, counts };
+    let page = OverviewPage { cx, status, alarms, risks, unexamined, capacity, counts };
     Rendered::page(NavSection::Overview, "Overview", &page).map(Rendered::live)
 }
 

@@ -66,7 +66,7 @@ fn allows_call(grant: &Grant, method: &str, target: &str) -> bool {
     let has = |scope| grant.scopes.allows(scope);
     let path: Vec<_> = target.split('?').next().unwrap().split('/').skip(2).collect();
     match (method, &path[..]) {
-        ("GET", ["tables"] | ["tables", _] | ["tables", _, "indexes"]) => true,
+        ("GET", ["tables" | "spaces"] | ["tables", _] | ["tables", _, "indexes"]) => true,
         ("GET", ["region" | "links" | "members" | "verifications"] | ["tables", _, "home"]) => {
             has(Monitor) || has(Operate)
         }
@@ -137,14 +137,14 @@ async fn walk(grant: &Grant) -> String {
 #[test]
 fn each_scope_is_offered_only_what_it_may_do() {
     const CLUSTER: &str = "overview map links latency event-log tables items conflicts changes \
-                           failover convergence members settings";
+                           failover convergence members spaces settings";
     run(async {
         for scope in Scope::ALL {
             let expected = match scope {
                 Read => "tables items conflicts changes",
                 Write => "tables items",
                 Monitor => &CLUSTER.replace(" items conflicts changes", ""),
-                Operate => "map links tables failover convergence members",
+                Operate => "map links tables failover convergence members spaces",
                 Administer => &(CLUSTER.replace("changes", "resolvers changes") + " tokens audit"),
             };
             assert_eq!(walk(&grant(&[scope])).await, expected);

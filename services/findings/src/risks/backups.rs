@@ -25,7 +25,8 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
     {
         let age = status.current().filter_map(|(_, region)| region.backup_age()).min();
         let uptime = status.current().filter_map(|(_, region)| region.uptime()).max();
-        let problem = overdue("the cluster", age, uptime, OVERDUE);
+        let subject = if status.is_default() { "the cluster" } else { "the space" };
+let problem = overdue(subject, age, uptime, OVERDUE);
         let advice = "Set backup.interval_s in a region; see docs/operating/scheduled-backups.md.";
         risks.extend(problem.map(|problem| Finding::warning("backups", problem, advice)));
     }
@@ -33,7 +34,7 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
 }
 
 fn interval_s(report: &RegionReport) -> Option<u64> {
-    report.settings.iter().find(|setting| setting.key == "backup.interval_s")?.value.parse().ok()
+    report.setting("backup.interval_s")?.parse().ok()
 }
 
 fn overdue(

@@ -23,11 +23,15 @@ pub(super) fn check(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding
         return vec![Finding::warning(
             "tables",
             format!("{} holds the only copy of all tables", status.own),
-            "Add a region; see docs/operating/add-a-region.md.",
+            format!("Add a region; see {}.", page_on_additions(status)),
         )];
     }
     let voters = members + agreement.witnesses.len();
     tables.iter().filter_map(|table| check_table(status, table, voters)).collect()
+}
+
+fn page_on_additions(status: &ClusterStatus) -> &'static str {
+    if status.is_default() { "docs/operating/add-a-region.md" } else { "docs/operating/change-a-space.md" }
 }
 
 fn check_table(status: &ClusterStatus, table: &TableBody, voters: usize) -> Option<Finding> {
@@ -64,7 +68,7 @@ fn check_table(status: &ClusterStatus, table: &TableBody, voters: usize) -> Opti
             if *n > 2 {
                 altering(risk(&effect, "Let a majority answer."), "--preset", "balanced")
             } else {
-                risk(&effect, "Add a third region; see docs/operating/add-a-region.md.")
+                risk(&effect, &format!("Add a third region; see {}.", page_on_additions(status)))
             }
         }
         _ => return None,

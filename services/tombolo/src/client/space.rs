@@ -30,7 +30,7 @@ const DATA_PATHS: [&str; 7] = [
 ];
 
 /// The space of a command, and the members that it has found.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct SpaceRoutes {
     chosen: Option<SpaceName>,
     /// True if standard error is for programs.

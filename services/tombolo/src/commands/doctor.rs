@@ -3,30 +3,54 @@
 //! The rules are those of [`tombolo_findings`], which the console shows too. Only the checks that need a stopped
 //! region's machine are here. Nothing here changes anything.
 
+mod running;
 mod stopped;
+mod stored_copies;
 
 use serde_json::{Value, json};
-use tombolo_bodies::tables::{TableBody, TablesBody};
-use tombolo_findings::format::{counted, period};
-use tombolo_findings::{ClusterStatus, Finding, alarms, risks};
+use tombolo_findings::format::{counted, list};
+use tombolo_findings::Finding;
 
 use super::CommandContext;
 use crate::cli::{Doctor, OutputFormat};
-use crate::client::{RestCall, RestTarget};
 use crate::failure::CliError;
 use crate::output::plain;
 
 /// The subject of an examination in words, and its findings.
 struct Examination {
     subject: String,
+    /// The examined spaces beside `default`.
+    spaces: Vec<String>,
     findings: Vec<Finding>,
 }
 
+impl Examination {
+    fn new(subject: String, findings: Vec<Finding>) -> Self {
+        Self { subject, spaces: Vec::new(), findings }
+    }
+}
+
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Doctor) -> Result<(), CliError> {
-    let Examination { subject, mut findings } = match (&arguments.config, &arguments.data_dir) {
+    let Examination { subject, spaces, mut findings } = match (&arguments.config, &arguments.data_dir) {
         (Some(config), data_dir) => stopped::examine_region(config, data_dir.as_deref())?,
-        (None, Some(data_dir)) => stopped::examine_directory(data_dir, None)?,
-        (None, None) => examine_running(cx).map_err(with_advice)?,
+        (None, Some(data_dir)) => {
+let mut whole = stopped::examine_directory(data_dir, None)?;
+stored_copies::examine(data_dir, None, &mut whole)?;
+whole }
+        (None, None) => running::examine(cx).map_err(with_advice)?,
+    };
+    let subject = match (cx.options.space.map(|space| space.to_string()), &spaces[..]) {
+        (Some(space), _) => {
+            findings.retain(|finding| finding.concerns(&space));
+            if findings.is_empty() && cx.options.space().is_some() && !spaces.contains(&space) {
+                let detail = format!("found no copy of the space {space} to examine; try without --space");
+                return Err(CliError::Usage { detail });
+            }
+            format!("the space {space}")
+        }
+        (None, []) => subject,
+        (None, [only]) => format!("{subject}, and the space {only}"),
+        (None, several) => format!("{subject}, and the spaces {}", list(several)),
     };
     findings.sort_by_key(|finding| (finding.severity, finding.check));
     if cx.printer.format == OutputFormat::Json {
@@ -55,46 +79,15 @@ fn to_json(finding: &Finding) -> Value {
     json!({
         "severity": finding.severity.name(),
         "check": finding.check,
+        "spaces": finding.spaces,
         "problem": finding.problem,
         "remedy": finding.remedy(),
     })
 }
 
-fn examine_running(cx: &CommandContext<'_>) -> Result<Examination, CliError> {
-    let admin = cx.options.admin();
-    let get = |path| cx.client.send(RestCall::new("GET", &admin, RestTarget::at(path)));
-    let admin_url = admin.or_https_if(cx.options.ca.is_some()).to_string();
-    let status = ClusterStatus::gathered(get("/v1/cluster")?.read()?, admin_url);
-    let tables = match get("/v1/tables") {
-        // The region's own report has a finding for this.
-        Err(CliError::Refused(problem)) if problem.code() == Some("catching_up") => Vec::new(),
-        reply => reply?.read::<TablesBody>()?.tables,
-    };
-    let mut findings = alarms(&status, &tables);
-    findings.extend(risks(&status, &tables));
-    Ok(Examination { subject: subject(&status, &tables), findings })
-}
-
-fn subject(status: &ClusterStatus, tables: &[TableBody]) -> String {
-    let backup = match status.current().filter_map(|(_, region)| region.backup_age()).min() {
-        Some(age) => format!("the newest backup is {} old", period(age)),
-        None => "no backup yet".to_owned(),
-    };
-    let mut remarks = vec![backup];
-    for (report, region) in status.current() {
-        if let nodes @ [holder, ..] = region.database_nodes() {
-            let nodes = counted(nodes.len() as u64, "node");
-            remarks
-                .push(format!("{} has {nodes}, and {} holds its lease", report.name, holder.name));
-        }
-    }
-    let regions = counted(status.current().count() as u64, "region");
-    format!("{regions} and {} ({})", counted(tables.len() as u64, "table"), remarks.join("; "))
-}
-
 fn with_advice(failure: CliError) -> CliError {
     let advice = match &failure {
-        CliError::Refused(problem) if problem.status == 404 => {
+        CliError::Refused(problem) if problem.status == 404 && problem.code() != Some("no_such_space") => {
             "Ask the admin listener of a region that holds data and runs 0.3.0 or later."
         }
         CliError::Unreachable { .. } | CliError::Handshake { .. } => {

@@ -12,6 +12,7 @@ use tombolo_settings::{LatencyMatrix, Settings};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::balancer;
+use super::space::DemoSpace;
 use crate::cli::{Demo, DemoLatency};
 
 const CLUSTER: &str = "demo";
@@ -29,6 +30,7 @@ pub(super) struct DemoPlan {
     pub(super) regions: Vec<DemoRegion>,
     /// All nodes, beginning with `regions`.
     pub(super) processes: Vec<DemoRegion>,
+    pub(super) space: Option<DemoSpace>,
     database: Option<DatabaseUrl>,
     pub(super) restart: bool,
     pub(super) is_secure: bool,
@@ -95,7 +97,7 @@ impl DemoPlan {
         Ok(Self {
             regions: processes[..arguments.regions.len()].to_vec(),
             processes,
-            database,
+space: None, database,
             restart: arguments.restart,
             is_secure: arguments.secure,
             data_dir: std::path::absolute(&arguments.data_dir)?,
@@ -184,6 +186,9 @@ impl DemoPlan {
         settings.listen.admin = region.admin;
         settings.listen.replication = region.replication;
         settings.listen.redis = Some(region.redis);
+if let Some(space) = &self.space && let Some(redis) = space.redis(region) {
+settings.space_mut(space.name).redis = Some(redis);
+}
         settings.backup.directory = self.backups().display().to_string().parse()?;
         settings.security.required = true;
         settings.log.level = LogLevel::Warn;

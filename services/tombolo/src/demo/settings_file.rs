@@ -49,6 +49,14 @@ fn merge(mut edited: Settings, planned: Settings) -> anyhow::Result<Settings> {
     }
     edited.storage.url = planned.storage.url.or(edited.storage.url);
     edited.region = planned.region;
+    // The Redis port that an earlier start gave to a space follows the options too.
+    let own_port = edited.listen.redis.and_then(|redis| redis.port().checked_add(1));
+    for section in edited.spaces.values_mut() {
+        section.redis.take_if(|redis| Some(redis.port()) == own_port);
+    }
+    for (name, section) in planned.spaces {
+        edited.space_mut(name).redis = section.redis;
+    }
     edited.listen = planned.listen;
     edited.cluster.id = planned.cluster.id;
     edited.cluster.regions = planned.cluster.regions;

@@ -17,7 +17,7 @@ use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
 use tombolo_storage::{StorageError, with_causes};
 use tombolo_tls::{CertificateExpiry, Tls};
 
-use super::Examination;
+use super::{Examination, stored_copies};
 use crate::failure::CliError;
 use crate::output::with_spinner;
 
@@ -28,13 +28,13 @@ pub(super) fn examine_region(
     data_dir: Option<&Path>,
 ) -> Result<Examination, CliError> {
     let subject = config.display().to_string();
-    let settings = match Settings::load(config, std::env::vars_os()) {
+    let mut settings = match Settings::load(config, std::env::vars_os()) {
         Ok(settings) => settings,
         Err(error) => {
             let remedy =
                 "Correct that: the region would not start. See docs/reference/settings.md.";
             let findings = vec![Finding::error("settings", with_causes(&error), remedy)];
-            return Ok(Examination { subject, findings });
+            return Ok(Examination::new(subject, findings));
         }
     };
     let name = settings.region.name;
@@ -43,7 +43,8 @@ pub(super) fn examine_region(
     findings.extend(unprotected(name.as_str(), &listeners));
     let peers = settings.cluster.regions.iter().chain(&settings.cluster.witnesses);
     findings.extend(peers.filter(|peer| peer.name != name).filter_map(reachability));
-    let directory = data_dir.unwrap_or(&settings.region.data_dir);
+if let Some(data_dir) = data_dir { data_dir.clone_into(&mut settings.region.data_dir); }
+let directory = &settings.region.data_dir;
     if let Some(url) = &settings.storage.url {
         findings.extend(database(&settings, directory));
         if directory.join("identity").exists() {
@@ -53,21 +54,23 @@ pub(super) fn examine_region(
                 "Give the node an empty directory. A backup moves the region into the database.",
             ));
         }
-        return Ok(Examination {
-            subject: format!("{subject} and the connection to {url}"),
-            findings,
-        });
+        let is_usable = findings.iter().all(|finding| finding.check != "database");
+let mut whole = Examination::new(format!("{subject} and the connection to {url}"), findings);
+if is_usable { stored_copies::examine(directory, Some(&settings), &mut whole)?; }
+return Ok(whole);
     }
     if data_dir.is_none() && matches!(directory.try_exists(), Ok(false)) {
         let subject = format!("{subject} (the first start creates {})", directory.display());
-        return Ok(Examination { subject, findings });
+        return Ok(Examination::new(subject, findings));
     }
     let stored = examine_directory(directory, Some(&settings))?;
     findings.extend(stored.findings);
-    Ok(Examination { subject: format!("{subject} and {}", stored.subject), findings })
+    let mut whole = Examination::new(format!("{subject} and {}", stored.subject), findings);
+stored_copies::examine(directory, Some(&settings), &mut whole)?;
+Ok(whole)
 }
 
-fn database(settings: &Settings, directory: &Path) -> Option<Finding> {
+pub(super) fn database(settings: &Settings, directory: &Path) -> Option<Finding> {
     let error = NodeDatabase::check(settings, directory).err()?;
     Some(Finding::error(
         "database",
@@ -162,12 +165,12 @@ pub(super) fn examine_directory(
         )),
         Err(error) => return Err(unreadable(io::Error::other(error))),
     }
-    Ok(Examination { subject, findings })
+    Ok(Examination::new(subject, findings))
 }
 
 /// The state engine may panic on a damaged file. That becomes a finding, and must not look like a crash.
 /// A panic that `work` does not catch becomes the error.
-fn without_panic_reports<T>(work: impl FnOnce() -> T) -> io::Result<T> {
+pub(super) fn without_panic_reports<T>(work: impl FnOnce() -> T) -> io::Result<T> {
     let hook = panic::take_hook();
     panic::set_hook(Box::new(|_| {}));
     let result = panic::catch_unwind(AssertUnwindSafe(work));
