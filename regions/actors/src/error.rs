@@ -64,6 +64,15 @@ pub enum StartError {
         /// The peer.
         peer: RegionId,
     },
+    /// A founded space has no data here, and no other region has a copy.
+    #[error(
+        "the data of space {space} is missing, and no other region has a copy; bring its directory or database \
+         back, restore it with `tombolo restore --space {space}`, or run `tombolo spaces drop {space}`"
+    )]
+    OnlyCopyMissing {
+        /// The space.
+        space: tombolo_replication::space::SpaceName,
+    },
     /// The voter's record cannot be used.
     #[error(transparent)]
     Agreement(#[from] tombolo_agreement::AgreementError),

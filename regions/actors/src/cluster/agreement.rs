@@ -10,6 +10,7 @@ mod driver;
 mod member;
 mod report;
 mod transport;
+mod witnesses;
 
 use std::sync::Arc;
 
@@ -38,7 +39,7 @@ const INPUTS_MAX: usize = 256;
 pub(crate) enum AgreementInput {
     /// A packet arrived on the connection with that region.
     Packet(RegionId, Box<Packet>),
-    /// A connection has begun or ended.
+    /// A connection has begun or ended, or the witnesses have changed.
     Connections,
     Propose(Box<Proposal>),
     /// The leader is heard, but cannot serve.

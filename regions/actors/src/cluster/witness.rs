@@ -8,17 +8,18 @@ use std::sync::Arc;
 
 use tombolo_causality::ReplicaId;
 use tombolo_settings::Settings;
-use tombolo_storage::Identity;
 use tombolo_storage::disk::{Disk, RealDisk};
+use tombolo_storage::{Identity, Lease, RecordDisk};
 use tombolo_tls::Tls;
 
 use crate::cluster::admission::{AdmittedPeer, PeerAdmission, PeerService};
 use crate::cluster::agreement::{AgreementHandle, AgreementReport, Voter, read_record};
 use crate::error::StartError;
-use crate::host::Socket;
 use crate::host::data_directory::{check_owner, new_incarnation};
 use crate::host::port::ReplicationPort;
+use crate::host::reads::in_background;
 use crate::host::supervisor::{Supervisor, spawn};
+use crate::host::{Socket, node};
 use crate::peers::connection::ConnectionError;
 use crate::peers::links::Links;
 
@@ -26,7 +27,6 @@ use crate::peers::links::Links;
 #[derive(Clone, Debug)]
 pub struct Witness {
     agreement: Arc<AgreementHandle>,
-    settings: Arc<Settings>,
     address: SocketAddr,
     supervisor: Supervisor,
     tls: Tls,
@@ -34,32 +34,55 @@ pub struct Witness {
 
 impl Witness {
     /// Opens its directory and listens. It runs until its actix system ends, and needs no orderly stop.
-    pub fn start(settings: Settings, tls: Tls, port: &ReplicationPort) -> Result<Self, StartError> {
-        Self::open(Arc::new(RealDisk::open(&settings.region.data_dir)?), settings, tls, port)
+    pub fn start(
+        settings: &Settings,
+        tls: Tls,
+        port: &ReplicationPort,
+    ) -> Result<Self, StartError> {
+        Self::open(Arc::new(RealDisk::open(&settings.region.data_dir)?), None, settings, tls, port)
+    }
+
+    /// Starts a witness whose record is in the database of `lease`. It sends nothing while that is lapsed, and fails
+    /// when it ends.
+    pub async fn start_leased(
+        lease: &Arc<Lease>,
+        settings: &Settings,
+        tls: Tls,
+        port: &ReplicationPort,
+    ) -> Result<Self, StartError> {
+        let held = Arc::clone(lease);
+        let disk = in_background(move || RecordDisk::open(&held)).await?;
+        Self::open(Arc::new(disk), Some(Arc::clone(lease)), settings, tls, port)
     }
 
     /// Starts like [`Self::start`], on `disk` instead of the settings' directory.
-    pub fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
-        let tls = Tls::load(&settings)?;
-        let port = ReplicationPort::new(&settings, tls.clone());
-        Self::open(disk, settings, tls, &port)
+    pub fn start_on(disk: Arc<dyn Disk>, settings: &Settings) -> Result<Self, StartError> {
+        let tls = Tls::load(settings)?;
+        let port = ReplicationPort::new(settings, tls.clone());
+        Self::open(disk, None, settings, tls, &port)
     }
 
     fn open(
         disk: Arc<dyn Disk>,
-        settings: Settings,
+        lease: Option<Arc<Lease>>,
+        settings: &Settings,
         tls: Tls,
         port: &ReplicationPort,
     ) -> Result<Self, StartError> {
-        let own = identify(&*disk, &settings)?;
+        let own = identify(&*disk, settings)?;
         let voter = Voter { own, record: read_record(&*disk)?, is_confirmed: false };
-        let links = Arc::new(Links::new(own.region, tls.clone()).in_space(&settings));
-        let (agreement, driver) = AgreementHandle::new(&settings, voter, &links, &disk)?;
-        let (address, socket) = Socket::listen(port, &settings)?;
+        let links = Arc::new(
+            Links::new(own.region, tls.clone()).in_space(settings).with_lease(lease.clone()),
+        );
+        let (agreement, driver) = AgreementHandle::new(settings, voter, &links, &disk)?;
+        let (address, socket) = Socket::listen(port, settings)?;
         let supervisor = Supervisor::default();
         spawn(supervisor.essential("Raft task", driver.run(None)));
-        let admission = PeerAdmission::new(&settings, links, None);
-        let witness = Self { agreement, settings: Arc::new(settings), address, supervisor, tls };
+        if let Some(lease) = lease {
+            spawn(supervisor.essential("lease", node::ended(lease)));
+        }
+        let admission = PeerAdmission::new(settings, links, None);
+        let witness = Self { agreement, address, supervisor, tls };
         let listener = admission.listen(socket, witness.clone());
         spawn(witness.supervisor.essential("replication listener", listener));
         Ok(witness)
@@ -77,7 +100,7 @@ impl Witness {
 
     /// Returns the agreement's status as this witness knows it.
     pub fn agreement(&self) -> AgreementReport {
-        AgreementReport::new(&self.agreement.status(), &self.settings)
+        AgreementReport::new(&self.agreement)
     }
 
     /// Waits until the witness fails. Returns the name of the part that did.

@@ -18,7 +18,7 @@ impl Region {
         AgreementReport {
             has_begun: catalog_order.has_begun(),
             upgrade_needed: catalog_order.outdated(),
-            ..AgreementReport::new(&catalog_order.agreement.status(), self.settings())
+            ..AgreementReport::new(&catalog_order.agreement)
         }
     }
 

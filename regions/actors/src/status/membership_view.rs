@@ -14,12 +14,15 @@ use tombolo_settings::Settings;
 use tombolo_storage::View;
 
 use crate::host::watch;
+use crate::status::spaces::SpacesStatus;
 
 #[derive(Debug)]
 pub(crate) struct MembershipView {
     own: RegionId,
     founding: Arc<Membership>,
     configured: BTreeMap<RegionId, PeerAddress>,
+    /// In a space, the source of the addresses by which `default` dials. They override all others.
+    cluster: Option<SpacesStatus>,
     views: Arc<ArcSwap<View>>,
     /// Publishes the version of the visible list.
     version: watch::Sender<(u64, u64)>,
@@ -40,10 +43,15 @@ impl MembershipView {
             own: settings.region.name,
             founding: Arc::new(Membership::founding(founding)),
             configured: configured.collect(),
+            cluster: None,
             catalog: watch::Sender::new(Arc::clone(views.load().catalog())),
             views,
             version: watch::Sender::default(),
         }
+    }
+
+    pub(crate) fn within(self, cluster: Option<SpacesStatus>) -> Self {
+        Self { cluster, ..self }
     }
 
     /// Notifies the watchers if the list or the catalog has changed. Runs after every group.
@@ -107,6 +115,11 @@ impl MembershipView {
 
     /// Returns the address of `member`, or `None` if it has only an invalid agreed one.
     pub(crate) fn address(&self, member: &Member) -> Option<(String, u16)> {
+        if let Some(cluster) = &self.cluster
+            && let Some(address) = cluster.get().addresses.get(&member.region)
+        {
+            return Some(host_and_port(address));
+        }
         self.peer_address(member).map(|address| (address.host().to_owned(), address.port()))
     }
 

@@ -72,7 +72,7 @@ impl World {
         let settings = settings(env, witness.name);
         let events = handles.events.clone();
         machine.run(async move {
-            let started = Witness::start_on(Arc::new(disk), settings);
+            let started = Witness::start_on(Arc::new(disk), &settings);
             let running = started.as_ref().ok().cloned();
             events.push(ObservedEvent::WitnessStarted(process, started));
             if let Some(running) = running {

@@ -1,229 +1,212 @@
-//! With `storage.url`, the process is one node of its region, and changes its role with the lease.
+//! With `storage.url`, the process is one node of a space, and changes its role with the lease.
 //!
 //! ```text
 //!  follow the holder ── lease taken ──▶ start the region ──▶ hold the lease
 //!         ▲──────────── start failed ──────────┴── lease ended ────┘
 //! ```
 //!
-//! It exits for a signal or a fault of its own, but never for a lost lease or an absent or emptied database.
+//! A fault in `default` ends the process; a lost lease or an absent or emptied database does not. After a fault in
+//! another space, the node follows again, so that its clients reach the next holder.
 
-use std::cell::Cell;
+use core::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::Context as _;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
-use tombolo_actors::{Node, Nodes, Process, Region, StartError};
-use tombolo_api::{Listeners, Servers, SpaceGate};
+use tombolo_actors::{Node, Nodes, Region, StartError};
+use tombolo_api::SpaceGate;
 use tombolo_functions::QuickJs;
 use tombolo_postgres::NodeDatabase;
-use tombolo_settings::Settings;
+use tombolo_replication::space::CopyStatus;
 use tombolo_storage::disk::RealDisk;
 use tombolo_storage::{Lease, with_causes};
 use tombolo_text::Yrs;
-use tombolo_tls::Tls;
 
-use super::{FAILED_STOP_TIMEOUT, READY, announce, mounts, redis_field, url};
-use crate::backups::Schedule;
-use crate::pages::DemoPages;
-use crate::signals::Signals;
-use crate::systemd;
+use super::FAILED_STOP_TIMEOUT;
+use super::backoff::Backoff;
+use super::runner::Runner;
+use super::spaces::report_failure;
 
 /// The pause after a failed start.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The time in which a stopping node removes its entry from the registry.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 
-struct Roles {
-    node: Node,
-    nodes: Arc<Nodes>,
+struct Roles<'a> {
+    runner: &'a Runner<'a>,
+    nodes: &'a Nodes,
     gate: SpaceGate,
-    process: Process,
-    backups: Schedule,
-    pages: Option<DemoPages>,
-    has_announced: Cell<bool>,
 }
 
-/// The reason why a node stopped holding the lease without a fault.
-enum LeaseEnd {
-    Lease,
-    Signal,
-}
-
-pub(super) async fn run(
-    (mut settings, tls): (Settings, Tls),
-    listeners: Listeners,
-    (backups, pages): (Schedule, Option<DemoPages>),
-    mut signals: Signals,
-) -> anyhow::Result<()> {
-    let directory = Arc::new(RealDisk::open(&settings.region.data_dir)?);
-    let database = NodeDatabase::new(&settings, directory.clone())?;
-    let node = Node::new(Arc::new(database), directory, &settings).with_context(|| {
-        format!("cannot use the data directory {}", settings.region.data_dir.display())
-    })?;
-    let process = Process::new(&settings, tls.clone());
-    settings.listen.replication = process.port.bind()?;
-    settings.listen.api = listeners.api.local_addr()?;
-    settings.listen.admin = listeners.admin.local_addr()?;
-    settings.listen.redis =
-        listeners.redis.first().map(|(_, redis)| redis.local_addr()).transpose()?;
-    let nodes = Arc::new(Nodes::new(node.clone(), process.clone(), settings)?);
-    let servers = Servers::open(&process, nodes.settings(), listeners)?;
+pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
+    let nodes = open(runner)?;
+    let gate = runner.shared.servers.gate(nodes.settings(), Some(Arc::clone(&nodes)));
+    let roles = Roles { runner, nodes: &nodes, gate };
     let leaving = Notify::new();
     let mut registry = pin!(nodes.run(&leaving));
-    let roles = Roles {
-        node,
-        nodes: Arc::clone(&nodes),
-        gate: servers.gate(nodes.settings(), Some(Arc::clone(&nodes))),
-        process,
-        backups,
-        pages,
-        has_announced: Cell::new(false),
-    };
     let ended = tokio::select! {
-        ended = Box::pin(roles.run(&mut signals)) => ended,
-        part = servers.failed() => Err(anyhow!("the node stopped because its {part} failed")),
+        ended = Box::pin(roles.run()) => ended,
         ended = &mut registry => return ended.context("the registry of nodes failed"),
     };
-    systemd::stopping();
     leaving.notify_one();
-    let (stopped, left) = tokio::join!(servers.stop(), timeout(LEAVE_TIMEOUT, registry));
+    let close =
+        async { if runner.is_default() { runner.shared.stop_serving().await } else { Ok(()) } };
+    let (closed, left, ()) =
+        tokio::join!(close, timeout(LEAVE_TIMEOUT, registry), runner.backups.stopped());
     ended?;
-    stopped?;
+    closed?;
     // An entry that stays expires.
     Ok(left.unwrap_or(Ok(()))?)
 }
 
-impl Roles {
-    async fn run(&self, signals: &mut Signals) -> anyhow::Result<()> {
-        let settings = self.nodes.settings();
+/// Locks the node's directory. It does not call the database yet.
+pub(super) fn open(runner: &Runner<'_>) -> anyhow::Result<Arc<Nodes>> {
+    let shared = runner.shared;
+    let mut settings = runner.settings.clone();
+    let directory = Arc::new(RealDisk::open(&settings.region.data_dir)?);
+    let database = NodeDatabase::pooled(&shared.pools, &settings, directory.clone())?;
+    let node = Node::new(Arc::new(database), directory, &settings).with_context(|| {
+        format!("cannot use the data directory {}", settings.region.data_dir.display())
+    })?;
+    settings.listen.replication = shared.process.port.bind()?;
+    Ok(Arc::new(Nodes::new(node, shared.process.clone(), settings)?))
+}
+
+/// Passes the peers on to the holder, until this node has taken the lease. It does not ask during `pause`.
+pub(super) async fn acquire(
+    runner: &Runner<'_>,
+    nodes: &Nodes,
+    pause: Duration,
+) -> anyhow::Result<Arc<Lease>> {
+    let acquire = async {
+        sleep(pause).await;
+        tokio::select! {
+            lease = nodes.acquire() => lease,
+            never = report_standby(runner, nodes), if !runner.is_default() => match never {},
+        }
+    };
+    tokio::select! {
+        lease = acquire => lease.context("cannot take the lease"),
+        never = nodes.relay_peers() => match never {},
+    }
+}
+
+async fn report_standby(runner: &Runner<'_>, nodes: &Nodes) -> Infallible {
+    loop {
+        if let Some(cause) = nodes.outage() {
+            runner.report(CopyStatus::Failed(with_causes(&cause)));
+        } else if nodes.holder().is_some_and(|holder| holder.serves_reads) {
+            runner.report(CopyStatus::Standby);
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
+}
+
+impl Roles<'_> {
+    async fn run(&self) -> anyhow::Result<()> {
+        let Runner { shared, settings, stop, .. } = self.runner;
+        let mut backoff = Backoff::default();
+        let mut pause = Duration::ZERO;
         loop {
             let lease = tokio::select! {
-                lease = self.follow() => lease.context("cannot take the lease")?,
-                () = signals.next() => return Ok(()),
+                biased;
+                () = stop.requested() => return Ok(()),
+                lease = acquire(self.runner, self.nodes, pause) => lease?,
+                never = self.follow() => match never {},
             };
-            self.gate.set_starting(true);
-            self.nodes.metrics.leases.inc();
-            let start = Region::start_leased(
-                Arc::clone(&lease),
-                self.process.clone(),
-                settings.clone(),
-                Arc::new(QuickJs),
-            );
-            let started = tokio::select! {
-                started = start => started,
-                () = signals.next() => return Ok(()),
+            let used = self.use_lease(&lease).await;
+            // An unfinished start or stop must not keep the lease renewed.
+            lease.end();
+            self.gate.set_starting(false);
+            pause = match (used, settings.space) {
+                (Ok(()), _) => Duration::ZERO,
+                (Err(error), Some(space)) if !stop.is_requested() => {
+                    self.gate.set_failed(with_causes(&*error));
+                    report_failure(shared, space.id, &error, &mut backoff)
+                }
+                (Err(error), _) => return Err(error),
             };
-            match started {
-                Ok(region) => {
-                    match self.hold(region.with_text(Arc::new(Yrs)), &lease, signals).await? {
-                        LeaseEnd::Lease => {}
-                        LeaseEnd::Signal => return Ok(()),
-                    }
-                }
-                Err(error) if self.may_pass(&error) => {
-                    tracing::warn!(
-                        error = with_causes(&error),
-                        "cannot start the region; retrying"
-                    );
-                    sleep(RETRY_INTERVAL).await;
-                    self.gate.set_starting(false);
-                }
-                Err(error) => {
-                    return Err(error).context("cannot start the region from its database");
-                }
-            }
         }
     }
 
-    /// Serves without the lease until this node has taken it.
-    async fn follow(&self) -> Result<Arc<Lease>, StartError> {
+    /// Serves without the lease.
+    async fn follow(&self) -> Infallible {
+        self.nodes.await_holder().await;
+        self.runner.announce(self.nodes.settings().listen.replication);
         let serve = |region| self.gate.serve(region, Vec::new(), None);
-        let follow = async {
-            self.nodes.await_holder().await;
-            self.announce();
-            self.nodes.follow((Arc::new(QuickJs), Arc::new(Yrs)), serve).await
+        self.nodes.follow((Arc::new(QuickJs), Arc::new(Yrs)), serve).await
+    }
+
+    async fn use_lease(&self, lease: &Arc<Lease>) -> anyhow::Result<()> {
+        self.gate.set_starting(true);
+        self.nodes.metrics.leases.inc();
+        let process = self.runner.shared.process.clone();
+        let settings = self.runner.current_settings();
+        let started = tokio::select! {
+            started = Region::start_leased(Arc::clone(lease), process, settings, Arc::new(QuickJs)) => started,
+            () = self.runner.stop.requested() => return Ok(()),
         };
-        tokio::select! {
-            lease = self.node.acquire() => lease,
-            never = follow => match never {},
-            never = self.nodes.relay_peers() => match never {},
+        match started {
+            Ok(region) => self.hold(&region.with_text(Arc::new(Yrs)), lease).await,
+            Err(error) if self.may_pass(&error) => {
+                tracing::warn!(error = with_causes(&error), "cannot start the region; retrying");
+                sleep(RETRY_INTERVAL).await;
+                Ok(())
+            }
+            Err(error) => Err(error).context("cannot start the region from its database"),
         }
     }
 
-    /// Returns true if the node tries again after `error`.
+    /// Returns true if `error` is no fault of this node.
     fn may_pass(&self, error: &StartError) -> bool {
         match error {
             // A peer may still hear the former holder.
             StartError::Running { .. } => true,
+            // Another space reports the cause, and tries again anyway.
+            _ if !self.runner.is_default() => false,
             // A refusal, such as of the password, ends only a node that has never served.
-            StartError::Storage(error) if self.has_announced.get() => error.database().is_some(),
+            StartError::Storage(error) if self.runner.has_served.get() => {
+                error.database().is_some()
+            }
             _ => error.is_transient(),
         }
     }
 
-    /// Serves `region` for as long as its lease lasts, and then stops it.
-    async fn hold(
-        &self,
-        region: Region,
-        lease: &Lease,
-        signals: &mut Signals,
-    ) -> anyhow::Result<LeaseEnd> {
-        let (mounts, service) = mounts(&region, self.pages.clone());
-        let served = self.gate.serve(region.clone(), mounts, service);
-        self.gate.set_starting(false);
+    /// Serves `region` for as long as this node keeps its lease, and then stops it.
+    async fn hold(&self, region: &Region, lease: &Lease) -> anyhow::Result<()> {
+        let runner = self.runner;
+        let served = runner.serve(&self.gate, region);
         self.nodes.set_serves_reads(true);
-        self.announce();
+        runner.announce(self.nodes.settings().listen.replication);
         let failed = tokio::select! {
-            () = signals.next() => None,
-            part = region.failed() => Some(part),
-            () = served.gather_statistics() => Some("statistics"),
-            never = self.backups.run(&region) => match never {},
+            failed = runner.attend(region, &served) => failed,
+            () = self.nodes.await_better_node() => None,
         };
         let Some(part) = failed else {
-            systemd::stopping();
+            let is_stopping = runner.stop.is_requested();
             // Another node keeps the region's tables where they are.
-            if self.nodes.others().is_empty() {
-                tokio::select! {
-                    () = region.hand_over() => {}
-                    () = signals.next() => {}
-                    _ = region.failed() => {}
-                }
+            if is_stopping && self.nodes.others().is_empty() {
+                runner.hand_over(region).await;
             }
-            timeout(FAILED_STOP_TIMEOUT, served.stop())
-                .await
-                .context("the database did not respond during the stop")?;
-            return Ok(LeaseEnd::Signal);
+            runner.report(if is_stopping { CopyStatus::Stopped } else { CopyStatus::Standby });
+            let stopped = timeout(FAILED_STOP_TIMEOUT, served.stop()).await;
+            return stopped.context("the database did not respond during the stop");
         };
         drop(served);
         let Err(cause) = lease.check() else {
             if timeout(FAILED_STOP_TIMEOUT, region.stop()).await.is_err() {
                 tracing::warn!("the region did not shut down cleanly");
             }
-            bail!(
-                "the node stopped because its {part} failed; restart it (no acknowledged write is lost)"
-            );
+            return Err(runner.failure("node", part));
         };
         tracing::warn!(%cause, "this node no longer holds the lease");
+        runner.report(CopyStatus::Starting);
         tokio::select! {
-            () = region.stop() => Ok(LeaseEnd::Lease),
-            () = signals.next() => Ok(LeaseEnd::Signal),
-        }
-    }
-
-    fn announce(&self) {
-        let Settings { region, listen, tls, .. } = self.nodes.settings();
-        if !self.has_announced.replace(true) {
-            let (api, admin) = (url(tls.api, listen.api), url(tls.admin, listen.admin));
-            let name = region.name;
-            let replication = listen.replication;
-            let pid = std::process::id();
-            let redis = redis_field(listen.redis);
-            announce(&format!(
-                "{name} {READY} api={api} admin={admin} replication={replication}{redis} pid={pid}"
-            ));
+            () = region.stop() => Ok(()),
+            () = runner.stop.requested() => Ok(()),
         }
     }
 }

@@ -1,7 +1,13 @@
 //! These tests run a region with all its protocols in this process.
 
+use std::net::TcpListener;
+
+use tombolo_actors::Region;
+use tombolo_api::{Listeners, Servers};
+use tombolo_functions::QuickJs;
 use tombolo_harness::{RegionClient, eventually};
 
+use super::runner::mounts;
 use super::*;
 
 /// Runs `test` while a region is served. The Redis listener is off, but its tasks run.

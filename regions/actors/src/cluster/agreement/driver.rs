@@ -99,7 +99,9 @@ impl AgreementDriver {
             AgreementInput::TakeLead => self.node.take_lead()?,
             AgreementInput::DeclareLost(region) => self.node.declare_lost(region),
             AgreementInput::WithdrawLoss(region) => self.node.withdraw_loss(region),
-            AgreementInput::Connections => {}
+            AgreementInput::Connections => {
+                self.node.set_witnesses(self.agreement.transport.witnesses())
+            }
         }
         Ok(())
     }

@@ -1,8 +1,9 @@
 //! The report describes the agreement to operators.
 
-use tombolo_agreement::{Role, Status};
+use tombolo_agreement::Role;
 use tombolo_causality::RegionId;
-use tombolo_settings::Settings;
+
+use super::AgreementHandle;
 
 /// The agreement at one moment, as far as one region knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +18,7 @@ pub struct AgreementReport {
     pub voters: Vec<RegionId>,
     /// The regions that follow the log without a vote.
     pub learners: Vec<RegionId>,
-    /// The witnesses in this region's settings.
+    /// The witnesses in this region's settings, or that of its space.
     pub witnesses: Vec<RegionId>,
     /// Members and witnesses that are reachable neither directly nor through another region.
     pub silent: Vec<RegionId>,
@@ -26,14 +27,15 @@ pub struct AgreementReport {
 }
 
 impl AgreementReport {
-    pub(crate) fn new(status: &Status, settings: &Settings) -> Self {
+    pub(crate) fn new(agreement: &AgreementHandle) -> Self {
+        let status = agreement.status();
         Self {
             has_begun: status.term > 0,
             leader: status.leadership.map(|leadership| leadership.leader),
             term: status.term,
             voters: status.voters(),
             learners: status.regions_with_role(Role::Learner),
-            witnesses: settings.cluster.witnesses.iter().map(|witness| witness.name).collect(),
+            witnesses: agreement.transport.witnesses(),
             silent: status.silent.clone(),
             upgrade_needed: Vec::new(),
         }

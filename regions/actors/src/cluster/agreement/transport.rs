@@ -14,7 +14,7 @@ use tombolo_agreement::{PACKET_BYTES_MAX, Packet, REGIONS_MAX, Status};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, HandshakeRefusal, Protocols, Purpose, Welcome};
 use tombolo_replication::{Gate, StreamPosition};
-use tombolo_settings::Settings;
+use tombolo_settings::{PeerAddress, Settings};
 
 use super::AgreementInput;
 use crate::host::supervisor::spawn;
@@ -32,7 +32,7 @@ pub(crate) struct Transport {
     cluster: String,
     own: ReplicaId,
     pub(super) links: Arc<Links>,
-    witnesses: BTreeMap<RegionId, PeerEndpoint>,
+    is_witness: bool,
     silence_max: Duration,
     dial_timeout: Duration,
     status: watch::Receiver<Arc<Status>>,
@@ -45,6 +45,7 @@ struct AgreementConnections {
     /// Keyed by peer and dialler.
     outboxes: BTreeMap<(RegionId, RegionId), mpsc::Sender<Box<Packet>>>,
     dialled: BTreeSet<RegionId>,
+    witnesses: BTreeMap<RegionId, PeerEndpoint>,
     /// The protocol of each witness's last handshake.
     witness_protocols: BTreeMap<RegionId, u8>,
     gate: Gate,
@@ -67,12 +68,15 @@ impl Transport {
             cluster: settings.cluster.id.as_str().to_owned(),
             own,
             links: Arc::clone(links),
-            witnesses: witnesses.collect(),
+            is_witness: settings.is_witness(),
             silence_max: settings.replication.silence_max,
             dial_timeout: settings.replication.dial_timeout,
             status,
             inputs,
-            connections: Mutex::default(),
+            connections: Mutex::new(AgreementConnections {
+                witnesses: witnesses.collect(),
+                ..AgreementConnections::default()
+            }),
         }
     }
 
@@ -80,8 +84,16 @@ impl Transport {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn is_witness(&self) -> bool {
-        self.witnesses.contains_key(&self.own.region)
+    pub(super) fn witnesses(&self) -> Vec<RegionId> {
+        self.connections().witnesses.keys().copied().collect()
+    }
+
+    /// Replaces the witness of a space. The former one keeps its connection for as long as it has a vote.
+    pub(super) fn set_witness(&self, witness: Option<&(RegionId, PeerAddress)>) {
+        let other = witness.filter(|(name, _)| *name != self.own.region);
+        let endpoint = other
+            .map(|(name, address)| (*name, self.links.endpoint(address.host(), address.port())));
+        self.connections().witnesses = endpoint.into_iter().collect();
     }
 
     pub(super) fn connected(&self) -> BTreeSet<RegionId> {
@@ -90,8 +102,8 @@ impl Transport {
 
     /// Returns each witness with its protocol, if it has been heard.
     pub(crate) fn witness_protocols(&self) -> Vec<(RegionId, Option<u8>)> {
-        let heard = &self.connections().witness_protocols;
-        self.witnesses.keys().map(|witness| (*witness, heard.get(witness).copied())).collect()
+        let AgreementConnections { witnesses, witness_protocols: heard, .. } = &*self.connections();
+        witnesses.keys().map(|witness| (*witness, heard.get(witness).copied())).collect()
     }
 
     /// Keeps no new connection with a region that cannot read what `gate` allows.
@@ -101,8 +113,9 @@ impl Transport {
 
     /// Records the protocol of a handshake if `peer` is a witness.
     pub(crate) fn record_witness(&self, peer: RegionId, protocol: u8) {
-        if self.witnesses.contains_key(&peer) {
-            self.connections().witness_protocols.insert(peer, protocol);
+        let mut connections = self.connections();
+        if connections.witnesses.contains_key(&peer) {
+            connections.witness_protocols.insert(peer, protocol);
         }
     }
 
@@ -114,8 +127,8 @@ impl Transport {
     /// Returns true if `peer` may exchange packets without a link. A witness knows no members, and a removed
     /// member must still hand over its vote.
     pub(crate) fn may_vote(&self, peer: RegionId) -> bool {
-        self.is_witness()
-            || self.witnesses.contains_key(&peer)
+        self.is_witness
+            || self.connections().witnesses.contains_key(&peer)
             || self.status.borrow().voters().contains(&peer)
     }
 
@@ -128,13 +141,14 @@ impl Transport {
     }
 
     pub(super) fn dial_missing(self: &Arc<Self>) {
-        if self.is_witness() {
+        if self.is_witness {
             return;
         }
         let links = self.links.all();
         let connected = self.connected();
         let members = links.iter().filter(|link| !link.is_closed() && !link.lacks_agreement());
-        let all = members.map(|link| (&link.peer, &link.endpoint)).chain(&self.witnesses);
+        let witnesses = self.connections().witnesses.clone();
+        let all = members.map(|link| (&link.peer, &link.endpoint)).chain(&witnesses);
         for (peer, endpoint) in all.filter(|(peer, _)| !connected.contains(peer)) {
             if self.connections().dialled.insert(*peer) {
                 spawn(Arc::clone(self).dial(*peer, endpoint.clone()));

@@ -1,0 +1,154 @@
+//! A runner runs one space, [on files](super::files) or [as a node](super::node).
+//!
+//! `default` runs like the others, with two differences: it prints the ready line, and the process ends with it.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use anyhow::anyhow;
+use tombolo_actors::Region;
+use tombolo_api::mount::{Mount, SocketService};
+use tombolo_api::{ServedRegion, SpaceGate};
+use tombolo_couch::Couch;
+use tombolo_redis::Redis;
+use tombolo_replication::space::{CopyState, CopyStatus};
+use tombolo_settings::Settings;
+use tombolo_yjs::{Hocuspocus, Yjs};
+
+use super::shared::Shared;
+use super::stop::Stop;
+use super::{READY, announce, files, node, url};
+use crate::backups::Schedule;
+use crate::disk;
+use crate::pages::DemoPages;
+
+pub(super) struct Runner<'a> {
+    pub(super) shared: &'a Shared,
+    pub(super) settings: Settings,
+    pub(super) stop: &'a Stop,
+    pub(super) backups: Schedule,
+    pub(super) pages: Option<DemoPages>,
+    /// True once the space has answered requests.
+    pub(super) has_served: Cell<bool>,
+}
+
+/// The protocols beside REST: those on the API listener, and that of the Redis listener.
+type ProtocolServers = (Vec<Box<dyn Mount>>, Option<Arc<dyn SocketService>>);
+
+impl<'a> Runner<'a> {
+    pub(super) fn new(
+        shared: &'a Shared,
+        settings: Settings,
+        stop: &'a Stop,
+    ) -> anyhow::Result<Self> {
+        let backups = Schedule::new(&settings)?;
+        Ok(Self { shared, settings, stop, backups, pages: None, has_served: Cell::new(false) })
+    }
+
+    /// Runs the space until its stop or a failure.
+    pub(super) async fn run(&self) -> anyhow::Result<()> {
+        if self.settings.storage.url.is_some() {
+            Box::pin(node::run(self)).await
+        } else {
+            Box::pin(files::run(self)).await
+        }
+    }
+
+    pub(super) fn is_default(&self) -> bool {
+        self.settings.space.is_none()
+    }
+
+    /// Returns the settings for a start at this moment. A space may have been founded, or have other members by now.
+    pub(super) fn current_settings(&self) -> Settings {
+        let known = self.shared.process.spaces.get();
+        let listed = self.settings.space.and_then(|own| known.list.as_ref()?.get(own.id));
+        let Some(space) = listed else { return self.settings.clone() };
+        let mut settings = self.shared.settings.for_space(space, &known.addresses);
+        disk::fit(&mut settings);
+        settings
+    }
+
+    /// Lets `region` answer at `gate`, in all protocols.
+    pub(super) fn serve(&self, gate: &SpaceGate, region: &Region) -> ServedRegion {
+        let (mounts, redis) = mounts(region, self.pages.clone());
+        let served = gate.serve(region.clone(), mounts, redis);
+        self.report(CopyStatus::Serving);
+        served
+    }
+
+    /// Runs the work beside a serving region. Returns at the stop, or with the name of a part that has failed.
+    pub(super) async fn attend(
+        &self,
+        region: &Region,
+        served: &ServedRegion,
+    ) -> Option<&'static str> {
+        tokio::select! {
+            () = self.stop.requested() => None,
+            part = region.failed() => Some(part),
+            () = served.gather_statistics() => Some("statistics"),
+            never = self.backups.run(region) => match never {},
+        }
+    }
+
+    /// Moves the region's homes to its peers, unless the stop is hurried. Returns a part that has failed meanwhile.
+    pub(super) async fn hand_over(&self, region: &Region) -> Option<&'static str> {
+        tokio::select! {
+            biased;
+            () = self.stop.hurried() => None,
+            part = region.failed() => Some(part),
+            () = region.hand_over() => None,
+        }
+    }
+
+    /// Describes the failure of a part of this "region" or "node".
+    pub(super) fn failure(&self, whole: &str, part: &str) -> anyhow::Error {
+        if self.is_default() {
+            anyhow!(
+                "the {whole} stopped because its {part} failed; restart it (no acknowledged write is lost)"
+            )
+        } else {
+            anyhow!("the space stopped because its {part} failed (no acknowledged write is lost)")
+        }
+    }
+
+    /// Reports the status of a space. A copy that serves has been founded.
+    pub(super) fn report(&self, status: CopyStatus) {
+        let Some(space) = self.settings.space else { return };
+        let list = self.shared.process.spaces.get().list.clone();
+        let copy = list.and_then(|list| list.get(space.id)?.copy(self.settings.region.name));
+        let founded =
+            copy.filter(|copy| copy.state == CopyState::Founding && status == CopyStatus::Serving);
+        self.shared.report(space.id, |report| {
+            report.status = status;
+            report.finished.extend(founded.filter(|copy| !report.finished.contains(copy)));
+        });
+    }
+
+    /// Notes that the space answers requests. The first time, `default` prints the ready line.
+    pub(super) fn announce(&self, replication: std::net::SocketAddr) {
+        if self.has_served.replace(true) || !self.is_default() {
+            return;
+        }
+        let Settings { region, listen, tls, .. } = &self.settings;
+        let api = url(tls.api, listen.api);
+        let admin = url(tls.admin, listen.admin);
+        let redis = listen.redis.map(|address| format!(" redis={address}")).unwrap_or_default();
+        let pid = std::process::id();
+        announce(&format!(
+            "{} {READY} api={api} admin={admin} replication={replication}{redis} pid={pid}",
+            region.name
+        ));
+    }
+}
+
+pub(super) fn mounts(region: &Region, pages: Option<DemoPages>) -> ProtocolServers {
+    let restricted = region.restricted();
+    let yjs = Yjs::new(&restricted);
+    let hocuspocus = Hocuspocus::beside(&yjs);
+    let mut mounts: Vec<Box<dyn Mount>> =
+        vec![Box::new(Couch::new(&restricted)), Box::new(yjs), Box::new(hocuspocus)];
+    if let Some(pages) = pages {
+        mounts.push(Box::new(pages));
+    }
+    (mounts, Some(Redis::start(&restricted)))
+}

@@ -1,0 +1,134 @@
+//! A region's part in a space follows from the list alone.
+//!
+//! A copy is erased only if the list says so. A restored list may lack a space or a copy whose data is still wanted.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use tokio::time::{Instant, sleep};
+use tombolo_actors::host;
+use tombolo_causality::RegionId;
+use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceCopy, SpaceId};
+use tombolo_settings::Settings;
+
+use super::witness;
+use crate::serve::runner::Runner;
+use crate::serve::shared::Shared;
+use crate::serve::stop::Stop;
+use crate::{disk, erasure};
+
+/// The time in which a stopped copy frees its directory and its lease.
+const RELEASE_TIME: Duration = Duration::from_secs(3);
+const FIRST_PAUSE: Duration = Duration::from_millis(25);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Part {
+    /// It runs its copy.
+    Copy,
+    /// It erases this copy, and reports that.
+    Erasure(SpaceCopy),
+    /// It votes.
+    Witness,
+    /// It only erases the files of an earlier part.
+    Outsider,
+}
+
+impl Part {
+    pub(super) fn of(space: &Space, region: RegionId) -> Self {
+        match space.copy(region) {
+            Some(copy) if copy.state.runs() => Self::Copy,
+            Some(copy) if copy.state == CopyState::Erasing => Self::Erasure(copy),
+            _ if space.witness == Some(region) && !space.is_dropped => Self::Witness,
+            _ => Self::Outsider,
+        }
+    }
+
+    /// Runs until `stop`, or until nothing is left to do.
+    pub(super) async fn run(
+        self,
+        shared: &Shared,
+        space: &Space,
+        stop: &Stop,
+    ) -> anyhow::Result<()> {
+        if self != Self::Outsider {
+            // An earlier failure stays in the report until this attempt succeeds.
+            shared.report(space.id, |_| {});
+        }
+        let of_witness = shared.settings.for_witness(space);
+        if self != Self::Witness && of_witness.region.data_dir.exists() {
+            erase(shared, &of_witness, space).await?;
+        }
+        let of_copy = shared.settings.for_space(space, &shared.process.spaces.get().addresses);
+        let state = space.copy(of_copy.region.name).map(|copy| copy.state);
+        // A node that was down, or an old directory, has missed the erasure.
+        if state == Some(CopyState::Erased) && of_copy.region.data_dir.exists() {
+            erase(shared, &of_copy, space).await?;
+        }
+        match self {
+            Self::Copy => run_copy(shared, space, of_copy, stop).await?,
+            Self::Erasure(copy) => {
+                erase(shared, &of_copy, space).await?;
+                shared.report(space.id, |report| {
+                    report.status = CopyStatus::Stopped;
+                    report.finished.push(copy);
+                });
+            }
+            Self::Witness => {
+                witness::run(&Runner::new(shared, of_witness, stop)?, space.id).await?
+            }
+            Self::Outsider => {
+                shared.process.spaces.update(|known| drop(known.own.remove(&space.id)))
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if this process has files of a copy or a witness.
+pub(super) async fn has_files(shared: &Shared, id: SpaceId) -> anyhow::Result<bool> {
+    let directories = [shared.settings.space_directory(id), shared.settings.witness_directory(id)];
+    Ok(host::blocking(move || directories.iter().any(|directory| directory.exists())).await?)
+}
+
+async fn run_copy(
+    shared: &Shared,
+    space: &Space,
+    mut settings: Settings,
+    stop: &Stop,
+) -> anyhow::Result<()> {
+    let region = &shared.settings;
+    let known = shared.process.spaces.get();
+    let older =
+        known.list.iter().flat_map(|list| &list.all).take_while(|other| other.id != space.id);
+    let older_copies =
+        older.filter(|other| Part::of(other, region.region.name) == Part::Copy).count();
+    ensure!(
+        older_copies < region.spaces_max(),
+        "the memory bound has room for {} spaces beside default; raise region.memory_bytes_max",
+        region.spaces_max()
+    );
+    disk::fit(&mut settings);
+    tracing::info!(id = %space.id, "starting the space");
+    if region.backup.s3_url.is_some() && settings.backup.s3_url.is_none() {
+        tracing::warn!(
+            "the space's backups are not uploaded; set spaces.{}.backup.s3_url",
+            space.name
+        );
+    }
+    Runner::new(shared, settings, stop)?.run().await
+}
+
+/// Erases the storage of `settings`. Threads and other nodes may still be letting go of it.
+async fn erase(shared: &Shared, settings: &Settings, space: &Space) -> anyhow::Result<()> {
+    let deadline = Instant::now() + RELEASE_TIME;
+    let mut pause = FIRST_PAUSE;
+    loop {
+        match erasure::erase(&shared.process, settings, space).await {
+            Err(_) if Instant::now() < deadline && !shared.stop.is_requested() => {
+                sleep(pause).await;
+                pause *= 2;
+            }
+            erased => return erased.context("cannot erase the space's storage"),
+        }
+    }
+}
