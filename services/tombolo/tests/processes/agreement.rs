@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use tombolo_settings::Settings;
 
 use crate::support::{
-    CliRun, Distance, HttpClient, LocalCluster, LocalRegion, WAIT_TIMEOUT, converge, eventually,
-    until,
+    CliRun, Distance, HttpClient, LocalCluster, LocalRegion, RegionClient, WAIT_TIMEOUT, converge,
+    eventually, until,
 };
 
 /// Shortens the wait for a dead member's confirmation.
@@ -15,12 +15,12 @@ fn short_timeout(settings: &mut Settings) {
     settings.replication.definition_timeout = Duration::from_secs(1);
 }
 
-fn agreement(region: &LocalRegion) -> Value {
+fn agreement(region: &RegionClient) -> Value {
     region.call_admin("GET", "/v1/members").expect(200)["agreement"].clone()
 }
 
 #[track_caller]
-pub(crate) fn wait_for_voters(region: &LocalRegion, voters: &[&str]) {
+pub(crate) fn wait_for_voters(region: &RegionClient, voters: &[&str]) {
     until(WAIT_TIMEOUT, "these voters have a leader", || {
         let now = agreement(region);
         let holds = now["voters"] == json!(voters) && now["leader"].is_string();

@@ -1,5 +1,8 @@
 //! Tests spaces. `region.in_space("eu")` is a client below the prefix.
 
+mod supervisor;
+mod witness;
+
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
