@@ -1,8 +1,10 @@
 //! These metrics describe the spaces. This module also knows the metrics that belong to no single space.
 
+use std::collections::BTreeMap;
+
 use tombolo_actors::metrics::Page;
 use tombolo_causality::RegionId;
-use tombolo_replication::space::{Space, SpaceName, Spaces};
+use tombolo_replication::space::{CopyState, Space, SpaceName, Spaces};
 
 /// The sections that describe the process.
 const PROCESS_SECTIONS: [&str; 2] = ["Identity provider", "Process and TLS"];
@@ -34,6 +36,21 @@ pub(crate) fn report(
     for space in list.live() {
         if space.copy(region).is_some_and(|copy| copy.state.runs()) {
             up.value(&[("space", space.name.as_str())], is_up(space));
+        }
+    }
+    // Dropped spaces can share a name with each other and with a live one.
+    let mut states = BTreeMap::<SpaceName, Vec<CopyState>>::new();
+    for space in list.all.iter().filter(|space| !space.is_dropped || !space.is_settled()) {
+        states.entry(space.name).or_default().extend(space.copies.iter().map(|copy| copy.state));
+    }
+    let copies = out.gauge(
+        "tombolo_space_copies",
+        "The regions' copies of a space, by state. A dropped space counts until all are erased.",
+    );
+    for (name, states) in states {
+        for state in CopyState::ALL {
+            let count = states.iter().filter(|listed| **listed == state).count();
+            copies.value(&[("space", name.as_str()), ("state", state.name())], count);
         }
     }
 }
