@@ -15,6 +15,7 @@ use tombolo_actors::NewToken;
 use tombolo_replication::access::{Grants, RequestLimits};
 use tombolo_settings::Settings;
 
+use crate::space;
 use crate::support::{Reply, Running, call, refused};
 
 /// A region that needs tokens, with the register table `reg`.
@@ -44,7 +45,7 @@ impl Secured {
         let name = "root".to_owned();
         let limits = RequestLimits::default();
         let token = NewToken { name, grants: Grants::ALL, limits, lifetime: None };
-        let secret = running.region().create_token(token).await.unwrap();
+        let secret = running.default_region().create_token(token).await.unwrap();
         let root = Caller::anonymous(running.admin).bearing(&secret.reveal());
         root.define("reg", r#"{"type":"register"}"#).await;
         Self { running, root }
@@ -53,6 +54,7 @@ impl Secured {
     /// Issues a token, and returns its id and its secret.
     async fn issue(&self, mut request: Value) -> (String, String) {
         request.as_object_mut().unwrap().entry("name").or_insert(json!("holder"));
+        space::widen(&mut request);
         let reply = self.root.send("POST", "/v1/tokens", &request.to_string()).await;
         assert_eq!((reply.status, reply.header("cache-control")), (201, Some("no-store")));
         let member = |name| reply.json()[name].as_str().unwrap().to_owned();

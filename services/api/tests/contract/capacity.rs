@@ -80,18 +80,20 @@ async fn an_absent_member_is_named_and_waiting_for_it_is_no_lack_of_room() {
 #[actix_rt::test]
 async fn a_revoked_token_still_counts_among_the_records() {
     let running = Running::start().await;
-    let tokens = running.region().tokens();
+    let tokens = running.default_region().tokens();
     let new = || NewToken {
         name: "job".to_owned(),
         grants: Grants::ALL,
         limits: RequestLimits::default(),
         lifetime: None,
     };
-    running.region().create_token(new()).await.unwrap();
-    let revoked = running.region().create_token(new()).await.unwrap();
+    running.default_region().create_token(new()).await.unwrap();
+    let revoked = running.default_region().create_token(new()).await.unwrap();
     tokens.revoke(revoked.id()).await.unwrap();
     for (name, used, limit) in [("tokens", 1, 10_000), ("token_records", 2, 100_000)] {
-        let resource = resource(&running, name).await;
+        let capacity = report(&running, "/spaces/default/v1/capacity", |_| true).await;
+        let resource =
+            capacity["resources"].as_array().unwrap().iter().find(|it| it["name"] == name).unwrap();
         assert_eq!(json!([resource["used"], resource["limit"]]), json!([used, limit]), "{name}");
     }
     running.stop().await;

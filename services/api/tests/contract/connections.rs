@@ -1,6 +1,6 @@
 //! These tests check the limits and timeouts of connections.
 
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,9 +13,21 @@ use tombolo_causality::RegionId;
 use tombolo_functions::QuickJs;
 use tombolo_settings::Settings;
 
-use crate::support::{Running, call, exchange, refused};
+use crate::space;
+use crate::support::{Reply, Running, call, exchange, refused};
 
 const LIVE: &[u8] = b"GET /livez HTTP/1.1\r\nHost: a\r\n\r\n";
+
+async fn call_default(
+    listener: SocketAddr,
+    method: &str,
+    path: &str,
+    headers: &str,
+    body: &str,
+) -> Reply {
+    let prefix = if space::name() == "default" { "" } else { "/spaces/default" };
+    call(listener, method, &format!("{prefix}{path}"), headers, body).await
+}
 
 async fn round_trip(stream: &mut TcpStream) {
     stream.write_all(LIVE).await.unwrap();
@@ -116,23 +128,26 @@ async fn the_startup_gate_answers_until_the_region_runs() {
     let servers = Servers::open(&process, &settings, listeners).unwrap();
     let gate = servers.gate(&settings, None);
     for listener in addresses {
-        assert_eq!(call(listener, "GET", "/livez", "", "").await.json()["status"], "live");
-        let ready = call(listener, "GET", "/readyz", "", "").await;
+        assert_eq!(call_default(listener, "GET", "/livez", "", "").await.json()["status"], "live");
+        let ready = call_default(listener, "GET", "/readyz", "", "").await;
         assert_eq!(ready.refusal(), refused(503, "not_ready"));
-        let write = call(listener, "PUT", "/v1/tables/t/items/k", "", "1").await;
+        let write = call_default(listener, "PUT", "/v1/tables/t/items/k", "", "1").await;
         assert_eq!(write.refusal(), refused(503, "starting"));
         assert!(write.header("retry-after").is_some());
         // The client keeps its session token.
         for (path, header) in [("/readyz?session=abc", ""), ("/readyz", "Tombolo-Session: abc\r\n")]
         {
-            let starting = call(listener, "GET", path, header, "").await;
+            let starting = call_default(listener, "GET", path, header, "").await;
             assert_eq!(starting.header("tombolo-session"), Some("abc"));
         }
     }
     let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
     let _served = gate.serve(region.clone(), Vec::new(), None);
     for listener in addresses {
-        assert_eq!(call(listener, "GET", "/readyz", "", "").await.json()["status"], "ready");
+        assert_eq!(
+            call_default(listener, "GET", "/readyz", "", "").await.json()["status"],
+            "ready"
+        );
     }
     servers.stop().await.unwrap();
     region.stop().await;
@@ -150,6 +165,7 @@ async fn a_client_that_stops_reading_is_disconnected() {
     assert_eq!(running.put(item, &format!("\"{}\"", "x".repeat(1_000_000))).await.status, 201);
     let mut silent = TcpStream::connect(running.api).await.unwrap();
     // The responses exceed the kernel's buffers on both sides.
+    let item = space::below(item);
     let requests = format!("GET {item} HTTP/1.1\r\nHost: a\r\n\r\n").repeat(16);
     silent.write_all(requests.as_bytes()).await.unwrap();
     // This is served once the stalled connection is closed.

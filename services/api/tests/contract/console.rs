@@ -4,6 +4,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tombolo_actors::LinkState;
 
+use crate::space;
 use crate::support::{Running, call, exchange, refused};
 
 const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
@@ -66,7 +67,10 @@ async fn an_event_stream_ends_in_good_order_at_shutdown() {
     let running = Running::start().await;
     assert_eq!(call(running.admin, "HEAD", "/console/events", "", "").await.status, 200);
     let mut stream = TcpStream::connect(running.admin).await.unwrap();
-    stream.write_all(b"GET /console/events HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
+    stream
+        .write_all(&space::addressed("GET /console/events HTTP/1.1\r\nHost: localhost\r\n\r\n"))
+        .await
+        .unwrap();
     stream.read_u8().await.unwrap();
     let mut received = String::new();
     let (_, read) = tokio::join!(running.stop(), stream.read_to_string(&mut received));

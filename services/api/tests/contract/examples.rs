@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::space;
 use crate::support::{Reply, Running, call, reserved_address};
 
 /// Sends the request of one curl command to the admin listener.
@@ -109,11 +110,15 @@ async fn every_call_has_a_curl_example_that_works() {
 #[actix_rt::test]
 async fn the_root_of_each_listener_links_to_the_reference_and_the_console() {
     let running = Running::start().await;
-    let elsewhere = format!("http://{}/console", running.admin);
-    for (listener, console) in [(running.api, elsewhere.as_str()), (running.admin, "console")] {
+    let elsewhere = format!("http://{}{}", running.front.addresses[0][1], space::below("/console"));
+    let [docs, own] = ["docs", "console"].map(|page| match space::place() {
+        space::Place::Default => page.to_owned(),
+        _ => space::below(&format!("/{page}")),
+    });
+    for (listener, console) in [(running.api, &elsewhere), (running.admin, &own)] {
         let page = call(listener, "GET", "/", "", "").await;
         assert_eq!(page.header("content-type"), Some("text/html; charset=utf-8"), "{page:?}");
-        for link in ["docs", console] {
+        for link in [&docs, console] {
             assert!(page.text().contains(&format!("<a href=\"{link}\">")), "{}", page.text());
         }
     }

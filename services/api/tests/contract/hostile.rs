@@ -1,5 +1,6 @@
 //! These tests send invalid HTTP and unusual requests.
 
+use crate::space;
 use crate::support::{Running, exchange, exchange_all, refused};
 
 #[actix_rt::test]
@@ -83,8 +84,10 @@ async fn requests_on_one_connection_are_answered_in_order() {
              Content-Length: 1\r\n\r\n1"
         )
     };
-    let pipelined = [put("a", ""), put("b", ""), put("c", "Connection: close\r\n")].concat();
-    let answers = exchange_all(running.api, pipelined.as_bytes()).await;
+    let pipelined = [put("a", ""), put("b", ""), put("c", "Connection: close\r\n")]
+        .map(space::addressed)
+        .concat();
+    let answers = exchange_all(running.api, &pipelined).await;
     let all = format!("{}{}", answers.head, answers.text());
     let keys: Vec<_> =
         all.match_indices("{\"key\":\"").map(|(at, _)| &all[at + 8..at + 9]).collect();

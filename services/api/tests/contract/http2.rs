@@ -22,6 +22,7 @@ use tombolo_settings::Settings;
 use tombolo_settings::TlsMode;
 use tombolo_tls::{Authority, Validity};
 
+use crate::space;
 use crate::support::Running;
 
 /// Starts a region that also accepts TLS, with the register table `reg`. The directory has its authority.
@@ -73,7 +74,7 @@ pub(crate) async fn connect(
 pub(crate) fn head(method: &str, path: &str) -> http::Request<()> {
     http::Request::builder()
         .method(method)
-        .uri(format!("https://localhost{path}"))
+        .uri(format!("https://localhost{}", space::below(path)))
         .body(())
         .unwrap()
 }
@@ -177,7 +178,7 @@ async fn a_page_is_judged_by_the_authority_that_it_calls() {
         ("10.0.0.6", "10.0.0.5", 403),
         ("evil.example", "evil.example", 403),
     ] {
-        let request = http::Request::get(format!("https://{called}/v1/tables"));
+        let request = http::Request::get(format!("https://{called}{}", space::below("/v1/tables")));
         let request = request.header("host", page).header("origin", format!("https://{page}"));
         let (response, _) = client.send_request(request.body(()).unwrap(), true).unwrap();
         assert_eq!(response.await.unwrap().status(), status, "{page} at {called}");

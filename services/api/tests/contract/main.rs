@@ -41,6 +41,7 @@ mod retries;
 mod scan;
 mod sessions;
 mod sockets;
+mod space;
 mod support;
 mod table_calls;
 mod tables;

@@ -8,6 +8,7 @@ use tokio::task::yield_now;
 use tombolo_actors::memory::Purpose;
 use tombolo_settings::MEMORY_BYTES_MIN;
 
+use crate::space;
 use crate::support::Running;
 
 const SET: &str = "/v1/tables/tags/items/k";
@@ -80,7 +81,7 @@ async fn a_long_pipeline_is_answered_in_order_while_other_connections_hold_the_m
     let running = with_large_set().await;
     let mut others = running.region().memory().account().empty(Purpose::Connections);
     others.set(MEMORY_BYTES_MIN);
-    let head = "/v1/tables/reg/items/k HTTP/1.1\r\nHost: localhost\r\n";
+    let head = space::below("/v1/tables/reg/items/k HTTP/1.1\r\nHost: localhost\r\n");
     let pairs = (100..200)
         .map(|value| format!("PUT {head}{JSON}Content-Length: 3\r\n\r\n{value}GET {head}\r\n"));
     let mut stream = TcpStream::connect(running.api).await.unwrap();

@@ -5,12 +5,13 @@ use std::time::Duration;
 use tombolo_causality::{Dot, Incarnation, Partition, RegionId, ReplicaId, Session, VersionVector};
 use tombolo_protocol::{SessionKey, decode_session, encode_session, encode_version};
 
+use crate::space;
 use crate::support::{Reply, Running, call, refused};
 
 const ITEM: &str = "/v1/tables/reg/items/k";
 
 fn key() -> SessionKey {
-    SessionKey::derive("tombolo", "")
+    SessionKey::derive(&space::cluster_id(), "")
 }
 
 fn session(reply: &Reply) -> Session {

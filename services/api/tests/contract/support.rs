@@ -13,7 +13,6 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tombolo_actors::Region;
-use tombolo_api::{Listeners, ServedRegion, Servers};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
@@ -22,6 +21,7 @@ use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 
 use crate::engine;
+use crate::space::{self, Front};
 
 /// A test that hangs fails after this long.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -33,9 +33,7 @@ pub(crate) struct Running {
     pub(crate) api: SocketAddr,
     pub(crate) admin: SocketAddr,
     region: Region,
-    servers: Servers,
-    _served: ServedRegion,
-    statistics: tokio::task::JoinHandle<()>,
+    pub(crate) front: Front,
     directory: TempDir,
 }
 
@@ -117,18 +115,15 @@ impl Running {
             engine::select(&mut settings);
         }
         set(&mut settings);
+        let given = settings.clone();
+        space::select(&mut settings);
         let region = match disk {
             Some(disk) => Region::start_on(disk, settings).await.unwrap(),
             None => Box::pin(engine::start(settings)).await.with_text(Arc::new(tombolo_text::Yrs)),
         };
-        let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
-        let listeners = Listeners { api: bind(), admin: bind(), redis: Vec::new() };
-        let (api, admin) =
-            (listeners.api.local_addr().unwrap(), listeners.admin.local_addr().unwrap());
-        let servers = Servers::open(region.process(), region.settings(), listeners).unwrap();
-        let serving = servers.gate(region.settings(), None).serve(region.clone(), Vec::new(), None);
-        let statistics = tokio::spawn(serving.gather_statistics());
-        Self { api, admin, region, servers, _served: serving, statistics, directory }
+        let front = Box::pin(Front::start(&region, given)).await;
+        let [api, admin] = *front.addresses.last().unwrap();
+        Self { api, admin, region, front, directory }
     }
 
     /// Starts `us-east` with the register table `reg` and the counter table `cnt`.
@@ -176,10 +171,14 @@ impl Running {
         &self.region
     }
 
+    /// Returns the region of `default`, which keeps the tokens.
+    pub(crate) fn default_region(&self) -> &Region {
+        self.front.default.as_ref().map_or(&self.region, |(region, _)| region)
+    }
+
     /// Stops the servers and the region, and returns the data directory.
     pub(crate) async fn stop(self) -> TempDir {
-        self.statistics.abort();
-        self.servers.stop().await.unwrap();
+        self.front.stop().await;
         self.region.stop().await;
         self.directory
     }
@@ -247,10 +246,23 @@ pub(crate) async fn call(
         "{method} {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\
          Content-Length: {length}\r\n{headers}\r\n{body}"
     );
-    let reply = exchange(address, request.as_bytes()).await;
-    assert_eq!(reply.header("tombolo-region"), Some("us-east"), "{reply:?}");
-    assert_eq!(reply.header("tombolo-served-by"), Some("us-east"), "{reply:?}");
-    assert!(reply.header("tombolo-session").is_some_and(|token| !token.is_empty()), "{reply:?}");
+    let mut reply = exchange(address, request.as_bytes()).await;
+    let receiver = space::receiver(path);
+    assert_eq!(reply.header("tombolo-region"), Some(receiver), "{reply:?}");
+    let is_own = path.contains("/livez");
+    let server = if is_own { receiver } else { "us-east" };
+    assert_eq!(reply.header("tombolo-served-by"), Some(server), "{reply:?}");
+    // Only a region of the space can begin its session.
+    let is_of_cluster = path.contains("/v1/tokens") || path.contains("/v1/spaces");
+    let may_lack =
+        space::place() != space::Place::Default && (is_of_cluster || server != "us-east");
+    assert!(
+        reply.header("tombolo-session").map_or(may_lack, |token| !token.is_empty()),
+        "{reply:?}"
+    );
+    if path == "/metrics" {
+        reply.body = space::unlabelled(reply.text()).into();
+    }
     reply
 }
 
@@ -265,6 +277,7 @@ pub(crate) async fn exchange_all(address: SocketAddr, request: &[u8]) -> Reply {
 }
 
 async fn read_until(address: SocketAddr, request: &[u8], enough: fn(&[u8]) -> bool) -> Vec<u8> {
+    let request = &space::addressed(request);
     let exchanged = tokio::time::timeout(TIMEOUT, async {
         let mut stream = TcpStream::connect(address).await.unwrap();
         let (mut reader, mut writer) = stream.split();

@@ -39,7 +39,7 @@ impl Secured {
     async fn begin(&self, address: SocketAddr, line: &str, rest: &str) -> TcpStream {
         let mut stream = TcpStream::connect(address).await.unwrap();
         let request = format!("{line} HTTP/1.1\r\nHost: localhost\r\n{rest}");
-        stream.write_all(request.as_bytes()).await.unwrap();
+        stream.write_all(&space::addressed(request)).await.unwrap();
         self.root.at(address).get("/livez").await;
         stream
     }

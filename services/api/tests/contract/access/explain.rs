@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{Caller, Secured};
+use crate::space;
 use crate::support::{Reply, refused};
 
 pub(super) async fn explain(caller: &Caller, question: Value) -> Reply {
@@ -92,13 +93,16 @@ async fn only_an_administrator_explains_a_token_by_name_and_the_call_is_not_made
     let secured = Secured::start().await;
     let grants = json!([{"scopes": ["read"], "tables": null, "key_prefix": null},
         {"scopes": ["write"], "tables": ["reg"], "key_prefix": "k"}]);
-    let (id, _) = secured.issue(json!({"name": "app", "grants": grants})).await;
+    let mut request = json!({"name": "app", "grants": grants});
+    space::widen(&mut request);
+    let grants = request["grants"].clone();
+    let (id, _) = secured.issue(request).await;
     let listed = secured.root.get("/v1/tokens").await.json();
     let token =
         listed["tokens"].as_array().unwrap().iter().find(|token| token["id"] == id).unwrap();
     assert_eq!(token["grants"], grants);
     assert_eq!(token["scopes"], json!(["read"]));
-    assert!(secured.root.get("/v1/audit").await.text().contains("write:reg:k"));
+    assert!(secured.root.get("/spaces/default/v1/audit").await.text().contains("write:reg:k"));
 
     let path = "/v1/tables/reg/items/k";
     let question = json!({"name": "app", "call": {"method": "PUT", "path": path, "body": "1"}});

@@ -5,6 +5,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::{Caller, Secured};
+use crate::space;
 use crate::support::{Reply, refused};
 
 /// Repeats a request until its answer is `wanted`.
@@ -66,7 +67,7 @@ async fn a_token_gets_another_connection_when_one_closes() {
     let holder = secured.holder(json!({"scopes": ["read"], "connections_max": 1})).await;
     let mut held = TcpStream::connect(holder.address).await.unwrap();
     let request = format!("GET /v1/tables HTTP/1.1\r\nHost: localhost\r\n{}\r\n", holder.headers);
-    held.write_all(request.as_bytes()).await.unwrap();
+    held.write_all(&space::addressed(request)).await.unwrap();
     let mut status = [0; 12];
     held.read_exact(&mut status).await.unwrap();
     assert_eq!(&status, b"HTTP/1.1 200");

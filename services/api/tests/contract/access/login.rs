@@ -28,15 +28,15 @@ async fn a_session_opens_only_pages_and_ends_with_logout_or_revocation() {
     let set = first.header("set-cookie").unwrap();
     assert!(set.contains("; HttpOnly; SameSite=Strict") && !set.contains(&token), "{set}");
     let [first, second] = [first, second].map(|login| browser(&secured).with(&cookie(&login)));
-    assert_eq!(first.get("/console/tokens").await.status, 200);
+    assert_eq!(first.get("/console/audit").await.status, 200);
     assert_eq!(first.get("/v1/tokens").await.status, 401);
     assert_eq!(first.at(secured.running.api).get("/docs").await.status, 401);
 
     assert_eq!(first.send("POST", "/console/logout", "").await.status, 303);
-    assert_eq!(first.get("/console/tokens").await.status, 401);
-    assert_eq!(second.get("/console/tokens").await.status, 200);
+    assert_eq!(first.get("/console/audit").await.status, 401);
+    assert_eq!(second.get("/console/audit").await.status, 200);
     secured.root.send("DELETE", &format!("/v1/tokens/{id}"), "").await;
-    assert_eq!(second.get("/console/tokens").await.status, 401);
+    assert_eq!(second.get("/console/audit").await.status, 401);
 
     let audit = secured.root.get("/v1/audit").await.json();
     let entries =

@@ -4,6 +4,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, split};
 
 use super::{handshake, start};
+use crate::space;
 use crate::support::Running;
 
 const DATA: u8 = 0;
@@ -26,7 +27,7 @@ fn head(stream: u32, method: &str, path: &str) -> Vec<u8> {
         (":method", method),
         (":scheme", "https"),
         (":authority", "localhost"),
-        (":path", path),
+        (":path", &space::below(path)),
         ("accept", "text/event-stream"),
     ] {
         // A literal field that is not indexed (RFC 7541, section 6.2.2).
