@@ -32,7 +32,7 @@ impl Postgres {
 
     /// Drops the region's tables if the lease is still `idle`, and then the schema.
     pub fn erase(&self, idle: LeaseRecord) -> Result<(), DatabaseError> {
-        let connection = self.pool.take(Lane::StateWrite)?;
+        let connection = self.take(Lane::StateWrite)?;
         let schema = &self.schema;
         let holder = idle.holder.cast_signed();
         let revision = idle.revision.cast_signed();

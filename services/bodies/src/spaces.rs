@@ -67,7 +67,8 @@ impl SpaceBody {
 
     /// Returns the regions that take the requests of applications.
     pub fn serving(&self) -> impl Iterator<Item = &str> {
-        let copies = self.copies.iter().filter(|copy| matches!(&*copy.state, "founding" | "member"));
+        let copies =
+            self.copies.iter().filter(|copy| matches!(&*copy.state, "founding" | "member"));
         copies.map(|copy| copy.region.as_str())
     }
 }

@@ -43,8 +43,8 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Method::Get, "members/promote") => members::confirm_promotion(cx).await,
         (Method::Post, "members/promote") => members::promote(cx).await,
         (Method::Get, "settings") => settings::show(cx).await,
-(Method::Get, "spaces") => spaces::show(cx).await,
-(Method::Get, "spaces/tables") => spaces::tables(cx).await,
+        (Method::Get, "spaces") => spaces::show(cx).await,
+        (Method::Get, "spaces/tables") => spaces::tables(cx).await,
         _ => return None,
     })
 }

@@ -56,7 +56,8 @@ impl Console {
     pub fn new(region: String, access: ConsoleAccess) -> Self {
         Self {
             region: region.into(),
-space: SpaceName::default(), access,
+            space: SpaceName::default(),
+            access,
             peers: PeerCache::default(),
             admin_urls: AdminUrls::default(),
             notices: Arc::default(),
@@ -137,9 +138,9 @@ space: SpaceName::default(), access,
             if path == "events" {
                 return events::respond(cx, Arc::clone(&self.streams));
             }
-if NavSection::of(path) == Some(NavSection::Tokens) && !cx.is_default() {
-return redirect(&request, &(cx.space_console(DEFAULT_SPACE) + "tokens"));
-}
+            if NavSection::of(path) == Some(NavSection::Tokens) && !cx.is_default() {
+                return redirect(&request, &(cx.space_console(DEFAULT_SPACE) + "tokens"));
+            }
             if path == "login" || path == "overview" && !cx.may_monitor() {
                 return redirect(&request, &NavSection::first(&cx).path());
             }
@@ -181,8 +182,9 @@ return redirect(&request, &(cx.space_console(DEFAULT_SPACE) + "tokens"));
         let notice = number.and_then(|number| self.notices.take(cx.viewer(), number));
         let base = &url::base(&request.path);
         let alarms = AlarmBadge::read(cx).await;
-let spaces = cx.space_names().await;
-let layout = Layout { spaces, cx, page, alarms, base, events, notice, version: assets::version() };
+        let spaces = cx.space_names().await;
+        let layout =
+            Layout { spaces, cx, page, alarms, base, events, notice, version: assets::version() };
         ConsoleResponse::document(page.status.unwrap_or(200), &layout)
     }
 }

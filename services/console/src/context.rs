@@ -52,7 +52,8 @@ impl Context {
             backend,
             url,
             principal: request.principal.clone(),
-cluster_principal: request.cluster_principal.clone(), params,
+            cluster_principal: request.cluster_principal.clone(),
+            params,
             tail: Cell::default(),
         }
     }
@@ -132,7 +133,12 @@ cluster_principal: request.cluster_principal.clone(), params,
     /// The same for another space that this region serves.
     pub(crate) fn cached_in<T: DeserializeOwned>(&self, space: &str, target: &str) -> Cached<T> {
         let target = format!("/spaces/{space}{target}");
-        self.console.peers.get(&self.backend, self.cluster_principal.as_deref(), self.region(), &target)
+        self.console.peers.get(
+            &self.backend,
+            self.cluster_principal.as_deref(),
+            self.region(),
+            &target,
+        )
     }
 
     /// The names of the cluster's members.

@@ -24,7 +24,7 @@ pub(crate) enum NavSection {
     Failover,
     Convergence,
     Members,
-Spaces,
+    Spaces,
     Settings,
     Tokens,
     Audit,
@@ -53,7 +53,13 @@ const NAVIGATION: [(&str, &[NavSection]); 4] = [
     ),
     (
         "Cluster",
-        &[NavSection::Failover, NavSection::Convergence, NavSection::Members, NavSection::Spaces, NavSection::Settings],
+        &[
+            NavSection::Failover,
+            NavSection::Convergence,
+            NavSection::Members,
+            NavSection::Spaces,
+            NavSection::Settings,
+        ],
     ),
     ("Security", &[NavSection::Tokens, NavSection::Audit]),
 ];
@@ -78,9 +84,12 @@ impl NavSection {
     fn is_offered(self, cx: &Context) -> bool {
         match self {
             Self::Overview | Self::Latency | Self::Settings => cx.may_monitor(),
-            Self::Map | Self::Links | Self::Failover | Self::Convergence | Self::Members | Self::Spaces => {
-                cx.may_see_cluster()
-            }
+            Self::Map
+            | Self::Links
+            | Self::Failover
+            | Self::Convergence
+            | Self::Members
+            | Self::Spaces => cx.may_see_cluster(),
             Self::Events => cx.may_see_events(),
             Self::Tables => true,
             Self::Items => cx.may_read_items() || cx.may_write_items(),
@@ -105,7 +114,7 @@ impl NavSection {
             Self::Failover => "Failover",
             Self::Convergence => "Convergence",
             Self::Members => "Members",
-Self::Spaces => "Spaces",
+            Self::Spaces => "Spaces",
             Self::Settings => "Settings",
             Self::Tokens => "Tokens",
             Self::Audit => "Audit",
@@ -114,7 +123,8 @@ Self::Spaces => "Spaces",
 
     /// Tokens belong to the cluster. The page Spaces shows most in `default`.
     fn link(self, cx: &Context) -> String {
-        let is_of_cluster = self == Self::Tokens || self == Self::Spaces && cx.may_monitor_space(DEFAULT_SPACE);
+        let is_of_cluster =
+            self == Self::Tokens || self == Self::Spaces && cx.may_monitor_space(DEFAULT_SPACE);
         cx.space_console(if is_of_cluster { DEFAULT_SPACE } else { cx.space() }) + &self.path()
     }
 
@@ -168,7 +178,8 @@ impl Layout<'_> {
 
     /// The link to the current section in `space`.
     fn page_in(&self, space: &str) -> String {
-        let section = self.page.section.filter(|it| !matches!(it, NavSection::Tokens | NavSection::Spaces));
+        let section =
+            self.page.section.filter(|it| !matches!(it, NavSection::Tokens | NavSection::Spaces));
         self.cx.space_console(space) + &section.unwrap_or(NavSection::Overview).path()
     }
 

@@ -67,9 +67,9 @@ impl PeerCache {
             }
         }
         let entry = entries.entry(key.clone()).or_default();
-let interval = if is_of_other_space(target) { SPACE_REFRESH_INTERVAL } else { REFRESH_INTERVAL };
-        if !entry.is_refreshing && entry.asked_at.is_none_or(|at| at.elapsed() >= interval)
-        {
+        let interval =
+            if is_of_other_space(target) { SPACE_REFRESH_INTERVAL } else { REFRESH_INTERVAL };
+        if !entry.is_refreshing && entry.asked_at.is_none_or(|at| at.elapsed() >= interval) {
             entry.is_refreshing = true;
             entry.asked_at = Some(Instant::now());
             tokio::task::spawn_local(self.clone().refresh(Arc::clone(backend), key));
@@ -83,7 +83,7 @@ let interval = if is_of_other_space(target) { SPACE_REFRESH_INTERVAL } else { RE
     }
 
     async fn refresh(self, backend: Arc<dyn Backend>, key: AnswerKey) {
-let timeout = if is_of_other_space(&key.1) { SPACE_TIMEOUT } else { TIMEOUT };
+        let timeout = if is_of_other_space(&key.1) { SPACE_TIMEOUT } else { TIMEOUT };
         let result = AdminCall::get(&key.1).at(&key.0).timeout(timeout).send(&*backend).await;
         if let Some(entry) = self.entries().get_mut(&key) {
             entry.is_refreshing = false;
@@ -96,7 +96,8 @@ let timeout = if is_of_other_space(&key.1) { SPACE_TIMEOUT } else { TIMEOUT };
             drop(backend);
             let answered_at = Instant::now();
             tokio::time::sleep(SPACE_RETENTION).await;
-            self.entries().retain(|other, entry| *other != key || entry.asked_at > Some(answered_at));
+            self.entries()
+                .retain(|other, entry| *other != key || entry.asked_at > Some(answered_at));
         }
     }
 
@@ -105,7 +106,9 @@ let timeout = if is_of_other_space(&key.1) { SPACE_TIMEOUT } else { TIMEOUT };
     }
 }
 
-fn is_of_other_space(target: &str) -> bool { target.starts_with("/spaces/") }
+fn is_of_other_space(target: &str) -> bool {
+    target.starts_with("/spaces/")
+}
 
 #[cfg(test)]
 mod tests {

@@ -6,7 +6,7 @@ use askama::Template;
 use serde_json::Value;
 use tombolo_bodies::members::MembersBody;
 use tombolo_bodies::spaces::{DEFAULT_SPACE, SpaceBody, SpacesBody};
-use tombolo_settings::AdminUrl;
+use tombolo_settings::ListenerUrl;
 
 use crate::command::ShellCommand;
 use crate::context::Context;
@@ -30,10 +30,16 @@ struct AbsentSpacePage<'a> {
 
 impl ConsoleResponse {
     /// The page for the `problem` with which `region` has refused `path` in the console of `space`.
-    pub fn of_absent_space(region: &str, space: &str, path: &str, status: u16, problem: &Value) -> Self {
+    pub fn of_absent_space(
+        region: &str,
+        space: &str,
+        path: &str,
+        status: u16,
+        problem: &Value,
+    ) -> Self {
         let urls = problem["urls"].as_object().into_iter().flatten();
         let consoles = urls.filter_map(|(member, url)| {
-            let url: AdminUrl = url.as_str().filter(|url| !url.is_empty())?.parse().ok()?;
+            let url: ListenerUrl = url.as_str().filter(|url| !url.is_empty())?.parse().ok()?;
             Some((member.as_str(), format!("{url}/spaces/{space}/console")))
         });
         let page = AbsentSpacePage {
@@ -74,7 +80,8 @@ impl Context {
 
     /// The command that gives this space its present members, for the operator to edit.
     pub(crate) fn command_for_regions(&self, membership: &MembersBody) -> ShellCommand {
-        let regions: Vec<_> = membership.members.iter().map(|member| member.region.as_str()).collect();
+        let regions: Vec<_> =
+            membership.members.iter().map(|member| member.region.as_str()).collect();
         self.command(&["spaces", "alter"]).arg(self.space()).option("--regions", regions.join(","))
     }
 

@@ -152,7 +152,8 @@ fn request(target: &str, form: Option<&str>) -> ConsoleRequest {
         host: "localhost:7402".into(),
         form,
         is_tls: false,
-principal: None, cluster_principal: None,
+        principal: None,
+        cluster_principal: None,
     }
 }
 

@@ -58,7 +58,10 @@ impl AlarmSubject {
     fn hinders(&self, name: &str) -> bool {
         match self {
             Self::Isolated => true,
-            Self::Disk(region) | Self::FailedCopy(region) | Self::Lost(region) | Self::CatchingUp(region) => region == name,
+            Self::Disk(region)
+            | Self::FailedCopy(region)
+            | Self::Lost(region)
+            | Self::CatchingUp(region) => region == name,
             Self::Cut([one, other]) | Self::Paused { at: one, peer: other, .. } => {
                 one == name || other == name
             }
@@ -94,7 +97,10 @@ pub fn by_cause(mut alarms: Vec<Finding>) -> Vec<Finding> {
     alarms.sort_by(|one, other| one.fault.cmp(&other.fault));
     let mut roots: Vec<Finding> = Vec::new();
     for alarm in alarms {
-        match roots.iter_mut().find(|root| root.fault.explains(&alarm.fault) && root.includes_spaces_of(&alarm)) {
+        match roots
+            .iter_mut()
+            .find(|root| root.fault.explains(&alarm.fault) && root.includes_spaces_of(&alarm))
+        {
             Some(root) => root.absorb(alarm),
             None => roots.push(alarm),
         }

@@ -5,8 +5,17 @@ use std::fmt;
 use tombolo_bodies::spaces::DEFAULT_SPACE;
 
 /// Commands that need `--admin-url`. The others take the admin listener as their `--url`.
-const ADMIN_COMMANDS: [&str; 9] =
-    ["audit", "failover", "links", "members", "resolvers", "settings", "spaces", "tokens", "verify"];
+const ADMIN_COMMANDS: [&str; 9] = [
+    "audit",
+    "failover",
+    "links",
+    "members",
+    "resolvers",
+    "settings",
+    "spaces",
+    "tokens",
+    "verify",
+];
 
 /// Returns false for the subcommands that act on the whole cluster.
 pub(crate) fn takes_space(subcommand: &str) -> bool {
@@ -36,7 +45,8 @@ impl ShellCommand {
             arguments: Vec::new(),
             options: Vec::new(),
             address: vec![option.to_owned(), url.to_owned()],
-machine: None, space: None,
+            machine: None,
+            space: None,
         }
     }
 
@@ -48,7 +58,8 @@ machine: None, space: None,
     /// Lets the command act in `space`, unless it acts on the whole cluster.
     #[must_use]
     pub fn in_space(self, space: &str) -> Self {
-        let is_named = space != DEFAULT_SPACE && self.words.first().is_some_and(|word| takes_space(word));
+        let is_named =
+            space != DEFAULT_SPACE && self.words.first().is_some_and(|word| takes_space(word));
         Self { space: is_named.then(|| space.to_owned()), ..self }
     }
 
@@ -84,7 +95,7 @@ machine: None, space: None,
 impl fmt::Display for ShellCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { words, arguments, options, space, address, machine } = self;
-let space = space.iter().flat_map(|name| ["--space".to_owned(), name.clone()]).collect();
+        let space = space.iter().flat_map(|name| ["--space".to_owned(), name.clone()]).collect();
         let separator = vec!["--".to_owned()];
         let parts = if arguments.iter().any(|argument| argument.starts_with('-')) {
             vec![words, options, &space, address, &separator, arguments]

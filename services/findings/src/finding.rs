@@ -96,7 +96,7 @@ impl Finding {
         Self {
             severity,
             check,
-spaces: vec![DEFAULT_SPACE.to_owned()],
+            spaces: vec![DEFAULT_SPACE.to_owned()],
             problem,
             advice: advice.into(),
             remedies: Vec::new(),

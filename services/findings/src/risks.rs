@@ -20,8 +20,11 @@ const RELEASES_WITHOUT_CAPACITY: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
 pub fn risks(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding> {
     let mut risks = missing_reports(status);
     risks.extend(status.reports.iter().filter_map(missing_capacity));
-if status.is_default() {
-risks.extend(status.current().flat_map(|(report, region)| nodes::check(&report.name, region)));}
+    if status.is_default() {
+        risks.extend(
+            status.current().flat_map(|(report, region)| nodes::check(&report.name, region)),
+        );
+    }
     risks.extend(backups::check(status));
     risks.extend(settings(status));
     risks.extend(survival::check(status, tables));
@@ -77,7 +80,10 @@ fn settings(status: &ClusterStatus) -> Vec<Finding> {
         let values = all.iter().map(|(region, setting)| (*region, setting.value.as_str()));
         let problem = format!("{key} differs: {}", format::difference(values)?);
         let advice = "Give it one value in all regions, and restart those that change.";
-        Some(Finding { id: format!("setting-{key}"), ..Finding::warning("settings", problem, advice) })
+        Some(Finding {
+            id: format!("setting-{key}"),
+            ..Finding::warning("settings", problem, advice)
+        })
     });
     risks.collect()
 }

@@ -103,7 +103,10 @@ impl ClusterStatus {
 
     /// The space whose members have reported.
     pub fn space(&self) -> &str {
-        self.current().next().and_then(|(_, region)| region.space.as_deref()).unwrap_or(DEFAULT_SPACE)
+        self.current()
+            .next()
+            .and_then(|(_, region)| region.space.as_deref())
+            .unwrap_or(DEFAULT_SPACE)
     }
 
     /// Returns true for the reports of `default`, which also cover the machines.
@@ -118,7 +121,9 @@ impl ClusterStatus {
 
     /// The listed spaces that have reports of their own.
     pub fn other_spaces(&self) -> impl Iterator<Item = &SpaceBody> {
-        self.listed_spaces().iter().filter(|space| !space.is_dropped() && space.name != self.space())
+        self.listed_spaces()
+            .iter()
+            .filter(|space| !space.is_dropped() && space.name != self.space())
     }
 
     /// The part of `region` in `space`, if its report is current.

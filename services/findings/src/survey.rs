@@ -87,6 +87,8 @@ fn missing_backups(default: &ClusterStatus, space: &ClusterStatus) -> Option<Fin
     Some(Finding::warning(
         "backups",
         format!("{lack}, and the backups of default do not include it"),
-        format!("Set {key} under [spaces.NAME] in one of its regions; see docs/reference/space-settings.md."),
+        format!(
+            "Set {key} under [spaces.NAME] in one of its regions; see docs/reference/space-settings.md."
+        ),
     ))
 }

@@ -33,7 +33,8 @@ pub(crate) fn run(arguments: &Demo, space: Option<SpaceName>) -> anyhow::Result<
         return list();
     }
     let mut plan = DemoPlan::new(arguments).unwrap_or_else(|error| exit_with_usage_error(&error));
-plan.space = DemoSpace::new(arguments, space).unwrap_or_else(|error| exit_with_usage_error(&error));
+    plan.space =
+        DemoSpace::new(arguments, space).unwrap_or_else(|error| exit_with_usage_error(&error));
     logging::detach()?;
     // The relay needs two sockets per connection. Each region raises its own limit.
     open_files::raise_limit();

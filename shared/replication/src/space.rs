@@ -13,10 +13,10 @@ mod command;
 mod goal;
 mod members;
 mod name;
+pub mod placement;
 mod refusal;
 #[cfg(test)]
 mod tests;
-pub mod placement;
 
 use tombolo_causality::{Dot, RegionId};
 

@@ -39,13 +39,11 @@ impl Process {
         Self {
             port,
             tls,
-            tokens:
-            Arc::default(),
+            tokens: Arc::default(),
             memory: memory_budget(settings),
-            cache_pool:
-            CachePool::default(),
+            cache_pool: CachePool::default(),
             spaces: SpacesStatus::default(),
-roster: Arc::new(Roster::new(settings)),
+            roster: Arc::new(Roster::new(settings)),
         }
     }
 

@@ -51,7 +51,7 @@ impl Witness {
         port: &ReplicationPort,
     ) -> Result<Self, StartError> {
         let held = Arc::clone(lease);
-        let disk = in_background(move || RecordDisk::open(&held)).await?;
+        let disk = in_background(move || Ok(RecordDisk::open(&held)?)).await?;
         Self::open(Arc::new(disk), Some(Arc::clone(lease)), settings, tls, port)
     }
 

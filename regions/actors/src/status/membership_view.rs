@@ -115,12 +115,10 @@ impl MembershipView {
 
     /// Returns the address of `member`, or `None` if it has only an invalid agreed one.
     pub(crate) fn address(&self, member: &Member) -> Option<(String, u16)> {
-        if let Some(cluster) = &self.cluster
-            && let Some(address) = cluster.get().addresses.get(&member.region)
-        {
-            return Some(host_and_port(address));
-        }
-        self.peer_address(member).map(|address| (address.host().to_owned(), address.port()))
+        let cluster = self.cluster.as_ref().map(SpacesStatus::get);
+        let in_cluster = cluster.and_then(|known| known.addresses.get(&member.region).cloned());
+        let address = in_cluster.or_else(|| self.peer_address(member))?;
+        Some((address.host().to_owned(), address.port()))
     }
 
     /// Returns the addresses of all members.

@@ -7,7 +7,7 @@ mod badge;
 use tombolo_bodies::cluster::ClusterBody;
 use tombolo_bodies::spaces::SpaceBody;
 use tombolo_bodies::tables::{TableBody, TablesBody};
-use tombolo_findings::{Finding, Remedy, RemedyAction, ClusterStatus, ExaminedSpace, Survey};
+use tombolo_findings::{ClusterStatus, ExaminedSpace, Finding, Remedy, RemedyAction, Survey};
 
 pub(crate) use self::badge::AlarmBadge;
 use super::status;
@@ -48,11 +48,15 @@ pub(super) fn other_spaces(cx: &Context, status: &ClusterStatus) -> Vec<Examined
         let tables = cx.cached_in::<TablesBody>(&space.name, "/v1/tables");
         let reports = match cluster.fault.or(tables.fault) {
             Some(fault) => Err(fault),
-            None => Ok((ClusterStatus::gathered(cluster.value?, cx.url().to_owned()), tables.value?.tables)),
+            None => Ok((
+                ClusterStatus::gathered(cluster.value?, cx.url().to_owned()),
+                tables.value?.tables,
+            )),
         };
         Some(ExaminedSpace { name: space.name.clone(), reports })
     };
-    let readable = status.other_spaces().filter(|space| cx.serves(space) && cx.may_monitor_space(&space.name));
+    let readable =
+        status.other_spaces().filter(|space| cx.serves(space) && cx.may_monitor_space(&space.name));
     readable.filter_map(examine).collect()
 }
 

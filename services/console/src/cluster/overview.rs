@@ -36,11 +36,11 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let (mut status, tables) = alarms::reports(cx).await?;
     status::add_settings(cx, &mut status).await?;
     let counts = cx.get("/v1/counts").await?;
-let others = alarms::other_spaces(cx, &status);
-let Survey { alarms, risks } = Survey::new(&status, &tables, &others);
-let alarms = tombolo_findings::by_cause(alarms);
-let names = status.other_spaces().map(|space| space.name.clone());
-let unexamined = names.filter(|name| others.iter().all(|other| other.name != *name)).collect();
+    let others = alarms::other_spaces(cx, &status);
+    let Survey { alarms, risks } = Survey::new(&status, &tables, &others);
+    let alarms = tombolo_findings::by_cause(alarms);
+    let names = status.other_spaces().map(|space| space.name.clone());
+    let unexamined = names.filter(|name| others.iter().all(|other| other.name != *name)).collect();
     let capacity = CapacityPanel::new(&status);
     let page = OverviewPage { cx, status, alarms, risks, unexamined, capacity, counts };
     Rendered::page(NavSection::Overview, "Overview", &page).map(Rendered::live)

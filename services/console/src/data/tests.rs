@@ -77,7 +77,8 @@ fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<AdminCall
         host: "h".into(),
         form,
         is_tls: false,
-        principal: None, cluster_principal: None,
+        principal: None,
+        cluster_principal: None,
     };
     let region = Arc::new(Region::default());
     let console = Console::new("a".into(), ConsoleAccess::ReadWrite);

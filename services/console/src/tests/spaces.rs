@@ -26,13 +26,19 @@ fn the_overview_covers_the_local_spaces_and_forgets_their_reports() {
         reports["links"]["links"][0]["reason"] = json!("paused here");
         let cluster = json!({"regions": [reports], "unreachable": []});
         for (name, body) in [("cluster", cluster), ("tables", json!({"tables": []}))] {
-            mock.resources.lock().unwrap().insert((OWN.into(), format!("/spaces/us/v1/{name}")), body);
+            mock.resources
+                .lock()
+                .unwrap()
+                .insert((OWN.into(), format!("/spaces/us/v1/{name}")), body);
         }
         let overview = async || text(mock.request("/console", None).await);
         overview().await;
         sleep(Duration::from_secs(1)).await;
         let page = overview().await;
-        assert_has(&page, &["is paused (space us)", "resume ap-southeast --space us", "Open the space us"]);
+        assert_has(
+            &page,
+            &["is paused (space us)", "resume ap-southeast --space us", "Open the space us"],
+        );
         assert!(!page.contains("links/resume"), "the button would act in `default`");
 
         sleep(Duration::from_mins(1)).await;

@@ -31,7 +31,11 @@ pub(super) fn check(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding
 }
 
 fn page_on_additions(status: &ClusterStatus) -> &'static str {
-    if status.is_default() { "docs/operating/add-a-region.md" } else { "docs/operating/change-a-space.md" }
+    if status.is_default() {
+        "docs/operating/add-a-region.md"
+    } else {
+        "docs/operating/change-a-space.md"
+    }
 }
 
 fn check_table(status: &ClusterStatus, table: &TableBody, voters: usize) -> Option<Finding> {

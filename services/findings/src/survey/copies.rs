@@ -27,14 +27,18 @@ fn of_outage(status: &ClusterStatus, space: &SpaceBody) -> Option<Finding> {
         effect: "Its requests fail.".into(),
         ..Finding::error(
             "spaces",
-            format!("no copy answers, so it could not be examined; it lies in {}", format::list(&regions)),
+            format!(
+                "no copy answers, so it could not be examined; it lies in {}",
+                format::list(&regions)
+            ),
             "Bring one of its regions back. No other region has its data.",
         )
     })
 }
 
 fn of_failure(status: &ClusterStatus, space: &SpaceBody, region: &str) -> Option<Finding> {
-    let part = status.part(space, region).filter(|part| part.status.as_deref() == Some("failed"))?;
+    let part =
+        status.part(space, region).filter(|part| part.status.as_deref() == Some("failed"))?;
     let noun = if part.role == "witness" { "witness" } else { "copy" };
     let cause = part.error.as_deref().unwrap_or("only that region tells the cause");
     Some(Finding {
@@ -45,14 +49,18 @@ fn of_failure(status: &ClusterStatus, space: &SpaceBody, region: &str) -> Option
         ..Finding::error(
             "spaces",
             format!("the {noun} in {region} has failed: {cause}"),
-            format!("Read the log of {region}, and remove the cause. It tries again by itself; see docs/alerts/space-down.md."),
+            format!(
+                "Read the log of {region}, and remove the cause. It tries again by itself; see docs/alerts/space-down.md."
+            ),
         )
     })
 }
 
 fn of_change(CopyBody { region, state }: &CopyBody) -> Option<Finding> {
     let (fact, advice) = match state.as_str() {
-        "founding" => ("has not started its copy yet", "See docs/alerts/space-change-stuck.md.".into()),
+        "founding" => {
+            ("has not started its copy yet", "See docs/alerts/space-change-stuck.md.".into())
+        }
         "joining" => ("is still joining", "`tombolo members` shows the progress.".into()),
         "leaving" => (
             "is still leaving, and holds the data",
@@ -82,7 +90,10 @@ pub(super) fn missing_witness(status: &ClusterStatus, space: &SpaceBody) -> Opti
     let outsider = status.current().find(|(report, _)| space.copy(&report.name).is_none());
     let remedy = outsider.map(|(report, _)| Remedy {
         action: RemedyAction::AddWitness,
-        command: status.command(&["spaces", "alter"]).arg(&space.name).option("--witness", &report.name),
+        command: status
+            .command(&["spaces", "alter"])
+            .arg(&space.name)
+            .option("--witness", &report.name),
     });
     Some(Finding {
         remedies: Vec::from_iter(remedy),
@@ -97,7 +108,9 @@ pub(super) fn missing_witness(status: &ClusterStatus, space: &SpaceBody) -> Opti
 pub(super) fn unused_sections(status: &ClusterStatus) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (report, region) in status.current() {
-        findings.extend(region.unused_space_sections.iter().map(|name| unused_section(&report.name, name)));
+        findings.extend(
+            region.unused_space_sections.iter().map(|name| unused_section(&report.name, name)),
+        );
     }
     findings
 }

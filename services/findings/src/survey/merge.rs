@@ -25,7 +25,12 @@ impl<'a> MergedFindings<'a> {
     }
 
     /// Adds the findings of `space`, as the region `observer` sees it.
-    pub(super) fn add(&mut self, space: &str, observer: &str, findings: impl IntoIterator<Item = Finding>) {
+    pub(super) fn add(
+        &mut self,
+        space: &str,
+        observer: &str,
+        findings: impl IntoIterator<Item = Finding>,
+    ) {
         let earlier = self.all.len();
         for mut finding in findings {
             finding.assign(space);
@@ -94,7 +99,8 @@ impl Finding {
         if !other.failing.is_empty() && self.problem != other.problem {
             let tables: Vec<_> = other.failing.iter().map(String::as_str).collect();
             let tables = format::abridge(&tables);
-            self.problem = format!("{}; requests to {tables} fail in the space {space}", self.problem);
+            self.problem =
+                format!("{}; requests to {tables} fail in the space {space}", self.problem);
         }
     }
 
@@ -120,7 +126,11 @@ impl Finding {
 fn with_option(advice: &str, space: &str) -> String {
     let completed = advice.split('`').map(|part| {
         let command = part.strip_prefix("tombolo ").and_then(|rest| rest.split(' ').next());
-        if command.is_some_and(takes_space) { format!("{part} --space {space}") } else { part.to_owned() }
+        if command.is_some_and(takes_space) {
+            format!("{part} --space {space}")
+        } else {
+            part.to_owned()
+        }
     });
     completed.collect::<Vec<_>>().join("`").replace("[spaces.NAME]", &format!("[spaces.{space}]"))
 }

@@ -49,7 +49,11 @@ fn a_dead_region_gives_one_finding_for_all_spaces() {
     assert_found(cluster.clone(), &["x", "y"].map(|name| examined(name, |_| {})), &[]);
     lose(&mut cluster, "c");
     let others = ["x", "y"].map(|name| examined(name, |space| lose(space, "c")));
-    assert_found(cluster, &others, &[("spaces default, x and y: a and b cannot reach c", "that c runs")]);
+    assert_found(
+        cluster,
+        &others,
+        &[("spaces default, x and y: a and b cannot reach c", "that c runs")],
+    );
 }
 
 #[test]
@@ -72,7 +76,8 @@ fn a_failed_copy_explains_its_missing_link() {
     let mut cluster = listing(&[listed("x")]);
     let others = [examined("x", |space| lose(space, "c"))];
     assert_found(cluster.clone(), &others, &[("space x: b cannot reach c", "")]);
-    cluster["regions"][2]["region"]["spaces"][0]["here"] = json!({"role": "member", "status": "failed", "error": "no room"});
+    cluster["regions"][2]["region"]["spaces"][0]["here"] =
+        json!({"role": "member", "status": "failed", "error": "no room"});
     assert_found(cluster, &others, &[("space x: the copy in c has failed: no room", "log of c")]);
 }
 
@@ -99,10 +104,14 @@ fn omissions_and_a_space_without_reports_are_named() {
     let interval = &mut cluster["regions"][0]["settings"]["settings"][0];
     interval["value"] = json!("86400");
     let silent = ExaminedSpace { name: "y".into(), reports: Err("forbidden".into()) };
-    assert_found(cluster, &[examined("x", |_| {}), silent], &[
-        ("space y: it could not be examined: forbidden", "`tombolo doctor --space y`"),
-        ("b has the section [spaces.z]", ""),
-        ("space x: two regions without a witness", "x --witness a --admin-url"),
-        ("space x: no region takes scheduled backups", "backup.interval_s under [spaces.x]"),
-    ]);
+    assert_found(
+        cluster,
+        &[examined("x", |_| {}), silent],
+        &[
+            ("space y: it could not be examined: forbidden", "`tombolo doctor --space y`"),
+            ("b has the section [spaces.z]", ""),
+            ("space x: two regions without a witness", "x --witness a --admin-url"),
+            ("space x: no region takes scheduled backups", "backup.interval_s under [spaces.x]"),
+        ],
+    );
 }

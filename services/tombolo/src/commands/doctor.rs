@@ -8,8 +8,8 @@ mod stopped;
 mod stored_copies;
 
 use serde_json::{Value, json};
-use tombolo_findings::format::{counted, list};
 use tombolo_findings::Finding;
+use tombolo_findings::format::{counted, list};
 
 use super::CommandContext;
 use crate::cli::{Doctor, OutputFormat};
@@ -31,19 +31,22 @@ impl Examination {
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Doctor) -> Result<(), CliError> {
-    let Examination { subject, spaces, mut findings } = match (&arguments.config, &arguments.data_dir) {
-        (Some(config), data_dir) => stopped::examine_region(config, data_dir.as_deref())?,
-        (None, Some(data_dir)) => {
-let mut whole = stopped::examine_directory(data_dir, None)?;
-stored_copies::examine(data_dir, None, &mut whole)?;
-whole }
-        (None, None) => running::examine(cx).map_err(with_advice)?,
-    };
+    let Examination { subject, spaces, mut findings } =
+        match (&arguments.config, &arguments.data_dir) {
+            (Some(config), data_dir) => stopped::examine_region(config, data_dir.as_deref())?,
+            (None, Some(data_dir)) => {
+                let mut whole = stopped::examine_directory(data_dir, None)?;
+                stored_copies::examine(data_dir, None, &mut whole)?;
+                whole
+            }
+            (None, None) => running::examine(cx).map_err(with_advice)?,
+        };
     let subject = match (cx.options.space.map(|space| space.to_string()), &spaces[..]) {
         (Some(space), _) => {
             findings.retain(|finding| finding.concerns(&space));
             if findings.is_empty() && cx.options.space().is_some() && !spaces.contains(&space) {
-                let detail = format!("found no copy of the space {space} to examine; try without --space");
+                let detail =
+                    format!("found no copy of the space {space} to examine; try without --space");
                 return Err(CliError::Usage { detail });
             }
             format!("the space {space}")
@@ -87,7 +90,9 @@ fn to_json(finding: &Finding) -> Value {
 
 fn with_advice(failure: CliError) -> CliError {
     let advice = match &failure {
-        CliError::Refused(problem) if problem.status == 404 && problem.code() != Some("no_such_space") => {
+        CliError::Refused(problem)
+            if problem.status == 404 && problem.code() != Some("no_such_space") =>
+        {
             "Ask the admin listener of a region that holds data and runs 0.3.0 or later."
         }
         CliError::Unreachable { .. } | CliError::Handshake { .. } => {

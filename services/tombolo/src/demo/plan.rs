@@ -97,7 +97,8 @@ impl DemoPlan {
         Ok(Self {
             regions: processes[..arguments.regions.len()].to_vec(),
             processes,
-space: None, database,
+            space: None,
+            database,
             restart: arguments.restart,
             is_secure: arguments.secure,
             data_dir: std::path::absolute(&arguments.data_dir)?,
@@ -186,9 +187,11 @@ space: None, database,
         settings.listen.admin = region.admin;
         settings.listen.replication = region.replication;
         settings.listen.redis = Some(region.redis);
-if let Some(space) = &self.space && let Some(redis) = space.redis(region) {
-settings.space_mut(space.name).redis = Some(redis);
-}
+        if let Some(space) = &self.space
+            && let Some(redis) = space.redis(region)
+        {
+            settings.space_mut(space.name).redis = Some(redis);
+        }
         settings.backup.directory = self.backups().display().to_string().parse()?;
         settings.security.required = true;
         settings.log.level = LogLevel::Warn;

@@ -86,8 +86,10 @@ impl<'a> DemoProcesses<'a> {
                     starting -= usize::from(!core::mem::replace(&mut ready[nth], true));
                     self.pids[nth] = Some(pid);
                     if starting == 0 {
-                        if let Some(space) = &self.plan.space { space.create(self.plan, self.credentials.as_ref()).await?; }
-self.announce();
+                        if let Some(space) = &self.plan.space {
+                            space.create(self.plan, self.credentials.as_ref()).await?;
+                        }
+                        self.announce();
                     }
                 }
                 ProcessEvent::Ready { nth, pid } => {
@@ -142,7 +144,9 @@ self.announce();
         } else if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
             print_note(&text);
         }
-if let Some(text) = walkthrough::of_space(self.plan) { print_note(&text); }
+        if let Some(text) = walkthrough::of_space(self.plan) {
+            print_note(&text);
+        }
         print_status("ready");
     }
 

@@ -39,7 +39,8 @@ impl DemoSpace {
         if let Some(unknown) = regions.iter().find(|region| !all.contains(region)) {
             bail!("--space-regions names {unknown}, which is not one of --regions");
         }
-        let (regions, outsiders): (Vec<_>, Vec<_>) = all.iter().copied().partition(|region| regions.contains(region));
+        let (regions, outsiders): (Vec<_>, Vec<_>) =
+            all.iter().copied().partition(|region| regions.contains(region));
         let witness = outsiders.first().copied().filter(|_| regions.len() == 2);
         Ok(Some(Self { name, regions, witness }))
     }
@@ -51,7 +52,11 @@ impl DemoSpace {
     }
 
     /// Creates the space, and waits until it is ready. One from an earlier start stays as the user has left it.
-    pub(super) async fn create(&self, plan: &DemoPlan, credentials: Option<&DemoCredentials>) -> anyhow::Result<()> {
+    pub(super) async fn create(
+        &self,
+        plan: &DemoPlan,
+        credentials: Option<&DemoCredentials>,
+    ) -> anyhow::Result<()> {
         let deadline = Instant::now() + CREATION_TIMEOUT;
         loop {
             let mut client = CliClient::trusting(credentials.map(|it| it.ca_file.clone()));
@@ -61,11 +66,15 @@ impl DemoSpace {
             let listeners = plan.processes.iter().map(|process| plan.url(process.admin).parse());
             let listeners = listeners.collect::<Result<Vec<_>, _>>()?;
             let space = self.clone();
-            match tokio::task::spawn_blocking(move || space.try_create(&client, &listeners)).await? {
+            match tokio::task::spawn_blocking(move || space.try_create(&client, &listeners)).await?
+            {
                 // A region that has not heard of the space yet answers 404.
                 Err(CliError::Refused(problem))
-                    if (!problem.is_final() || problem.status == 404) && Instant::now() < deadline => {}
-                result => return result.with_context(|| format!("cannot create the space {}", self.name)),
+                    if (!problem.is_final() || problem.status == 404)
+                        && Instant::now() < deadline => {}
+                result => {
+                    return result.with_context(|| format!("cannot create the space {}", self.name));
+                }
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
@@ -73,7 +82,11 @@ impl DemoSpace {
 
     fn try_create(&self, client: &CliClient, listeners: &[Address]) -> Result<(), CliError> {
         let call = |method| {
-            RestCall::new(method, &listeners[0], RestTarget::at("/v1/spaces").segment(self.name.as_str()))
+            RestCall::new(
+                method,
+                &listeners[0],
+                RestTarget::at("/v1/spaces").segment(self.name.as_str()),
+            )
         };
         match client.send(call("GET")) {
             Err(CliError::Refused(problem)) if problem.status == 404 => {
@@ -83,7 +96,9 @@ impl DemoSpace {
             found => found?,
         };
         for listener in listeners {
-            client.send(RestCall::new("GET", listener, RestTarget::at("/readyz")).in_space(self.name))?;
+            client.send(
+                RestCall::new("GET", listener, RestTarget::at("/readyz")).in_space(self.name),
+            )?;
         }
         Ok(())
     }

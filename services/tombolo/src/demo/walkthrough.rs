@@ -8,7 +8,7 @@ use crate::output::quoted;
 pub(super) fn text(regions: &[DemoRegion], pids: &[Option<u32>]) -> Option<String> {
     let ([survivor, home, _, ..], [_, Some(pid), ..]) = (regions, pids) else { return None };
     let program = quoted(std::env::args_os().next()?.to_str()?);
-let url = url_option(survivor);
+    let url = url_option(survivor);
     let survivor = survivor.name;
     let home = home.name;
     Some(format!(

@@ -35,15 +35,22 @@ pub(super) fn examine(cx: &CommandContext<'_>) -> Result<Examination, CliError> 
     let others = asked.gather_others(&status, cx.options.space);
     let Survey { alarms: mut findings, risks } = Survey::new(&status, &tables, &others);
     findings.extend(risks);
-let examined = others.into_iter().filter(|space| space.reports.is_ok()).map(|space| space.name);
-let spaces = examined.chain(cx.options.space().map(|space| space.to_string())).collect();
-Ok(Examination { subject: subject(&status, &tables), spaces, findings })
+    let examined = others.into_iter().filter(|space| space.reports.is_ok()).map(|space| space.name);
+    let spaces = examined.chain(cx.options.space().map(|space| space.to_string())).collect();
+    Ok(Examination { subject: subject(&status, &tables), spaces, findings })
 }
 
 impl AskedRegion<'_> {
     /// Reads the reports of `space`. The listener belongs to `region`, if that is known.
-    fn gather(&self, space: SpaceName, region: Option<&str>) -> Result<(ClusterStatus, Vec<TableBody>), CliError> {
-        let get = |path| self.client.send(RestCall::new("GET", &self.admin, RestTarget::at(path)).in_space(space));
+    fn gather(
+        &self,
+        space: SpaceName,
+        region: Option<&str>,
+    ) -> Result<(ClusterStatus, Vec<TableBody>), CliError> {
+        let get = |path| {
+            self.client
+                .send(RestCall::new("GET", &self.admin, RestTarget::at(path)).in_space(space))
+        };
         let cluster: ClusterBody = get("/v1/cluster")?.read()?;
         let answering = cluster.regions.first().map(|first| first.region.region.as_str());
         // An outsider could pass a remedy to another member than the one that it is meant for.
@@ -71,7 +78,9 @@ impl AskedRegion<'_> {
         thread::scope(|scope| {
             let threads: Vec<_> = names.map(|name| scope.spawn(move || examine(name))).collect();
             let results = threads.into_iter().map(thread::ScopedJoinHandle::join);
-            results.map(|result| result.unwrap_or_else(|cause| panic::resume_unwind(cause))).collect()
+            results
+                .map(|result| result.unwrap_or_else(|cause| panic::resume_unwind(cause)))
+                .collect()
         })
     }
 }
@@ -92,4 +101,3 @@ fn subject(status: &ClusterStatus, tables: &[TableBody]) -> String {
     let regions = counted(status.current().count() as u64, "region");
     format!("{regions} and {} ({})", counted(tables.len() as u64, "table"), remarks.join("; "))
 }
-

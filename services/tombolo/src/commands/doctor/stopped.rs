@@ -43,8 +43,10 @@ pub(super) fn examine_region(
     findings.extend(unprotected(name.as_str(), &listeners));
     let peers = settings.cluster.regions.iter().chain(&settings.cluster.witnesses);
     findings.extend(peers.filter(|peer| peer.name != name).filter_map(reachability));
-if let Some(data_dir) = data_dir { data_dir.clone_into(&mut settings.region.data_dir); }
-let directory = &settings.region.data_dir;
+    if let Some(data_dir) = data_dir {
+        data_dir.clone_into(&mut settings.region.data_dir);
+    }
+    let directory = &settings.region.data_dir;
     if let Some(url) = &settings.storage.url {
         findings.extend(database(&settings, directory));
         if directory.join("identity").exists() {
@@ -55,9 +57,12 @@ let directory = &settings.region.data_dir;
             ));
         }
         let is_usable = findings.iter().all(|finding| finding.check != "database");
-let mut whole = Examination::new(format!("{subject} and the connection to {url}"), findings);
-if is_usable { stored_copies::examine(directory, Some(&settings), &mut whole)?; }
-return Ok(whole);
+        let mut whole =
+            Examination::new(format!("{subject} and the connection to {url}"), findings);
+        if is_usable {
+            stored_copies::examine(directory, Some(&settings), &mut whole)?;
+        }
+        return Ok(whole);
     }
     if data_dir.is_none() && matches!(directory.try_exists(), Ok(false)) {
         let subject = format!("{subject} (the first start creates {})", directory.display());
@@ -66,8 +71,8 @@ return Ok(whole);
     let stored = examine_directory(directory, Some(&settings))?;
     findings.extend(stored.findings);
     let mut whole = Examination::new(format!("{subject} and {}", stored.subject), findings);
-stored_copies::examine(directory, Some(&settings), &mut whole)?;
-Ok(whole)
+    stored_copies::examine(directory, Some(&settings), &mut whole)?;
+    Ok(whole)
 }
 
 pub(super) fn database(settings: &Settings, directory: &Path) -> Option<Finding> {

@@ -14,14 +14,19 @@ use crate::failure::CliError;
 use crate::stored_spaces::{StoredSpaceError, StoredSpaces};
 
 /// Adds the spaces of the region in `directory` to its examination.
-pub(super) fn examine(directory: &Path, settings: Option<&Settings>, whole: &mut Examination) -> Result<(), CliError> {
+pub(super) fn examine(
+    directory: &Path,
+    settings: Option<&Settings>,
+    whole: &mut Examination,
+) -> Result<(), CliError> {
     let folder = directory.join(Settings::SPACES_FOLDER);
     let unreadable = |source| CliError::Input { what: folder.display().to_string(), source };
     let mut unlisted = entries(&folder).map_err(unreadable)?;
     if unlisted.is_empty() && settings.is_some_and(Settings::is_witness) {
         return Ok(());
     }
-    let read = || settings.map_or_else(|| StoredSpaces::in_directory(directory, None), StoredSpaces::read);
+    let read =
+        || settings.map_or_else(|| StoredSpaces::in_directory(directory, None), StoredSpaces::read);
     let stored = match stopped::without_panic_reports(read).map_err(unreadable)? {
         Ok(stored) => stored,
         // The examination of `default` has named the cause.
@@ -47,7 +52,9 @@ pub(super) fn examine(directory: &Path, settings: Option<&Settings>, whole: &mut
         } else {
             Vec::from_iter(place.exists().then(|| unerased(stored.region, copy.state, &place)))
         };
-        whole.findings.extend(findings.into_iter().map(|finding| finding.in_space(space.name.as_str())));
+        whole
+            .findings
+            .extend(findings.into_iter().map(|finding| finding.in_space(space.name.as_str())));
     }
     whole.findings.extend(unlisted.iter().map(|place| Finding::warning(
         "spaces",
@@ -60,7 +67,12 @@ pub(super) fn examine(directory: &Path, settings: Option<&Settings>, whole: &mut
     Ok(())
 }
 
-fn examine_copy(space: &Space, state: CopyState, place: &Path, settings: Option<&Settings>) -> Result<Vec<Finding>, CliError> {
+fn examine_copy(
+    space: &Space,
+    state: CopyState,
+    place: &Path,
+    settings: Option<&Settings>,
+) -> Result<Vec<Finding>, CliError> {
     let identity = SpaceIdentity { name: space.name, id: space.id };
     let settings = settings.map(|settings| settings.for_stored_space(identity));
     if let Some(settings) = settings.as_ref().filter(|settings| settings.storage.url.is_some()) {
@@ -86,7 +98,11 @@ fn unerased(region: RegionId, state: CopyState, place: &Path) -> Finding {
     } else {
         "Start the region, which then erases it."
     };
-    Finding::warning("spaces", format!("{region} has not erased its copy in {}", place.display()), advice)
+    Finding::warning(
+        "spaces",
+        format!("{region} has not erased its copy in {}", place.display()),
+        advice,
+    )
 }
 
 fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {

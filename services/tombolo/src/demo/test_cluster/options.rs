@@ -53,7 +53,8 @@ impl ClusterOptions {
             secure: self.tls,
             postgres: None,
             nodes: 1,
-            space_regions: Vec::new(), list: false,
+            space_regions: Vec::new(),
+            list: false,
         };
         crate::demo::check(&demo)?;
         Ok(demo)
