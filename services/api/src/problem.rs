@@ -9,6 +9,7 @@ mod reply;
 mod shortage;
 
 use core::time::Duration;
+use std::collections::BTreeMap;
 
 use actix_web::http::Method;
 use tombolo_actors::{
@@ -241,6 +242,8 @@ pub(crate) enum Problem {
     HolderUnreachable { node: String, cause: String },
     #[error("node {node} did not answer the relayed request: {cause}; the outcome is unknown")]
     HolderUnanswered { node: String, cause: String },
+    #[error("this region is outside the space {space}; call {}", members.join(" or "))]
+    OutsideSpace { space: SpaceName, members: Vec<String>, urls: BTreeMap<String, String> },
     #[error("the region is stopping")]
     Stopping,
     #[error("cannot read stored data: {0}")]

@@ -19,6 +19,7 @@ pub(crate) mod paced;
 mod pipelining;
 mod redis;
 mod space_gate;
+mod tunnel;
 mod unsent;
 
 use core::time::Duration;
@@ -43,6 +44,7 @@ use self::gates::Gates;
 use self::listener::server;
 use self::node::relay::{Relay, Relays};
 pub use self::space_gate::{ServedRegion, SpaceGate};
+use self::tunnel::Tunnels;
 use crate::access::Access;
 use crate::http::connections::Connections;
 use crate::http::route::ListenerKind;
@@ -81,7 +83,11 @@ impl Servers {
     pub fn open(process: &Process, settings: &Settings, listeners: Listeners) -> io::Result<Self> {
         let budget = FileBudget::for_process(settings)?;
         let connections_max = [budget.api, budget.admin];
-        let gates = Arc::new(Gates::new(process, settings, Relays::new(connections_max)));
+        let mut bound = settings.clone();
+        bound.listen.api = listeners.api.local_addr()?;
+        bound.listen.admin = listeners.admin.local_addr()?;
+        let tunnels = Tunnels::new(process, bound, Relays::new(connections_max), budget.tunnels(settings));
+        let gates = Arc::new(Gates::new(&tunnels));
         let Listeners { api, admin, redis } = listeners;
         let shared = SharedParts {
             gates: Arc::downgrade(&gates),
@@ -140,6 +146,7 @@ impl Servers {
         for api in self.gates.all().iter().filter_map(|gate| gate.api.load_full()) {
             api.end_streams();
         }
+        self.gates.tunnels.drain().await;
         for handle in &self.handles {
             handle.stop(true).await;
         }
@@ -160,7 +167,7 @@ pub fn serve_witness(
     listener: TcpListener,
 ) -> io::Result<Server> {
     let process = Process::new(settings, witness.tls().clone());
-    let mut gates = Gates::new(&process, settings, Relays::new([0, 0]));
+    let mut gates = Gates::new(&Tunnels::new(&process, settings.clone(), Relays::new([0, 0]), [0, 0]));
     gates.witness = Some(witness);
     let connections = Connections::new(WITNESS_CONNECTIONS_MAX);
     server(

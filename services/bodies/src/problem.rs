@@ -65,6 +65,15 @@ pub struct ProblemBody {
     /// The `If-Match` for that `PATCH`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etag: Option<String>,
+    /// For `outside_space`: the space.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub space: Option<String>,
+    /// The regions that serve it, the nearest first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub members: Option<Vec<String>>,
+    /// Their URLs of the same listener, without a path, as far as they are known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub urls: Option<BTreeMap<String, String>>,
 }
 
 /// One difference between a table and a definition.

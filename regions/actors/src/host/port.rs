@@ -186,3 +186,6 @@ impl Arrivals {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

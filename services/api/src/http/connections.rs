@@ -6,6 +6,11 @@ use core::sync::atomic::{AtomicUsize, Ordering};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use tokio::sync::watch;
+use tombolo_causality::RegionId;
+use tombolo_replication::space::SpaceId;
+use tombolo_settings::HostName;
+
 use super::route::ListenerKind;
 use super::upstream::Upstreams;
 
@@ -35,7 +40,42 @@ pub(crate) struct ClientConnection {
     pub(crate) relayed: OnceCell<Relayed>,
     /// The connections on which this node relays the client's requests.
     pub(crate) upstreams: OnceCell<Rc<Upstreams>>,
+    pub(crate) via: Via,
     pub(crate) _open: OpenConnection,
+}
+
+/// The way by which a connection has come.
+#[derive(Debug)]
+pub(crate) enum Via {
+    Listener,
+    /// It is an outsider's tunnel to the replication port.
+    Port(Tunnel),
+    /// It stands for an outsider's client during one request. `hosts` are the names of that admin listener.
+    Outsider { hosts: Vec<HostName> },
+}
+
+#[derive(Debug)]
+pub(crate) struct Tunnel {
+    pub(crate) space: SpaceId,
+    /// The region that the certificate names.
+    pub(crate) peer: Option<RegionId>,
+    pub(crate) used: watch::Sender<TunnelUse>,
+}
+
+/// The most that a tunnel has been admitted for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd)]
+pub(crate) enum TunnelUse {
+    None,
+    Probes,
+    Requests { from: RegionId },
+}
+
+impl Tunnel {
+    pub(crate) fn record(&self, used: TunnelUse) {
+        if used > *self.used.borrow() {
+            self.used.send_replace(used);
+        }
+    }
 }
 
 /// The node that a client has called, and its facts about that connection.

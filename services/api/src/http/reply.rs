@@ -14,7 +14,7 @@ use super::long_body::{JsonBody, LongBody};
 
 /// The region that received the request.
 static REGION: HeaderName = HeaderName::from_static("tombolo-region");
-static SERVED_BY: HeaderName = HeaderName::from_static("tombolo-served-by");
+pub(crate) static SERVED_BY: HeaderName = HeaderName::from_static("tombolo-served-by");
 /// The regions that held a write durably when it was answered.
 static ACKS: HeaderName = HeaderName::from_static("tombolo-acks");
 /// The scope in which a condition was checked.

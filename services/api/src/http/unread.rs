@@ -11,12 +11,12 @@ use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::Payload;
 use actix_web::web::Bytes;
 
-struct BodyWithPayload {
+struct HoldingBody<T> {
     body: BoxBody,
-    _payload: Payload,
+    _held: T,
 }
 
-impl MessageBody for BodyWithPayload {
+impl<T: Unpin> MessageBody for HoldingBody<T> {
     type Error = <BoxBody as MessageBody>::Error;
 
     fn size(&self) -> BodySize {
@@ -31,14 +31,17 @@ impl MessageBody for BodyWithPayload {
     }
 }
 
+/// Keeps `held` until the body of `reply` has ended.
+pub(crate) fn hold(reply: HttpResponse, held: impl Unpin + 'static) -> HttpResponse {
+    reply.map_body(|_, body| BoxBody::new(HoldingBody { body, _held: held }))
+}
+
 /// Makes `reply` hold `payload`, if any of it is unread.
 pub(crate) fn close_if_unread(reply: HttpResponse, payload: Payload) -> HttpResponse {
     match payload {
         Payload::None => reply,
         // HTTP/2 ends only the stream. A held body would stay in memory until the client reads the answer.
         Payload::Stream { .. } if reply.body().size() != BodySize::Stream => reply,
-        payload => {
-            reply.map_body(|_, body| BoxBody::new(BodyWithPayload { body, _payload: payload }))
-        }
+        payload => hold(reply, payload),
     }
 }

@@ -1,6 +1,7 @@
 //! A node without the lease keeps connections to the holder for each of its clients' connections.
 //!
 //! No two clients share one, so the holder counts a token's connections as it does for its own clients.
+//! An outsider keeps its tunnels in the same way, but for all clients of a worker.
 
 use core::cell::RefCell;
 use core::time::Duration;
@@ -26,7 +27,7 @@ pub(crate) struct Upstream {
     pub(crate) open: OpenConnection,
 }
 
-/// The idle connections of one client's connection.
+/// The idle connections of one client's connection, or the idle tunnels of one worker.
 #[derive(Debug)]
 pub(crate) struct Upstreams {
     /// The oldest comes first.
@@ -64,7 +65,16 @@ impl Upstreams {
         self.idle.borrow_mut().push((upstream, Instant::now()));
     }
 
+    pub(crate) fn close_oldest(&self) {
+        let mut idle = self.idle.borrow_mut();
+        if !idle.is_empty() {
+            idle.remove(0);
+        }
+    }
+
     fn expire(&self) {
-        self.idle.borrow_mut().retain(|(_, since)| since.elapsed() < self.lifetime);
+        let mut idle = self.idle.borrow_mut();
+        let expired = idle.iter().take_while(|(_, since)| since.elapsed() >= self.lifetime).count();
+        idle.drain(..expired);
     }
 }

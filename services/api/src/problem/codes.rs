@@ -131,6 +131,7 @@ impl Problem {
             Self::HolderUnanswered { .. } => Code::ForwardUnanswered,
             Self::NoSuchSpace { .. } => Code::NoSuchSpace,
             Self::SpaceUnavailable { .. } => Code::SpaceUnavailable,
+            Self::OutsideSpace { .. } => Code::OutsideSpace,
             Self::Stopping => Code::Stopping,
             Self::Verify(error) | Self::Resync(ResyncError::Verify(error)) => verify_code(*error),
             Self::Backup(error) => backup_code(error),

@@ -37,7 +37,7 @@ impl Problem {
         let shortfall = failure.as_ref().and_then(|failure| failure.shortfall.as_ref());
         let regions = failure.as_ref().and_then(|failure| failure.regions.as_deref());
         let comparison = self.comparison();
-        let body = ProblemBody {
+        let mut body = ProblemBody {
             r#type: format!("urn:tombolo:problem:{code}"),
             title: title.into(),
             status: status.as_u16(),
@@ -65,7 +65,13 @@ impl Problem {
             differences: comparison.map(|found| found.differences.clone()),
             patch: comparison.and_then(|found| found.patch.clone()),
             etag: comparison.map(|found| found.etag.clone()),
+            ..ProblemBody::default()
         };
+        if let Self::OutsideSpace { space, members, urls } = self {
+            body.space = Some(space.to_string());
+            body.members = Some(members.clone());
+            body.urls = Some(urls.clone());
+        }
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let content_type = HeaderValue::from_static("application/problem+json");
         let mut reply = responses.reply(status, content_type, body);

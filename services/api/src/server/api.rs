@@ -30,6 +30,7 @@ use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
 use tombolo_settings::{Listener, ListenerUrl};
 
+pub(super) use self::mounts::MOUNT_METHODS;
 use crate::access::Access;
 use crate::admin::console::ConsoleMount;
 use crate::admin::counts::CountCache;

@@ -27,6 +27,10 @@ const PEERS_EXPECTED: u64 = 8;
 pub const UNAUTHENTICATED_DIVISOR: u64 = 8;
 /// Files that the event loop of a thread opens.
 const FILES_PER_WORKER: u64 = 4;
+/// The tunnels that a listener gets even if no files are spare.
+const TUNNELS_MIN: usize = 64;
+/// One in this many spare files goes to a listener's tunnels in one direction. A node also passes tunnels on.
+const TUNNELS_DIVISOR: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FileBudget {
@@ -78,6 +82,14 @@ impl FileBudget {
             );
         }
         Ok(budget)
+    }
+
+    /// Returns the most tunnels of each listener, in each direction. They take the files that clients leave.
+    pub(super) fn tunnels(self, settings: &Settings) -> [usize; 2] {
+        let files_max = getrlimit(Resource::Nofile).current.and_then(|max| max.try_into().ok());
+        let files_per_client = if settings.storage.url.is_some() { 2 } else { 1 };
+        let spare = files_max.unwrap_or(usize::MAX).saturating_sub(files_per_client * (self.api + self.admin));
+        [self.api, self.admin].map(|clients| (clients / 2).min(spare / TUNNELS_DIVISOR).max(TUNNELS_MIN))
     }
 
     fn within(files_max: u64, workers: usize, settings: &Settings) -> Self {

@@ -3,6 +3,7 @@
 //! Replaying the journal and confirming the incarnation with peers takes seconds. Meanwhile the answer `starting` lets a
 //! supervisor tell that from a hang, and lets clients retry. Plain text is refused here where TLS is required.
 
+mod couch;
 mod metrics;
 mod prefix;
 mod spaces;
@@ -15,9 +16,11 @@ use actix_web::http::StatusCode;
 use arc_swap::ArcSwap;
 use tombolo_actors::{Process, SubmitError, Witness};
 use tombolo_causality::RegionId;
-use tombolo_settings::{Settings, TlsMode};
+use tombolo_settings::TlsMode;
 use tombolo_tls::Tls;
 
+pub(super) use self::spaces::is_of_cluster;
+use super::tunnel::Tunnels;
 use super::api::RequestHead;
 use super::cors::Cors;
 use super::gate::Gate;
@@ -38,6 +41,7 @@ use crate::telemetry::metrics::CONTENT_TYPE;
 pub(crate) struct Gates {
     pub(super) process: Process,
     pub(super) relays: Arc<Relays>,
+    pub(super) tunnels: Arc<Tunnels>,
     /// Set if the process is a witness, which has no gate.
     pub(super) witness: Option<Witness>,
     region: RegionId,
@@ -50,12 +54,14 @@ pub(crate) struct Gates {
 }
 
 impl Gates {
-    pub(super) fn new(process: &Process, settings: &Settings, relays: Arc<Relays>) -> Self {
+    pub(super) fn new(tunnels: &Arc<Tunnels>) -> Self {
+let Tunnels { process, settings, relays, .. } = &**tunnels;
         let region = settings.region.name;
         Self {
             process: process.clone(),
-            outsider: Outsider::new(process, settings, &relays),
-            relays,
+            outsider: Outsider::new(tunnels),
+relays: Arc::clone(relays),
+tunnels: Arc::clone(tunnels),
             witness: None,
             region,
             responses: ResponseHeaders::new(region),
@@ -123,6 +129,7 @@ impl Gates {
         problem: &Problem,
         gate: Option<&Gate>,
     ) -> HttpResponse {
+        if let Some(reply) = self.refuse_couch(head, problem) { return reply; }
         let Self { responses, cors, .. } = self;
         let RequestHead { connection, method, uri, headers, .. } = head;
         let route = Route::parse(uri.path(), connection.listener);

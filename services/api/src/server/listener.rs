@@ -5,7 +5,7 @@
 use core::cell::{OnceCell, RefCell};
 use core::time::Duration;
 use std::io;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -20,6 +20,8 @@ use actix_web::dev::AppConfig;
 use actix_web::http::{ConnectionType, StatusCode};
 use actix_web::rt::net::TcpStream;
 use actix_web::{App, HttpRequest, HttpResponse, web};
+use futures_util::FutureExt as _;
+use tokio::task::spawn_local;
 use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio_util::either::Either;
@@ -34,8 +36,9 @@ use super::connection_memory::ConnectionMemory;
 use super::gates::Gates;
 use super::paced::Paced;
 use super::pipelining::Progress;
+use super::tunnel::{Tunnels, inbound};
 use super::{half_close, http2, redis};
-use crate::http::connections::{ClientConnection, Connections};
+use crate::http::connections::{ClientConnection, Connections, Via};
 use crate::http::route::ListenerKind;
 use crate::mount::Socket;
 
@@ -49,6 +52,7 @@ const LINGER: Duration = Duration::from_secs(5);
 const STOP_TIMEOUT_S: u64 = 10;
 
 type Http1Stream = ClientStream<Paced<Socket>, Rc<ClientConnection>>;
+type Http1Connection = (Http1Stream, Option<SocketAddr>);
 
 /// Returns the server of one listener. Its workers also serve `redis`, within the same connection limit.
 pub(super) fn server(
@@ -103,7 +107,8 @@ pub(super) fn server(
                 data.insert((Rc::clone(&stream.data), Rc::clone(&stream.pipelining.progress)));
             })
             .h1(map_config(app.into_factory(), |()| AppConfig::default()));
-        apply_fn_factory(shared(http1), move |stream: TcpStream, http1| {
+        let http1 = shared(http1, Arc::clone(&gates.tunnels), kind);
+        apply_fn_factory(http1, move |stream: TcpStream, http1| {
             set_options(&stream, stall_timeout);
             let gates = Rc::clone(&gates);
             let http1 = Rc::clone(http1);
@@ -117,7 +122,7 @@ pub(super) fn server(
                 else {
                     return Ok::<_, DispatchError>(());
                 };
-                limit_tls_buffer(&mut accepted);
+                if let Accepted::Tls(stream) = &mut accepted { limit_tls_buffer(stream); }
                 let connection = Rc::new(ClientConnection {
                     listener: kind,
                     bound: address.ip(),
@@ -126,6 +131,7 @@ pub(super) fn server(
                     upstreams: OnceCell::new(),
                     is_tls: matches!(accepted, Accepted::Tls(_)),
                     counted: RefCell::default(),
+via: Via::Listener,
                     _open: open,
                 });
                 let memory_gates = Rc::clone(&gates);
@@ -151,14 +157,7 @@ pub(super) fn server(
                     // The gate tells the client.
                     gates.tls().record(kind.into(), from, &HandshakeError::PlainText);
                 }
-                let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
-                let stream = ClientStream::new(
-                    Paced::new(stream, &memory, None),
-                    timeouts,
-                    memory,
-                    connection,
-                );
-                http1.call((stream, from)).await
+                http1.call(http1_connection(stream, connection, memory, keep_alive)).await
             }
         })
     };
@@ -189,19 +188,15 @@ fn add_redis(
 }
 
 /// By default, rustls alone would fill a connection's share of memory for a slow reader.
-fn limit_tls_buffer(accepted: &mut Accepted<Box<TlsStream>>) {
-    if let Accepted::Tls(stream) = accepted
-        && let TlsStream::Server(stream) = &mut **stream
-    {
+pub(super) fn limit_tls_buffer(stream: &mut TlsStream) {
+    if let TlsStream::Server(stream) = stream {
         stream.get_mut().1.set_buffer_limit(Some(SMALL_BYTES));
     }
 }
 
 /// Makes a factory's services shareable, so that a connection can call one after its handshake.
-fn shared<F, Request>(
-    factory: F,
-) -> impl ServiceFactory<
-    Request,
+/// Each also serves tunnels.
+fn shared<F>(factory: F, tunnels: Arc<Tunnels>, kind: ListenerKind) -> impl ServiceFactory<Http1Connection,
     Config = (),
     Service = Rc<F::Service>,
     Response = F::Response,
@@ -209,13 +204,33 @@ fn shared<F, Request>(
     InitError = F::InitError,
 >
 where
-    F: ServiceFactory<Request, Config = ()>,
+    F: ServiceFactory<Http1Connection, Config = (), Service: 'static>,
 {
     let factory = Rc::new(factory);
     fn_factory(move || {
         let service = factory.new_service(());
-        async move { service.await.map(Rc::new) }
+        let tunnels = Arc::clone(&tunnels);
+        async move {
+            let service = Rc::new(service.await?);
+            let http1 = Rc::clone(&service);
+            let budget = tunnels.process.memory.clone();
+            let keep_alive = tunnels.settings.http.keep_alive;
+            let serve = move |socket, connection| {
+                let budget = budget.clone();
+                let memory = ConnectionMemory::new(move || budget.clone());
+                // A failure concerns only the other end, as with a client's connection.
+                http1.call(http1_connection(socket, connection, memory, keep_alive)).map(drop).boxed_local()
+            };
+            spawn_local(inbound::accept(tunnels, kind, Rc::new(serve)));
+            Ok(service)
+        }
     })
+}
+
+fn http1_connection(socket: Socket, connection: Rc<ClientConnection>, memory: Rc<ConnectionMemory>, keep_alive: Duration) -> Http1Connection {
+    let from = connection.remote;
+    let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
+    (ClientStream::new(Paced::new(socket, &memory, None), timeouts, memory, connection), from)
 }
 
 #[expect(clippy::redundant_allocation, reason = "each worker keeps its own reference count")]
@@ -235,7 +250,10 @@ async fn answer_http1(
         sent_uri: request.uri(),
         headers: request.headers(),
     };
-    let mut reply = gates.answer(head, payload.into_inner()).await;
+    let mut reply = match &connection.via {
+        Via::Port(tunnel) => Box::pin(inbound::answer(&gates, tunnel, head, payload.into_inner())).await,
+        Via::Listener | Via::Outsider { .. } => gates.answer(head, payload.into_inner()).await,
+    };
     progress.answered.set(progress.answered.get() + 1);
     if reply.status() == StatusCode::SWITCHING_PROTOCOLS {
         progress.is_upgraded.set(true);

@@ -8,7 +8,7 @@ use tombolo_settings::HostName;
 
 use super::peer_calls::CONSOLE_HEADER;
 use super::{Api, RoutedCall};
-use crate::http::connections::ClientConnection;
+use crate::http::connections::{ClientConnection, Via};
 use crate::http::route::{ListenerKind, Property, Route, Rule};
 use crate::problem::{AccessRefusal, Problem};
 use crate::request::audit::AuditTrail;
@@ -48,7 +48,7 @@ impl Api {
             && connection.listener == ListenerKind::Admin
             && is_checked
         {
-            host_check::check(request.headers, connection, &self.admin_hosts())?;
+            host_check::check(request.headers, connection, &self.admin_hosts(request))?;
         }
         self.check_origin(request)?;
         if !route.has(Property::Console) {
@@ -77,14 +77,17 @@ impl Api {
                 origin::check(request.headers, Listed::Origins(&self.0.cors))
             }
             Some(ListenerKind::Admin) => {
-                origin::check(request.headers, Listed::Hosts(&self.admin_hosts()))
+                origin::check(request.headers, Listed::Hosts(&self.admin_hosts(request)))
             }
             None => Ok(()),
         }
     }
 
-    /// Returns the names under which the admin listener answers.
-    fn admin_hosts(&self) -> Vec<HostName> {
+    /// Returns the names under which the admin listener that the client has called answers.
+    fn admin_hosts(&self, request: &ApiRequest<'_>) -> Vec<HostName> {
+        if let Some(ClientConnection { via: Via::Outsider { hosts }, .. }) = request.connection() {
+            return hosts.clone();
+        }
         let mut hosts = self.cx().region.settings().admin.hosts_allowed.clone();
         hosts.extend(self.admin_url().and_then(|url| url.host_name()));
         hosts

@@ -19,7 +19,7 @@ use crate::request::guard::{Guard, RequestEffect};
 use crate::server::unsent;
 
 /// The methods that a page may use below a mount.
-const METHODS: &str = "GET, HEAD, POST, PUT, DELETE";
+pub(in crate::server) const MOUNT_METHODS: &str = "GET, HEAD, POST, PUT, DELETE";
 
 impl Api {
     /// Returns the mount whose prefix is the first segment of the path.
@@ -62,7 +62,7 @@ impl Api {
         let inner = head.request(None, payload, &guard, None);
         let mut request =
             MountRequest { cx, access, streams, requests, inner, prefix, refused: None };
-        let preflight = cors.preflight(Some(METHODS), head.method, head.headers, &cx.responses);
+        let preflight = cors.preflight(Some(MOUNT_METHODS), head.method, head.headers, &cx.responses);
         let answered = if let Some(preflight) = preflight {
             Ok(preflight)
         } else {

@@ -40,6 +40,7 @@ impl Gates {
             matches!(status, Some(CopyStatus::Serving | CopyStatus::Standby))
         };
         catalog::spaces::report(&list, self.region, is_up, &mut page);
+        self.outsider.metrics.report(&mut page);
         page
     }
 

@@ -46,7 +46,7 @@ impl Gates {
             Err(problem) => return self.refuse(sent, payload, &problem, None),
         };
         let is_borrowed =
-            !name.is_default() && CLUSTER_PATHS.iter().any(|path| uri.path().starts_with(path));
+            !name.is_default() && is_of_cluster(uri.path());
         let mut head = RequestHead { uri: &uri, ..sent };
         let mut headers;
         if is_borrowed {
@@ -161,10 +161,14 @@ impl Gates {
         })
     }
 
-    pub(super) fn gate(&self, id: SpaceId) -> Option<Arc<Gate>> {
+    pub(in crate::server) fn gate(&self, id: SpaceId) -> Option<Arc<Gate>> {
         let gates = self.spaces.load();
         gates.iter().find(|gate| gate.space.is_some_and(|space| space.id == id)).cloned()
     }
+}
+
+pub(in crate::server) fn is_of_cluster(path: &str) -> bool {
+    CLUSTER_PATHS.iter().any(|start| path.starts_with(start))
 }
 
 /// Returns true for the calls with which an operator watches and steers this region's copy.

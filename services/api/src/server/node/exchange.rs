@@ -1,4 +1,4 @@
-//! An exchange sends one request to the holder in HTTP/1.1, and streams its response back.
+//! An exchange sends one request to the holder, or through a tunnel, in HTTP/1.1, and streams its response back.
 //!
 //! Neither body is buffered. After a WebSocket's handshake it copies bytes in both directions.
 
@@ -12,12 +12,12 @@ use actix_http::{ConnectionType, RequestHead, RequestHeadType, ResponseHead, Ser
 use actix_web::HttpResponse;
 use actix_web::body::{BodySize, BodyStream, BoxBody, SizedStream};
 use actix_web::dev::Payload;
-use actix_web::http::StatusCode;
+use actix_web::http::{Method, StatusCode};
 use actix_web::http::header::{self, HeaderMap};
 use actix_web::web::{Buf as _, Bytes, BytesMut};
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{self, StreamExt as _};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split};
 use tokio::task::JoinSet;
 use tokio_util::codec::{Decoder, Encoder as _};
 
@@ -95,6 +95,10 @@ impl Exchange {
         Ok(Self { head, codec, receiver, writer, is_sent })
     }
 
+    pub(in crate::server) fn headers(&self) -> &HeaderMap {
+        &self.head.headers
+    }
+
     /// Returns the response. Its body fails when `cancelled` ends.
     pub(in crate::server) fn into_response(
         self,
@@ -142,20 +146,7 @@ impl Exchange {
 
 impl AnswerReceiver {
     async fn next<D: Decoder<Error: ToString>>(&mut self, codec: &mut D) -> io::Result<D::Item> {
-        loop {
-            if let Some(item) =
-                codec.decode(&mut self.buffer).map_err(|it| io::Error::other(it.to_string()))?
-            {
-                return Ok(item);
-            }
-            self.buffer.reserve(READ_BYTES);
-            if self.reader.read_buf(&mut self.buffer).await? == 0 {
-                return Err(io::Error::new(
-                    io::ErrorKind::UnexpectedEof,
-                    "it closed the connection",
-                ));
-            }
-        }
+        receive(&mut self.reader, &mut self.buffer, codec).await
     }
 
     fn finish(self, reuse: Option<Reuse>) {
@@ -197,14 +188,37 @@ pub(in crate::server) fn content_length(headers: &HeaderMap) -> Option<u64> {
     length?.to_str().ok()?.trim().parse().ok()
 }
 
+pub(in crate::server) fn is_websocket(method: &Method, headers: &HeaderMap) -> bool {
+    let upgrade = headers.get(header::UPGRADE);
+    method.is_safe() && upgrade.is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket"))
+}
+
+/// Makes an exchange in which neither side has a body.
+pub(in crate::server) async fn ask(socket: &mut Socket, head: RequestHead) -> io::Result<ResponseHead> {
+    let mut codec = ClientCodec::new(CONFIG.with(Clone::clone));
+    let mut buffer = BytesMut::new();
+    codec.encode(Message::Item((RequestHeadType::Owned(head), BodySize::None)), &mut buffer)?;
+    socket.write_all_buf(&mut buffer).await?;
+    socket.flush().await?;
+    receive(socket, &mut buffer, &mut codec).await
+}
+
+async fn receive<D: Decoder<Error: ToString>>(reader: &mut (impl AsyncRead + Unpin), buffer: &mut BytesMut, codec: &mut D) -> io::Result<D::Item> {
+    loop {
+        if let Some(item) = codec.decode(buffer).map_err(|error| io::Error::other(error.to_string()))? {
+            return Ok(item);
+        }
+        buffer.reserve(READ_BYTES);
+        if reader.read_buf(buffer).await? == 0 {
+            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "it closed the connection"));
+        }
+    }
+}
+
 /// Removes the headers that concern only the client's connection, and returns the size of the body.
 fn prepare(head: &mut RequestHead, payload: &Payload) -> BodySize {
-    let is_websocket = head
-        .headers
-        .get(header::UPGRADE)
-        .is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"));
     head.headers.remove(header::EXPECT);
-    if is_websocket && head.method.is_safe() {
+    if is_websocket(&head.method, &head.headers) {
         head.set_connection_type(ConnectionType::Upgrade);
         return BodySize::None;
     }
