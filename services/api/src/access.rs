@@ -155,11 +155,19 @@ impl Access {
         region: &Region,
         headers: &HeaderMap,
     ) -> Result<Arc<Principal>, Problem> {
-        let principal = match self.logins.credential(headers) {
-            Some(credential) => self.verify(region, &credential).await?,
-            None => self.verify(region, bearer(headers)?).await?,
-        };
-        Ok(principal.in_space(region.settings().space_name())?)
+        Ok(self.cluster_viewer(region, headers).await?.in_space(region.settings().space_name())?)
+    }
+
+    /// Returns the same principal with its grants for all spaces.
+    pub(crate) async fn cluster_viewer(
+        &self,
+        region: &Region,
+        headers: &HeaderMap,
+    ) -> Result<Arc<Principal>, Problem> {
+        match self.logins.credential(headers) {
+            Some(credential) => self.verify(region, &credential).await,
+            None => self.verify(region, bearer(headers)?).await,
+        }
     }
 
     /// Returns the principal of a socket's client, who has sent `credential` from that address.

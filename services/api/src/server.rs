@@ -86,7 +86,8 @@ impl Servers {
         let mut bound = settings.clone();
         bound.listen.api = listeners.api.local_addr()?;
         bound.listen.admin = listeners.admin.local_addr()?;
-        let tunnels = Tunnels::new(process, bound, Relays::new(connections_max), budget.tunnels(settings));
+        let tunnels =
+            Tunnels::new(process, bound, Relays::new(connections_max), budget.tunnels(settings));
         let gates = Arc::new(Gates::new(&tunnels));
         let Listeners { api, admin, redis } = listeners;
         let shared = SharedParts {
@@ -167,7 +168,8 @@ pub fn serve_witness(
     listener: TcpListener,
 ) -> io::Result<Server> {
     let process = Process::new(settings, witness.tls().clone());
-    let mut gates = Gates::new(&Tunnels::new(&process, settings.clone(), Relays::new([0, 0]), [0, 0]));
+    let mut gates =
+        Gates::new(&Tunnels::new(&process, settings.clone(), Relays::new([0, 0]), [0, 0]));
     gates.witness = Some(witness);
     let connections = Connections::new(WITNESS_CONNECTIONS_MAX);
     server(

@@ -41,8 +41,8 @@ impl StoredSpaceError {
 /// The catalog of `default`, as a region has stored it.
 #[derive(Debug)]
 pub(crate) struct StoredSpaces {
-    region: RegionId,
-    catalog: Arc<Catalog>,
+    pub(crate) region: RegionId,
+    pub(crate) catalog: Arc<Catalog>,
 }
 
 impl StoredSpaces {

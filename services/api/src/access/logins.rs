@@ -7,7 +7,7 @@ use core::num::NonZeroUsize;
 use core::time::Duration;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use actix_web::http::header::{self, HeaderMap};
+use actix_web::http::header::{self, HeaderMap, HeaderValue};
 use lru::LruCache;
 use tokio::time::Instant;
 use tombolo_actors::TokenError;
@@ -42,7 +42,7 @@ pub(crate) struct Logins {
 impl Logins {
     pub(super) fn new(region: RegionId) -> Self {
         let sessions = Mutex::new(LruCache::sparse(LOGINS_MAX));
-        Self { name: format!("tombolo-login-{region}"), sessions, failures: Penalties::default() }
+        Self { name: cookie_name(region), sessions, failures: Penalties::default() }
     }
 
     /// Refuses a login while its address must wait.
@@ -90,6 +90,24 @@ impl Logins {
         self.credential_of(&id)
     }
 
+    /// Returns true if the request relies on a session that has not ended.
+    pub(crate) fn is_live(&self, headers: &HeaderMap) -> bool {
+        self.credential(headers).is_some()
+    }
+
+    /// Returns `headers` with the session's token instead of cookies, for a process that lacks the session.
+    pub(crate) fn with_token(&self, headers: &HeaderMap) -> HeaderMap {
+        let mut sent = headers.clone();
+        sent.remove(header::COOKIE);
+        if let Some(credential) = self.credential(headers)
+            && let Ok(mut value) = HeaderValue::try_from(format!("Bearer {credential}"))
+        {
+            value.set_sensitive(true);
+            sent.insert(header::AUTHORIZATION, value);
+        }
+        sent
+    }
+
     /// Returns the credential of the session `id`, unless that has ended.
     pub(super) fn credential_of(&self, id: &blake3::Hash) -> Option<Arc<str>> {
         let mut sessions = self.sessions();
@@ -98,13 +116,7 @@ impl Logins {
     }
 
     pub(super) fn id(&self, headers: &HeaderMap) -> Option<blake3::Hash> {
-        // Other applications on the host may set cookies that are not ASCII.
-        let cookies =
-            headers.get_all(header::COOKIE).flat_map(|it| it.as_bytes().split(|b| *b == b';'));
-        let mut values = cookies.filter_map(|it| {
-            it.trim_ascii().strip_prefix(self.name.as_bytes())?.strip_prefix(b"=")
-        });
-        values.find_map(|value| blake3::Hash::from_hex(value).ok())
+        session_id(headers, &self.name)
     }
 
     fn cookie(&self, value: &str, age: Duration, is_https: bool) -> String {
@@ -117,6 +129,24 @@ impl Logins {
     fn sessions(&self) -> MutexGuard<'_, Sessions> {
         self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Returns true if the request names a session of `region`, which may have ended.
+pub(crate) fn has_login_cookie(headers: &HeaderMap, region: RegionId) -> bool {
+    session_id(headers, &cookie_name(region)).is_some()
+}
+
+fn cookie_name(region: RegionId) -> String {
+    format!("tombolo-login-{region}")
+}
+
+fn session_id(headers: &HeaderMap, name: &str) -> Option<blake3::Hash> {
+    // Other applications on the host may set cookies that are not ASCII.
+    let cookies =
+        headers.get_all(header::COOKIE).flat_map(|it| it.as_bytes().split(|b| *b == b';'));
+    let mut values =
+        cookies.filter_map(|it| it.trim_ascii().strip_prefix(name.as_bytes())?.strip_prefix(b"="));
+    values.find_map(|value| blake3::Hash::from_hex(value).ok())
 }
 
 impl core::fmt::Debug for Logins {

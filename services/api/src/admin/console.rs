@@ -52,7 +52,8 @@ impl ConsoleMount {
             ConsoleAccess::ReadWrite
         };
         Self {
-            console: Console::new(settings.region.name.to_string(), access),
+            console: Console::new(settings.region.name.to_string(), access)
+                .in_space(settings.space_name()),
             streams: Arc::new(Semaphore::new(connections_max / 2)),
             is_stopping: watch::Sender::new(false),
         }
@@ -89,6 +90,10 @@ impl ConsoleMount {
         }
         access.admit(&cx.region, request, Rule::Page).await?;
         page.principal.clone_from(&request.context.principal);
+        if access.is_on {
+            page.cluster_principal =
+                Some(access.cluster_viewer(&cx.region, request.headers).await?);
+        }
         if method == Method::POST {
             // Percent-encoding turns one byte into three at most.
             page.form = Some(
@@ -144,15 +149,7 @@ impl ConsoleMount {
         if is_stream {
             set_farewell(&mut reply, |_| Some(Bytes::from_static(ENDED_EVENT.as_bytes())));
         }
-        for (name, value) in response.headers {
-            if let (Ok(name), Ok(value)) =
-                (HeaderName::try_from(name), HeaderValue::try_from(value))
-            {
-                reply.headers_mut().insert(name, value);
-            } else {
-                tracing::error!(name, "dropped an invalid header from a console response");
-            }
-        }
+        set_headers(&mut reply, response.headers);
         Ok(reply)
     }
 
@@ -170,6 +167,16 @@ impl ConsoleMount {
     }
 }
 
+pub(crate) fn set_headers(reply: &mut HttpResponse, headers: Vec<(&'static str, String)>) {
+    for (name, value) in headers {
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
+            reply.headers_mut().insert(name, value);
+        } else {
+            tracing::error!(name, "dropped an invalid header from a console response");
+        }
+    }
+}
+
 /// Describes a request to the console, without its form and its principal.
 fn describe(request: &ApiRequest<'_>) -> ConsoleRequest {
     ConsoleRequest {
@@ -178,6 +185,7 @@ fn describe(request: &ApiRequest<'_>) -> ConsoleRequest {
         host: text(request.headers, &header::HOST).unwrap_or_default().to_owned(),
         is_tls: request.connection().is_some_and(|connection| connection.is_tls),
         principal: None,
+        cluster_principal: None,
         form: None,
     }
 }

@@ -1,6 +1,7 @@
 //! These handlers report the region's identity, progress and health.
 
 mod nodes;
+mod spaces;
 
 use std::collections::BTreeMap;
 
@@ -107,6 +108,8 @@ pub(crate) fn get(
         resolver_failures: resolvers::failures(region, grants),
         redis_contests: redis.map(|redis| redis.contests(grants)).unwrap_or_default(),
         console_url: admin_url.map(|url| format!("{url}{}/console", cx.responses.prefix)),
+        spaces: spaces::parts(region, request),
+        unused_space_sections: spaces::unused_sections(region, request),
         last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
         resources: Some(resources_body(region, load)),
         feed: feed_body(region),

@@ -51,7 +51,9 @@ pub(crate) enum Via {
     /// It is an outsider's tunnel to the replication port.
     Port(Tunnel),
     /// It stands for an outsider's client during one request. `hosts` are the names of that admin listener.
-    Outsider { hosts: Vec<HostName> },
+    Outsider {
+        hosts: Vec<HostName>,
+    },
 }
 
 #[derive(Debug)]

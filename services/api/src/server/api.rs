@@ -175,6 +175,10 @@ impl Api {
         }))
     }
 
+    pub(super) fn access(&self) -> &Arc<Access> {
+        &self.0.access
+    }
+
     /// Answers an HTTP request, and records its metrics and its span.
     pub(crate) async fn answer(&self, head: RequestHead<'_>, payload: Payload) -> HttpResponse {
         let began = Instant::now();

@@ -88,8 +88,11 @@ impl FileBudget {
     pub(super) fn tunnels(self, settings: &Settings) -> [usize; 2] {
         let files_max = getrlimit(Resource::Nofile).current.and_then(|max| max.try_into().ok());
         let files_per_client = if settings.storage.url.is_some() { 2 } else { 1 };
-        let spare = files_max.unwrap_or(usize::MAX).saturating_sub(files_per_client * (self.api + self.admin));
-        [self.api, self.admin].map(|clients| (clients / 2).min(spare / TUNNELS_DIVISOR).max(TUNNELS_MIN))
+        let spare = files_max
+            .unwrap_or(usize::MAX)
+            .saturating_sub(files_per_client * (self.api + self.admin));
+        [self.api, self.admin]
+            .map(|clients| (clients / 2).min(spare / TUNNELS_DIVISOR).max(TUNNELS_MIN))
     }
 
     fn within(files_max: u64, workers: usize, settings: &Settings) -> Self {

@@ -75,6 +75,17 @@ impl Gate {
         head: RequestHead<'_>,
         payload: &mut Payload,
     ) -> Result<HttpResponse, Problem> {
+        self.accept_mark(head)?;
+        // Unlike a reference count, this guard usually writes nothing that the workers share.
+        let api = self.api.load();
+        if let Some(holder) = api.as_ref().filter(|api| !api.cx().region.is_follower()) {
+            return Ok(holder.answer(head, payload.take()).await);
+        }
+        Box::pin(self.relay()?.answer(Guard::into_inner(api), head, payload)).await
+    }
+
+    /// Notes the node that has relayed a request, if one has.
+    pub(super) fn accept_mark(&self, head: RequestHead<'_>) -> Result<(), Problem> {
         if let Some(mark) = head.headers.get(&RELAY)
             && head.connection.relayed.get().is_none()
         {
@@ -83,12 +94,7 @@ impl Gate {
             let relayed = relayed.ok_or(Problem::Misrelayed)?;
             head.connection.relayed.get_or_init(|| relayed);
         }
-        // Unlike a reference count, this guard usually writes nothing that the workers share.
-        let api = self.api.load();
-        if let Some(holder) = api.as_ref().filter(|api| !api.cx().region.is_follower()) {
-            return Ok(holder.answer(head, payload.take()).await);
-        }
-        Box::pin(self.relay()?.answer(Guard::into_inner(api), head, payload)).await
+        Ok(())
     }
 
     /// Serves a Redis client with the lease, and relays its bytes without.
@@ -106,7 +112,7 @@ impl Gate {
     }
 
     /// Returns the relay, or the reason why no other process answers in place of this one.
-    fn relay(&self) -> Result<&Relay, Problem> {
+    pub(super) fn relay(&self) -> Result<&Relay, Problem> {
         if let Some(space) = self.space
             && self.nodes().is_none_or(|nodes| nodes.holder().is_none())
             && let Some(cause) = self.startup().failure.clone()

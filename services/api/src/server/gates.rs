@@ -3,6 +3,7 @@
 //! Replaying the journal and confirming the incarnation with peers takes seconds. Meanwhile the answer `starting` lets a
 //! supervisor tell that from a hang, and lets clients retry. Plain text is refused here where TLS is required.
 
+mod console;
 mod couch;
 mod metrics;
 mod prefix;
@@ -20,13 +21,13 @@ use tombolo_settings::TlsMode;
 use tombolo_tls::Tls;
 
 pub(super) use self::spaces::is_of_cluster;
-use super::tunnel::Tunnels;
 use super::api::RequestHead;
 use super::cors::Cors;
 use super::gate::Gate;
 use super::half_close;
 use super::node::relay::Relays;
 use super::outsider::Outsider;
+use super::tunnel::Tunnels;
 use crate::admin::{agreement, region};
 use crate::http::reply::ResponseHeaders;
 use crate::http::route::{ListenerKind, Route, SPACES};
@@ -55,13 +56,13 @@ pub(crate) struct Gates {
 
 impl Gates {
     pub(super) fn new(tunnels: &Arc<Tunnels>) -> Self {
-let Tunnels { process, settings, relays, .. } = &**tunnels;
+        let Tunnels { process, settings, relays, .. } = &**tunnels;
         let region = settings.region.name;
         Self {
             process: process.clone(),
             outsider: Outsider::new(tunnels),
-relays: Arc::clone(relays),
-tunnels: Arc::clone(tunnels),
+            relays: Arc::clone(relays),
+            tunnels: Arc::clone(tunnels),
             witness: None,
             region,
             responses: ResponseHeaders::new(region),
@@ -129,7 +130,9 @@ tunnels: Arc::clone(tunnels),
         problem: &Problem,
         gate: Option<&Gate>,
     ) -> HttpResponse {
-        if let Some(reply) = self.refuse_couch(head, problem) { return reply; }
+        if let Some(reply) = self.refuse_couch(head, problem) {
+            return reply;
+        }
         let Self { responses, cors, .. } = self;
         let RequestHead { connection, method, uri, headers, .. } = head;
         let route = Route::parse(uri.path(), connection.listener);

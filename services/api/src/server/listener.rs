@@ -21,9 +21,9 @@ use actix_web::http::{ConnectionType, StatusCode};
 use actix_web::rt::net::TcpStream;
 use actix_web::{App, HttpRequest, HttpResponse, web};
 use futures_util::FutureExt as _;
-use tokio::task::spawn_local;
 use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
+use tokio::task::spawn_local;
 use tokio_util::either::Either;
 use tombolo_actors::memory::SMALL_BYTES;
 use tombolo_replication::space::SpaceName;
@@ -122,7 +122,9 @@ pub(super) fn server(
                 else {
                     return Ok::<_, DispatchError>(());
                 };
-                if let Accepted::Tls(stream) = &mut accepted { limit_tls_buffer(stream); }
+                if let Accepted::Tls(stream) = &mut accepted {
+                    limit_tls_buffer(stream);
+                }
                 let connection = Rc::new(ClientConnection {
                     listener: kind,
                     bound: address.ip(),
@@ -131,7 +133,7 @@ pub(super) fn server(
                     upstreams: OnceCell::new(),
                     is_tls: matches!(accepted, Accepted::Tls(_)),
                     counted: RefCell::default(),
-via: Via::Listener,
+                    via: Via::Listener,
                     _open: open,
                 });
                 let memory_gates = Rc::clone(&gates);
@@ -196,7 +198,12 @@ pub(super) fn limit_tls_buffer(stream: &mut TlsStream) {
 
 /// Makes a factory's services shareable, so that a connection can call one after its handshake.
 /// Each also serves tunnels.
-fn shared<F>(factory: F, tunnels: Arc<Tunnels>, kind: ListenerKind) -> impl ServiceFactory<Http1Connection,
+fn shared<F>(
+    factory: F,
+    tunnels: Arc<Tunnels>,
+    kind: ListenerKind,
+) -> impl ServiceFactory<
+    Http1Connection,
     Config = (),
     Service = Rc<F::Service>,
     Response = F::Response,
@@ -204,7 +211,13 @@ fn shared<F>(factory: F, tunnels: Arc<Tunnels>, kind: ListenerKind) -> impl Serv
     InitError = F::InitError,
 >
 where
-    F: ServiceFactory<Http1Connection, Config = (), Service: 'static>,
+    F: ServiceFactory<
+            Http1Connection,
+            Config = (),
+            Service: 'static,
+            Response: 'static,
+            Error: 'static,
+        >,
 {
     let factory = Rc::new(factory);
     fn_factory(move || {
@@ -219,7 +232,10 @@ where
                 let budget = budget.clone();
                 let memory = ConnectionMemory::new(move || budget.clone());
                 // A failure concerns only the other end, as with a client's connection.
-                http1.call(http1_connection(socket, connection, memory, keep_alive)).map(drop).boxed_local()
+                http1
+                    .call(http1_connection(socket, connection, memory, keep_alive))
+                    .map(drop)
+                    .boxed_local()
             };
             spawn_local(inbound::accept(tunnels, kind, Rc::new(serve)));
             Ok(service)
@@ -227,7 +243,12 @@ where
     })
 }
 
-fn http1_connection(socket: Socket, connection: Rc<ClientConnection>, memory: Rc<ConnectionMemory>, keep_alive: Duration) -> Http1Connection {
+fn http1_connection(
+    socket: Socket,
+    connection: Rc<ClientConnection>,
+    memory: Rc<ConnectionMemory>,
+    keep_alive: Duration,
+) -> Http1Connection {
     let from = connection.remote;
     let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
     (ClientStream::new(Paced::new(socket, &memory, None), timeouts, memory, connection), from)
@@ -251,7 +272,9 @@ async fn answer_http1(
         headers: request.headers(),
     };
     let mut reply = match &connection.via {
-        Via::Port(tunnel) => Box::pin(inbound::answer(&gates, tunnel, head, payload.into_inner())).await,
+        Via::Port(tunnel) => {
+            Box::pin(inbound::answer(&gates, tunnel, head, payload.into_inner())).await
+        }
         Via::Listener | Via::Outsider { .. } => gates.answer(head, payload.into_inner()).await,
     };
     progress.answered.set(progress.answered.get() + 1);

@@ -74,7 +74,12 @@ impl Outsider {
     }
 
     /// Returns a member's response, or the reason why there is none.
-    pub(super) async fn answer(&self, space: &Space, head: RequestHead<'_>, payload: &mut Payload) -> Result<HttpResponse, Problem> {
+    pub(super) async fn answer(
+        &self,
+        space: &Space,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> Result<HttpResponse, Problem> {
         let answered = self.relay(space, head, payload).await;
         match &answered {
             Ok(_) => self.metrics.relayed.inc(),
@@ -88,18 +93,28 @@ impl Outsider {
     pub(super) async fn serve_redis(&self, space: &Space, stream: TcpStream) -> io::Result<()> {
         self.metrics.refused.inc();
         let members: Vec<_> = space.serving().map(|region| region.to_string()).collect();
-        let error = format!("ERR This region is outside the space {}; connect to {}", space.name, members.join(" or "));
+        let error = format!(
+            "ERR This region is outside the space {}; connect to {}",
+            space.name,
+            members.join(" or ")
+        );
         redis::answer(&self.tunnels.process.tls, stream, Err(&error)).await
     }
 
-    async fn relay(&self, space: &Space, head: RequestHead<'_>, payload: &mut Payload) -> Result<HttpResponse, Problem> {
+    async fn relay(
+        &self,
+        space: &Space,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> Result<HttpResponse, Problem> {
         let client = self.admit(head)?;
         let listener = head.connection.listener;
         if space.outside == Outside::Refuse {
             return Err(self.refusal(space, listener).await);
         }
         let kept = self.keep_body(head, payload).await?;
-        let has_whole_request = matches!(payload, Payload::None) || is_websocket(head.method, head.headers);
+        let has_whole_request =
+            matches!(payload, Payload::None) || is_websocket(head.method, head.headers);
         let is_read = is_read(head);
         let members = self.members.nearest_first(space).await;
         let mut causes = Vec::new();
@@ -117,10 +132,15 @@ impl Outsider {
                 Err(AttemptError::Refused) => return Err(self.refusal(space, listener).await),
                 Err(AttemptError::NotSent(cause)) => (cause, true),
                 Err(AttemptError::Unanswered(cause)) if !is_read => {
-                    let detail = format!("{} did not answer the relayed request: {cause}; the outcome is unknown", member.region);
+                    let detail = format!(
+                        "{} did not answer the relayed request: {cause}; the outcome is unknown",
+                        member.region
+                    );
                     return Err(Problem::coded(ErrorCode::ForwardUnanswered, detail));
                 }
-                Err(AttemptError::Declined(cause) | AttemptError::Unanswered(cause)) => (cause, has_whole_request),
+                Err(AttemptError::Declined(cause) | AttemptError::Unanswered(cause)) => {
+                    (cause, has_whole_request)
+                }
             };
             causes.push(format!("{}: {cause}", member.region));
             if !goes_on {
@@ -160,10 +180,18 @@ impl Outsider {
     }
 
     /// Reads a small body. Any other stays in `payload`, and is streamed.
-    async fn keep_body(&self, head: RequestHead<'_>, payload: &mut Payload) -> Result<Option<Bytes>, Problem> {
+    async fn keep_body(
+        &self,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> Result<Option<Bytes>, Problem> {
         let headers = head.headers;
-        let is_small = content_length(headers).is_some_and(|bytes| (1..=KEPT_BODY_BYTES_MAX as u64).contains(&bytes));
-        if !is_small || headers.contains_key(header::CONTENT_ENCODING) || is_websocket(head.method, headers) {
+        let is_small = content_length(headers)
+            .is_some_and(|bytes| (1..=KEPT_BODY_BYTES_MAX as u64).contains(&bytes));
+        if !is_small
+            || headers.contains_key(header::CONTENT_ENCODING)
+            || is_websocket(head.method, headers)
+        {
             return Ok(None);
         }
         let timeout = self.tunnels.settings.http.body_timeout;
@@ -182,7 +210,9 @@ impl Outsider {
 
     async fn refusal(&self, space: &Space, listener: ListenerKind) -> Problem {
         let members = self.members.all_probed(space).await;
-        let urls = members.iter().filter_map(|member| Some((member.region.to_string(), member.url(listener)?)));
+        let urls = members
+            .iter()
+            .filter_map(|member| Some((member.region.to_string(), member.url(listener)?)));
         Problem::OutsideSpace {
             space: space.name,
             members: members.iter().map(|member| member.region.to_string()).collect(),

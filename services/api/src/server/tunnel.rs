@@ -42,7 +42,12 @@ pub(super) struct Tunnels {
 
 impl Tunnels {
     /// Allows `tunnels_max` for each listener, in each direction.
-    pub(super) fn new(process: &Process, settings: Settings, relays: Arc<Relays>, tunnels_max: [usize; 2]) -> Arc<Self> {
+    pub(super) fn new(
+        process: &Process,
+        settings: Settings,
+        relays: Arc<Relays>,
+        tunnels_max: [usize; 2],
+    ) -> Arc<Self> {
         process.port.relayed_tunnels().add_permits(tunnels_max.iter().sum());
         Arc::new(Self {
             process: process.clone(),
@@ -51,7 +56,7 @@ impl Tunnels {
             dialled: tunnels_max.map(Connections::new),
             accepted: tunnels_max.map(Connections::new),
             running: Connections::new(usize::MAX),
-turned_away: Throttle::default(),
+            turned_away: Throttle::default(),
         })
     }
 

@@ -21,6 +21,7 @@ use tombolo_api::SpaceGate;
 use tombolo_functions::QuickJs;
 use tombolo_postgres::NodeDatabase;
 use tombolo_replication::space::CopyStatus;
+use tombolo_storage::database::DatabaseError;
 use tombolo_storage::disk::RealDisk;
 use tombolo_storage::{Lease, with_causes};
 use tombolo_text::Yrs;
@@ -119,7 +120,7 @@ impl Roles<'_> {
             };
             let used = self.use_lease(&lease).await;
             // An unfinished start or stop must not keep the lease renewed.
-            lease.end();
+            lease.end(DatabaseError::Fenced);
             self.gate.set_starting(false);
             pause = match (used, settings.space) {
                 (Ok(()), _) => Duration::ZERO,

@@ -73,7 +73,8 @@ impl DemoSpace {
                     if (!problem.is_final() || problem.status == 404)
                         && Instant::now() < deadline => {}
                 result => {
-                    return result.with_context(|| format!("cannot create the space {}", self.name));
+                    return result
+                        .with_context(|| format!("cannot create the space {}", self.name));
                 }
             }
             tokio::time::sleep(RETRY_INTERVAL).await;

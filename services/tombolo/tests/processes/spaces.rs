@@ -1,5 +1,9 @@
 //! Tests spaces. `region.in_space("eu")` is a client below the prefix.
 
+mod backups;
+mod changes;
+mod operators;
+mod outsiders;
 mod supervisor;
 mod witness;
 

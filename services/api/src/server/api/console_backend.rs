@@ -2,18 +2,24 @@
 //!
 //! Each call checks the viewer's credential again, so an open page shows nothing after a revocation.
 
+use core::cell::{OnceCell, RefCell};
+
+use actix_web::dev::Payload;
 use actix_web::http::header::{self, HeaderMap, HeaderName};
+use actix_web::http::{Method, Uri};
 use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use tombolo_actors::{ForwardReply, ForwardRequest};
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, AdminReply, Backend};
+use tombolo_settings::TlsMode;
 
-use super::Api;
 use super::forwarded::header_map;
 use super::peer_calls::{self, CONSOLE_HEADER, PeerError};
-use crate::http::route::{ListenerKind, Route};
+use super::{Api, RequestHead};
+use crate::http::connections::{ClientConnection, Connections, Via};
+use crate::http::route::{ListenerKind, Route, SPACES};
 use crate::request::forwarding::to_forward_reply;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,6 +32,8 @@ enum CallError {
     Unanswered,
     #[error("the region did not answer in time; the change may still take effect")]
     OutcomeUnknown,
+    #[error("only the console of the space default reads other spaces")]
+    OtherSpace,
     #[error(transparent)]
     Peer(#[from] PeerError),
 }
@@ -76,6 +84,8 @@ async fn perform(
     let peer = peer.filter(|peer| peer != api.cx().region.name().as_str());
     let ForwardReply { status, headers, body } = if let Some(peer) = peer {
         call_peer(&api, &peer, request, &header_map(credentials)).await?
+    } else if request.target.starts_with(SPACES) {
+        Box::pin(read_space(&api, request, &header_map(credentials))).await?
     } else {
         request.headers.extend(credentials);
         call_local(api, request).await?
@@ -95,6 +105,40 @@ async fn call_local(api: Api, request: ForwardRequest) -> Result<ForwardReply, C
     // A change runs to its end, even if the browser leaves.
     let change = actix_web::rt::spawn(async move { api.answer_console(request).await });
     timeout(wait, change).await.ok().and_then(Result::ok).ok_or(CallError::OutcomeUnknown)
+}
+
+/// Reads from another space as a client of the admin listener would, wherever that space is served.
+async fn read_space(
+    api: &Api,
+    request: ForwardRequest,
+    credentials: &HeaderMap,
+) -> Result<ForwardReply, CallError> {
+    let is_allowed = request.method == "GET" && api.cx().region.settings().space.is_none();
+    let uri =
+        request.target.parse::<Uri>().ok().filter(|_| is_allowed).ok_or(CallError::OtherSpace)?;
+    let gates = api.0.gates.upgrade().ok_or(CallError::Unanswered)?;
+    let mut headers = api.0.access.logins.with_token(credentials);
+    headers.insert(header::HOST, header::HeaderValue::from_static("localhost"));
+    let connection = ClientConnection {
+        via: Via::Listener,
+        listener: ListenerKind::Admin,
+        bound: api.0.admin_address.ip(),
+        remote: None,
+        is_tls: gates.tls().mode(ListenerKind::Admin.into()) != TlsMode::Off,
+        counted: RefCell::default(),
+        relayed: OnceCell::new(),
+        upstreams: OnceCell::new(),
+        _open: Connections::new(1).open(),
+    };
+    let head = RequestHead {
+        connection: &connection,
+        method: &Method::GET,
+        uri: &uri,
+        sent_uri: &uri,
+        headers: &headers,
+    };
+    let answer = async { to_forward_reply(gates.answer(head, Payload::None).await).await };
+    timeout(request.timeout, answer).await.map_err(|_| CallError::Unanswered)
 }
 
 /// Returns true if the request only previews a failover or a function.

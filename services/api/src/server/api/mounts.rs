@@ -62,7 +62,8 @@ impl Api {
         let inner = head.request(None, payload, &guard, None);
         let mut request =
             MountRequest { cx, access, streams, requests, inner, prefix, refused: None };
-        let preflight = cors.preflight(Some(MOUNT_METHODS), head.method, head.headers, &cx.responses);
+        let preflight =
+            cors.preflight(Some(MOUNT_METHODS), head.method, head.headers, &cx.responses);
         let answered = if let Some(preflight) = preflight {
             Ok(preflight)
         } else {

@@ -32,7 +32,12 @@ use crate::server::node::relay::RELAY;
 
 impl Gates {
     /// Answers a request for the console of another space than `default`.
-    pub(super) async fn answer_console(&self, name: SpaceName, head: RequestHead<'_>, payload: &mut Payload) -> HttpResponse {
+    pub(super) async fn answer_console(
+        &self,
+        name: SpaceName,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> HttpResponse {
         let path = head.uri.path();
         if head.method == Method::POST && matches!(path, "/console/login" | "/console/logout") {
             // Their redirects are relative, so the browser stays in the space.
@@ -53,14 +58,23 @@ impl Gates {
         reply
     }
 
-    async fn answer_login(&self, name: SpaceName, head: RequestHead<'_>, payload: &mut Payload) -> Result<HttpResponse, Problem> {
+    async fn answer_login(
+        &self,
+        name: SpaceName,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> Result<HttpResponse, Problem> {
         let default = self.default.get().ok_or(SubmitError::Starting)?;
         default.accept_mark(head)?;
         let Some(api) = default.holder() else {
             return default.relay()?.answer(None, head, payload).await;
         };
         // The cookie must not lend its token to another site's page.
-        host_check::check(head.headers, head.connection, &api.cx().region.settings().admin.hosts_allowed)?;
+        host_check::check(
+            head.headers,
+            head.connection,
+            &api.cx().region.settings().admin.hosts_allowed,
+        )?;
         let access = Arc::clone(api.access());
         drop(api);
         let mut headers = access.logins.with_token(head.headers);
@@ -68,7 +82,9 @@ impl Gates {
         let has_session = access.logins.is_live(head.headers);
         let reply = self.answer_for(name, RequestHead { headers: &headers, ..head }, payload).await;
         if has_session && has_media(reply.headers(), &header::CONTENT_TYPE, "text/event-stream") {
-            return Ok(reply.map_body(|_, events| until_logout(events, access, head.headers.clone())));
+            return Ok(
+                reply.map_body(|_, events| until_logout(events, access, head.headers.clone()))
+            );
         }
         Ok(reply)
     }
@@ -76,8 +92,15 @@ impl Gates {
     /// Turns a refusal into a page. That of an outsider links to the members' consoles.
     async fn explain(&self, name: SpaceName, path: &str, refusal: HttpResponse) -> HttpResponse {
         let status = refusal.status();
-        let problem = serde_json::from_slice(&to_forward_reply(refusal).await.body).unwrap_or_default();
-        let page = ConsoleResponse::of_absent_space(self.region.as_str(), name.as_str(), path, status.as_u16(), &problem);
+        let problem =
+            serde_json::from_slice(&to_forward_reply(refusal).await.body).unwrap_or_default();
+        let page = ConsoleResponse::of_absent_space(
+            self.region.as_str(),
+            name.as_str(),
+            path,
+            status.as_u16(),
+            &problem,
+        );
         let mut reply = self.responses.without_body(status);
         set_headers(&mut reply, page.headers);
         match page.body {
@@ -102,5 +125,8 @@ fn until_logout(mut events: BoxBody, access: Arc<Access>, headers: HeaderMap) ->
 }
 
 fn has_media(headers: &HeaderMap, name: &header::HeaderName, media: &str) -> bool {
-    headers.get(name).and_then(|value| value.to_str().ok()).is_some_and(|value| value.contains(media))
+    headers
+        .get(name)
+        .and_then(|value| value.to_str().ok())
+        .is_some_and(|value| value.contains(media))
 }

@@ -12,7 +12,11 @@ use crate::server::api::{MOUNT_METHODS, RequestHead};
 
 impl Gates {
     /// Answers with CouchDB's `error` and `reason` beside the problem's members. Returns `None` for other paths.
-    pub(super) fn refuse_couch(&self, head: RequestHead<'_>, problem: &Problem) -> Option<HttpResponse> {
+    pub(super) fn refuse_couch(
+        &self,
+        head: RequestHead<'_>,
+        problem: &Problem,
+    ) -> Option<HttpResponse> {
         let Self { cors, responses, .. } = self;
         let RequestHead { connection, method, uri, sent_uri, headers } = head;
         let is_couch = uri.path().split('/').nth(1) == Some("couch");
@@ -27,7 +31,9 @@ impl Gates {
             let mut body: Value = serde_json::from_slice(&body.try_into_bytes().ok()?).ok()?;
             body["error"] = body["code"].clone();
             body["reason"] = body["detail"].clone();
-            reply.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+            reply
+                .headers_mut()
+                .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
             reply.set_body(BoxBody::new(body.to_string()))
         };
         cors.add_headers_with_credentials(headers, &mut reply);

@@ -16,11 +16,11 @@ use tombolo_actors::{KnownSpaces, SubmitError};
 use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceId, SpaceName};
 
 use super::{Gates, prefix};
-use crate::http::route::{ListenerKind, Route};
+use crate::http::route::{ListenerKind, Property, Route};
 use crate::problem::Problem;
 use crate::request::query::Query;
 use crate::request::sessions::{self, SESSION};
-use crate::server::api::{Api, RequestHead};
+use crate::server::api::RequestHead;
 use crate::server::gate::Gate;
 use crate::server::node::relay::RELAY;
 use crate::server::redis;
@@ -45,9 +45,15 @@ impl Gates {
             Ok(split) => split,
             Err(problem) => return self.refuse(sent, payload, &problem, None),
         };
-        let is_borrowed =
-            !name.is_default() && is_of_cluster(uri.path());
+        let is_borrowed = !name.is_default() && is_of_cluster(uri.path());
         let mut head = RequestHead { uri: &uri, ..sent };
+        let is_console = |route: Route| route.has(Property::Console);
+        if !name.is_default()
+            && uri.path().starts_with("/console")
+            && Route::parse(uri.path(), sent.connection.listener).is_some_and(is_console)
+        {
+            return Box::pin(self.answer_console(name, head, payload)).await;
+        }
         let mut headers;
         if is_borrowed {
             name = SpaceName::default();
@@ -68,7 +74,7 @@ impl Gates {
         reply
     }
 
-    async fn answer_for(
+    pub(super) async fn answer_for(
         &self,
         name: SpaceName,
         head: RequestHead<'_>,
@@ -105,14 +111,6 @@ impl Gates {
             Ok(Destination::Gate(gate)) => gate.serve_redis(self.tls(), stream).await,
             Ok(Destination::Outsider(space)) => self.outsider.serve_redis(space, stream).await,
             Err(problem) => redis::refuse(self.tls(), stream, &problem).await,
-        }
-    }
-
-    /// Returns the API of a local space, which may be a follower's.
-    pub(in crate::server) fn api(&self, name: SpaceName) -> Option<Arc<Api>> {
-        match self.destination(&self.process.spaces.get(), name, CopyState::runs) {
-            Ok(Destination::Gate(gate)) => gate.api.load_full(),
-            Ok(Destination::Outsider(_)) | Err(_) => None,
         }
     }
 

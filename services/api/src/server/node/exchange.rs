@@ -12,8 +12,8 @@ use actix_http::{ConnectionType, RequestHead, RequestHeadType, ResponseHead, Ser
 use actix_web::HttpResponse;
 use actix_web::body::{BodySize, BodyStream, BoxBody, SizedStream};
 use actix_web::dev::Payload;
-use actix_web::http::{Method, StatusCode};
 use actix_web::http::header::{self, HeaderMap};
+use actix_web::http::{Method, StatusCode};
 use actix_web::web::{Buf as _, Bytes, BytesMut};
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{self, StreamExt as _};
@@ -194,7 +194,10 @@ pub(in crate::server) fn is_websocket(method: &Method, headers: &HeaderMap) -> b
 }
 
 /// Makes an exchange in which neither side has a body.
-pub(in crate::server) async fn ask(socket: &mut Socket, head: RequestHead) -> io::Result<ResponseHead> {
+pub(in crate::server) async fn ask(
+    socket: &mut Socket,
+    head: RequestHead,
+) -> io::Result<ResponseHead> {
     let mut codec = ClientCodec::new(CONFIG.with(Clone::clone));
     let mut buffer = BytesMut::new();
     codec.encode(Message::Item((RequestHeadType::Owned(head), BodySize::None)), &mut buffer)?;
@@ -203,9 +206,15 @@ pub(in crate::server) async fn ask(socket: &mut Socket, head: RequestHead) -> io
     receive(socket, &mut buffer, &mut codec).await
 }
 
-async fn receive<D: Decoder<Error: ToString>>(reader: &mut (impl AsyncRead + Unpin), buffer: &mut BytesMut, codec: &mut D) -> io::Result<D::Item> {
+async fn receive<D: Decoder<Error: ToString>>(
+    reader: &mut (impl AsyncRead + Unpin),
+    buffer: &mut BytesMut,
+    codec: &mut D,
+) -> io::Result<D::Item> {
     loop {
-        if let Some(item) = codec.decode(buffer).map_err(|error| io::Error::other(error.to_string()))? {
+        if let Some(item) =
+            codec.decode(buffer).map_err(|error| io::Error::other(error.to_string()))?
+        {
             return Ok(item);
         }
         buffer.reserve(READ_BYTES);

@@ -111,7 +111,9 @@ impl Attempt<'_> {
         let key = member.standing.borrow().key;
         let Probed { socket, status, .. } = member.dial(listener).await.map_err(not_sent)?;
         match status.readiness {
-            Readiness::Serving | Readiness::Impaired => Ok((Upstream { socket, holder: key, open }, idle_tunnels(&status))),
+            Readiness::Serving | Readiness::Impaired => {
+                Ok((Upstream { socket, holder: key, open }, idle_tunnels(&status)))
+            }
             Readiness::Refusing => Err(AttemptError::Refused),
             Readiness::Unavailable(cause) => Err(AttemptError::NotSent(cause)),
         }
@@ -134,7 +136,9 @@ fn not_sent(cause: impl ToString) -> AttemptError {
 fn idle_tunnels(status: &Status) -> Rc<Upstreams> {
     // The member must not close a tunnel just as a write is sent.
     let lifetime = IDLE_TIMEOUT.min(status.idle / 2);
-    IDLE.with_borrow_mut(|all| Rc::clone(all.entry(lifetime).or_insert_with(|| Upstreams::new(lifetime))))
+    IDLE.with_borrow_mut(|all| {
+        Rc::clone(all.entry(lifetime).or_insert_with(|| Upstreams::new(lifetime)))
+    })
 }
 
 /// Returns a future that ends with the reason why a request or its response must end.
@@ -147,7 +151,14 @@ fn cancelled(member: Arc<Member>, socket: &Socket) -> LocalBoxFuture<'static, &'
     let distrusted = tls.distrusted(peer, tls.reloads());
     Box::pin(async move {
         let stopped = async {
-            member.tunnels.relays.is_stopping.subscribe().wait_for(|is_stopping| *is_stopping).await.ok();
+            member
+                .tunnels
+                .relays
+                .is_stopping
+                .subscribe()
+                .wait_for(|is_stopping| *is_stopping)
+                .await
+                .ok();
             sleep(DRAIN_TIMEOUT).await;
         };
         tokio::select! {

@@ -78,13 +78,23 @@ pub(super) struct Probed {
 }
 
 impl Member {
-    pub(super) fn new(space: SpaceId, region: RegionId, address: &PeerAddress, tunnels: &Arc<Tunnels>) -> Self {
+    pub(super) fn new(
+        space: SpaceId,
+        region: RegionId,
+        address: &PeerAddress,
+        tunnels: &Arc<Tunnels>,
+    ) -> Self {
         Self {
             space,
             region,
             address: address.clone(),
             tunnels: Arc::clone(tunnels),
-            standing: watch::Sender::new(Standing { health: Health::Unknown, round_trip: Duration::MAX, status: None, key: new_key() }),
+            standing: watch::Sender::new(Standing {
+                health: Health::Unknown,
+                round_trip: Duration::MAX,
+                status: None,
+                key: new_key(),
+            }),
             is_used: AtomicBool::new(true),
             is_chosen: AtomicBool::new(false),
             dials: Semaphore::new(TUNNEL_DIALS_MAX),
@@ -139,14 +149,21 @@ impl Member {
         let status = Status::read(&answer.headers);
         let mut status = status.ok_or_else(|| io::Error::other("it takes no tunnels"))?;
         // Nobody would check the credentials of this region's clients.
-        if self.tunnels.settings.security.tokens && !status.has_tokens && status.readiness.takes_requests() {
+        if self.tunnels.settings.security.tokens
+            && !status.has_tokens
+            && status.readiness.takes_requests()
+        {
             status.readiness = Readiness::Unavailable("its security.tokens is off".to_owned());
         }
         Ok(Probed { socket, status, round_trip: began.elapsed() })
     }
 
     /// Marks a request for this member. It replaces any mark that the client has sent.
-    pub(super) fn mark(&self, head: &mut actix_http::RequestHead, client: Option<TunnelClient>) -> io::Result<()> {
+    pub(super) fn mark(
+        &self,
+        head: &mut actix_http::RequestHead,
+        client: Option<TunnelClient>,
+    ) -> io::Result<()> {
         let settings = &self.tunnels.settings;
         let mark = TunnelMark {
             cluster: settings.cluster.id.as_str().to_owned(),

@@ -83,7 +83,10 @@ impl Status {
 
 pub(in crate::server) fn write_mark(headers: &mut HeaderMap, mark: &TunnelMark) -> io::Result<()> {
     let text = URL_SAFE_NO_PAD.encode(mark.encode().map_err(io::Error::other)?);
-    headers.insert(HeaderName::from_static(TUNNEL), HeaderValue::try_from(text).map_err(io::Error::other)?);
+    headers.insert(
+        HeaderName::from_static(TUNNEL),
+        HeaderValue::try_from(text).map_err(io::Error::other)?,
+    );
     Ok(())
 }
 

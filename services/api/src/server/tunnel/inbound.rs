@@ -33,7 +33,8 @@ use crate::server::gates::{Gates, is_of_cluster};
 use crate::server::listener::{limit_tls_buffer, set_options};
 
 /// A worker's server of HTTP/1.
-pub(in crate::server) type Http1 = Rc<dyn Fn(Socket, Rc<ClientConnection>) -> LocalBoxFuture<'static, ()>>;
+pub(in crate::server) type Http1 =
+    Rc<dyn Fn(Socket, Rc<ClientConnection>) -> LocalBoxFuture<'static, ()>>;
 
 /// Serves tunnels on this worker for as long as it runs.
 pub(in crate::server) async fn accept(tunnels: Arc<Tunnels>, listener: ListenerKind, http1: Http1) {
@@ -70,14 +71,16 @@ async fn serve(
     let deadline = Instant::now() + settings.replication.hello_timeout;
     let tls = &process.tls;
     let reloads = tls.reloads();
-    let (distrusted, socket, peer) = match tls.accept_peer(stream, deadline).await.map_err(io::Error::other)? {
-        Accepted::Plain(stream) => (tls.distrusted(None, reloads), Socket::Left(stream), None),
-        Accepted::Tls(mut peer) => {
-            limit_tls_buffer(&mut peer.stream);
-            let distrusted = tls.distrusted(Some((HandshakeSide::Dialler, &peer.stream)), reloads);
-            (distrusted, Socket::Right(peer.stream), Some(peer.region))
-        }
-    };
+    let (distrusted, socket, peer) =
+        match tls.accept_peer(stream, deadline).await.map_err(io::Error::other)? {
+            Accepted::Plain(stream) => (tls.distrusted(None, reloads), Socket::Left(stream), None),
+            Accepted::Tls(mut peer) => {
+                limit_tls_buffer(&mut peer.stream);
+                let distrusted =
+                    tls.distrusted(Some((HandshakeSide::Dialler, &peer.stream)), reloads);
+                (distrusted, Socket::Right(peer.stream), Some(peer.region))
+            }
+        };
     let _plain = peer.is_none().then(|| tls.count_plain());
     let (used, mut uses) = watch::channel(TunnelUse::None);
     let connection = ClientConnection {
@@ -108,7 +111,12 @@ async fn serve(
 }
 
 /// Answers one request of `tunnel`.
-pub(in crate::server) async fn answer(gates: &Gates, tunnel: &Tunnel, head: RequestHead<'_>, payload: Payload) -> HttpResponse {
+pub(in crate::server) async fn answer(
+    gates: &Gates,
+    tunnel: &Tunnel,
+    head: RequestHead<'_>,
+    payload: Payload,
+) -> HttpResponse {
     let tunnels = &gates.tunnels;
     let status = |readiness, urls| {
         let idle = tunnels.settings.http.keep_alive;
@@ -137,10 +145,18 @@ pub(in crate::server) async fn answer(gates: &Gates, tunnel: &Tunnel, head: Requ
 }
 
 /// Admits only the cluster's members. The outsider shows a refusal after this region's name.
-fn admit(tunnels: &Tunnels, tunnel: &Tunnel, head: RequestHead<'_>) -> Result<TunnelMark, &'static str> {
+fn admit(
+    tunnels: &Tunnels,
+    tunnel: &Tunnel,
+    head: RequestHead<'_>,
+) -> Result<TunnelMark, &'static str> {
     let Tunnels { process, settings, .. } = tunnels;
     if tunnel.peer.is_none() && process.tls.mode(Listener::Replication) == TlsMode::Required {
-        process.tls.record(Listener::Replication, head.connection.remote, &HandshakeError::PlainText);
+        process.tls.record(
+            Listener::Replication,
+            head.connection.remote,
+            &HandshakeError::PlainText,
+        );
         return Err("it needs TLS; set tls.replication");
     }
     let mark = read_mark(head.headers).filter(|mark| mark.space == tunnel.space);
@@ -183,7 +199,13 @@ fn serving_api(gates: &Gates, id: SpaceId) -> Result<Arc<Api>, Readiness> {
     Ok(api)
 }
 
-async fn answer_client(tunnels: &Tunnels, api: &Api, client: TunnelClient, head: RequestHead<'_>, payload: Payload) -> HttpResponse {
+async fn answer_client(
+    tunnels: &Tunnels,
+    api: &Api,
+    client: TunnelClient,
+    head: RequestHead<'_>,
+    payload: Payload,
+) -> HttpResponse {
     let listener = head.connection.listener;
     let responses = &api.cx().responses;
     if !client.is_tls && tunnels.process.tls.mode(listener.into()) == TlsMode::Required {

@@ -38,7 +38,8 @@ fn commands_reach_a_space_from_outside_and_the_doctor_names_it() {
 
     demo.process.stop();
     let directory = folder.path().join("data/eu-west");
-    let examine = || CliRun::standalone(&["doctor", "--data-dir", directory.to_str().unwrap()]).expect(4).out;
+    let examine =
+        || CliRun::standalone(&["doctor", "--data-dir", directory.to_str().unwrap()]).expect(4).out;
     assert!(examine().contains("`tombolo links resume eu-central --space eu`"));
     let copy = directory.join("spaces").join(space["id"].as_str().unwrap());
     fs::rename(&copy, copy.with_file_name("stray")).unwrap();

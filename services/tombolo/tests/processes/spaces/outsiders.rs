@@ -12,7 +12,8 @@ use tombolo_wan::LinkShape;
 
 use super::{await_ready, await_space, create, put_space};
 use crate::support::{
-    CliRun, Distance, FeedEvents, HttpClient, HttpCredentials, LocalCluster, RawEditor, RegionClient, connect, eventually, item, read_head,
+    CliRun, Distance, FeedEvents, HttpClient, HttpCredentials, LocalCluster, RawEditor,
+    RegionClient, connect, eventually, item, read_head,
 };
 
 const SECRET: &str = "kept-in-the-space";
@@ -151,7 +152,8 @@ fn an_outsider_goes_to_the_next_member_and_repeats_no_write() {
 fn the_member_checks_the_token_and_the_tls_of_an_outsiders_client() {
     let folder = tempfile::tempdir().unwrap();
     let ca = Authority::files(folder.path()).certificate;
-    let authority = Authority::create(folder.path(), &"n".parse().unwrap(), Validity::days(99)).unwrap();
+    let authority =
+        Authority::create(folder.path(), &"n".parse().unwrap(), Validity::days(99)).unwrap();
     let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
         let files = authority.issue(settings.region.name, &[], Validity::days(99)).unwrap();
         settings.cluster.id = "n".parse().unwrap();
@@ -161,7 +163,8 @@ fn the_member_checks_the_token_and_the_tls_of_an_outsiders_client() {
         if settings.region.name.as_str() == "c" {
             tls.api = TlsMode::Optional;
         }
-        [tls.ca_file, tls.cert_file, tls.key_file] = [ca.clone(), files.certificate, files.key].map(Some);
+        [tls.ca_file, tls.cert_file, tls.key_file] =
+            [ca.clone(), files.certificate, files.key].map(Some);
     });
     let processes = cluster.processes();
     for process in &mut *processes {
