@@ -36,7 +36,7 @@ port that needs TLS answers plain text with 400 `tls_required`.";
 const BEARER: &str = "bearer";
 
 /// The groups of operations, in the order in which a user needs them.
-const TAGS: [(&str, &str); 8] = [
+const TAGS: [(&str, &str); 9] = [
     ("tables", "Define tables and their rules for concurrent writes"),
     ("items", "Read and write items"),
     ("conflicts", "Review and settle writes that lost to concurrent ones"),

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 
 use serde_json::Value;
 
-use super::{LocalRegion, connect, read_head};
+use super::{LocalRegion, RegionClient, connect, read_head};
 
 /// A consumer that keeps a copy of the items.
 #[derive(Debug)]
@@ -71,12 +71,13 @@ pub(crate) struct FeedEvents {
 impl FeedEvents {
     /// Opens a stream with the region's token. `headers` are whole lines.
     #[track_caller]
-    pub(crate) fn open(region: &LocalRegion, query: &str, headers: &str) -> Self {
+    pub(crate) fn open(region: &RegionClient, query: &str, headers: &str) -> Self {
         let mut stream = connect(region.api);
         let token = region.credentials.token.as_ref();
         let token = token.map(|it| format!("Authorization: Bearer {it}\r\n")).unwrap_or_default();
+        let prefix = &region.prefix;
         let request = format!(
-            "GET /v1/changes?{query} HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\n{token}{headers}\r\n"
+            "GET {prefix}/v1/changes?{query} HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\n{token}{headers}\r\n"
         );
         stream.write_all(request.as_bytes()).unwrap();
         let mut connection = BufReader::new(stream);

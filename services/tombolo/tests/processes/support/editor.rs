@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use tombolo_text::lib0::{Reader, write_bytes, write_integers};
 
-use super::{LocalRegion, WAIT_TIMEOUT, connect, read_head, until};
+use super::{RegionClient, WAIT_TIMEOUT, connect, read_head, until};
 
 const PING: usize = 0x89;
 const PONG_FRAME: [u8; 6] = [0x8a, 0x80, 0, 0, 0, 0];
@@ -21,7 +21,7 @@ impl RawEditor {
 
     /// Opens a socket, or returns the status of the refusal.
     pub(crate) fn connect(
-        region: &LocalRegion,
+        region: &RegionClient,
         room: &str,
         token: Option<&str>,
     ) -> Result<Self, u16> {
@@ -29,7 +29,7 @@ impl RawEditor {
     }
 
     /// Opens the socket of a Hocuspocus provider for the table `docs`. Each kind of message follows a name there.
-    pub(crate) fn provider(region: &LocalRegion) -> Result<Self, u16> {
+    pub(crate) fn provider(region: &RegionClient) -> Result<Self, u16> {
         Self::upgrade(region, "/hocuspocus/docs", None)
     }
 
@@ -41,7 +41,7 @@ impl RawEditor {
         self.receive(b"\x01k\x00\x01")
     }
 
-    fn upgrade(region: &LocalRegion, path: &str, token: Option<&str>) -> Result<Self, u16> {
+    fn upgrade(region: &RegionClient, path: &str, token: Option<&str>) -> Result<Self, u16> {
         let mut stream = connect(region.api);
         let token = token.map(|token| format!("Sec-WebSocket-Protocol: bearer, {token}\r\n"));
         let head = format!(
@@ -59,7 +59,7 @@ impl RawEditor {
     }
 
     /// Connects, and answers the room's state vector with nothing.
-    pub(crate) fn join(region: &LocalRegion, room: &str) -> Self {
+    pub(crate) fn join(region: &RegionClient, room: &str) -> Self {
         let mut editor = Self::connect(region, room, region.credentials.token.as_deref()).unwrap();
         editor.receive(Self::VECTOR);
         editor.send(Self::DIFFERENCE, &[0, 0]);

@@ -10,7 +10,7 @@ use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::{ItemKey, Key, QuarantineReason};
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalOptions;
-use tombolo_storage::{OpenMode, OverlayOptions, Store, StoreOptions};
+use tombolo_storage::{CachePool, OpenMode, OverlayOptions, Store, StoreOptions};
 
 /// A function that corrupts an item's state.
 pub(super) type Damage = fn(&ItemState) -> ItemState;
@@ -73,6 +73,7 @@ pub(super) fn quarantine(directory: &Path, dot: Dot) {
 fn change(directory: &Path, stage: impl FnOnce(&mut Store)) {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory).unwrap());
     let options = StoreOptions {
+        cache_pool: CachePool::default(),
         journal: JournalOptions::new(1),
         overlay: OverlayOptions {
             seal_bytes: 1 << 30,
