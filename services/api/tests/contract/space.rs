@@ -70,10 +70,11 @@ pub(crate) fn unlabelled(page: &str) -> String {
 
 /// Lets the grants in a request for a token cover the space too.
 pub(crate) fn widen(request: &mut Value) {
+    let names_spaces = request.get("spaces").is_some();
     match request.get_mut("grants").and_then(Value::as_array_mut) {
         _ if place() == Place::Default => {}
         Some(grants) => grants.iter_mut().for_each(widen),
-        None if request.get("spaces").is_none() => request["spaces"] = json!(["*"]),
+        None if !names_spaces => request["spaces"] = json!(["*"]),
         None => {}
     }
 }
@@ -83,8 +84,9 @@ pub(crate) fn select(settings: &mut Settings) {
     if place() == Place::Default {
         return;
     }
-    settings.space = Some(SpaceIdentity { name: NAME.parse().unwrap(), id: ID });
-    settings.cluster.id = settings.cluster.id.of_space(ID);
+    let space = SpaceIdentity { name: NAME.parse().unwrap(), id: ID };
+    settings.cluster.id = settings.for_stored_space(space).cluster.id;
+    settings.space = Some(space);
     let all = vec!["*".parse().unwrap()];
     for rule in &mut settings.jwt.rules.0 {
         rule.spaces.clone_from(&all);

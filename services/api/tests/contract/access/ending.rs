@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use super::Secured;
 use super::login::{browser, cookie, log_in};
 use crate::http2;
+use crate::space;
 
 /// A request that only the end of its credential can end fails the test after this long.
 const TIMEOUT: Duration = Duration::from_secs(20);

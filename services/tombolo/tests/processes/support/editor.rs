@@ -45,8 +45,9 @@ impl RawEditor {
         let mut stream = connect(region.api);
         let token = token.map(|token| format!("Sec-WebSocket-Protocol: bearer, {token}\r\n"));
         let head = format!(
-            "GET {path} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+            "GET {}{path} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
              Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n{}\r\n",
+            region.prefix,
             region.api,
             token.unwrap_or_default()
         );
