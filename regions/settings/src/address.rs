@@ -33,6 +33,10 @@ impl PeerAddress {
     pub fn port(&self) -> u16 {
         self.port
     }
+
+    pub(crate) fn with_port(&self, port: u16) -> Self {
+        Self { host: self.host.clone(), port }
+    }
 }
 
 impl FromStr for PeerAddress {

@@ -40,6 +40,10 @@ impl Settings {
         settings.cluster.witnesses.clear();
         settings.cluster.joins = false;
         settings.shrink_segments();
+        // With the region's port, Sentinel would send the space's clients to `default`.
+        if let (Some(region), Some(listener)) = (&self.redis.advertise, settings.listen.redis) {
+            settings.redis.advertise.get_or_insert_with(|| region.with_port(listener.port()));
+        }
         if self.origins.0.get("changes.bytes_max") == Some(&Origin::Derived) {
             settings.changes.bytes_max = None;
         }

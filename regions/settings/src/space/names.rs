@@ -79,7 +79,7 @@ fn unknown(key: &str, origin: &Origin) -> SettingsError {
     let fault = if matches!(key, "regions" | "witness" | "outside") {
         "the cluster keeps the list of spaces; use `tombolo spaces`"
     } else if facts().any(|fact| fact.key == key) {
-        "a space inherits it, and can set only its database, its backups and listen.redis"
+        "a space inherits it, and can set only its database, its backups and its Redis address"
     } else {
         let nearest = nearest(key, space_facts().map(|fact| fact.key));
         return SettingsError::Unknown { name: readable(key, 120), origin, nearest };

@@ -11,7 +11,10 @@ use crate::effective::Origins;
 use crate::layers::Layers;
 use crate::listeners::collide;
 use crate::reference::Fact;
-use crate::{Backup, DatabaseUrl, Listen, Origin, Settings, SettingsError, Storage, facts};
+use crate::{
+    Backup, DatabaseUrl, Listen, Origin, PeerAddress, RedisSettings, Settings, SettingsError,
+    Storage, facts,
+};
 
 /// The name of the section.
 pub(crate) const SPACES: &str = "spaces";
@@ -25,6 +28,8 @@ pub struct SpaceSettings {
     pub backup: Backup,
     /// The address of its Redis listener.
     pub redis: Option<SocketAddr>,
+    /// The address of that listener for Sentinel clients.
+    pub advertise: Option<PeerAddress>,
     origins: Origins,
 }
 
@@ -32,7 +37,7 @@ pub struct SpaceSettings {
 pub(crate) fn space_facts() -> impl Iterator<Item = &'static Fact> + Clone {
     facts().filter(|fact| match fact.key.split_once('.') {
         Some(("storage", name)) => !matches!(name, "node" | "node_host"),
-        Some(("backup", _) | ("listen", "redis")) => true,
+        Some(("backup", _) | ("listen", "redis") | ("redis", "advertise")) => true,
         _ => false,
     })
 }
@@ -53,7 +58,7 @@ impl Settings {
         }
         let directory = self.backup.directory.of_space(name);
         let backup = Backup { directory, s3_url: None, ..self.backup.clone() };
-        SpaceSettings { storage, backup, redis: None, origins: Origins::default() }
+        SpaceSettings { storage, backup, redis: None, advertise: None, origins: Origins::default() }
     }
 
     /// Returns these settings with the section of the space `name` applied.
@@ -65,9 +70,10 @@ impl Settings {
     }
 
     fn with_section(&self, section: SpaceSettings) -> Self {
-        let SpaceSettings { storage, backup, redis, origins } = section;
+        let SpaceSettings { storage, backup, redis, advertise, origins } = section;
         let mut settings = Self { storage, backup, ..self.clone() };
         settings.listen.redis = redis;
+        settings.redis.advertise = advertise;
         settings.spaces.clear();
         for (key, _) in settings.differences(self) {
             settings.origins.0.remove(key);
@@ -110,7 +116,14 @@ impl Settings {
         section.backup.overlay(layers)?;
         let mut listen = Listen { redis: None, ..Listen::default() };
         listen.overlay(layers)?;
-        Ok(SpaceSettings { redis: listen.redis, origins: Origins::from_layers(layers), ..section })
+        let mut redis = RedisSettings::default();
+        redis.overlay(layers)?;
+        Ok(SpaceSettings {
+            redis: listen.redis,
+            advertise: redis.advertise,
+            origins: Origins::from_layers(layers),
+            ..section
+        })
     }
 
     pub(crate) fn check_spaces(&self) -> Result<(), SettingsError> {

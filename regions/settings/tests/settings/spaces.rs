@@ -69,6 +69,17 @@ fn a_section_is_loaded_rendered_and_reported_without_its_password() {
 }
 
 #[test]
+fn a_space_never_advertises_the_redis_port_of_default() {
+    let file = "[redis]\nadvertise = 'outer:16379'\n[spaces]\na.listen.redis = '[::1]:6380'\n\
+        b.listen.redis = '[::1]:6381'\nb.redis.advertise = 'mapped:16381'";
+    let region = load(file, &[]).unwrap();
+    let advertised = |name| founded(&region, name).redis.advertise;
+    assert_eq!(advertised("a"), "outer:6380".parse().ok());
+    assert_eq!(advertised("b"), "mapped:16381".parse().ok());
+    assert_eq!(advertised("c"), None);
+}
+
+#[test]
 fn a_wrong_section_is_refused_with_its_cause() {
     for (section, cause) in [
         ("eu.storage.ulr = ''", "did you mean storage.url?"),
