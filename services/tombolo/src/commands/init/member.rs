@@ -15,9 +15,10 @@ use crate::cli::Init;
 use crate::failure::CliError;
 use crate::output::{plain, print_note};
 
-const OWN_SECTIONS: [&str; 3] = ["listen", "storage", "clock"];
-const OWN_SETTINGS: [(&str, &str); 7] = [
+const OWN_SECTIONS: [&str; 4] = ["listen", "storage", "clock", "spaces"];
+const OWN_SETTINGS: [(&str, &str); 8] = [
     ("region", "memory_bytes_max"),
+    ("http", "url"),
     ("admin", "url"),
     ("admin", "coordinates"),
     ("redis", "advertise"),
