@@ -23,6 +23,8 @@ pub(crate) struct Region {
     pub(crate) disk: VoterRecord,
     pub(crate) applied: VersionVector,
     pub(crate) status: Status,
+    /// The witnesses that it knows.
+    witnesses: Vec<RegionId>,
     /// True if the disk completes no sync.
     pub(crate) is_stalled: bool,
 }
@@ -50,7 +52,10 @@ impl Cluster {
             witnesses: (members..all).collect(),
             ..Self::default()
         };
-        (0..all).for_each(|at| cluster.start(at));
+        for at in 0..all {
+            cluster.regions[at].witnesses = (members..all).map(name).collect();
+            cluster.start(at);
+        }
         cluster.deliver_all();
         cluster
     }
@@ -68,7 +73,7 @@ impl Cluster {
         let options = Options {
             region,
             stream: (!self.witnesses.contains(&at)).then_some(stream),
-            witnesses: self.witnesses.iter().copied().map(name).collect(),
+            witnesses: self.regions[at].witnesses.clone(),
             election_ticks: ELECTION_TICKS,
             nonce,
             recovery_term: u32::try_from(nonce).unwrap(),
@@ -76,6 +81,13 @@ impl Cluster {
         };
         self.regions[at].node =
             Some(RaftParticipant::new(options, self.regions[at].disk.clone()).unwrap());
+    }
+
+    /// Tells one region, as the list of spaces does.
+    pub(crate) fn set_witness(&mut self, at: usize, witness: Option<usize>) {
+        let witnesses = Vec::from_iter(witness.map(name));
+        self.regions[at].witnesses.clone_from(&witnesses);
+        self.with(at, |node| node.set_witnesses(witnesses));
     }
 
     pub(crate) fn kill(&mut self, at: usize) {

@@ -42,6 +42,38 @@ fn random_step(cluster: &mut Cluster, random: &mut Random) {
     }
 }
 
+fn heal(cluster: &mut Cluster) {
+    cluster.cuts.clear();
+    for at in 0..cluster.regions.len() {
+        if cluster.regions[at].node.is_none() {
+            cluster.start(at);
+        }
+    }
+    cluster.run(8);
+}
+
+#[test]
+fn there_is_one_history_while_the_members_hear_of_new_witnesses_at_different_times() {
+    for seed in 0..16 {
+        let mut random = Random(seed);
+        let mut cluster = Cluster::new(2, 2);
+        let mut witness = None;
+        for _ in 0..300 {
+            match random.below(30) {
+                0 => witness = [None, Some(2), Some(3)][random.below(3)],
+                1..=4 => cluster.set_witness(random.below(2), witness),
+                _ => {}
+            }
+            random_step(&mut cluster, &mut random);
+        }
+        (0..2).for_each(|at| cluster.set_witness(at, witness));
+        heal(&mut cluster);
+        assert!((0..2).all(|at| cluster.agrees(at)), "seed {seed}");
+        let voters = witness.map_or(vec![0], |witness| vec![0, 1, witness]);
+        assert_eq!(cluster.voters(0), voters, "seed {seed}");
+    }
+}
+
 #[test]
 fn there_is_one_history_and_all_agree_again_after_healing() {
     for seed in 0..16 {
@@ -49,13 +81,7 @@ fn there_is_one_history_and_all_agree_again_after_healing() {
         let (members, witnesses) = [(3, 0), (2, 1), (2, 0), (4, 1)][random.below(4)];
         let mut cluster = Cluster::new(members, witnesses);
         (0..300).for_each(|_| random_step(&mut cluster, &mut random));
-        cluster.cuts.clear();
-        for at in 0..members + witnesses {
-            if cluster.regions[at].node.is_none() {
-                cluster.start(at);
-            }
-        }
-        cluster.run(8);
+        heal(&mut cluster);
         assert!((0..members).all(|at| cluster.agrees(at)), "seed {seed}");
     }
 }
