@@ -16,7 +16,7 @@ use super::runner::Runner;
 
 pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     let Runner { shared, settings, .. } = runner;
-    let gate = shared.servers.gate(settings, None);
+    let gate = runner.open_gate(None);
     let start = Region::start(shared.process.clone(), settings.clone(), Arc::new(QuickJs));
     let region = tokio::select! {
         started = start => started.map_err(|error| with_advice(error, &settings.region.data_dir))?,

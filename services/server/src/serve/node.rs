@@ -44,7 +44,7 @@ struct Roles<'a> {
 
 pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     let nodes = open(runner)?;
-    let gate = runner.shared.servers.gate(nodes.settings(), Some(Arc::clone(&nodes)));
+    let gate = runner.open_gate(Some(&nodes));
     let roles = Roles { runner, nodes: &nodes, gate };
     let leaving = Notify::new();
     let mut registry = pin!(nodes.run(&leaving));

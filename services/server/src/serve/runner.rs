@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use anyhow::anyhow;
-use tombolo_actors::Region;
+use tombolo_actors::{Nodes, Region};
 use tombolo_api::mount::{Mount, SocketService};
 use tombolo_api::{ServedRegion, SpaceGate};
 use tombolo_couch::Couch;
@@ -66,6 +66,19 @@ impl<'a> Runner<'a> {
         let mut settings = self.shared.settings.for_space(space, &known.addresses);
         disk::fit(&mut settings);
         settings
+    }
+
+    /// Opens the space's gate. It names an earlier failure until this attempt succeeds.
+    pub(super) fn open_gate(&self, nodes: Option<&Arc<Nodes>>) -> SpaceGate {
+        let settings = nodes.map_or(&self.settings, |nodes| nodes.settings());
+        let gate = self.shared.servers.gate(settings, nodes.cloned());
+        if let Some(space) = settings.space
+            && let Some(report) = self.shared.process.spaces.get().own.get(&space.id)
+            && let CopyStatus::Failed(cause) = &report.status
+        {
+            gate.set_failed(cause.clone());
+        }
+        gate
     }
 
     /// Lets `region` answer at `gate`, in all protocols.
