@@ -7,15 +7,19 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use tokio_postgres::error::DbError;
+use tombolo_storage::current_space;
 
 use crate::connection::lock;
 
 const INTERVAL: Duration = Duration::from_mins(1);
-/// The kinds that are logged within one interval.
+/// The kinds that a space logs within one interval.
 const KINDS: usize = 32;
 
+/// A kind of warning in one space. Another space may have another database.
+type Kind = (Option<String>, String);
+
 /// The time at which each kind was logged. All sessions share it, as they share the log.
-static LOGGED: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
+static LOGGED: Mutex<BTreeMap<Kind, Instant>> = Mutex::new(BTreeMap::new());
 
 /// Returns true if the server has stopped waiting for its standbys. It then reports the commit as a success.
 pub(crate) fn is_unconfirmed_commit(warning: &DbError) -> bool {
@@ -45,9 +49,12 @@ pub(crate) fn of_refused_login(cause: &str, open: usize) {
 fn is_due(kind: &str) -> bool {
     let mut logged = lock(&LOGGED);
     logged.retain(|_, at| at.elapsed() < INTERVAL);
-    let is_due = logged.len() < KINDS && !logged.contains_key(kind);
+    let space = current_space().map(|name| name.to_string());
+    let kinds = logged.keys().filter(|(other, _)| *other == space).count();
+    let kind = (space, kind.to_owned());
+    let is_due = kinds < KINDS && !logged.contains_key(&kind);
     if is_due {
-        logged.insert(kind.to_owned(), Instant::now());
+        logged.insert(kind, Instant::now());
     }
     is_due
 }

@@ -2,6 +2,7 @@
 //!
 //! So a registry opens one room for each item that has editors. It also holds the limits that all rooms share.
 
+use core::pin::pin;
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,7 +12,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::spawn_local;
 use tombolo_actors::host::blocking;
 use tombolo_actors::memory::Purpose;
-use tombolo_actors::{GrantedKey, RestrictedRegion};
+use tombolo_actors::{GrantedKey, RestrictedRegion, current_space, in_space};
 use tombolo_api::mount::{Caller, Refusal, Resource};
 use tombolo_protocol::Publication;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
@@ -157,8 +158,9 @@ impl Rooms {
         let counted = self.count.take()?;
         let (inbox, events) = RoomInbox::new(self.region.memory());
         let room = Room::new(self, table, granted, &inbox.account)?;
+        let space = current_space();
         spawn_local(async move {
-            room.run(events).await;
+            in_space(space, pin!(room.run(events))).await;
             let mut inboxes = rooms.inboxes();
             // A new room may have taken the place of this one.
             if inboxes.get(&item).is_some_and(RoomInbox::is_closed) {

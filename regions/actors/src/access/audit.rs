@@ -9,8 +9,6 @@ use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
-use tombolo_replication::space::SpaceName;
-use tombolo_settings::Settings;
 use tombolo_storage::audit::{self, AuditEntry, AuditKind};
 use tombolo_storage::disk::Disk;
 
@@ -43,8 +41,6 @@ type QueuedAuditEntry = (AuditEntry, oneshot::Sender<()>);
 #[derive(Debug)]
 pub struct Audit {
     disk: Arc<dyn Disk>,
-    /// The space, unless it is `default`.
-    space: Option<SpaceName>,
     /// The queues of actions and of refusals.
     queues: [mpsc::Sender<QueuedAuditEntry>; 2],
     latest_us: AtomicU64,
@@ -52,7 +48,7 @@ pub struct Audit {
 }
 
 impl Audit {
-    pub(crate) fn start(settings: &Settings, disk: &Arc<dyn Disk>, thread: &Thread) -> Self {
+    pub(crate) fn start(disk: &Arc<dyn Disk>, thread: &Thread) -> Self {
         let lost = Arc::new(AtomicU64::new(0));
         let queues = [AuditKind::Action, AuditKind::Refusal].map(|kind| {
             let (queue, queued) = mpsc::channel(AUDIT_QUEUE_MAX);
@@ -61,16 +57,14 @@ impl Audit {
             thread.run(move || write(disk, kind, queued, lost));
             queue
         });
-        let space = settings.space.map(|space| space.name);
-        Self { disk: Arc::clone(disk), space, queues, latest_us: AtomicU64::new(0), lost }
+        Self { disk: Arc::clone(disk), queues, latest_us: AtomicU64::new(0), lost }
     }
 
     /// Records `event` at once. The future ends when it is durable, or after a second; it need not be awaited.
     pub fn record(&self, kind: AuditKind, event: AuditEvent) -> impl Future<Output = ()> + use<> {
         let AuditEvent { who, action, target, outcome } = event;
         if kind == AuditKind::Action {
-            let space = self.space.as_ref().map(SpaceName::as_str);
-            tracing::info!(space, who, action, object = target, outcome, "audit");
+            tracing::info!(who, action, object = target, outcome, "audit");
         }
         self.latest_us.fetch_max(wall_us(), Ordering::Relaxed);
         let at_us = self.latest_us.fetch_add(1, Ordering::Relaxed);

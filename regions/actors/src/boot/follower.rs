@@ -105,7 +105,7 @@ pub(crate) fn parts(
         home_clock: wiring.home_clock,
         texts: Texts::new(shares.cache_bytes, settings.memory_bytes_max(), wiring.memory),
         folding: Folding::new(engine, shares.cache_bytes),
-        audit: Arc::new(Audit::start(&settings, &disk, &threads.links)),
+        audit: Arc::new(Audit::start(&disk, &threads.links)),
         backups: Backups::new(&identity.cluster, own, None, &disk),
         started_at_ms: clock::wall_ms(),
         replication_address: settings.listen.replication,

@@ -10,7 +10,7 @@ use actix_web::http::{Method, Uri};
 use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 use tokio::time::timeout;
-use tombolo_actors::{ForwardReply, ForwardRequest};
+use tombolo_actors::{ForwardReply, ForwardRequest, current_space, in_space};
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, AdminReply, Backend};
 use tombolo_settings::TlsMode;
@@ -103,7 +103,8 @@ async fn call_local(api: Api, request: ForwardRequest) -> Result<ForwardReply, C
         return Err(CallError::ReadOnly);
     }
     // A change runs to its end, even if the browser leaves.
-    let change = actix_web::rt::spawn(async move { api.answer_console(request).await });
+    let answer = Box::pin(async move { api.answer_console(request).await });
+    let change = actix_web::rt::spawn(in_space(current_space(), answer));
     timeout(wait, change).await.ok().and_then(Result::ok).ok_or(CallError::OutcomeUnknown)
 }
 

@@ -6,13 +6,14 @@
 //! | joining, leaving | the outsider | its gate |
 //! | erasing, erased, none | the outsider | the outsider |
 
+use core::pin::pin;
 use std::io;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use tokio::net::TcpStream;
-use tombolo_actors::{KnownSpaces, SubmitError};
+use tombolo_actors::{KnownSpaces, SubmitError, in_space};
 use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceId, SpaceName};
 
 use super::{Gates, prefix};
@@ -85,7 +86,10 @@ impl Gates {
         let is_local =
             |state: CopyState| state.serves() || state.runs() && route().is_some_and(is_about_copy);
         let (answered, gate) = match self.destination(&known, name, is_local) {
-            Ok(Destination::Gate(gate)) => (gate.answer(head, payload).await, Some(gate)),
+            Ok(Destination::Gate(gate)) => {
+                let answered = in_space(logged(name), pin!(gate.answer(head, payload))).await;
+                (answered, Some(gate))
+            }
             // No node passes another node's request on, and `/livez` describes this process.
             Ok(Destination::Outsider(_))
                 if head.headers.contains_key(&RELAY) || route() == Some(Route::Live) =>
@@ -108,7 +112,9 @@ impl Gates {
     ) -> io::Result<()> {
         let known = self.process.spaces.get();
         match self.destination(&known, name, CopyState::serves) {
-            Ok(Destination::Gate(gate)) => gate.serve_redis(self.tls(), stream).await,
+            Ok(Destination::Gate(gate)) => {
+                in_space(logged(name), pin!(gate.serve_redis(self.tls(), stream))).await
+            }
             Ok(Destination::Outsider(space)) => self.outsider.serve_redis(space, stream).await,
             Err(problem) => redis::refuse(self.tls(), stream, &problem).await,
         }
@@ -172,6 +178,11 @@ pub(in crate::server) fn is_of_cluster(path: &str) -> bool {
 /// Returns true for the calls with which an operator watches and steers this region's copy.
 fn is_about_copy(route: Route) -> bool {
     route == Route::Region || !ListenerKind::Api.serves(route) && route != Route::RedisKey
+}
+
+/// Returns the space as the log names it.
+fn logged(name: SpaceName) -> Option<SpaceName> {
+    (!name.is_default()).then_some(name)
 }
 
 fn unavailable(space: SpaceName, cause: &str) -> Problem {

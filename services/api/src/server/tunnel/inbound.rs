@@ -4,6 +4,7 @@
 
 use core::cell::{OnceCell, RefCell};
 use core::future::pending;
+use core::pin::pin;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout_at};
+use tombolo_actors::in_space;
 use tombolo_protocol::{TunnelClient, TunnelMark};
 use tombolo_replication::space::{CopyStatus, Outside, SpaceId};
 use tombolo_settings::{Listener, TlsMode};
@@ -227,7 +229,9 @@ async fn answer_client(
         via: Via::Outsider { hosts },
         _open: tunnels.running.open(),
     };
-    let reply = api.answer(RequestHead { connection: &connection, ..head }, payload).await;
+    let space = api.cx().region.settings().space.map(|space| space.name);
+    let head = RequestHead { connection: &connection, ..head };
+    let reply = in_space(space, pin!(api.answer(head, payload))).await;
     // A stream counts among its token's connections.
     unread::hold(reply, connection)
 }
