@@ -36,13 +36,13 @@ fn bounded_pair() -> LocalCluster {
 }
 
 /// Removes the sections that have no names and addresses, so that their settings follow the bound.
-fn leave_out_defaults(region: &LocalRegion) {
+pub(crate) fn leave_out_defaults(region: &LocalRegion) {
     let text = fs::read_to_string(&region.settings_file).unwrap();
     fs::write(&region.settings_file, text.split_once("[http]").unwrap().0).unwrap();
 }
 
 /// Sends a request until the region has room for it.
-fn send(client: &mut HttpClient, method: &str, path: &str, body: &str) -> HttpReply {
+pub(crate) fn send(client: &mut HttpClient, method: &str, path: &str, body: &str) -> HttpReply {
     until(WAIT_TIMEOUT, "the region takes the request", || {
         let reply = client.send(method, path, &[], body.as_bytes()).unwrap();
         if reply.status != 503 {

@@ -2,8 +2,10 @@
 
 mod backups;
 mod changes;
+mod memory;
 mod operators;
 mod outsiders;
+mod residency;
 mod supervisor;
 mod witness;
 

@@ -1,6 +1,6 @@
 //! Verification finds and repairs damaged items, and ignores changes in flight.
 
-mod damage;
+pub(crate) mod damage;
 mod large_item;
 
 use std::path::Path;

@@ -13,10 +13,10 @@ use tombolo_storage::journal::JournalOptions;
 use tombolo_storage::{CachePool, OpenMode, OverlayOptions, Store, StoreOptions};
 
 /// A function that corrupts an item's state.
-pub(super) type Damage = fn(&ItemState) -> ItemState;
+pub(crate) type Damage = fn(&ItemState) -> ItemState;
 
 /// Resets the item to its empty state.
-pub(super) fn erased(state: &ItemState) -> ItemState {
+pub(crate) fn erased(state: &ItemState) -> ItemState {
     ItemState::new(state.data_type())
 }
 
@@ -52,7 +52,7 @@ pub(super) fn with_another_value(state: &ItemState) -> ItemState {
 }
 
 /// Damages items of a table of the region in `directory`, which must be stopped.
-pub(super) fn damage(directory: &Path, table: &str, items: &[(&str, Damage)]) {
+pub(crate) fn damage(directory: &Path, table: &str, items: &[(&str, Damage)]) {
     change(directory, |store| {
         let table = store.recovered.catalog().by_name(table).unwrap().id;
         for (key, damaged) in items {
