@@ -51,6 +51,7 @@ pub(crate) async fn put(
     if let Some(outside) = goal.outside {
         request.note("outside", outside.name());
     }
+    refuse_outdated_node(cx)?;
     let (space, is_new) = cx.region.put_space(name, goal).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok(cx.responses.serialize(status, &space_body(&cx.region, &space)))
@@ -70,6 +71,15 @@ pub(crate) async fn delete(
         }
         None => cx.responses.no_content(),
     })
+}
+
+/// A node of a release without spaces could neither follow nor take over afterwards.
+fn refuse_outdated_node(cx: &ApiContext) -> Result<(), Problem> {
+    let mut nodes = cx.nodes.iter().flat_map(|nodes| nodes.others());
+    let Some(node) = nodes.find(|node| node.spaces.is_none()) else { return Ok(()) };
+    let detail =
+        format!("Node {} runs {}, which has no spaces; upgrade it first", node.name, node.version);
+    Err(Problem::coded(ErrorCode::UpgradeNeeded, detail))
 }
 
 fn default_body(region: &Region, known: &KnownSpaces) -> SpaceBody {

@@ -92,7 +92,15 @@ impl Relay {
         payload: &mut Payload,
     ) -> Result<HttpResponse, Problem> {
         let nodes = &self.nodes;
-        if let Some(api) = follower.filter(|_| is_local(path, head, payload)) {
+        let mut is_local = is_local(path, head, payload);
+        if nodes.settings().space.is_some() {
+            // A space's follower ends with its readers, which would break off a feed.
+            is_local &= path.is_some_and(|path| path.route != Route::Changes);
+            if is_local {
+                nodes.count_read();
+            }
+        }
+        if let Some(api) = follower.filter(|_| is_local) {
             let mut copy = Payload::None;
             if !matches!(payload, Payload::None) {
                 let limits = BodyLimits { bytes_max: LOCAL_BODY_BYTES_MAX, ..api.cx().body_limits };

@@ -6,6 +6,7 @@ mod reads;
 mod relay;
 mod roles;
 mod small_database;
+mod spaces;
 
 use std::time::Duration;
 
