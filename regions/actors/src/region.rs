@@ -29,7 +29,7 @@ mod waits;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use actix::{Handler, Message};
 use tokio::sync::oneshot;
@@ -66,6 +66,10 @@ pub(crate) use self::nodes::Roster;
 pub use self::nodes::{NodeMetrics, Nodes};
 pub use self::redis_cache::{CacheRoom, RedisTableSize};
 pub use self::waits::{Routed, WaitPermit};
+
+/// A space's lease is released after this time, and the next holder replays the rest. The node's other spaces
+/// can starve a flush.
+const LEASED_FLUSH_TIME: Duration = Duration::from_secs(1);
 
 /// A running region. Cloning shares it.
 #[derive(Clone, Debug)]
@@ -370,7 +374,11 @@ impl Region {
         if !self.lease().is_some_and(|lease| lease.has_ended())
             && self.0.leader.send(StopLeader { done }).await.is_ok()
         {
-            stopped.await.ok();
+            if self.lease().is_some() && self.settings().space.is_some() {
+                tokio::time::timeout(LEASED_FLUSH_TIME, stopped).await.ok();
+            } else {
+                stopped.await.ok();
+            }
         }
         self.0.threads.stop();
         if let Some(lease) = self.lease() {

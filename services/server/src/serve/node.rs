@@ -120,7 +120,7 @@ impl Roles<'_> {
             };
             let used = self.use_lease(&lease).await;
             // An unfinished start or stop must not keep the lease renewed.
-            lease.end(DatabaseError::Fenced);
+            lease.end(DatabaseError::Unavailable("this node has given the lease up".to_owned()));
             self.gate.set_starting(false);
             pause = match (used, settings.space) {
                 (Ok(()), _) => Duration::ZERO,
