@@ -187,11 +187,6 @@ impl DemoPlan {
         settings.listen.admin = region.admin;
         settings.listen.replication = region.replication;
         settings.listen.redis = Some(region.redis);
-        if let Some(space) = &self.space
-            && let Some(redis) = space.redis(region)
-        {
-            settings.space_mut(space.name).redis = Some(redis);
-        }
         settings.backup.directory = self.backups().display().to_string().parse()?;
         settings.security.required = true;
         settings.log.level = LogLevel::Warn;
@@ -199,6 +194,12 @@ impl DemoPlan {
             settings.storage.url = Some(url.clone());
             settings.storage.node = Some(region.label());
             settings.storage.single_copy = true;
+        }
+        // A section begins with the values above.
+        if let Some(space) = &self.space
+            && let Some(redis) = space.redis(region)
+        {
+            settings.space_mut(space.name).redis = Some(redis);
         }
         settings.check()?;
         Ok(settings)

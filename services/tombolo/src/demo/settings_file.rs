@@ -37,6 +37,7 @@ pub(super) fn update(file: &Path, planned: Settings) -> anyhow::Result<()> {
 
 /// Returns `edited` with the names, directories, addresses and protection that the demo's options decide.
 fn merge(mut edited: Settings, planned: Settings) -> anyhow::Result<Settings> {
+    remove_planned_sections(&mut edited);
     // The demo's own backup directory follows its data directory, which may have been moved.
     let own_backups = edited.region.data_dir.with_file_name(super::plan::BACKUPS);
     if edited.backup.directory.path() == Some(&own_backups) {
@@ -49,11 +50,6 @@ fn merge(mut edited: Settings, planned: Settings) -> anyhow::Result<Settings> {
     }
     edited.storage.url = planned.storage.url.or(edited.storage.url);
     edited.region = planned.region;
-    // The Redis port that an earlier start gave to a space follows the options too.
-    let own_port = edited.listen.redis.and_then(|redis| redis.port().checked_add(1));
-    for section in edited.spaces.values_mut() {
-        section.redis.take_if(|redis| Some(redis.port()) == own_port);
-    }
     for (name, section) in planned.spaces {
         edited.space_mut(name).redis = section.redis;
     }
@@ -62,6 +58,18 @@ fn merge(mut edited: Settings, planned: Settings) -> anyhow::Result<Settings> {
     edited.cluster.regions = planned.cluster.regions;
     edited.check()?;
     Ok(edited)
+}
+
+/// Removes the Redis port that an earlier start gave to a space, and its section unless the user has added to it.
+fn remove_planned_sections(settings: &mut Settings) {
+    let own_port = settings.listen.redis.and_then(|redis| redis.port().checked_add(1));
+    for (name, mut section) in std::mem::take(&mut settings.spaces) {
+        section.redis.take_if(|redis| Some(redis.port()) == own_port);
+        let is_inherited = section == *settings.clone().space_mut(name);
+        if !is_inherited {
+            settings.spaces.insert(name, section);
+        }
+    }
 }
 
 /// Replaces `file` atomically, so that a crash loses no edit.
@@ -99,6 +107,19 @@ mod tests {
         expected.http.workers = 3;
         assert_eq!(Settings::load(&file, []).unwrap(), expected);
         assert!(fs::read_to_string(&file).unwrap().starts_with(HEADER));
+    }
+
+    #[test]
+    fn the_section_of_a_space_follows_the_plan() {
+        let with_space = |folder, port: u16| {
+            let mut settings = planned(folder, 1);
+            settings.listen.redis = Some(([127, 0, 0, 1], port).into());
+            settings.space_mut("eu".parse().unwrap()).redis =
+                Some(([127, 0, 0, 1], port + 1).into());
+            settings
+        };
+        let merged = merge(with_space("/old", 4), with_space("/new", 14)).unwrap();
+        assert_eq!(merged, with_space("/new", 14));
     }
 
     #[test]
