@@ -114,6 +114,11 @@ impl ClusterStatus {
         self.space() == DEFAULT_SPACE
     }
 
+    /// The word for the whole that these regions form.
+    pub(crate) fn noun(&self) -> &'static str {
+        if self.is_default() { "cluster" } else { "space" }
+    }
+
     /// The spaces beside `default`, as this region lists them.
     pub fn listed_spaces(&self) -> &[SpaceBody] {
         self.current().next().map_or(&[], |(_, region)| &region.spaces)

@@ -49,7 +49,7 @@ fn of_missing_leader(status: &ClusterStatus, agreement: &AgreementBody) -> Findi
     Finding {
         id: "agreement".into(),
         fault: AlarmSubject::Absent(silent),
-        title: "The cluster has no Raft leader".into(),
+        title: format!("The {} has no Raft leader", status.noun()),
         effect: "Strong reads, scope=global writes, failovers and changes to tables or members \
                  fail here. Writes to multi-leader tables continue."
             .into(),

@@ -79,7 +79,7 @@ fn of_own_link(status: &ClusterStatus, link: &LinkBody, tables: &[TableBody]) ->
         alarm.severity = Severity::Error;
         alarm.problem = format!("{}; requests to {names} fail in {}", alarm.problem, status.own);
     }
-    alarm.effect = if tables.is_empty() {
+    alarm.effect = if tables.is_empty() && status.other_spaces().next().is_none() {
         "No effect yet: there are no tables.".into()
     } else {
         format!("Bounded reads, and sessions that come from {}, may wait or get 503.", link.peer)

@@ -25,8 +25,8 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
     {
         let age = status.current().filter_map(|(_, region)| region.backup_age()).min();
         let uptime = status.current().filter_map(|(_, region)| region.uptime()).max();
-        let subject = if status.is_default() { "the cluster" } else { "the space" };
-        let problem = overdue(subject, age, uptime, OVERDUE);
+        let subject = format!("the {}", status.noun());
+        let problem = overdue(&subject, age, uptime, OVERDUE);
         let advice = "Set backup.interval_s in a region; see docs/operating/scheduled-backups.md.";
         risks.extend(problem.map(|problem| Finding::warning("backups", problem, advice)));
     }

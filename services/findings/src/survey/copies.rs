@@ -99,7 +99,7 @@ pub(super) fn missing_witness(status: &ClusterStatus, space: &SpaceBody) -> Opti
         remedies: Vec::from_iter(remedy),
         ..Finding::warning(
             "agreement",
-            "two regions without a witness cannot fail over or change tables if one is lost".into(),
+            "two regions without a witness cannot fail over by themselves if one is lost".into(),
             "Make a third region of the cluster the witness. It holds no keys or values.",
         )
     })
