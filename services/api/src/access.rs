@@ -124,11 +124,7 @@ impl Access {
         let counted = request
             .connection()
             .map_or(Ok(()), |connection| self.limits.admit(&principal, connection));
-        // All regions know the tokens, but the user of another space must stay out of this one's logs.
-        let is_foreign_user = admitted.is_err()
-            && principal.id.starts_with(jwt::ID_PREFIX)
-            && principal.grants.in_space(space).is_err();
-        if !is_foreign_user {
+        if admitted.is_ok() || !is_foreign_user(&principal, region) {
             if let Some(audit) = &mut request.audit {
                 audit.identify(&principal);
             }
@@ -235,6 +231,12 @@ impl Access {
     fn verifier_of(&self, credential: &str) -> Option<&JwtVerifier> {
         self.jwt.as_ref().filter(|_| !credential.starts_with(Secret::PREFIX))
     }
+}
+
+/// All regions know the tokens, but the user of another space must stay out of this one's logs.
+pub(crate) fn is_foreign_user(principal: &Principal, region: &Region) -> bool {
+    principal.id.starts_with(jwt::ID_PREFIX)
+        && principal.grants.in_space(region.settings().space_name()).is_err()
 }
 
 fn secret(token: &str) -> Result<Secret, BadCredential> {

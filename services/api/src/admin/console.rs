@@ -23,7 +23,7 @@ use tombolo_settings::Settings;
 
 use crate::access::Access;
 use crate::http::route::Rule;
-use crate::problem::{BadCredential, Problem, ReachedLimit, Subject};
+use crate::problem::{AccessRefusal, BadCredential, Problem, ReachedLimit, Subject};
 use crate::request::ApiRequest;
 use crate::request::body::BodyLimits;
 use crate::request::context::ApiContext;
@@ -118,6 +118,10 @@ impl ConsoleMount {
             | Problem::TokensOutdated
             | Problem::TokensStale
             | Problem::KeysUnavailable => Some(problem.detail(Subject::Other)),
+            _ if problem.refusal() == Some(AccessRefusal::Forbidden) => Some(format!(
+                "{}. Use another token, or open /spaces/NAME/console for a space that it covers.",
+                problem.detail(Subject::Other)
+            )),
             _ => return refusal,
         };
         let page =

@@ -41,9 +41,10 @@ struct Placement {
 
 #[derive(Template)]
 #[template(path = "spaces/tables.html")]
-struct SpaceTables {
-    /// The URL of the space's console.
-    console: String,
+struct SpaceTables<'a> {
+    cx: &'a Context,
+    space: &'a str,
+    is_counting: bool,
     /// The tables, largest first, or the reason why they are unknown.
     tables: Result<Vec<TableCountBody>, Error>,
 }
@@ -68,11 +69,13 @@ pub(super) async fn tables(cx: &Context) -> PageResult {
     space.parse::<SpaceName>().map_err(|error| Error::Input(error.to_string()))?;
     let prefix = if space == cx.space() { String::new() } else { format!("/spaces/{space}") };
     let reply = cx.send(AdminCall::get(prefix + "/v1/counts").timeout(TIMEOUT)).await;
-    let tables = reply.and_then(|reply| reply.json()).map(|CountsBody { mut tables, .. }| {
+    let counts = reply.and_then(|reply| reply.json::<CountsBody>());
+    let is_counting = counts.as_ref().is_ok_and(|counts| counts.counting);
+    let tables = counts.map(|CountsBody { mut tables, .. }| {
         tables.sort_by_key(|table| std::cmp::Reverse(table.bytes));
         tables
     });
-    Rendered::fragment(&SpaceTables { console: cx.space_console(space), tables })
+    Rendered::fragment(&SpaceTables { cx, space, is_counting, tables })
 }
 
 impl SpacesPage<'_> {
@@ -134,6 +137,9 @@ fn size(table: &TableCountBody) -> String {
 }
 
 fn total(tables: &[TableCountBody]) -> String {
+    if tables.is_empty() {
+        return "No tables yet".to_owned();
+    }
     let bytes = figure(tables.iter().map(|table| table.bytes).sum(), format::bytes);
     format!("{} · {bytes}", format::counted(tables.len() as u64, "table"))
 }

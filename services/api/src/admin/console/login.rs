@@ -5,7 +5,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderValue};
 
 use super::{read_form, text};
-use crate::access::Access;
+use crate::access::{Access, is_foreign_user};
 use crate::http::connections::ClientConnection;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
@@ -34,7 +34,9 @@ pub(super) async fn log_in(
         }
     })?;
     // Any holder of a token can log in, so these entries must not push out the operators' actions.
-    audit.identify(&principal);
+    if !is_foreign_user(&principal, &cx.region) {
+        audit.identify(&principal);
+    }
     Ok(redirect(cx, "overview", &access.logins.begin(&principal.id, token, is_https)?))
 }
 
@@ -44,7 +46,9 @@ pub(super) async fn log_out(
     access: &Access,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    if let Ok(principal) = access.viewer(&cx.region, request.headers).await {
+    if let Ok(principal) = access.cluster_viewer(&cx.region, request.headers).await
+        && !is_foreign_user(&principal, &cx.region)
+    {
         begin(cx, request, "logout").identify(&principal);
     }
     Ok(redirect(cx, "login", &access.logins.end(request.headers, is_https(request))))
