@@ -63,7 +63,7 @@ pub(crate) use self::group_commit::ReleaseSegments;
 pub(crate) use self::importing::ImportError;
 use self::journal::LeaderJournal;
 pub(crate) use self::large_join::join_beside;
-pub(crate) use self::layers::{ResizeOverlay, SealForPins};
+pub(crate) use self::layers::{ResizeOverlay, SealForPins, SealForReplay};
 use self::materializer::{CloseState, MaterializerActor};
 pub(crate) use self::messages::{
     ApplyDelivery, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision,

@@ -23,6 +23,25 @@ impl Handler<SealForPins> for LeaderActor {
     }
 }
 
+/// Asks for the active layer to be stored, if it has this many bytes in the journal.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct SealForReplay(pub(crate) usize);
+
+impl Handler<SealForReplay> for LeaderActor {
+    type Result = ();
+
+    fn handle(&mut self, SealForReplay(bytes): SealForReplay, ctx: &mut Self::Context) {
+        if self.is_ending() {
+            return;
+        }
+        if let Some(sealed) = self.overlay.seal_for_replay(bytes) {
+            self.materialize(sealed, ctx);
+        }
+        self.schedule_flush(ctx);
+    }
+}
+
 /// Gives the overlay its current part of the process's memory.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]

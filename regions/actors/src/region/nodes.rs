@@ -2,6 +2,7 @@
 
 mod claim;
 mod readers;
+mod replay;
 mod roster;
 #[cfg(test)]
 mod tests;

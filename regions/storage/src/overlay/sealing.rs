@@ -111,7 +111,17 @@ impl Overlay {
     /// Seals the active layer if only its pins are left, now or with the open group. Returns the result of
     /// [`Self::next_layer`].
     pub fn seal_for_pins(&mut self) -> Option<SealedLayer> {
-        if self.pending.is_empty() && !self.active_pins().is_empty() {
+        let has_pins = !self.active_pins().is_empty();
+        self.seal_early(has_pins)
+    }
+
+    /// Does the same if a start would replay at least `bytes` of the journal for the active layer.
+    pub fn seal_for_replay(&mut self, bytes: usize) -> Option<SealedLayer> {
+        self.seal_early(self.active_journaled_bytes >= bytes)
+    }
+
+    fn seal_early(&mut self, is_wanted: bool) -> Option<SealedLayer> {
+        if is_wanted && self.pending.is_empty() {
             self.is_seal_requested = true;
             if self.frame.records() == 0 {
                 self.seal_between_groups();

@@ -125,6 +125,16 @@ fn journal_size_also_seals_a_layer() {
 }
 
 #[test]
+fn an_early_seal_leaves_nothing_to_replay() {
+    let (mut region, k) = counted(NEVER_SEALS, 12);
+    assert!(region.overlay.seal_for_replay(1 << 20).is_none());
+    let layer = region.overlay.seal_for_replay(100).unwrap();
+    region.install(&layer);
+    let region = region.reopen(NEVER_SEALS);
+    assert_eq!((region.overlay.bytes(), visible(&region.view(), &k)), (0, Some(12)));
+}
+
+#[test]
 fn materialized_changes_are_not_replayed() {
     let (region, k) = counted(SEALS_EACH_GROUP, 12);
     let region = region.reopen(NEVER_SEALS);

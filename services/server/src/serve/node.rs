@@ -185,6 +185,7 @@ impl Roles<'_> {
         let failed = tokio::select! {
             failed = runner.attend(region, &served) => failed,
             () = self.nodes.await_better_node() => None,
+            never = region.keep_replay_short(), if !runner.is_default() => match never {},
         };
         let Some(part) = failed else {
             let is_stopping = runner.stop.is_requested();
