@@ -95,8 +95,9 @@ pub(crate) enum CliCommand {
     #[command(args = ClientArgs::hidden_except(&["output"]))]
     Init(Init),
     Doctor(Doctor),
-    #[command(args = ClientArgs::hidden_except(&[]))]
+    #[command(args = ClientArgs::hidden_except(&["space"]))]
     StorageCheck(StorageCheck),
+    #[command(args = ClientArgs::hidden_except(&["space"]))]
     StorageInit(StorageInit),
     /// Read an item, or several from one view.
     Get(Get),
@@ -153,10 +154,10 @@ pub(crate) enum CliCommand {
     Certs(CertsArgs),
     /// Back up a running region.
     Backup(Backup),
-    #[command(args = ClientArgs::hidden_except(&["output"]))]
+    #[command(args = ClientArgs::hidden_except(&["output", "space"]))]
     Backups(BackupsArgs),
     Restore(Restore),
-    #[command(args = ClientArgs::hidden_except(&["output"]))]
+    #[command(args = ClientArgs::hidden_except(&["output", "space"]))]
     RecoverFork(RecoverFork),
     ExportUnshipped(ExportUnshipped),
     Watch(WatchArgs),

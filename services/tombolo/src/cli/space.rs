@@ -56,6 +56,8 @@ impl CliCommand {
                 | Self::Restore(_)
                 | Self::Scan(_)
                 | Self::Settings
+                | Self::StorageCheck(_)
+                | Self::StorageInit(_)
                 | Self::Tables(_)
                 | Self::Tokens(TokensArgs { action: Some(TokensSubcommand::Explain(_)), .. })
                 | Self::Transact(_)
