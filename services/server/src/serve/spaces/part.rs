@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use tokio::time::{Instant, sleep};
 use tombolo_actors::host;
 use tombolo_causality::RegionId;
+use tombolo_postgres::Postgres;
 use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceCopy, SpaceId};
 use tombolo_settings::Settings;
 
@@ -114,6 +115,11 @@ async fn run_copy(
             "the space's backups are not uploaded; set spaces.{}.backup.s3_url",
             space.name
         );
+    }
+    let state = space.copy(region.region.name).map(|copy| copy.state);
+    if state == Some(CopyState::Joining) && settings.storage.url.is_some() {
+        // A node that was down since an earlier membership would otherwise wait for that one's data.
+        Postgres::found(&settings).context("cannot create the space's tables")?;
     }
     Runner::new(shared, settings, stop)?.run().await
 }
