@@ -107,6 +107,7 @@ pub(crate) fn parts(
         folding: Folding::new(engine, shares.cache_bytes),
         audit: Arc::new(Audit::start(&disk, &threads.links)),
         backups: Backups::new(&identity.cluster, own, None, &disk),
+        is_first_run: false,
         started_at_ms: clock::wall_ms(),
         replication_address: settings.listen.replication,
         feed: FeedParts::new(journal.clone(), wiring.feed, &settings),

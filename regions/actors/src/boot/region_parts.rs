@@ -47,6 +47,8 @@ pub(crate) struct RegionParts {
     pub(crate) process: Process,
     pub(crate) settings: Settings,
     pub(crate) identity: Identity,
+    /// True if this start has created the storage, so that no earlier run has met a peer.
+    pub(crate) is_first_run: bool,
     pub(crate) started_at_ms: u64,
     pub(crate) replication_address: SocketAddr,
     pub(crate) disk: Arc<dyn Disk>,

@@ -171,8 +171,8 @@ impl Region {
         let replicas = &self.0.replicas;
         let catalog_order = &self.0.members.catalog_order;
         let status = catalog_order.agreement.status();
-        // The first table needs a report of every founder.
-        let is_blank = view.vector().is_empty() && replicas.has_amnesia() && status.term == 0;
+        // The first table needs a report of every founder. An earlier run may have sent one, and kept no trace.
+        let is_blank = self.0.is_first_run && view.vector().is_empty() && status.term == 0;
         let mut fit = Vec::new();
         let mut unstarted = Vec::new();
         for link in self.0.links.all() {
