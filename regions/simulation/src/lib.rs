@@ -51,6 +51,8 @@ mod seeds;
 mod sliced_batches;
 #[cfg(test)]
 mod slow_loads;
+#[cfg(test)]
+mod space_changes;
 mod strategies;
 mod survey;
 #[cfg(test)]

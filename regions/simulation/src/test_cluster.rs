@@ -59,7 +59,11 @@ fn network(count: usize) -> Network {
     )
 }
 
-fn settings(name: RegionId, names: &[RegionId]) -> Settings {
+pub(crate) fn names(count: usize) -> Vec<RegionId> {
+    (0..count).map(|nth| RegionId::new(&format!("region-{nth:02}")).unwrap()).collect()
+}
+
+pub(crate) fn settings(name: RegionId, names: &[RegionId]) -> Settings {
     let member = |&name| MemberSettings { name, replication: format!("{name}:1").parse().unwrap() };
     let mut settings = Settings::for_region(name, "/simulated");
     settings.cluster.regions = names.iter().map(member).collect();
@@ -85,14 +89,25 @@ impl Cluster {
         plan: &WorldPlan,
         prepare: impl Fn(RegionIndex, &SimulatedDisk, &mut Settings),
     ) -> Self {
+        let mut cluster = Self::idle(count, plan);
+        let names = names(count);
+        cluster.regions = cluster.run_all(cluster.disks.iter().enumerate().map(|(at, disk)| {
+            let mut settings = settings(names[at], &names);
+            prepare(at, disk, &mut settings);
+            let started = Region::start_on(Arc::new(disk.for_this_process()), settings);
+            (at, async { started.await.unwrap() })
+        }));
+        cluster
+    }
+
+    /// Connects `count` machines, and starts no region.
+    pub(crate) fn idle(count: usize, plan: &WorldPlan) -> Self {
         let runtime =
             Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let entered = runtime.enter();
         let tasks = Rc::new(LocalSet::new());
         let mut random = Random::new(plan.seed);
-        let names: Vec<_> =
-            (0..count).map(|nth| RegionId::new(&format!("region-{nth:02}")).unwrap()).collect();
-        let wire = Rc::new(Wire::new(network(count), names.clone(), random.next_u64(), None));
+        let wire = Rc::new(Wire::new(network(count), names(count), random.next_u64(), None));
         tasks.spawn_local(Rc::clone(&wire).run());
         let machines = (0..count).map(|region| {
             let process = ProcessId { region, generation: 0 };
@@ -102,15 +117,22 @@ impl Cluster {
         let machines = machines.collect();
         let disks = (0..count).map(|_| SimulatedDisk::new(random.next_u64())).collect();
         drop(entered);
-        let mut cluster =
-            Self { regions: Vec::new(), disks, wire, machines, random, tasks, runtime };
-        cluster.regions = cluster.run_all(cluster.disks.iter().enumerate().map(|(at, disk)| {
-            let mut settings = settings(names[at], &names);
-            prepare(at, disk, &mut settings);
-            let started = Region::start_on(Arc::new(disk.for_this_process()), settings);
-            (at, async { started.await.unwrap() })
-        }));
-        cluster
+        Self { regions: Vec::new(), disks, wire, machines, random, tasks, runtime }
+    }
+
+    /// Starts a task in a region, and does not wait for it.
+    pub(crate) fn spawn(&self, at: RegionIndex, task: impl Future<Output = ()> + 'static) {
+        let _entered = self.runtime.enter();
+        self.machines[at].run(task);
+    }
+
+    /// Ends a region's process, and loses all that it has not synced. Its next tasks run in a new one.
+    pub(crate) fn crash(&mut self, at: RegionIndex, plan: &WorldPlan) {
+        let old = self.replace_process(at, plan);
+        let _entered = self.runtime.enter();
+        self.wire.on_process_end(at, false);
+        self.disks[at].power_cut();
+        old.end();
     }
 
     /// Runs each task in its region, all at once.

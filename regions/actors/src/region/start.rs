@@ -80,6 +80,16 @@ impl Region {
         engine: Arc<dyn Engine>,
     ) -> Result<Self, StartError> {
         let process = Process::new(&settings, Tls::load(&settings)?);
+        Self::start_in(process, disk, settings, engine).await
+    }
+
+    /// Does the same in the given process, which may know a list of spaces.
+    pub async fn start_in(
+        process: Process,
+        disk: Arc<dyn Disk>,
+        settings: Settings,
+        engine: Arc<dyn Engine>,
+    ) -> Result<Self, StartError> {
         Self::boot(Storage::local(disk), process, settings, engine).await
     }
 }
