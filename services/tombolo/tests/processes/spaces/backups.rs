@@ -50,7 +50,13 @@ fn a_moved_table_leaves_the_old_files_with_a_rebuild() {
     a.define("people", "register");
     a.put("people", "ann", VALUE);
     let retried = [("Idempotency-Key", "1")];
-    a.client().send("PUT", &item("people", ANSWERED), &retried, b"1").unwrap().expect(201);
+    a.define("tags", "set");
+    let addition = format!(r#"{{"add":["{ANSWERED}"]}}"#);
+    a.client()
+        .send("PATCH", &item("tags", "ann"), &retried, addition.as_bytes())
+        .unwrap()
+        .expect(200);
+    a.call("DELETE", "/v1/tables/tags", None).expect(204);
     await_schedules(a);
 
     fs::write(backups.join("people.ndjson"), run(a, backups, 0, "export people --whole").out)

@@ -47,7 +47,7 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
     a.define("notes", "register");
     a.define("stock", "bounded_counter");
     a.define_with("homed", "register", &home_at("a", "async"));
-    a.put("stock", "tea", 10);
+    a.put("stock", "tea", json!({"value": 10}));
     let unlisted = json!({"region": "b", "replication": cluster.at("b").replication});
     assert_eq!(
         a.send_admin("POST", "/v1/members", Some(&unlisted)).expect(409)["code"],
@@ -73,7 +73,7 @@ fn a_region_hands_over_all_that_it_has_before_it_erases_its_copy() {
     await_regions(cluster.at("b"), &["b"]);
     assert_eq!([b.value("notes", "last"), b.value("homed", "last")], [MARKER; 2]);
     b.put("homed", "next", 1);
-    let sell_all = || b.call("PATCH", &item("stock", "tea"), Some(&json!({"increment": -10})));
+    let sell_all = || b.call("PATCH", &item("stock", "tea"), Some(&json!({"decrement": 10})));
     eventually("b inherits the share", || sell_all().status == 200);
     assert!(!copy_of_a.exists() && !backup_of_a.exists() && backup_of_b.exists());
 
