@@ -58,7 +58,8 @@ pub enum StartError {
     /// A peer knows a different history of this region.
     #[error(
         "{peer} has a different history of this region: the data directory is a copy that was written to; \
-         run `tombolo recover-fork --config FILE`, which keeps the writes of both, then start the region"
+         run `tombolo recover-fork --config FILE` (for a space, with --space), which keeps the writes of both, \
+         then start the region"
     )]
     Forked {
         /// The peer.
@@ -275,7 +276,7 @@ pub enum MemberError {
     #[error("a region cannot remove itself; send the request to another member")]
     SelfRemoval,
     /// The list of spaces does not give this space to the region. Nothing was done.
-    #[error("{region} is not a region of space {space}; list it with `tombolo spaces` first")]
+    #[error("space {space} does not list {region}; add it with `tombolo spaces alter`")]
     NotListed {
         /// The region to be added.
         region: RegionId,

@@ -14,7 +14,7 @@ const UNKNOWN_DATABASE: &str = "SQLSTATE 3D000";
 const MISSING_RIGHT: &str = "SQLSTATE 42501";
 const KNOWS: &str = "this node knows that its region had data";
 const WAYS_OUT: &str = "restore the data with pg_restore or `tombolo restore`, or accept an empty \
-    region with `tombolo storage-init --config FILE` (see docs/operating/pg-restore.md)";
+    region with `tombolo storage-init --config FILE` (for a space, add --space; see docs/operating/pg-restore.md)";
 
 /// A node's next step.
 #[derive(Debug)]

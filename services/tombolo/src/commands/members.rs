@@ -32,6 +32,9 @@ fn progress(transfer: &TransferBody) -> String {
 const BEFORE_DELETION: &str = "Before you delete its data, stop it and save the writes that the cluster \
                                lacks: tombolo export-unshipped --data-dir DIR > unshipped.ndjson";
 
+const BEFORE_ERASURE: &str = "It erases its copy once `tombolo spaces alter` has left it out, and first \
+                              saves the writes that the space lacks";
+
 const COLUMNS: [&str; 4] = ["REGION", "STATE", "REPLICATION", "NOT YET CONFIRMED BY"];
 
 /// Returns true if `member` and an earlier one have not yet confirmed each other.
@@ -165,7 +168,9 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
                 }
                 OutputFormat::Table => {
                     cx.printer.line(&format!("{} is removed", plain(region)))?;
-                    Ok(cx.printer.line(BEFORE_DELETION)?)
+                    let next =
+                        if cx.options.space().is_some() { BEFORE_ERASURE } else { BEFORE_DELETION };
+                    Ok(cx.printer.line(next)?)
                 }
             }
         }

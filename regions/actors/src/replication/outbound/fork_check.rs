@@ -31,7 +31,7 @@ impl OutboundConnection {
         let Some(Dot { replica, seq }) = forked else { return Ok(log) };
         let detail = format!(
             "found a different history of {replica} at change {seq}: its data directory is a copy that \
-             was written to; stop that region and run `tombolo recover-fork --config FILE`"
+             was written to; stop that region and run `tombolo recover-fork --config FILE` (for a space, with --space)"
         );
         if !was_forked {
             // The peer may have connected before the fork was known.
