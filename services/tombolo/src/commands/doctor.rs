@@ -93,7 +93,7 @@ fn with_advice(failure: CliError) -> CliError {
         CliError::Refused(problem)
             if problem.status == 404 && problem.code() != Some("no_such_space") =>
         {
-            "Ask the admin listener of a region that holds data and runs 0.3.0 or later."
+            "Ask the admin listener of a region that holds data and runs 0.3.0 or later; --space needs 0.4.0."
         }
         CliError::Unreachable { .. } | CliError::Handshake { .. } => {
             "Ask another region with --url, or run `tombolo doctor --config FILE` on this region's machine."

@@ -29,10 +29,14 @@ fn commands_reach_a_space_from_outside_and_the_doctor_names_it() {
     run(us, "tables --space other").expect(3);
 
     run(west, "links pause eu-central --space eu").expect(0);
-    let remedy = format!("links resume eu-central --space eu --admin-url {}", west.admin_url());
+    let remedy = "links resume eu-central --space eu";
     until(WAIT_TIMEOUT, "the doctor finds the pause", || {
         let found = run(us, "doctor").out;
-        let is_named = found.contains("space eu: eu-west has paused") && found.contains(&remedy);
+        assert!(
+            !found.contains(&us.admin_url()),
+            "an outsider could pass it to any member: {found}"
+        );
+        let is_named = found.contains("space eu: eu-west has paused") && found.contains(remedy);
         if is_named { Ok(()) } else { Err(found) }
     });
 
