@@ -53,7 +53,7 @@ void test("calls, feeds and watches find the members, and follow them when they 
 
 void test("a member comes before an outsider that relays", async () => {
     const { db, asked } = scripted(["http://a", "http://b"], (url) =>
-        Response.json({ tables: [] }, url.startsWith("http://a") ? { headers: { "Tombolo-Served-By": "b" } } : {}),
+        Response.json({ tables: [] }, { headers: { "Tombolo-Region": new URL(url).host, "Tombolo-Served-By": "b" } }),
     );
     await db.tables();
     await db.withSession().tables();

@@ -106,12 +106,13 @@ async function attempt(options: ClientOptions, region: Region, call: Call, sessi
         region.isSilent = false;
         region.hasAnswered = true;
         region.distrust = undefined;
+        const servedBy = response.headers.get("Tombolo-Served-By");
         return {
             ...(await outcomeOf(region, call, response)),
             region: response.headers.get("Tombolo-Region") ?? undefined,
             token: response.headers.get("Tombolo-Session") ?? undefined,
             hasLoss: response.headers.has("Tombolo-Session-Lost"),
-            isRelayed: response.headers.has("Tombolo-Served-By"),
+            isRelayed: servedBy !== null && servedBy !== response.headers.get("Tombolo-Region"),
         };
     } catch (caught) {
         if (call.signal?.aborted) return { failure: new Failure(asError(call.signal.reason), true) };

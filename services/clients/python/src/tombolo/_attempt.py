@@ -123,7 +123,7 @@ class Sender:
             region=answer.headers.get("tombolo-region"),
             token=answer.headers.get("tombolo-session"),
             has_loss="tombolo-session-lost" in answer.headers,
-            is_relayed="tombolo-served-by" in answer.headers,
+            is_relayed=answer.headers.get("tombolo-served-by") not in (None, answer.headers.get("tombolo-region")),
         )
 
     async def _current_token(self) -> str:
