@@ -19,6 +19,7 @@ mod redis;
 mod redis_key;
 mod revocation;
 mod rooms;
+mod spaces;
 mod stale_keys;
 mod whole;
 

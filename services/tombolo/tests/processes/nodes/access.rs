@@ -6,6 +6,7 @@ use std::net::TcpStream;
 use serde_json::json;
 
 use super::{NodePair, await_following, await_role, is_local};
+use crate::spaces;
 use crate::support::{CliRun, FeedEvents, LocalRegion, RawEditor, connect, eventually, item};
 
 /// Starts both nodes with tokens, and with the register table `t`.
@@ -91,6 +92,30 @@ fn a_download_breaks_off_when_its_node_changes_its_role() {
     let mut rest = Vec::new();
     download.unwrap().read_to_end(&mut rest).unwrap();
     assert!(rest.len() < 17 * 900_000, "{}", rest.len());
+}
+
+#[test]
+fn the_holder_of_a_space_knows_the_tokens_at_once_and_through_a_takeover_of_default() {
+    let mut pair = start_with_tokens();
+    let [holder, node, _] = pair.cluster.processes();
+    // The holder of `default` cannot make the space's directory, so the other node takes that lease.
+    std::fs::write(holder.data_dir.join("spaces"), "").unwrap();
+    let [eu] = spaces::create("eu", [&*node]);
+    let new = json!({"name": "phone", "scopes": ["read"], "spaces": ["eu"]});
+    let created = holder.send_admin("POST", "/v1/tokens", Some(&new)).expect(201);
+    let mut phone = eu.clone();
+    phone.credentials.token = created["token"].as_str().map(str::to_owned);
+    phone.call("GET", "/v1/tables", None).expect(200);
+    let token = format!("/v1/tokens/{}", created["id"].as_str().unwrap());
+    holder.call_admin("DELETE", &token).expect(204);
+    phone.call("GET", "/v1/tables", None).expect(401);
+
+    holder.kill();
+    eventually("the node takes `default` over", || {
+        eu.call("GET", "/v1/tables", None).expect(200);
+        node.call("GET", "/readyz", None).body["holds_lease"] == true
+    });
+    phone.call("GET", "/v1/tables", None).expect(401);
 }
 
 #[test]
