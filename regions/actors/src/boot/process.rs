@@ -47,6 +47,16 @@ impl Process {
         }
     }
 
+    /// Returns the name of this node. A region on files has no nodes.
+    pub fn node_name(&self) -> Option<String> {
+        self.roster.own_name()
+    }
+
+    /// Returns the name of the node that holds the lease of `default`.
+    pub fn default_holder(&self) -> Option<String> {
+        self.roster.default_holder()
+    }
+
     /// Counts the spaces beside `default` that the region holds. Any node may have to run all of them.
     fn count_copies(&self, settings: &Settings) -> usize {
         let known = self.spaces.get();

@@ -7,6 +7,7 @@ use actix_web::http::{StatusCode, header};
 use tombolo_actors::{KnownSpaces, Region};
 use tombolo_bodies::spaces::{CopyBody, SpaceBody, SpaceHereBody, SpacesBody};
 use tombolo_causality::RegionId;
+use tombolo_replication::access::Scope;
 use tombolo_replication::request::ErrorCode;
 use tombolo_replication::space::{CopyState, CopyStatus, Outside, Space, SpaceName, WitnessGoal};
 
@@ -15,7 +16,7 @@ use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
-/// Returns the answer to `GET /v1/spaces`. `region` may be that of any space.
+/// Returns the whole list. `region` may be that of any space.
 pub(crate) fn body(region: &Region) -> SpacesBody {
     let known = region.process().spaces.get();
     let listed = known.list.iter().flat_map(|list| &list.all).filter(|space| !space.has_ended());
@@ -24,10 +25,15 @@ pub(crate) fn body(region: &Region) -> SpacesBody {
     SpacesBody { spaces }
 }
 
+/// Answers `GET /v1/spaces`.
+pub(crate) fn list(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
+    cx.responses.serialize(StatusCode::OK, &SpacesBody { spaces: visible(cx, request) })
+}
+
 /// Answers `GET /v1/spaces/{name}`. A live space comes before a dropped one of its name.
 pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
     let name = request.name()?;
-    let named = body(&cx.region).spaces.into_iter().filter(|space| space.name == name);
+    let named = visible(cx, request).into_iter().filter(|space| space.name == name);
     let space = named.min_by_key(|space| space.regions.is_empty()).ok_or_else(|| unknown(&name))?;
     Ok(cx.responses.serialize(StatusCode::OK, &space))
 }
@@ -82,6 +88,19 @@ fn refuse_outdated_node(cx: &ApiContext) -> Result<(), Problem> {
     Err(Problem::coded(ErrorCode::UpgradeNeeded, detail))
 }
 
+/// Returns the spaces that the caller may see. The cause of a failure may quote a key, so it needs a wider grant.
+fn visible(cx: &ApiContext, request: &ApiRequest<'_>) -> Vec<SpaceBody> {
+    let grants = request.context.grants();
+    let mut spaces = body(&cx.region).spaces;
+    spaces.retain(|space| space.name.parse().is_ok_and(|name| grants.may_see_space(name)));
+    if grants.check_unconfined(Scope::Monitor).is_err() {
+        for space in &mut spaces {
+            space.here.error = None;
+        }
+    }
+    spaces
+}
+
 fn default_body(region: &Region, known: &KnownSpaces) -> SpaceBody {
     let members = region.settings().space.is_none().then(|| region.members());
     let regions: Vec<_> = match &members {
@@ -104,7 +123,7 @@ fn default_body(region: &Region, known: &KnownSpaces) -> SpaceBody {
             role: "member".to_owned(),
             status: Some("serving".to_owned()),
             error: None,
-            holder: members.as_ref().and_then(|_| own_node(region)),
+            holder: region.process().default_holder(),
         },
     }
 }
@@ -146,7 +165,7 @@ fn here_body(region: &Region, space: &Space) -> SpaceHereBody {
         return SpaceHereBody { role: "outsider".to_owned(), ..SpaceHereBody::default() };
     };
     let known = region.process().spaces.get();
-    let own = known.own.get(&space.id).map(|report| (own_node(region), &report.status));
+    let own = known.own.get(&space.id).map(|report| (region.process().node_name(), &report.status));
     let others = known.of_nodes.iter().filter_map(|(node, reports)| {
         let report = reports.iter().find(|report| report.space == space.id)?;
         Some((Some(node.clone()), &report.status))
@@ -170,10 +189,6 @@ fn here_body(region: &Region, space: &Space) -> SpaceHereBody {
         Some((_, CopyStatus::Stopped)) => here("stopped"),
         Some((_, CopyStatus::Starting | CopyStatus::Standby)) | None => here("starting"),
     }
-}
-
-fn own_node(region: &Region) -> Option<String> {
-    region.settings().storage.node.clone()
 }
 
 fn bad(detail: &str) -> Problem {

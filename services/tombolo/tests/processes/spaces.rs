@@ -2,6 +2,7 @@
 
 mod backups;
 mod changes;
+mod list;
 mod memory;
 mod operators;
 mod outsiders;

@@ -109,6 +109,20 @@ impl Roster {
         state.reports()
     }
 
+    /// Returns this node's name, once it has announced itself.
+    pub(crate) fn own_name(&self) -> Option<String> {
+        let own = &self.state().own;
+        own.spaces.is_some().then(|| own.name.clone())
+    }
+
+    /// Returns the name of the node that holds the lease of `default`.
+    pub(crate) fn default_holder(&self) -> Option<String> {
+        let state = self.state();
+        let mut nodes = state.others.iter().map(Arc::as_ref).chain([&state.own]);
+        let holder = nodes.find(|node| node.id != 0 && node.id == state.default_holder)?;
+        Some(holder.name.clone())
+    }
+
     /// Notes a failed look at the registry.
     pub(super) fn interrupt(&self) {
         self.state().up_since = None;

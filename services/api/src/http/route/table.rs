@@ -96,9 +96,9 @@ routes! {
     // A new member gets the tokens, and could take the place of a region that holds a space.
     Members = admin("/v1/members").get(State).post(AllSpaces(Administer)).with(&[PeersRead]);
     Member = admin("/v1/members/{region}").delete(AllSpaces(Administer));
-    Spaces = admin("/v1/spaces").get(Any).with(&[NeedsData, PeersRead]);
+    Spaces = admin("/v1/spaces").get(AnySpace).with(&[NeedsData, PeersRead]);
     Space = admin("/v1/spaces/{name}")
-        .get(Any).put(Cluster(Administer)).delete(Cluster(Administer))
+        .get(AnySpace).put(AllSpaces(Administer)).delete(AllSpaces(Administer))
         .with(&[NeedsData]);
     Promotion = admin("/v1/promotion").post(Cluster(Operate));
     Failover = admin("/v1/failover").post(Cluster(Operate));

@@ -102,7 +102,7 @@ impl Api {
             Route::Members if is_read => Ok(members::list(cx)),
             Route::Members => Box::pin(members::add(cx, request)).await,
             Route::Member => Box::pin(members::remove(cx, request)).await,
-            Route::Spaces => Ok(cx.responses.serialize(StatusCode::OK, &spaces::body(&cx.region))),
+            Route::Spaces => Ok(spaces::list(cx, request)),
             Route::Space if is_read => spaces::get(cx, request),
             Route::Space if verb == Verb::Put => Box::pin(spaces::put(cx, request)).await,
             Route::Space => Box::pin(spaces::delete(cx, request)).await,
