@@ -74,6 +74,18 @@ pub enum StartError {
         /// The space.
         space: tombolo_replication::space::SpaceName,
     },
+    /// A member of a space has no data, and no other member has shown any.
+    #[error(
+        "the data of space {space} is missing here, and no member that answers has it; start one that does, or \
+         stop this region, delete {} and any schema of the space, and run `tombolo restore --space {space}`",
+        directory.display()
+    )]
+    NoDonor {
+        /// The space.
+        space: tombolo_replication::space::SpaceName,
+        /// The directory of its empty copy.
+        directory: std::path::PathBuf,
+    },
     /// The voter's record cannot be used.
     #[error(transparent)]
     Agreement(#[from] tombolo_agreement::AgreementError),

@@ -24,14 +24,13 @@ use crate::recovery::identity_check::REDIAL_INTERVAL;
 
 /// Returns the state transfer that `own` needs before it serves, judging by the answers within `wait`.
 ///
-/// It needs one if a member has data or does not know it as a founder, or if it `joins`. Fails if a peer
+/// It needs one if a member has data or does not know it as a founder. Fails if a peer
 /// keeps reporting a duplicate process.
 pub(crate) async fn initial_transfer(
     cluster: &str,
     own: ReplicaId,
     peers: &[Arc<Link>],
     wait: Duration,
-    joins: bool,
 ) -> Result<Option<PendingTransfer>, StartError> {
     let hello = hello(cluster, own, VersionVector::new(), Purpose::Identify);
     let answers = join_all(peers.iter().map(|link| query_peer(link, &hello, wait))).await;
@@ -47,10 +46,9 @@ pub(crate) async fn initial_transfer(
     if let Some((peer, _)) = refusals.iter().find(|(_, code)| *code == RefusalCode::Running) {
         return Err(StartError::Running { peer: *peer });
     }
-    let any_peer = || peers.first().filter(|_| joins).map(|link| link.peer);
     let vectors = vectors.iter().map(|(peer, vector)| (*peer, vector));
     let ahead = || furthest_ahead(vectors, &VersionVector::new());
-    let donor = initial_donor(&refusals).or_else(ahead).or_else(any_peer);
+    let donor = initial_donor(&refusals).or_else(ahead);
     Ok(donor.map(PendingTransfer::new))
 }
 

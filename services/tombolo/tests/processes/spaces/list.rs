@@ -1,8 +1,10 @@
 //! Operators list, create, change and drop spaces, over HTTP and on the command line.
 
+use std::fs;
+
 use serde_json::json;
 
-use super::{await_space, listed};
+use super::{await_ready, await_space, create, listed};
 use crate::support::{CliRun, LocalCluster, RegionClient, column, eventually};
 
 fn run(region: &RegionClient, line: &str) -> CliRun {
@@ -80,4 +82,30 @@ fn the_list_keeps_a_space_until_its_last_copy_is_erased() {
         column(&run(a, "spaces -o json").expect(0).json()["spaces"], "name"),
         json!(["default"])
     );
+}
+
+#[test]
+fn members_that_have_all_lost_a_space_do_not_serve_it_empty() {
+    let mut cluster = LocalCluster::start();
+    let [a, b] = create("eu", [cluster.at("a"), cluster.at("b")]);
+    a.define("t", "register");
+    a.put("t", "k", 1);
+    for name in ["a", "b"] {
+        let region = cluster.at_mut(name);
+        region.kill();
+        fs::rename(region.data_dir.join("spaces"), region.data_dir.with_extension("aside"))
+            .unwrap();
+    }
+    cluster.start_together(&["a", "b"]);
+    for name in ["a", "b"] {
+        let failed = await_space(cluster.at(name), "eu", "/here/status", "failed");
+        assert!(failed["here"]["error"].as_str().unwrap().contains("tombolo restore --space eu"));
+    }
+
+    let region = cluster.at_mut("a");
+    region.kill();
+    fs::remove_dir_all(region.data_dir.join("spaces")).unwrap();
+    fs::rename(region.data_dir.with_extension("aside"), region.data_dir.join("spaces")).unwrap();
+    region.start();
+    assert_eq!(await_ready(&b, "eu").value("t", "k"), 1);
 }
