@@ -54,7 +54,7 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
     match execute(options, command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            let failure = with_space_advice(options, failure);
+            let failure = with_space_advice(options, command, failure);
             report(options.output, &failure);
             ExitCode::from(&failure)
         }
@@ -116,10 +116,15 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
 }
 
 /// An earlier release takes the prefix of a space for an unknown path.
-fn with_space_advice(options: &ClientArgs, failure: CliError) -> CliError {
-    match (&failure, options.space()) {
-        (CliError::Refused(problem), Some(_)) if problem.code() == Some("no_such_route") => {
-            let advice = "--space needs a region that runs 0.4.0 or later.".to_owned();
+fn with_space_advice(options: &ClientArgs, command: &CliCommand, failure: CliError) -> CliError {
+    let feature = match command {
+        CliCommand::Spaces(_) => "`tombolo spaces`",
+        _ if options.space().is_some() => "--space",
+        _ => return failure,
+    };
+    match &failure {
+        CliError::Refused(problem) if problem.code() == Some("no_such_route") => {
+            let advice = format!("{feature} needs a region that runs 0.4.0 or later.");
             CliError::Advised { failure: Box::new(failure), advice }
         }
         _ => failure,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use serde_json::json;
 use tombolo_actors::{StartError, StoppedRegion};
 use tombolo_postgres::Postgres;
-use tombolo_replication::space::SpaceName;
+use tombolo_replication::space::{CopyState, SpaceName};
 use tombolo_settings::Settings;
 use tombolo_storage::StorageError;
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
@@ -35,6 +35,7 @@ pub(super) fn run(
     })?;
     let region = region.ok_or_else(|| CliError::NoRegionData { place: place.clone() })?;
     let mut members = ReportedCluster::ask(&cx.client, cx.options.admin(), &region)?;
+    members.warnings.extend(omitted_spaces(&region));
 
     let mut write = || export(&region, &mut members, cx.printer.out());
     // A spinner would mix with lines on the same terminal.
@@ -44,6 +45,19 @@ pub(super) fn run(
     cx.printer.flush()?;
     report(cx.printer.format, &region, &summary, &members.warnings);
     Ok(())
+}
+
+/// Returns a warning if the region has copies of other spaces. Their writes would be deleted with its data.
+fn omitted_spaces(region: &StoppedRegion) -> Option<String> {
+    let own = region.identity.replica.region;
+    let spaces = region.view.catalog().spaces().live();
+    let held =
+        spaces.filter(|space| space.copy(own).is_some_and(|copy| copy.state != CopyState::Erased));
+    let names: Vec<_> = held.map(|space| space.name.to_string()).collect();
+    let names = names.join(", ");
+    (!names.is_empty()).then(|| {
+        format!("this covers only the space default, and not {names}; repeat it with --space")
+    })
 }
 
 /// Opens the region's data, and names its place.
