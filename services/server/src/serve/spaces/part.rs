@@ -11,6 +11,7 @@ use tombolo_causality::RegionId;
 use tombolo_postgres::Postgres;
 use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceCopy, SpaceId};
 use tombolo_settings::Settings;
+use tombolo_storage::disk::DiskOpenError;
 
 use super::witness;
 use crate::serve::runner::Runner;
@@ -18,9 +19,12 @@ use crate::serve::shared::Shared;
 use crate::serve::stop::Stop;
 use crate::{disk, erasure};
 
-/// The time in which a stopped copy frees its directory and its lease.
+/// The time in which the other nodes and regions stop using a copy.
 const RELEASE_TIME: Duration = Duration::from_secs(3);
+/// The time in which the last requests and rooms of editors let go of a stopped copy's directory.
+const UNLOCK_TIME: Duration = Duration::from_secs(10);
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
+const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Part {
@@ -75,10 +79,10 @@ impl Part {
                 });
             }
             Self::Witness => {
-                witness::run(&Runner::new(shared, of_witness, stop)?, space.id).await?
+                witness::run(&Runner::new(shared, of_witness, stop)?, space.id).await?;
             }
             Self::Outsider => {
-                shared.process.spaces.update(|known| drop(known.own.remove(&space.id)))
+                shared.process.spaces.update(|known| drop(known.own.remove(&space.id)));
             }
         }
         Ok(())
@@ -126,13 +130,17 @@ async fn run_copy(
 
 /// Erases the storage of `settings`. Threads and other nodes may still be letting go of it.
 async fn erase(shared: &Shared, settings: &Settings, space: &Space) -> anyhow::Result<()> {
-    let deadline = Instant::now() + RELEASE_TIME;
+    let began = Instant::now();
+    let patience = |error: &anyhow::Error| match error.downcast_ref::<DiskOpenError>() {
+        Some(DiskOpenError::Locked { .. }) => UNLOCK_TIME,
+        _ => RELEASE_TIME,
+    };
     let mut pause = FIRST_PAUSE;
     loop {
         match erasure::erase(&shared.process, settings, space).await {
-            Err(_) if Instant::now() < deadline && !shared.stop.is_requested() => {
+            Err(error) if began.elapsed() < patience(&error) && !shared.stop.is_requested() => {
                 sleep(pause).await;
-                pause *= 2;
+                pause = LONGEST_PAUSE.min(2 * pause);
             }
             erased => return erased.context("cannot erase the space's storage"),
         }
