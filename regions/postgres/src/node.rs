@@ -54,7 +54,7 @@ impl NodeDatabase {
     ) -> Result<Self, StorageError> {
         Ok(Self {
             postgres: Postgres::pooled(pools, settings, Creation::Explicit)?,
-            memory: Mutex::new(NodeMemory::new(KnownRegion::read(&*directory)?)),
+            memory: Mutex::new(NodeMemory::new(KnownRegion::read(&*directory)?, settings)),
             directory,
             wait: Mutex::default(),
             is_admitted: AtomicBool::new(false),
@@ -65,7 +65,7 @@ impl NodeDatabase {
     /// Fails with the cause if the node of `directory` could not use its database. It changes nothing, and the node may run.
     pub fn check(settings: &Settings, directory: &Path) -> Result<(), StorageError> {
         let directory = CopyOnWriteDisk::unlocked(directory);
-        let mut memory = NodeMemory::new(KnownRegion::read(&directory)?);
+        let mut memory = NodeMemory::new(KnownRegion::read(&directory)?, settings);
         let postgres = Postgres::with(settings, Creation::Explicit)?;
         let admission = match postgres.take(Lane::Read) {
             Ok(connection) => {

@@ -161,7 +161,7 @@ async fn witness(
     let name = settings.region.name;
     let listener = bind("listen.admin", &mut settings.listen.admin)?;
     let witness = Witness::start(&settings, process.tls.clone(), &process.port)
-        .map_err(|error| with_advice(error, &settings.region.data_dir))?;
+        .map_err(|error| with_advice(error, &settings))?;
     let admin = url(settings.tls.admin, settings.listen.admin);
     let server = tombolo_api::serve_witness(witness.clone(), &settings, listener)?;
     announce(&format!(

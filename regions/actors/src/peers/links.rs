@@ -54,7 +54,7 @@ pub(crate) const CALLS_MAX: usize = 64;
 pub(crate) struct Links {
     own: RegionId,
     pub(crate) tls: Tls,
-    space: Option<SpaceIdentity>,
+    pub(crate) space: Option<SpaceIdentity>,
     /// The lease, if the storage is a database. Nothing is sent while it is lapsed.
     pub(crate) lease: Option<Arc<Lease>>,
     pub(crate) pubsub: PubSub,

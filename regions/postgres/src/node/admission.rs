@@ -2,6 +2,7 @@
 //!
 //! This module compares that memory with the schema, and says whether the node works, founds the region or waits.
 
+use tombolo_settings::Settings;
 use tombolo_storage::KnownRegion;
 use tombolo_storage::database::DatabaseError;
 
@@ -13,8 +14,6 @@ use crate::schema::Survey;
 const UNKNOWN_DATABASE: &str = "SQLSTATE 3D000";
 const MISSING_RIGHT: &str = "SQLSTATE 42501";
 const KNOWS: &str = "this node knows that its region had data";
-const WAYS_OUT: &str = "restore the data with pg_restore or `tombolo restore`, or accept an empty \
-    region with `tombolo storage-init --config FILE` (for a space, add --space; see docs/operating/pg-restore.md)";
 
 /// A node's next step.
 #[derive(Debug)]
@@ -32,11 +31,22 @@ pub(super) struct NodeMemory {
     pub(super) known: Option<KnownRegion>,
     /// A restore that has failed may be dropped and begun again.
     has_seen_restore: bool,
+    ways_out: String,
 }
 
 impl NodeMemory {
-    pub(super) fn new(known: Option<KnownRegion>) -> Self {
-        Self { known, has_seen_restore: false }
+    pub(super) fn new(known: Option<KnownRegion>, settings: &Settings) -> Self {
+        let space = settings.space.map(|space| format!(" --space {}", space.name));
+        let space = space.unwrap_or_default();
+        let ways_out = if settings.is_witness() {
+            "restore it with pg_restore, or restart the nodes to begin an empty witness".to_owned()
+        } else {
+            format!(
+                "restore the data with pg_restore or `tombolo restore{space}`, or accept an empty region with \
+                 `tombolo storage-init --config FILE{space}` (see docs/operating/pg-restore.md)"
+            )
+        };
+        Self { known, has_seen_restore: false, ways_out }
     }
 
     /// Examines the schema, and changes nothing there.
@@ -44,11 +54,12 @@ impl NodeMemory {
         let schema = &connection.schema;
         let survey = schema.survey(connection)?;
         self.has_seen_restore |= matches!(survey, Survey::NoRows | Survey::Partial(_));
+        let ways_out = &self.ways_out;
         let problem = match survey {
             Survey::NoTables if self.expects_data() => "is missing or has no tables".to_owned(),
             Survey::NoTables if is_restore_running(connection)? => {
                 let cause = "pg_restore is at work in the database, and may bring the region";
-                return Ok(Admission::Wait(format!("{cause}; {WAYS_OUT}")));
+                return Ok(Admission::Wait(format!("{cause}; {ways_out}")));
             }
             Survey::NoTables => return Ok(Admission::CreateTables),
             Survey::NoRows => "has only empty tables".to_owned(),
@@ -64,8 +75,8 @@ impl NodeMemory {
             },
         };
         Ok(Admission::Wait(match self.known {
-            Some(_) => format!("{KNOWS}, but schema {schema} {problem}; {WAYS_OUT}"),
-            None => format!("schema {schema} {problem}, as during a restore; {WAYS_OUT}"),
+            Some(_) => format!("{KNOWS}, but schema {schema} {problem}; {ways_out}"),
+            None => format!("schema {schema} {problem}, as during a restore; {ways_out}"),
         }))
     }
 
@@ -79,7 +90,7 @@ impl NodeMemory {
                 if self.expects_data() && cause.contains(UNKNOWN_DATABASE) =>
             {
                 let problem = format!("{KNOWS}, but its database is gone: {cause}");
-                Ok(Admission::Wait(format!("{problem}; create it, and then {WAYS_OUT}")))
+                Ok(Admission::Wait(format!("{problem}; create it, and then {}", self.ways_out)))
             }
             error => Err(error),
         }

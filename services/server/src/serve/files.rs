@@ -1,6 +1,5 @@
 //! Without `storage.url`, a space runs on its directory.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{anyhow, bail};
@@ -8,6 +7,7 @@ use tokio::time::{sleep, timeout};
 use tombolo_actors::{Impairment, Region, StartError};
 use tombolo_api::ServedRegion;
 use tombolo_functions::QuickJs;
+use tombolo_settings::Settings;
 use tombolo_storage::{StorageError, with_causes};
 use tombolo_text::Yrs;
 
@@ -19,7 +19,7 @@ pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     let gate = runner.open_gate(None);
     let start = Region::start(shared.process.clone(), settings.clone(), Arc::new(QuickJs));
     let region = tokio::select! {
-        started = start => started.map_err(|error| with_advice(error, &settings.region.data_dir))?,
+        started = start => started.map_err(|error| with_advice(error, settings))?,
         () = runner.stop.requested() => return Ok(()),
     };
     let region = region.with_text(Arc::new(Yrs));
@@ -64,14 +64,22 @@ async fn disk_hangs(region: &Region) {
 /// Adds the data directory and any standard advice to a startup error.
 ///
 /// The advice never suggests removing the directory: other regions may lack some of its data.
-pub(super) fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
+pub(super) fn with_advice(error: StartError, settings: &Settings) -> anyhow::Error {
+    let directory = &settings.region.data_dir;
     let advice = match &error {
+        StartError::Forked { .. } if settings.space.is_some() => {
+            Some("name the space with --space")
+        }
         // These errors explain themselves.
         StartError::Storage(StorageError::Foreign { .. } | StorageError::HalfRestored)
         | StartError::Agreement(_)
         | StartError::Forked { .. } => None,
         StartError::Storage(error) if error.is_newer_release() => Some(
             "the directory is intact, but a newer release wrote it; run that release or a later one",
+        ),
+        StartError::Storage(error) if error.is_damage() && settings.space.is_some() => Some(
+            "the directory is damaged or incomplete; keep it, and repair only this space \
+             (see docs/reference/space-settings.md)",
         ),
         StartError::Storage(error) if error.is_damage() => Some(
             "the directory is damaged or incomplete; keep it, and restore the region from a backup \

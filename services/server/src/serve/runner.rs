@@ -72,13 +72,19 @@ impl<'a> Runner<'a> {
     pub(super) fn open_gate(&self, nodes: Option<&Arc<Nodes>>) -> SpaceGate {
         let settings = nodes.map_or(&self.settings, |nodes| nodes.settings());
         let gate = self.shared.servers.gate(settings, nodes.cloned());
-        if let Some(space) = settings.space
-            && let Some(report) = self.shared.process.spaces.get().own.get(&space.id)
-            && let CopyStatus::Failed(cause) = &report.status
-        {
-            gate.set_failed(cause.clone());
+        if let Some(cause) = self.earlier_failure() {
+            gate.set_failed(cause);
         }
         gate
+    }
+
+    /// Returns the cause if the attempt before this one has failed.
+    pub(super) fn earlier_failure(&self) -> Option<String> {
+        let known = self.shared.process.spaces.get();
+        match &known.own.get(&self.settings.space?.id)?.status {
+            CopyStatus::Failed(cause) => Some(cause.clone()),
+            _ => None,
+        }
     }
 
     /// Lets `region` answer at `gate`, in all protocols.

@@ -100,7 +100,7 @@ impl AgreementDriver {
             AgreementInput::DeclareLost(region) => self.node.declare_lost(region),
             AgreementInput::WithdrawLoss(region) => self.node.withdraw_loss(region),
             AgreementInput::Connections => {
-                self.node.set_witnesses(self.agreement.transport.witnesses())
+                self.node.set_witnesses(self.agreement.transport.witnesses());
             }
         }
         Ok(())

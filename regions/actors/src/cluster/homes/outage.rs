@@ -59,9 +59,11 @@ impl Homes {
         let silent: Vec<_> = status.silent.iter().map(RegionId::as_str).collect();
         (status.stream.is_none() && !silent.is_empty()).then(|| {
             let silent = silent.join(", ");
+            let space = self.replicas.links.space.map(|space| format!(" --space {}", space.name));
+            let space = space.unwrap_or_default();
             format!(
                 "it cannot confirm that it is still the home without {silent}; start {silent}, or make \
-                 sure that {silent} stays down and run `tombolo members promote`"
+                 sure that {silent} stays down and run `tombolo members promote{space}`"
             )
         })
     }

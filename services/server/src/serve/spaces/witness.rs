@@ -3,6 +3,7 @@
 //! A region has one vote. So its nodes keep the voter's record in their database, and only the holder of its lease
 //! votes. The witness's tasks end with the [thread](super::thread) of its attempt.
 
+use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -13,6 +14,7 @@ use tombolo_replication::space::{CopyStatus, SpaceId};
 
 use super::listed;
 use super::part::Part;
+use crate::serve::files::with_advice;
 use crate::serve::node;
 use crate::serve::runner::Runner;
 
@@ -25,7 +27,15 @@ pub(super) async fn run(runner: &Runner<'_>, id: SpaceId) -> anyhow::Result<()> 
     let process = &runner.shared.process;
     if runner.settings.storage.url.is_none() {
         let witness = Witness::start(&runner.settings, process.tls.clone(), &process.port);
-        return vote(runner, id, &witness.context("cannot start the witness")?).await;
+        let witness = witness.map_err(|error| with_advice(error, &runner.settings))?;
+        return vote(runner, id, &witness).await;
+    }
+    // A node that has missed an erasure would wait for the former schema, so it forgets that one. After a failure it
+    // does wait, because a restore of the database may be coming.
+    let directory = &runner.settings.region.data_dir;
+    if runner.earlier_failure().is_none() && directory.exists() {
+        fs::remove_dir_all(directory)
+            .with_context(|| format!("cannot remove {}", directory.display()))?;
     }
     let nodes = node::open(runner)?;
     let leaving = Notify::new();
