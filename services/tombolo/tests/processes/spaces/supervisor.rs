@@ -64,7 +64,9 @@ fn a_space_fails_alone_returns_by_itself_and_leaves_nothing_behind() {
     a.get("/readyz");
     a.stop();
     let log = a.log();
-    let mut lines = log.lines().filter_map(|line| line.parse::<serde_json::Value>().ok());
-    assert!(lines.any(|line| line["space"] == "kept"
-        && line["fields"]["message"] == "Raft leader or voters changed"));
+    // The second line comes from an HTTP worker, which serves all spaces.
+    for message in ["Raft leader or voters changed", "audit"] {
+        let mut lines = log.lines().filter_map(|line| line.parse::<serde_json::Value>().ok());
+        assert!(lines.any(|line| line["space"] == "kept" && line["fields"]["message"] == message));
+    }
 }

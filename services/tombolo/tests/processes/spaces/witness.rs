@@ -25,7 +25,7 @@ fn a_witness_is_added_decides_a_failover_and_is_erased_when_it_is_removed() {
     let [a, b] = create("eu", [cluster.at("a"), cluster.at("b")]);
     put_space(cluster.at("a"), "eu", &json!({"witness": "c"}));
     wait_for_voters(&b, &["a", "b", "c"]);
-    a.define_with("t", "register", &led_by("a", "async"));
+    a.define_with("t", "register", &led_by("a", "semi_sync"));
     await_write(&b, 1);
     cluster.at_mut("a").kill();
     await_write(&b, 2);
