@@ -6,6 +6,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use tokio::task::AbortHandle;
 use tombolo_causality::ReplicaId;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::{Disk, RealDisk};
@@ -27,6 +28,7 @@ use crate::peers::links::Links;
 #[derive(Clone, Debug)]
 pub struct Witness {
     agreement: Arc<AgreementHandle>,
+    raft: AbortHandle,
     address: SocketAddr,
     supervisor: Supervisor,
     tls: Tls,
@@ -77,12 +79,12 @@ impl Witness {
         let (agreement, driver) = AgreementHandle::new(settings, voter, &links, &disk)?;
         let (address, socket) = Socket::listen(port, settings)?;
         let supervisor = Supervisor::default();
-        spawn(supervisor.essential("Raft task", driver.run(None)));
+        let raft = spawn(supervisor.essential("Raft task", driver.run(None))).abort_handle();
         if let Some(lease) = lease {
             spawn(supervisor.essential("lease", node::ended(lease)));
         }
         let admission = PeerAdmission::new(settings, links, None);
-        let witness = Self { agreement, address, supervisor, tls };
+        let witness = Self { agreement, raft, address, supervisor, tls };
         let listener = admission.listen(socket, witness.clone());
         spawn(witness.supervisor.essential("replication listener", listener));
         Ok(witness)
@@ -101,6 +103,11 @@ impl Witness {
     /// Returns the agreement's status as this witness knows it.
     pub fn agreement(&self) -> AgreementReport {
         AgreementReport::new(&self.agreement)
+    }
+
+    /// Ends the witness's writes, so that its lease can be released.
+    pub fn stop_voting(&self) {
+        self.raft.abort();
     }
 
     /// Waits until the witness fails. Returns the name of the part that did.

@@ -131,18 +131,22 @@ async fn run_copy(
 /// Erases the storage of `settings`. Threads and other nodes may still be letting go of it.
 async fn erase(shared: &Shared, settings: &Settings, space: &Space) -> anyhow::Result<()> {
     let began = Instant::now();
-    let patience = |error: &anyhow::Error| match error.downcast_ref::<DiskOpenError>() {
-        Some(DiskOpenError::Locked { .. }) => UNLOCK_TIME,
-        _ => RELEASE_TIME,
-    };
     let mut pause = FIRST_PAUSE;
-    loop {
-        match erasure::erase(&shared.process, settings, space).await {
-            Err(error) if began.elapsed() < patience(&error) && !shared.stop.is_requested() => {
-                sleep(pause).await;
-                pause = LONGEST_PAUSE.min(2 * pause);
+    while let Err(error) = erasure::erase(&shared.process, settings, space).await {
+        let (patience, context) = match error.downcast_ref::<DiskOpenError>() {
+            Some(DiskOpenError::Locked { .. }) => {
+                (UNLOCK_TIME, "cannot erase the space while a slow client or a command reads it")
             }
-            erased => return erased.context("cannot erase the space's storage"),
+            _ if settings.is_witness() => {
+                (witness::RETIREMENT_TIME + RELEASE_TIME, "cannot erase the witness's storage")
+            }
+            _ => (RELEASE_TIME, "cannot erase the space's storage"),
+        };
+        if began.elapsed() >= patience || shared.stop.is_requested() {
+            return Err(error.context(context));
         }
+        sleep(pause).await;
+        pause = LONGEST_PAUSE.min(2 * pause);
     }
+    Ok(())
 }

@@ -19,7 +19,7 @@ use crate::serve::node;
 use crate::serve::runner::Runner;
 
 /// The longest time for which a replaced witness goes on voting.
-const RETIREMENT_TIME: Duration = Duration::from_secs(5);
+pub(super) const RETIREMENT_TIME: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) async fn run(runner: &Runner<'_>, id: SpaceId) -> anyhow::Result<()> {
@@ -56,6 +56,7 @@ async fn run_leased(runner: &Runner<'_>, id: SpaceId, nodes: &Nodes) -> anyhow::
     let witness = witness.context("cannot start the witness")?;
     nodes.set_serves_reads(true);
     vote(runner, id, &witness).await?;
+    witness.stop_voting();
     host::blocking(move || lease.release()).await?.context("cannot release the witness's lease")
 }
 
