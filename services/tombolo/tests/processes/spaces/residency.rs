@@ -50,7 +50,6 @@ fn start(folder: &Path, traffic: &Capture, traces: &Capture) -> [LocalRegion; 4]
         settings.backup.directory = backups.to_str().unwrap().parse().unwrap();
         settings.space_mut("eu".parse().unwrap()).redis = Some(free_address());
         settings.http.workers = 1;
-        settings.journal.segment_bytes = 4 << 20;
         let mut region = LocalRegion::new(&settings);
         region.spawn_with(&[("OTEL_TRACES_SAMPLER", "always_on")]);
         regions.push(region);
