@@ -8,6 +8,14 @@ use tombolo_console::AlarmSummary;
 
 use super::log::{ClusterEvent, EventKind, EventSeverity};
 
+/// Alarms whose ids begin like this have their cause in a process or its machine.
+const PROCESS_IDS: [&str; 5] = ["certificate-", "clock-", "descriptors-", "jwks-", "unprotected-"];
+
+/// Returns true if all spaces of a process have this alarm, so that one of them records it.
+pub(crate) fn is_of_process(alarm: &AlarmSummary) -> bool {
+    PROCESS_IDS.iter().any(|start| alarm.id.starts_with(start))
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct AlarmRecorder {
     /// The ids in the previous list, and whether each was critical.

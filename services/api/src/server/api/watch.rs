@@ -16,7 +16,7 @@ use tombolo_actors::{ForwardReply, ForwardRequest, LinkState};
 use tombolo_console::{AdminCall, AdminReply, Backend, Console};
 
 use super::Api;
-use crate::admin::events::alarms::AlarmRecorder;
+use crate::admin::events::alarms::{AlarmRecorder, is_of_process};
 use crate::request::Source;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -65,7 +65,11 @@ impl Api {
                 Handle::current().block_on(LocalSet::new().run_until(alarms))
             });
             match alarms.await.unwrap_or_else(|error| Err(error.to_string())) {
-                Ok(alarms) => {
+                Ok(mut alarms) => {
+                    let space = self.cx().region.settings().space;
+                    if self.0.gates.upgrade().is_some_and(|gates| !gates.is_first_holder(space)) {
+                        alarms.retain(|alarm| !is_of_process(alarm));
+                    }
                     self.0.events.record(self.cx().region.now_ms(), recorder.update(alarms));
                 }
                 Err(error) => tracing::debug!(error, "cannot read the alarms; retrying"),
