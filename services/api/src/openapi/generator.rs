@@ -30,7 +30,9 @@ sends its latest token to any region sees nothing older than its earlier reads a
 query parameter gets 400 `unknown_parameter`. A parameter of another call is ignored, unless it selects \
 an item or a range and the call changes a table. A definition that needs a feature of a later version \
 gets 422 `not_supported_yet`. If the region has `security.tokens`, send `Authorization: Bearer TOKEN`. A \
-port that needs TLS answers plain text with 400 `tls_required`.";
+port that needs TLS answers plain text with 400 `tls_required`. The prefix `/spaces/NAME` before any path \
+selects a space. An unknown space gets 404 `no_such_space`, and begins no session. If a space refuses \
+outsiders, they answer 421 `outside_space` with its `members` and their `urls`.";
 
 /// The name of the security scheme.
 const BEARER: &str = "bearer";

@@ -191,6 +191,9 @@ pub(super) fn implied(route: Route, verb: Verb, listener: ListenerKind) -> Vec<C
     if route.has(Property::NeedsData) {
         codes.extend([Code::CatchingUp, Code::Overloaded, Code::StorageUnavailable]);
     }
+    if route != Route::Live {
+        codes.push(Code::SpaceUnavailable);
+    }
     // Any node may have to relay the call.
     if !matches!(route, Route::Live | Route::Ready) {
         codes.extend([Code::Starting, Code::StorageUnavailable]);

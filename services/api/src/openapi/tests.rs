@@ -40,12 +40,15 @@ fn exactly_the_served_routes_and_methods_are_documented() {
 fn every_code_is_documented() {
     let document = serde_json::to_value(document(ListenerKind::Admin)).unwrap();
     let calls = document["paths"].to_string();
+    let introduction = document["info"]["description"].to_string();
     for &code in Code::ALL {
-        // The introduction describes the first three, and no call is meant to get the fallback code.
-        let has_no_call = matches!(
+        let is_general = matches!(
             code,
-            Code::NoSuchRoute | Code::MethodNotAllowed | Code::PathTooLong | Code::Refused
+            Code::NoSuchRoute | Code::MethodNotAllowed | Code::PathTooLong | Code::OutsideSpace
         );
+        assert!(!is_general || introduction.contains(code.name()), "{code:?}");
+        // No call is meant to get the fallback code.
+        let has_no_call = is_general || code == Code::Refused;
         let is_listed = calls.contains(&format!("`{}`: {}", code.name(), code.title()));
         assert_eq!(is_listed, !has_no_call, "list {code:?} among the problems of its calls");
     }

@@ -53,4 +53,27 @@ mod tests {
             assert_eq!(found, expected, "{sent}");
         }
     }
+
+    #[test]
+    fn any_accepted_target_is_its_prefix_and_its_rest() {
+        const PIECES: [&str; 11] =
+            ["", "/", "eu", "default", "/spaces/", "..", "?", "%2F", "%", ";", "\\"];
+        let mut targets = vec![SPACES.to_owned()];
+        for _ in 0..4 {
+            targets = targets
+                .iter()
+                .flat_map(|start| PIECES.map(|piece| format!("{start}{piece}")))
+                .collect();
+        }
+        let mut accepted = 0;
+        for sent in targets {
+            let Ok((name, rest)) = split(&sent.parse().unwrap()) else { continue };
+            let after = sent.strip_prefix(&format!("{SPACES}{name}")).unwrap();
+            let slash = if after.is_empty() || after.starts_with('?') { "/" } else { "" };
+            assert_eq!(rest.to_string(), format!("{slash}{after}"), "{sent}");
+            assert!(split(&rest).is_err(), "{sent}");
+            accepted += 1;
+        }
+        assert!(accepted > 500, "{accepted}");
+    }
 }

@@ -15,19 +15,17 @@ use actix_web::dev::Payload;
 use tokio::net::TcpStream;
 use tombolo_actors::{KnownSpaces, SubmitError, in_space};
 use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceId, SpaceName};
+use tombolo_settings::SpaceIdentity;
 
 use super::{Gates, prefix};
 use crate::http::route::{ListenerKind, Property, Route};
 use crate::problem::Problem;
 use crate::request::query::Query;
-use crate::request::sessions::{self, SESSION};
+use crate::request::sessions::{self, SESSION, SessionCodec};
 use crate::server::api::RequestHead;
 use crate::server::gate::Gate;
 use crate::server::node::relay::RELAY;
 use crate::server::redis;
-
-/// The paths that belong to the cluster, and so to `default`, below any prefix.
-const CLUSTER_PATHS: [&str; 2] = ["/v1/spaces", "/v1/tokens"];
 
 /// The part that answers for a space.
 enum Destination<'a> {
@@ -42,11 +40,12 @@ impl Gates {
         sent: RequestHead<'_>,
         payload: &mut Payload,
     ) -> HttpResponse {
-        let (mut name, uri) = match prefix::split(sent.uri) {
+        let (named, uri) = match prefix::split(sent.uri) {
             Ok(split) => split,
             Err(problem) => return self.refuse(sent, payload, &problem, None),
         };
-        let is_borrowed = !name.is_default() && is_of_cluster(uri.path());
+        let is_borrowed = !named.is_default() && is_of_cluster(uri.path());
+        let name = if is_borrowed { SpaceName::default() } else { named };
         let mut head = RequestHead { uri: &uri, ..sent };
         let is_console = |route: Route| route.has(Property::Console);
         if !name.is_default()
@@ -57,7 +56,6 @@ impl Gates {
         }
         let mut headers;
         if is_borrowed {
-            name = SpaceName::default();
             // The client's session belongs to the space of its prefix.
             headers = sent.headers.clone();
             headers.remove(&SESSION);
@@ -70,7 +68,7 @@ impl Gates {
         let mut reply = self.answer_for(name, head, payload).await;
         if is_borrowed {
             reply.headers_mut().remove(&SESSION);
-            sessions::echo(None, sent.headers, Query(""), &mut reply);
+            self.echo_session(named, sent, &mut reply);
         }
         reply
     }
@@ -101,7 +99,22 @@ impl Gates {
             }
             Err(problem) => (Err(problem), None),
         };
-        answered.unwrap_or_else(|problem| self.refuse(head, payload, &problem, gate.as_deref()))
+        answered.unwrap_or_else(|problem| {
+            let mut reply = self.refuse(head, payload, &problem, gate.as_deref());
+            self.echo_session(name, head, &mut reply);
+            reply
+        })
+    }
+
+    /// Returns the client's session token, or begins a session of the space. That needs only the space's id.
+    fn echo_session(&self, name: SpaceName, head: RequestHead<'_>, reply: &mut HttpResponse) {
+        let known = self.process.spaces.get();
+        let codec = known.list.as_ref().and_then(|list| list.named(name)).map(|space| {
+            let identity = SpaceIdentity { name, id: space.id };
+            SessionCodec::new(&self.tunnels.settings.for_stored_space(identity).cluster)
+        });
+        let query = Query(head.uri.query().unwrap_or_default());
+        sessions::echo(codec.as_ref(), head.headers, query, reply);
     }
 
     /// Serves one connection to the Redis listener of a space.
@@ -171,8 +184,10 @@ impl Gates {
     }
 }
 
+/// Returns true for the paths that belong to the cluster, and so to `default`, below any prefix.
 pub(in crate::server) fn is_of_cluster(path: &str) -> bool {
-    CLUSTER_PATHS.iter().any(|start| path.starts_with(start))
+    let route = Route::parse(path, ListenerKind::Admin);
+    matches!(route, Some(Route::Spaces | Route::Space | Route::Tokens | Route::Token))
 }
 
 /// Returns true for the calls with which an operator watches and steers this region's copy.
