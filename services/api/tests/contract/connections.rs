@@ -25,8 +25,7 @@ async fn call_default(
     headers: &str,
     body: &str,
 ) -> Reply {
-    let prefix = if space::name() == "default" { "" } else { "/spaces/default" };
-    call(listener, method, &format!("{prefix}{path}"), headers, body).await
+    call(listener, method, &space::in_default(path), headers, body).await
 }
 
 async fn round_trip(stream: &mut TcpStream) {

@@ -65,6 +65,7 @@ async fn every_call_has_a_curl_example_that_works() {
     let backups = backups.path().to_str().unwrap();
     let alone = Running::start_with(|it| it.backup.directory = backups.parse().unwrap()).await;
     let with_peer = Running::start_partitioned(|_| {}).await;
+    space::invite(alone.region(), "sa-east");
     alone.define("max", r#"{"type":"register","resolver":"max"}"#).await;
     let document = call(alone.admin, "GET", "/openapi.json", "", "").await.json();
     for (id, example) in examples(&document) {

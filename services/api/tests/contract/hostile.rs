@@ -7,7 +7,11 @@ use crate::support::{Running, exchange, exchange_all, refused};
 async fn invalid_http_gets_a_status_and_no_body() {
     let running = Running::with_tables().await;
     // This head fills the server's buffer without ending.
-    let endless = |begin: &str| format!("{begin}{}", "x".repeat((128 << 10) - begin.len()));
+    let endless = |begin: &str| {
+        let mut head = space::addressed(begin);
+        head.resize(128 << 10, b'x');
+        head
+    };
     let huge_header = endless("GET /livez HTTP/1.1\r\nHost: a\r\nX: ");
     let huge_path = endless("GET /");
     let many_headers = format!("GET /livez HTTP/1.1\r\nHost: a\r\n{}\r\n", "X: y\r\n".repeat(500));
@@ -22,8 +26,7 @@ async fn invalid_http_gets_a_status_and_no_body() {
         b"PUT /livez HTTP/1.1\r\nHost: a\r\nContent-Length: 99999999999999999999\r\n\r\n",
         b"PUT /livez HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n1",
         b"PUT /livez HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n1",
-        huge_header.as_bytes(),
-        huge_path.as_bytes(),
+        &huge_header, &huge_path,
         many_headers.as_bytes(),
     ] {
         let reply = exchange(running.api, request).await;
@@ -48,6 +51,7 @@ async fn malformed_chunks_are_a_body_that_did_not_arrive() {
 #[actix_rt::test]
 async fn odd_requests_get_problems() {
     let running = Running::with_tables().await;
+    let bad_key = space::below("/v1/tables/reg/items/%ff");
     for (request, status, code) in [
         ("OPTIONS * HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", 404, "no_such_route"),
         ("CONNECT a:1 HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", 404, "no_such_route"),
@@ -57,7 +61,7 @@ async fn odd_requests_get_problems() {
             "method_not_allowed",
         ),
         (
-            "GET http://a/v1/tables/reg/items/%ff HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n",
+            &format!("GET http://a{bad_key} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"),
             400,
             "bad_key",
         ),

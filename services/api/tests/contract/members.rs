@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::openapi::check;
+use crate::space;
 use crate::support::{Running, call, refused, reserved_address};
 
 const MEMBERS: &str = "/v1/members";
@@ -30,6 +31,7 @@ async fn membership_changes_match_the_document() {
     assert_eq!((&first["epoch"], &first["orderer"]), (&json!(0), &json!("us-east")));
     assert_eq!(first["members"].as_array().unwrap().len(), 2);
 
+    space::invite(running.region(), "ap-south");
     // The existing members must confirm a new one.
     let address = reserved_address().to_string();
     let south = &*json!({"region": "ap-south", "replication": address}).to_string();

@@ -39,8 +39,9 @@ pub(crate) fn name() -> &'static str {
 
 /// Returns the region that receives a call. The outsider shares the member's `default`.
 pub(crate) fn receiver(path: &str) -> &'static str {
-    let is_default =
-        ["/v1/tokens", "/v1/spaces", "/spaces/default"].iter().any(|it| path.contains(it));
+    let of_default =
+        ["/v1/tokens", "/v1/spaces", "/spaces/default", "/console/login", "/console/logout"];
+    let is_default = of_default.iter().any(|part| path.contains(part));
     if place() == Place::Outsider && !is_default { OUTSIDER } else { "us-east" }
 }
 
@@ -52,7 +53,12 @@ pub(crate) fn below(path: &str) -> String {
     format!("/spaces/{NAME}{path}")
 }
 
-/// Does the same in the first line of a request.
+/// Returns the path that reaches `default`.
+pub(crate) fn in_default(path: &str) -> String {
+    if place() == Place::Default { path.to_owned() } else { format!("/spaces/default{path}") }
+}
+
+/// Puts the prefix into the first line of a request.
 pub(crate) fn addressed(request: impl AsRef<[u8]>) -> Vec<u8> {
     let request = request.as_ref();
     let start = request.iter().position(|byte| *byte == b' ').map_or(0, |blank| blank + 1);
@@ -197,5 +203,16 @@ fn list(process: &Process, region: &Region) {
         }
         known.addresses.insert(region.name(), region.replication_address().into());
         known.list = Some(Arc::new(Spaces { version: 1, all: vec![space] }));
+    });
+}
+
+/// Lists `name` as joining, because a space admits only listed members.
+pub(crate) fn invite(region: &Region, name: &str) {
+    if place() == Place::Default {
+        return;
+    }
+    let copy = SpaceCopy { region: name.parse().unwrap(), state: CopyState::Joining, since: 1 };
+    region.process().spaces.update(|known| {
+        Arc::make_mut(known.list.as_mut().unwrap()).all[0].copies.push(copy);
     });
 }

@@ -252,14 +252,7 @@ pub(crate) async fn call(
     let is_own = path.contains("/livez");
     let server = if is_own { receiver } else { "us-east" };
     assert_eq!(reply.header("tombolo-served-by"), Some(server), "{reply:?}");
-    // Only a region of the space can begin its session.
-    let is_of_cluster = path.contains("/v1/tokens") || path.contains("/v1/spaces");
-    let may_lack =
-        space::place() != space::Place::Default && (is_of_cluster || server != "us-east");
-    assert!(
-        reply.header("tombolo-session").map_or(may_lack, |token| !token.is_empty()),
-        "{reply:?}"
-    );
+    assert!(reply.header("tombolo-session").is_some_and(|token| !token.is_empty()), "{reply:?}");
     if path == "/metrics" {
         reply.body = space::unlabelled(reply.text()).into();
     }

@@ -3,6 +3,7 @@
 mod backups;
 mod changes;
 mod list;
+mod listeners;
 mod memory;
 mod operators;
 mod outsiders;

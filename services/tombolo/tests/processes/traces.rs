@@ -13,13 +13,13 @@ use prost::Message as _;
 
 use crate::strategies::isolate;
 use crate::support::{
-    Distance, LocalCluster, LocalRegion, NAMES, WAIT_TIMEOUT, eventually, item, led_by,
+    Distance, LocalCluster, NAMES, RegionClient, WAIT_TIMEOUT, eventually, item, led_by,
     read_message, until,
 };
 
 const TRACE: u128 = 0x0af7_6519_16cd_43dd_8448_eb21_1c80_319c;
 const CLIENT_SPAN: u64 = 0xb7ad_6b71_6920_3331;
-const PUT: &str = "PUT /v1/tables/{table}/items/{key}";
+pub(crate) const PUT: &str = "PUT /v1/tables/{table}/items/{key}";
 
 /// A span, with the HTTP head and the resource of its message.
 #[derive(Clone, Debug)]
@@ -29,14 +29,14 @@ struct ReceivedSpan {
     span: Span,
 }
 
-struct MockCollector {
-    url: String,
+pub(crate) struct MockCollector {
+    pub(crate) url: String,
     incoming: Receiver<Vec<ReceivedSpan>>,
     received: Vec<ReceivedSpan>,
 }
 
 impl MockCollector {
-    fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let (sender, incoming) = channel();
@@ -48,7 +48,12 @@ impl MockCollector {
     }
 
     /// Waits for the only span of `region` with this name that `is_wanted`.
-    fn find(&mut self, region: &str, name: &str, is_wanted: impl Fn(&Span) -> bool) -> Span {
+    pub(crate) fn find(
+        &mut self,
+        region: &str,
+        name: &str,
+        is_wanted: impl Fn(&Span) -> bool,
+    ) -> Span {
         until(WAIT_TIMEOUT, &format!("{region} sends one {name}"), || {
             self.received.extend(self.incoming.try_iter().flatten());
             let found = self.received.iter().filter(|ReceivedSpan { resource, span, .. }| {
@@ -97,7 +102,7 @@ fn receive(mut stream: &TcpStream) -> Option<Vec<ReceivedSpan>> {
     )
 }
 
-fn text(attributes: &[KeyValue], key: &str) -> String {
+pub(crate) fn text(attributes: &[KeyValue], key: &str) -> String {
     let attribute = attributes.iter().find(|attribute| attribute.key == key);
     match attribute.and_then(|attribute| attribute.value.clone()?.value) {
         Some(Value::StringValue(text)) => text,
@@ -109,7 +114,7 @@ fn is_below(span: &Span, parent: &[u8]) -> bool {
     span.trace_id == TRACE.to_be_bytes() && span.parent_span_id == parent
 }
 
-fn put_traced(region: &LocalRegion) {
+pub(crate) fn put_traced(region: &RegionClient) {
     let parent = format!("00-{TRACE:032x}-{CLIENT_SPAN:016x}-01");
     let headers = [("traceparent", &*parent), ("tracestate", "a=1"), ("tracestate", "b=2")];
     let reply = region.client().send("PUT", &item("t", "k"), &headers, b"1");

@@ -102,7 +102,9 @@ async fn only_an_administrator_explains_a_token_by_name_and_the_call_is_not_made
         listed["tokens"].as_array().unwrap().iter().find(|token| token["id"] == id).unwrap();
     assert_eq!(token["grants"], grants);
     assert_eq!(token["scopes"], json!(["read"]));
-    assert!(secured.root.get("/spaces/default/v1/audit").await.text().contains("write:reg:k"));
+    // Every region reads this log, so it names the tables and keys of no other space.
+    let audit = secured.root.get(&space::in_default("/v1/audit")).await;
+    assert_eq!(audit.text().contains("write:reg:k"), space::place() == space::Place::Default);
 
     let path = "/v1/tables/reg/items/k";
     let question = json!({"name": "app", "call": {"method": "PUT", "path": path, "body": "1"}});
@@ -120,6 +122,20 @@ async fn only_an_administrator_explains_a_token_by_name_and_the_call_is_not_made
         (&secured.root, "nobody", refused(404, "no_such_token")),
     ] {
         assert_eq!(explain(caller, json!({"name": name})).await.refusal(), refusal);
+    }
+    secured.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_prefix_selects_the_space_of_the_verdict() {
+    let secured = Secured::start().await;
+    let reader = secured.holder(json!({"scopes": ["read"], "spaces": [space::name()]})).await;
+    for (name, allowed) in [(space::name(), true), ("other", false)] {
+        let path = format!("/spaces/{name}/v1/tables/reg/items/k");
+        let answer =
+            explain(&reader, json!({"call": {"method": "GET", "path": path}})).await.json();
+        assert_eq!(answer["call"]["allowed"], allowed, "{answer}");
+        assert_eq!(answer["call"]["path"], path);
     }
     secured.stop().await;
 }

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::{Caller, Secured, column};
+use crate::space;
 use crate::support::{Reply, exchange, refused};
 
 /// Returns a browser that shows a page of the console.
@@ -38,7 +39,7 @@ async fn a_session_opens_only_pages_and_ends_with_logout_or_revocation() {
     secured.root.send("DELETE", &format!("/v1/tokens/{id}"), "").await;
     assert_eq!(second.get("/console/audit").await.status, 401);
 
-    let audit = secured.root.get("/v1/audit").await.json();
+    let audit = secured.root.get(&space::in_default("/v1/audit")).await.json();
     let entries =
         column(&audit["entries"], "who").into_iter().zip(column(&audit["entries"], "action"));
     let own: Vec<_> =
@@ -73,7 +74,7 @@ async fn failed_logins_are_slowed_while_tokens_are_served() {
         reply = log_in(&secured, "guess").await;
     }
     assert_eq!((reply.status, reply.header("retry-after").is_some()), (429, true));
-    let audit = secured.root.get("/v1/audit").await;
+    let audit = secured.root.get(&space::in_default("/v1/audit")).await;
     assert!(column(&audit.json()["entries"], "outcome").contains(&"unauthenticated"));
     assert!(!audit.text().contains("guess"));
     secured.stop().await;

@@ -1,0 +1,116 @@
+//! The spaces of one process share its HTTP listeners, its metrics and its traces, but no data.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use super::create;
+use crate::support::{
+    LocalCluster, RegionClient, RespClient, eventually, free_address, item, listen_for_redis,
+};
+use crate::traces::{MockCollector, PUT, put_traced, text};
+
+#[test]
+fn one_process_keeps_its_spaces_apart() {
+    let mut collector = MockCollector::start();
+    let redis = free_address();
+    let cluster = LocalCluster::start_alone(&|settings| {
+        listen_for_redis(settings);
+        settings.space_mut("eu".parse().unwrap()).redis = Some(redis);
+        settings.telemetry.otlp_endpoint = collector.url.parse().unwrap();
+    });
+    let a = cluster.at("a");
+    let connect = || RespClient::connect(redis).unwrap();
+    let absent = connect().ask("SET k early");
+    assert!(absent.contains("ERR") && absent.contains("eu"), "{absent}");
+
+    let [eu] = create("eu", [a]);
+    let mut plain = RespClient::to(a);
+    let mut inside = connect();
+    assert_eq!(plain.ask("EXISTS k; SET k plain"), "0; OK");
+    assert_eq!(inside.ask("EXISTS k; SET k inside; GET k"), "0; OK; inside");
+    assert_eq!(
+        inside.ask("SENTINEL GET-MASTER-ADDR-BY-NAME any"),
+        format!("[{} {}]", redis.ip(), redis.port())
+    );
+
+    for region in [&**a, &eu] {
+        region.define("t", "register");
+        put_traced(region);
+    }
+    let [_, span] = [false, true].map(|is_in_space| {
+        collector.find("a", PUT, |span| {
+            span.attributes.iter().any(|attribute| attribute.key == "tombolo.space") == is_in_space
+        })
+    });
+    assert_eq!(text(&span.attributes, "tombolo.space"), "eu");
+    check_odd_paths(a);
+    eu.put("t", "k", 3);
+    check_metrics(a);
+
+    // The cluster's calls leave the client in a session of its space.
+    let listed = eu.call_admin("GET", "/v1/spaces");
+    let session = listed.header("tombolo-session").unwrap();
+    assert_eq!(eu.get(&format!("{}?session={session}", item("t", "k")))["value"], 3);
+
+    assert!(a.call_admin("DELETE", "/v1/spaces/eu").status < 300);
+    eventually("the space's series end", || {
+        !a.call_admin("GET", "/metrics").text().contains("space=\"eu\"")
+    });
+    inside.expect_end();
+    assert_eq!(connect().ask("GET k"), absent);
+    create("eu", [a]);
+    assert_eq!(connect().ask("EXISTS k"), "0");
+    assert_eq!(plain.ask("GET k"), "plain");
+}
+
+/// No prefix that is almost right may reach the table of `default`.
+fn check_odd_paths(region: &RegionClient) {
+    for (prefix, code) in [
+        ("/spaces", "no_such_space"),
+        ("/spaces/", "no_such_space"),
+        ("/spaces/..", "no_such_space"),
+        ("/spaces/EU", "no_such_space"),
+        ("/spaces/%64efault", "no_such_space"),
+        ("/spaces/eu%2F..", "no_such_space"),
+        ("/spaces/eu;a", "no_such_space"),
+        ("/spaces/us", "no_such_space"),
+        ("/spaces/eu/", "no_such_route"),
+        ("/spaces/eu/../..", "no_such_route"),
+        ("/spaces/eu/../default", "no_such_route"),
+        ("/spaces/eu/spaces/default", "no_such_route"),
+        ("/spaces/eu/v1/tokens/../..", "no_such_route"),
+        ("//spaces/eu", "no_such_route"),
+        ("/Spaces/eu", "no_such_route"),
+    ] {
+        let path = format!("{prefix}{}", item("t", "k"));
+        for send in [RegionClient::call, RegionClient::send_admin] {
+            assert_eq!(
+                send(region, "PUT", &path, Some(&json!(2))).expect(404)["code"],
+                code,
+                "{path}"
+            );
+        }
+    }
+    for space in ["default", "eu"] {
+        assert_eq!(region.in_space(space).value("t", "k"), 1);
+    }
+}
+
+fn check_metrics(region: &RegionClient) {
+    let page = region.call_admin("GET", "/metrics").text();
+    let mut seen = BTreeSet::new();
+    for line in page.lines() {
+        assert!(seen.insert(line.rsplit_once(' ').unwrap().0), "twice: {line}");
+    }
+    let puts = r#"route="/v1/tables/{table}/items/{key}",method="PUT",status="2xx""#;
+    for line in [
+        r#"tombolo_space_up{space="eu"} 1"#,
+        r#"tombolo_space_copies{space="eu",state="member"} 1"#,
+        &format!("tombolo_http_requests_total{{{puts}}} 1"),
+        &format!("tombolo_http_requests_total{{space=\"eu\",{puts}}} 2"),
+    ] {
+        assert!(page.lines().any(|found| found == line), "{line} in {page}");
+    }
+    assert_eq!(page.matches("\ntombolo_build_info").count(), 1);
+}
