@@ -10,6 +10,7 @@ use tombolo_replication::leader::ItemCommand;
 use tombolo_replication::{ItemKey, Key};
 
 use crate::openapi::check;
+use crate::space;
 use crate::support::{Running, call, refused};
 
 /// Asks until the report is `ready`, and checks it against the `OpenAPI` document.
@@ -63,7 +64,7 @@ async fn a_region_reports_its_console_and_its_resources() {
     })
     .await;
     let region = report(&running, "/v1/region", |_| true).await;
-    assert_eq!(region["console_url"], "https://ops.example/console");
+    assert_eq!(region["console_url"], format!("https://ops.example{}", space::below("/console")));
     assert_eq!(region["last_backup_at"], Value::Null);
     let bytes = |name: &str| region["resources"][name].as_u64().unwrap();
     assert!((1..=bytes("disk_total_bytes")).contains(&bytes("disk_free_bytes")), "{region}");
@@ -133,17 +134,17 @@ async fn series_cover_routes_and_links_and_an_outage_keeps_its_start() {
     let running = Running::start_partitioned(|_| {}).await;
     let since = async || report(&running, "/v1/links", |_| true).await["links"][0]["since"].take();
     let down_since = since().await;
-    running.get("/livez").await;
-    let livez_series = |series: &Value| {
+    running.get("/readyz").await;
+    let readyz_series = |series: &Value| {
         series["routes"]
             .as_array()
             .unwrap()
             .iter()
-            .find(|entry| entry["route"] == "/livez")
+            .find(|entry| entry["route"] == "/readyz")
             .cloned()
     };
-    let series = report(&running, "/v1/series", |series| livez_series(series).is_some()).await;
-    let route = livez_series(&series).unwrap();
+    let series = report(&running, "/v1/series", |series| readyz_series(series).is_some()).await;
+    let route = readyz_series(&series).unwrap();
     let link = &series["links"][0];
     let requests = route["requests"].as_array().unwrap();
     assert_eq!(requests.len(), series["times"].as_array().unwrap().len());

@@ -65,7 +65,10 @@ async fn assert_revoked(stream: &mut TcpStream) {
 async fn a_body_that_is_still_arriving_is_refused_and_not_applied() {
     let secured = Secured::start_patient(|_| {}).await;
     let (id, bearer) = secured.administrator().await;
-    let start = format!("Authorization: {bearer}\r\nContent-Length: 2\r\n\r\n1");
+    // An outsider sends a small body on only when it is whole.
+    let sent = if space::place() == space::Place::Outsider { 9_000 } else { 1 };
+    let start =
+        format!("Authorization: {bearer}\r\nContent-Length: {}\r\n\r\n{:>sent$}", sent + 1, 1);
     let mut uploads = Vec::new();
     for (address, line) in [
         (secured.running.api, "PUT /v1/tables/reg/items/k"),

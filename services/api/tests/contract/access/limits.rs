@@ -66,7 +66,12 @@ async fn a_token_gets_another_connection_when_one_closes() {
     let secured = Secured::start().await;
     let holder = secured.holder(json!({"scopes": ["read"], "connections_max": 1})).await;
     let mut held = TcpStream::connect(holder.address).await.unwrap();
-    let request = format!("GET /v1/tables HTTP/1.1\r\nHost: localhost\r\n{}\r\n", holder.headers);
+    let start = match space::place() {
+        // An idle connection to an outsider takes nothing from the member.
+        space::Place::Outsider => "GET /v1/changes HTTP/1.1\r\nAccept: text/event-stream",
+        _ => "GET /v1/tables HTTP/1.1",
+    };
+    let request = format!("{start}\r\nHost: localhost\r\n{}\r\n", holder.headers);
     held.write_all(&space::addressed(request)).await.unwrap();
     let mut status = [0; 12];
     held.read_exact(&mut status).await.unwrap();
