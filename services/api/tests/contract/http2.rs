@@ -132,7 +132,8 @@ async fn a_request_that_is_reset_within_its_body_writes_nothing() {
 
 #[actix_rt::test]
 async fn a_stop_lets_a_running_request_finish() {
-    let (running, authority) = start(|_| {}).await;
+    let (mut running, authority) = start(|_| {}).await;
+    running.front.stop_receiver_first();
     let (mut client, _) = connect(running.api, &authority).await;
     let (_idle, closed) = connect(running.api, &authority).await;
     let (response, mut stream) =

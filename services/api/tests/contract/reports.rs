@@ -134,17 +134,17 @@ async fn series_cover_routes_and_links_and_an_outage_keeps_its_start() {
     let running = Running::start_partitioned(|_| {}).await;
     let since = async || report(&running, "/v1/links", |_| true).await["links"][0]["since"].take();
     let down_since = since().await;
-    running.get("/readyz").await;
-    let readyz_series = |series: &Value| {
+    running.get("/livez").await;
+    let livez_series = |series: &Value| {
         series["routes"]
             .as_array()
             .unwrap()
             .iter()
-            .find(|entry| entry["route"] == "/readyz")
+            .find(|entry| entry["route"] == "/livez")
             .cloned()
     };
-    let series = report(&running, "/v1/series", |series| readyz_series(series).is_some()).await;
-    let route = readyz_series(&series).unwrap();
+    let series = report(&running, "/v1/series", |series| livez_series(series).is_some()).await;
+    let route = livez_series(&series).unwrap();
     let link = &series["links"][0];
     let requests = route["requests"].as_array().unwrap();
     assert_eq!(requests.len(), series["times"].as_array().unwrap().len());

@@ -144,6 +144,11 @@ impl Front {
         front
     }
 
+    /// Lets an outsider stop before its member.
+    pub(crate) fn stop_receiver_first(&mut self) {
+        self.servers.reverse();
+    }
+
     pub(crate) async fn stop(mut self) {
         self.statistics.abort_all();
         for servers in &self.servers {

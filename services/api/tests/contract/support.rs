@@ -249,9 +249,7 @@ pub(crate) async fn call(
     let mut reply = exchange(address, request.as_bytes()).await;
     let receiver = space::receiver(path);
     assert_eq!(reply.header("tombolo-region"), Some(receiver), "{reply:?}");
-    let is_own = path.contains("/livez");
-    let server = if is_own { receiver } else { "us-east" };
-    assert_eq!(reply.header("tombolo-served-by"), Some(server), "{reply:?}");
+    assert_eq!(reply.header("tombolo-served-by"), Some("us-east"), "{reply:?}");
     assert!(reply.header("tombolo-session").is_some_and(|token| !token.is_empty()), "{reply:?}");
     if path == "/metrics" {
         reply.body = space::unlabelled(reply.text()).into();

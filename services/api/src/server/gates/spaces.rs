@@ -88,10 +88,8 @@ impl Gates {
                 let answered = in_space(logged(name), pin!(gate.answer(head, payload))).await;
                 (answered, Some(gate))
             }
-            // No node passes another node's request on, and `/livez` describes this process.
-            Ok(Destination::Outsider(_))
-                if head.headers.contains_key(&RELAY) || route() == Some(Route::Live) =>
-            {
+            // No node passes another node's request on.
+            Ok(Destination::Outsider(_)) if head.headers.contains_key(&RELAY) => {
                 (Err(unavailable(name, "this region does not serve it")), None)
             }
             Ok(Destination::Outsider(space)) => {
