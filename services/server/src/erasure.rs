@@ -131,7 +131,10 @@ fn remove_data(directory: &Path) -> anyhow::Result<()> {
 
 fn log_erasure(settings: &Settings, space: &Space, backups: usize) {
     tracing::info!(backups, "erased this region's copy of the space");
-    if let Some(directory) = settings.backup.directory.path().filter(|_| space.is_dropped) {
+    if let Some(directory) = settings.backup.directory.path()
+        && space.is_dropped
+        && !backups::find(settings).is_ok_and(|kept| kept.is_empty())
+    {
         tracing::warn!(directory = %directory.display(), "backups of the dropped space stay until you delete them");
     }
     if let Some(url) = &settings.backup.s3_url {
