@@ -50,7 +50,9 @@ fn a_grant_holds_only_in_its_spaces() {
 
 fn create(region: &LocalRegion, options: &str) -> String {
     let words: Vec<_> = ["tokens", "create", "app"].into_iter().chain(options.split(' ')).collect();
-    CliRun::at(region, &words).expect(0).out.trim_end().to_owned()
+    let run = CliRun::at(region, &words);
+    assert_eq!(run.code, 0, "{run:?}");
+    run.out.trim_end().to_owned()
 }
 
 fn check_items(a: &LocalRegion, user: &str) {
