@@ -9,7 +9,11 @@ use crate::status::ClusterStatus;
 
 pub(super) fn alarms(status: &ClusterStatus, space: &SpaceBody) -> Vec<Finding> {
     let failed = status.reports.iter().filter_map(|report| of_failure(status, space, &report.name));
-    let unfinished = space.copies.iter().filter_map(of_change);
+    // A failure explains why a copy has not arrived. One that must go is reported in any case.
+    let is_explained = |copy: &CopyBody| {
+        space.regions.contains(&copy.region) && of_failure(status, space, &copy.region).is_some()
+    };
+    let unfinished = space.copies.iter().filter(|copy| !is_explained(copy)).filter_map(of_change);
     failed.chain(unfinished).chain(of_outage(status, space)).collect()
 }
 

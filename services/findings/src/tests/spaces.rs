@@ -76,6 +76,7 @@ fn a_failed_copy_explains_its_missing_link() {
     let mut cluster = listing(&[listed("x")]);
     let others = [examined("x", |space| lose(space, "c"))];
     assert_found(cluster.clone(), &others, &[("space x: b cannot reach c", "")]);
+    cluster["regions"][0]["region"]["spaces"][0]["copies"][1]["state"] = json!("founding");
     cluster["regions"][2]["region"]["spaces"][0]["here"] =
         json!({"role": "member", "status": "failed", "error": "no room"});
     assert_found(cluster, &others, &[("space x: the copy in c has failed: no room", "log of c")]);

@@ -20,6 +20,7 @@ fn commands_reach_a_space_from_outside_and_the_doctor_names_it() {
         let words: Vec<_> = line.split(' ').chain([session.as_str(), "-o", "json"]).collect();
         CliRun::at(region, &words)
     };
+    await_space(west, "eu", "/state", "active");
     west.in_space("eu").wait_leader(&[]);
     run(us, "tables define t --type register --space eu").expect(0);
     run(us, "put t k 1 --space eu").expect(0);
