@@ -39,8 +39,11 @@ fn assert_bad_calls_are_refused(region: &RegionClient) {
             "no_such_space"
         );
     }
-    for method in ["PUT", "PATCH"] {
-        let table = json!({"type": "register", "regions": ["a"]});
+    region.define("notes", "register");
+    for (method, table) in [
+        ("PUT", json!({"type": "register", "regions": ["a"]})),
+        ("PATCH", json!({"regions": ["a"]})),
+    ] {
         let refusal = region.call(method, "/v1/tables/notes", Some(&table)).expect(422);
         assert!(refusal["detail"].as_str().unwrap().contains("tombolo spaces create"), "{refusal}");
     }
