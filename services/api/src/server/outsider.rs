@@ -133,7 +133,7 @@ impl Outsider {
                 Err(AttemptError::NotSent(cause)) => (cause, true),
                 Err(AttemptError::Unanswered(cause)) if !is_read => {
                     let detail = format!(
-                        "{} did not answer the relayed request: {cause}; the outcome is unknown",
+                        "region {} did not answer the relayed request: {cause}; the outcome is unknown",
                         member.region
                     );
                     return Err(Problem::coded(ErrorCode::ForwardUnanswered, detail));

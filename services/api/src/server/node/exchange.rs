@@ -12,7 +12,7 @@ use actix_http::{ConnectionType, RequestHead, RequestHeadType, ResponseHead, Ser
 use actix_web::HttpResponse;
 use actix_web::body::{BodySize, BodyStream, BoxBody, SizedStream};
 use actix_web::dev::Payload;
-use actix_web::http::header::{self, HeaderMap};
+use actix_web::http::header::{self, HeaderMap, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::{Buf as _, Bytes, BytesMut};
 use futures_util::future::LocalBoxFuture;
@@ -227,6 +227,10 @@ async fn receive<D: Decoder<Error: ToString>>(
 /// Removes the headers that concern only the client's connection, and returns the size of the body.
 fn prepare(head: &mut RequestHead, payload: &Payload) -> BodySize {
     head.headers.remove(header::EXPECT);
+    // HTTP/1.1 needs this header, and a health check in HTTP/1.0 may lack it.
+    if !head.headers.contains_key(header::HOST) {
+        head.headers.insert(header::HOST, HeaderValue::from_static(""));
+    }
     if is_websocket(&head.method, &head.headers) {
         head.set_connection_type(ConnectionType::Upgrade);
         return BodySize::None;

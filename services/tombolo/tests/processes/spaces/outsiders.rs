@@ -4,18 +4,23 @@ use std::io::{BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rustix::process::Signal;
 use serde_json::json;
+use tombolo_protocol::{Preamble, TunnelClient, TunnelKind, TunnelMark};
+use tombolo_replication::space::SpaceId;
 use tombolo_settings::{LogLevel, TlsMode};
 use tombolo_tls::{Authority, Validity};
 use tombolo_wan::LinkShape;
 
-use super::{await_ready, await_space, create, put_space};
+use super::{await_ready, await_space, create, listed, put_space};
 use crate::support::{
-    CliRun, Distance, FeedEvents, HttpClient, HttpCredentials, LocalCluster, RawEditor,
-    RegionClient, connect, eventually, item, read_head,
+    CliRun, Distance, FeedEvents, HttpClient, HttpCredentials, LocalCluster, LocalRegion,
+    RawEditor, RegionClient, connect, eventually, item, read_head,
 };
 
+const CLUSTER: &str = "shop";
 const SECRET: &str = "kept-in-the-space";
 const PAGE: &str = "https://shop.example";
 
@@ -32,6 +37,51 @@ fn begin(region: &RegionClient, call: &str, headers: &str) -> (String, BufReader
     let head = format!("{call} HTTP/1.1\r\nHost: x\r\n{headers}\r\n\r\n");
     socket.get_mut().write_all(head.as_bytes()).unwrap();
     (read_head(&mut socket).unwrap(), socket)
+}
+
+/// Calls `member` as the outsider `from` would, whatever its list says. Returns the head of the response.
+fn tunnel(member: &LocalRegion, from: &str, path: &str) -> String {
+    let id = listed(member, "eu")["id"].take();
+    let space = SpaceId(u64::from_str_radix(id.as_str().unwrap(), 16).unwrap());
+    let client = TunnelClient {
+        address: None,
+        is_tls: false,
+        bound: member.admin.ip(),
+        hosts: String::new(),
+    };
+    let mark = TunnelMark {
+        cluster: CLUSTER.to_owned(),
+        space,
+        from: from.parse().unwrap(),
+        to: member.name.parse().unwrap(),
+        client: Some(client),
+    };
+    let mark = URL_SAFE_NO_PAD.encode(mark.encode().unwrap());
+    let mut sent = Preamble { space, tunnel: Some(TunnelKind::Admin), is_relayed: false }.encode();
+    write!(sent, "GET {path} HTTP/1.1\r\nHost: x\r\nTombolo-Tunnel: {mark}\r\n\r\n").unwrap();
+    let mut socket = BufReader::new(connect(member.replication));
+    socket.get_mut().write_all(&sent).unwrap();
+    read_head(&mut socket).unwrap()
+}
+
+#[test]
+fn a_tunnel_reaches_only_its_space_and_only_from_the_cluster() {
+    let cluster =
+        LocalCluster::start_alone(&|settings| settings.cluster.id = CLUSTER.parse().unwrap());
+    let a = cluster.at("a");
+    let [member] = create("eu", [a]);
+    member.define("t", "register");
+    for (from, path, expected) in [
+        ("a", "/v1/tables/t", "HTTP/1.1 200"),
+        ("a", "/v1/spaces", "HTTP/1.1 404"),
+        ("a", "/spaces/default/v1/tables", "HTTP/1.1 404"),
+        ("z", "/v1/tables/t", "its list of members lacks the caller"),
+    ] {
+        let head = tunnel(a, from, path);
+        assert!(head.contains(expected), "{path} from {from}: {head}");
+    }
+    put_space(a, "eu", &json!({"outside": "refuse"}));
+    eventually("the member refuses", || tunnel(a, "a", "/v1/tables/t").contains("tunnel: refuse"));
 }
 
 #[test]
@@ -58,6 +108,9 @@ fn an_outsider_relays_every_protocol_until_the_space_refuses() {
     assert_eq!(read.header("tombolo-served-by"), Some("a"));
     assert_eq!(read.expect(200)["value"], large);
     outsider.call("PUT", "/couch/notes", None).expect(201);
+    let mut check = BufReader::new(connect(c.api));
+    check.get_mut().write_all(b"GET /spaces/eu/readyz HTTP/1.0\r\n\r\n").unwrap();
+    assert!(read_head(&mut check).unwrap().starts_with("HTTP/1.0 200"));
 
     outsider.define("docs", "text");
     let [mut near, mut far] = [&member, &outsider].map(|region| RawEditor::join(region, "docs/k"));
