@@ -8,7 +8,7 @@ use tombolo_storage::database::Database;
 use tombolo_storage::disk::{CopyOnWriteDisk, Disk};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{
-    Follower, Identity, OpenMode, Store, StoreOptions, View, allow_database_reads,
+    Follower, Identity, OpenMode, StorageError, Store, StoreOptions, View, allow_database_reads,
 };
 
 use crate::error::StartError;
@@ -41,7 +41,13 @@ impl StoppedRegion {
     ) -> Result<Option<Self>, StartError> {
         let files: Arc<dyn Disk> = Arc::new(disk);
         let Some(identity) = Identity::read(&*files)? else {
-            Store::check_absent(&*files)?;
+            match (Store::check_absent(&*files), settings) {
+                // A change of the list may end a space's first start. This fails if the store has a change.
+                (Err(StorageError::Lost { .. }), Some(settings)) if settings.space.is_some() => {
+                    Store::open(&files, OpenMode::Create, &reading_options(settings)?)?;
+                }
+                (absent, _) => absent?,
+            }
             return Ok(None);
         };
         let defaults = Settings::for_region(identity.replica.region, "");
@@ -77,4 +83,26 @@ impl StoppedRegion {
 
 fn reading_options(settings: &Settings) -> Result<StoreOptions, StartError> {
     Ok(StoreOptions { cache_bytes: CACHE_BYTES, ..store_options(settings)? })
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::RegionId;
+    use tombolo_replication::space::SpaceId;
+    use tombolo_settings::SpaceIdentity;
+    use tombolo_storage::disk::RealDisk;
+
+    use super::*;
+
+    #[test]
+    fn an_interrupted_first_start_of_a_space_leaves_no_region() {
+        let directory = tempfile::tempdir().unwrap();
+        let space = SpaceIdentity { name: "eu".parse().unwrap(), id: SpaceId(1) };
+        let settings =
+            Settings::for_region(RegionId::new("a").unwrap(), "").for_stored_space(space);
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory.path()).unwrap());
+        drop(Store::open(&disk, OpenMode::Create, &store_options(&settings).unwrap()).unwrap());
+        let files = CopyOnWriteDisk::unlocked(directory.path());
+        assert!(StoppedRegion::in_directory(files, Some(&settings)).unwrap().is_none());
+    }
 }
