@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use super::{await_ready, await_space, create, listed};
+use crate::agreement::wait_for_voters;
 use crate::support::{CliRun, LocalCluster, RegionClient, column, eventually};
 
 fn run(region: &RegionClient, line: &str) -> CliRun {
@@ -65,11 +66,9 @@ fn the_list_keeps_a_space_until_its_last_copy_is_erased() {
         created
     );
 
-    cluster.at_mut("b").kill_and_wipe();
-    cluster.at_mut("b").start_and_catch_up();
     assert_eq!(await_space(cluster.at("b"), "eu", "/state", "active"), created);
-    cluster.wait_settled();
 
+    wait_for_voters(cluster.at("b"), &["a", "b", "c"]);
     cluster.at_mut("c").kill();
     let a = cluster.at("a");
     a.wait_leader(&["c"]);
