@@ -125,7 +125,11 @@ impl Candidate {
             .inspect_err(|cause| tracing::debug!(%cause, "the watch of the lease was interrupted"))
             .ok();
         let own = self.own.as_ref().filter(|own| own.holder == record.holder && own.has_ended());
-        let is_free = record.holder == 0 || record.holder == id || own.is_some();
+        // A node that lacks a right would take its lease back before any other has a turn.
+        let may_resume = own.is_some_and(|own| {
+            delay.is_zero() || !matches!(own.check(), Err(DatabaseError::Refused(_)))
+        });
+        let is_free = record.holder == 0 || record.holder == id || may_resume;
         let is_renewed = before.is_some_and(|(earlier, _)| {
             earlier.holder == record.holder && earlier.revision < record.revision
         });

@@ -209,3 +209,20 @@ fn the_next_holder_finds_the_small_files_as_they_were_last_synced() {
         assert_eq!(new.list("").unwrap(), ["file"]);
     }
 }
+
+#[test]
+fn a_node_waits_its_turn_for_a_free_lease_and_for_its_own_after_a_refusal() {
+    let database = Arc::new(MemoryDatabase::default());
+    let mut node = Candidate::new(database, Arc::new(RecordDisk::default()), LEASE).unwrap();
+    let delay = LEASE.interval();
+    let mut poll = |id| node.poll_after(id, delay).unwrap();
+    assert!(poll(1).is_none());
+    pass(delay);
+    poll(1).unwrap().end(reset());
+    poll(2).unwrap().end(DatabaseError::Refused("permission denied".to_owned()));
+    assert!(poll(3).is_none());
+    pass(LEASE.duration);
+    assert!(poll(3).is_none());
+    pass(delay);
+    assert!(poll(3).is_some());
+}
