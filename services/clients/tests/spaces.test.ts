@@ -36,6 +36,9 @@ void test("calls, feeds and watches find the members, and follow them when they 
         },
     });
     await db.defineTable("notes", { type: "register" });
+    // A new member has no feed of the time before it joined.
+    await cluster.putSpace("eu", { regions: ["eu-west", "ap-southeast"] });
+    await cluster.converged();
     const { position } = await db.scanPage("notes");
     await db.put("notes", "a", 1);
     const feed = db.follow(position, { table: "notes", signal: t.signal });
@@ -43,7 +46,6 @@ void test("calls, feeds and watches find the members, and follow them when they 
     assert.equal((await feed.next()).value?.key, "a");
     assert.equal((await results.next()).value?.length, 1);
 
-    await cluster.putSpace("eu", { regions: ["eu-west", "ap-southeast"] });
     await cluster.putSpace("eu", { regions: ["ap-southeast"] });
     await db.put("notes", "b", 2);
     assert.equal((await feed.next()).value?.key, "b");
