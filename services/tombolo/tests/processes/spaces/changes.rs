@@ -14,7 +14,12 @@ const MARKER: &str = "stays-in-the-space";
 
 /// Returns true if a file below `directory` contains `text`.
 pub(super) fn holds(directory: &Path, text: &str) -> bool {
-    files(directory).values().any(|bytes| String::from_utf8_lossy(bytes).contains(text))
+    // Most of a journal is zeros, which an unoptimized search passes slowly.
+    const EMPTY: &[u8] = &[0; 4_096];
+    files(directory).values().any(|bytes| {
+        let written: Vec<_> = bytes.chunks(EMPTY.len()).filter(|block| *block != EMPTY).collect();
+        String::from_utf8_lossy(&written.concat()).contains(text)
+    })
 }
 
 fn alter(region: &LocalRegion, regions: &[&str]) {

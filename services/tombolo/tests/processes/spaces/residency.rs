@@ -51,7 +51,7 @@ fn start(folder: &Path, traffic: &Capture, traces: &Capture) -> [LocalRegion; 4]
         settings.space_mut("eu".parse().unwrap()).redis = Some(free_address());
         settings.http.workers = 1;
         let mut region = LocalRegion::new(&settings);
-        region.spawn_with(&[("OTEL_TRACES_SAMPLER", "always_on")]);
+        region.spawn();
         regions.push(region);
     }
     for region in &mut regions {
@@ -202,10 +202,11 @@ fn keeps_the_marker(outside: &str) -> Capture {
                 && eu_at_c.call("GET", &format!("/couch/devices/{key}"), None).status == 200
         });
     }
-    assert_eq!(d.value("notes", CONTROL), CONTROL);
+    d.put("notes", "traced", 1);
+    eventually("d exports its spans", || traces.contains("PUT /v1/tables/{table}/items/{key}"));
     search(&mut b);
     search(&mut d);
-    assert!(traces.contains("/v1/tables/{table}/items/{key}") && !traces.contains(MARKER));
+    assert!(!traces.contains(MARKER));
     assert!(traffic.contains(CONTROL));
     traffic
 }
