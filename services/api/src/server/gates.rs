@@ -141,7 +141,9 @@ impl Gates {
             .and_then(|cors| cors.preflight(route.map(Route::allow), method, headers, responses));
         let mut reply =
             preflight.unwrap_or_else(|| match route {
-                Some(Route::Live) => region::live(responses),
+                Some(Route::Live) if problem.entry().status != StatusCode::FORBIDDEN => {
+                    region::live(responses)
+                }
                 Some(Route::Ready) => self.not_ready(problem),
                 Some(Route::Metrics) if gate.is_some_and(Gate::has_open_metrics) => responses
                     .reply(StatusCode::OK, CONTENT_TYPE, self.scrape(None).encode().into_bytes()),

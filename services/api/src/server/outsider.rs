@@ -15,7 +15,9 @@ use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::header;
 use actix_web::web::Bytes;
+use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::net::TcpStream;
+use tokio::task::yield_now;
 use tombolo_actors::metrics::{IntCounter, metrics};
 use tombolo_causality::RegionId;
 use tombolo_protocol::TunnelClient;
@@ -112,6 +114,7 @@ impl Outsider {
         if space.outside == Outside::Refuse {
             return Err(self.refusal(space, listener).await);
         }
+        check_first_chunk(head, payload).await?;
         let kept = self.keep_body(head, payload).await?;
         let has_whole_request =
             matches!(payload, Payload::None) || is_websocket(head.method, head.headers);
@@ -219,6 +222,20 @@ impl Outsider {
             urls: urls.collect(),
         }
     }
+}
+
+/// Refuses a chunked body that begins malformed. actix-http would close its connection before a member could answer.
+async fn check_first_chunk(head: RequestHead<'_>, payload: &mut Payload) -> Result<(), Problem> {
+    if let Payload::H1 { payload } = payload
+        && head.headers.contains_key(header::TRANSFER_ENCODING)
+    {
+        // It parses the bytes after the head only when the handler waits.
+        yield_now().await;
+        if let Some(chunk) = payload.next().now_or_never().flatten() {
+            payload.unread_data(chunk.map_err(|_| Problem::BodyIncomplete)?);
+        }
+    }
+    Ok(())
 }
 
 fn is_read(head: RequestHead<'_>) -> bool {

@@ -45,7 +45,11 @@ impl Gates {
         }
         let reply = if has_login_cookie(head.headers, self.region) {
             let answered = self.answer_login(name, head, payload).await;
-            answered.unwrap_or_else(|problem| problem.reply(&self.responses))
+            answered.unwrap_or_else(|problem| {
+                let mut reply = problem.reply(&self.responses);
+                self.echo_session(name, head, &mut reply);
+                reply
+            })
         } else {
             let mut headers = head.headers.clone();
             headers.remove(header::COOKIE);

@@ -105,7 +105,12 @@ impl Gates {
     }
 
     /// Returns the client's session token, or begins a session of the space. That needs only the space's id.
-    fn echo_session(&self, name: SpaceName, head: RequestHead<'_>, reply: &mut HttpResponse) {
+    pub(super) fn echo_session(
+        &self,
+        name: SpaceName,
+        head: RequestHead<'_>,
+        reply: &mut HttpResponse,
+    ) {
         let known = self.process.spaces.get();
         let codec = known.list.as_ref().and_then(|list| list.named(name)).map(|space| {
             let identity = SpaceIdentity { name, id: space.id };
