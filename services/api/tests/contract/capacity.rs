@@ -7,6 +7,7 @@ use tombolo_actors::NewToken;
 use tombolo_replication::access::{Grants, RequestLimits};
 
 use crate::reports::report;
+use crate::space;
 use crate::support::{Running, absent, call, refused};
 
 async fn capacity(running: &Running) -> Value {
@@ -91,7 +92,7 @@ async fn a_revoked_token_still_counts_among_the_records() {
     let revoked = running.default_region().create_token(new()).await.unwrap();
     tokens.revoke(revoked.id()).await.unwrap();
     for (name, used, limit) in [("tokens", 1, 10_000), ("token_records", 2, 100_000)] {
-        let capacity = report(&running, "/spaces/default/v1/capacity", |_| true).await;
+        let capacity = report(&running, &space::in_default("/v1/capacity"), |_| true).await;
         let resource =
             capacity["resources"].as_array().unwrap().iter().find(|it| it["name"] == name).unwrap();
         assert_eq!(json!([resource["used"], resource["limit"]]), json!([used, limit]), "{name}");

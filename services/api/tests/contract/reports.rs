@@ -19,7 +19,7 @@ pub(crate) async fn report(running: &Running, path: &str, ready: impl Fn(&Value)
     let poll = async {
         loop {
             let reply = call(running.admin, "GET", path, "", "").await;
-            check(&document, ("GET", path), &reply);
+            check(&document, ("GET", path.trim_start_matches("/spaces/default")), &reply);
             if ready(&reply.json()) {
                 return reply.json();
             }

@@ -33,6 +33,10 @@ pub(crate) fn place() -> Place {
     if name == "member" { Place::Member } else { Place::Outsider }
 }
 
+pub(crate) fn is_relayed() -> bool {
+    place() == Place::Outsider
+}
+
 pub(crate) fn name() -> &'static str {
     if place() == Place::Default { "default" } else { NAME }
 }
@@ -42,7 +46,7 @@ pub(crate) fn receiver(path: &str) -> &'static str {
     let of_default =
         ["/v1/tokens", "/v1/spaces", "/spaces/default", "/console/login", "/console/logout"];
     let is_default = of_default.iter().any(|part| path.contains(part));
-    if place() == Place::Outsider && !is_default { OUTSIDER } else { "us-east" }
+    if is_relayed() && !is_default { OUTSIDER } else { "us-east" }
 }
 
 /// Puts the prefix before a path that has none.
@@ -129,7 +133,7 @@ impl Front {
         list(region.process(), region);
         let (default, directory) = start_default(region.process(), &settings).await;
         front.serve(&default);
-        if place() == Place::Outsider {
+        if is_relayed() {
             settings.region.name = OUTSIDER.parse().unwrap();
             settings.jwt = Jwt::default();
             settings.telemetry = Telemetry::default();
@@ -202,7 +206,9 @@ fn list(process: &Process, region: &Region) {
     };
     process.spaces.update(|known| {
         // Only this member is reachable for the outsider.
-        for name in space.founders.iter().map(RegionId::as_str).chain([OUTSIDER]) {
+        for name in
+            space.founders.iter().chain(&space.witness).map(RegionId::as_str).chain([OUTSIDER])
+        {
             let absent = crate::support::absent(name);
             known.addresses.insert(absent.name, absent.replication);
         }

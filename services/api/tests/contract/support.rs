@@ -249,7 +249,10 @@ pub(crate) async fn call(
     let mut reply = exchange(address, request.as_bytes()).await;
     let receiver = space::receiver(path);
     assert_eq!(reply.header("tombolo-region"), Some(receiver), "{reply:?}");
-    assert_eq!(reply.header("tombolo-served-by"), Some("us-east"), "{reply:?}");
+    // An outsider refuses a foreign page itself.
+    let is_foreign = reply.status == 403 && reply.text().contains("foreign_origin");
+    let server = if is_foreign { receiver } else { "us-east" };
+    assert_eq!(reply.header("tombolo-served-by"), Some(server), "{reply:?}");
     assert!(reply.header("tombolo-session").is_some_and(|token| !token.is_empty()), "{reply:?}");
     if path == "/metrics" {
         reply.body = space::unlabelled(reply.text()).into();

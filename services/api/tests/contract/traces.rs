@@ -13,6 +13,7 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
 use tombolo_settings::{MemberSettings, OtlpEndpoint};
 
+use crate::space::{self, Place};
 use crate::support::{Running, absent, call};
 
 const JSON: &str = "Content-Type: application/json\r\n";
@@ -278,8 +279,12 @@ async fn a_request_span_has_the_attributes_of_an_http_server_and_no_key() {
             Some(Value::IntValue(number)) => format!("{} {number}", it.key),
             other => panic!("{other:?}"),
         });
+    let mut attributes: Vec<_> = attributes.collect();
+    if space::place() != Place::Default {
+        assert_eq!(attributes.pop().unwrap(), r#"tombolo.space "eu""#);
+    }
     assert_eq!(
-        attributes.collect::<Vec<_>>(),
+        attributes,
         [
             r#"http.request.method "PUT""#,
             r#"http.route "/v1/tables/{table}/item""#,

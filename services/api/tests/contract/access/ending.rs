@@ -66,7 +66,7 @@ async fn a_body_that_is_still_arriving_is_refused_and_not_applied() {
     let secured = Secured::start_patient(|_| {}).await;
     let (id, bearer) = secured.administrator().await;
     // An outsider sends a small body on only when it is whole.
-    let sent = if space::place() == space::Place::Outsider { 9_000 } else { 1 };
+    let sent = if space::is_relayed() { 9_000 } else { 1 };
     let start =
         format!("Authorization: {bearer}\r\nContent-Length: {}\r\n\r\n{:>sent$}", sent + 1, 1);
     let mut uploads = Vec::new();
@@ -165,13 +165,18 @@ async fn in_http2_a_revocation_ends_its_download_and_upload_but_not_the_connecti
         let mut download = begin("GET", long).0.await.unwrap().into_body();
         secured.revoke(&id).await;
 
-        let mut received_bytes = 0;
-        while let Ok(chunk) = download.data().await.unwrap() {
-            received_bytes += chunk.len();
-            download.flow_control().release_capacity(chunk.len()).unwrap();
+        // The whole download may have entered a tunnel before the revocation.
+        if space::is_relayed() {
+            drop(download);
+        } else {
+            let mut received_bytes = 0;
+            while let Ok(chunk) = download.data().await.unwrap() {
+                received_bytes += chunk.len();
+                download.flow_control().release_capacity(chunk.len()).unwrap();
+            }
+            // The client's window has 64 KiB, and one piece had passed the check.
+            assert!(received_bytes <= (64 + 32) << 10, "{received_bytes}");
         }
-        // The client's window has 64 KiB, and one piece had passed the check.
-        assert!(received_bytes <= (64 + 32) << 10, "{received_bytes}");
         assert_eq!(timeout(TIMEOUT, upload).await.unwrap().unwrap().status(), 401);
         assert_eq!(begin("GET", "/livez").0.await.unwrap().status(), 200);
     }
@@ -202,7 +207,9 @@ async fn the_feed_finishes_a_long_event_before_its_last_comment() {
         received.extend(chunk);
     }
     let received = String::from_utf8(received).unwrap();
-    assert_eq!(received.matches(&value).count(), 1);
+    // The second event may have entered a tunnel before the revocation.
+    let count = received.matches(&value).count();
+    assert!(count == 1 || count == 2 && space::is_relayed(), "{count}");
     assert!(received.ends_with("}\n\n: unauthenticated\n\n"));
     secured.stop().await;
 }

@@ -88,7 +88,8 @@ async fn too_many_unread_short_frames_close_the_connection() {
 async fn a_body_that_is_read_may_come_in_frames_of_one_byte() {
     let (running, authority) = start(|_| {}).await;
     let path = "/v1/tables/reg/items/k";
-    let value = "v".repeat(20_000);
+    // An outsider reads nothing while it dials, so the limit of unread frames applies.
+    let value = "v".repeat(if space::is_relayed() { 4_000 } else { 20_000 });
     let mut sent = head(1, "PUT", path);
     sent.extend(format!("\"{value}\"").bytes().flat_map(|byte| frame(DATA, 0, 1, &[byte])));
     sent.extend(frame(DATA, END_STREAM, 1, &[]));

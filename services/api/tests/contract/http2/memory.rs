@@ -1,5 +1,7 @@
 //! Many streams and long heads count in the memory budget, and a quiet client does not.
 
+use std::time::Duration;
+
 use actix_web::web::Bytes;
 use h2::Reason;
 use tokio::task::yield_now;
@@ -7,6 +9,7 @@ use tombolo_actors::memory::{MemoryBudget, Purpose, Reservation};
 use tombolo_settings::MEMORY_BYTES_MIN;
 
 use super::{connect, handshake, head, send, start};
+use crate::space;
 
 const ITEM: &str = "/v1/tables/reg/items/k";
 
@@ -30,8 +33,10 @@ async fn unread_answers_get_further_streams_refused_but_not_a_quiet_client() {
     let (mut slow, connection) = opening.await.unwrap();
     tokio::spawn(connection);
     let mut unread = Vec::new();
+    // An outsider holds only a piece of each answer.
+    let unread_max = if space::is_relayed() { 32 } else { 12 };
     let refusal = loop {
-        assert!(unread.len() < 12, "no stream was refused");
+        assert!(unread.len() < unread_max, "no stream was refused");
         match slow.send_request(head("GET", ITEM), true).unwrap().0.await {
             Ok(response) => unread.push(response),
             Err(error) => break error,
@@ -53,8 +58,14 @@ async fn unread_answers_get_further_streams_refused_but_not_a_quiet_client() {
 
 #[actix_rt::test]
 async fn a_long_head_waits_for_memory_in_both_versions_of_http() {
-    let (running, authority) =
-        start(|settings| settings.region.memory_bytes_max = MEMORY_BYTES_MIN).await;
+    let (running, authority) = start(|settings| {
+        settings.region.memory_bytes_max = MEMORY_BYTES_MIN;
+        if space::is_relayed() {
+            // An idle tunnel keeps its buffers until it ends.
+            settings.http.keep_alive = Duration::from_secs(4);
+        }
+    })
+    .await;
     let budget = running.region().memory();
     let padding = "p".repeat(100_000);
     for version in [2, 1] {
