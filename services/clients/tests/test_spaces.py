@@ -46,6 +46,11 @@ class Spaces(unittest.TestCase):
         self.assertRaises(OutcomeUnknown, db.patch, "hits", "b", {"increment": 1})
         self.assertEqual((len(outsider.keys), db.get("hits", "b")["value"]), (1, 1))
 
+    def test_a_member_is_asked_for_its_role_before_a_repetition(self):
+        member = self.enterContext(Proxy(self.cluster.urls[1], [None, "lose"]))
+        self.client(member.url).patch("hits", "repeated", {"increment": 1})
+        self.assertEqual((member.paths[-2], len(member.keys)), (PROBE, 2))
+
     def test_errors_name_their_cause(self):
         unusable = {"status": 421, "code": "outside_space", "members": ["a", "b"], "urls": {"a": "nonsense"}}
         outsider = self.outsider("refuse", unusable)

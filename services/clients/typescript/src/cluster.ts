@@ -85,6 +85,7 @@ export class Cluster {
                         continue;
                     }
                 } else if (call.write && !reached && region.isSilent) await this.#ping(region, call);
+                if (reached && error && !isFree && region.role !== "member") break;
                 header = isFree ? undefined : call.firstHeader;
                 header ??= await this.session.header((part) => this.#join(region, call, part));
                 if (!reached) this.#reportLoss(call);
@@ -103,6 +104,8 @@ export class Cluster {
                 reached = region;
                 call = { ...call, firstHeader: header, repeatsUntil };
             }
+            // It may have failed because it is leaving the space.
+            if (reached?.role === "member") reached.roleUntil = 0;
             if (!isTransient(failure.error) || (reached && !key && !isFree)) break;
             // Another call has renewed the session meanwhile.
             if (stale && stale.era !== this.session.era && (isFree || !reached)) {

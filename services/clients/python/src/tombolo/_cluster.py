@@ -84,6 +84,8 @@ class Cluster:
                         continue
                 elif call.is_write and not reached and region.is_silent:
                     await self._ping(region)
+                if reached and telling and not is_free and region.role != "member":
+                    break
                 header = None if is_free else call.first_header
                 header = header or await self.session.header(partial(self._join, region, region.silences))
                 if not reached:
@@ -103,6 +105,9 @@ class Cluster:
                 # In a queue, a repetition could outlive its key.
                 skips_queue = repeats_until < math.inf
                 call = replace(call, first_header=header, repeats_until=repeats_until, skips_queue=skips_queue)
+            if reached and reached.role == "member":
+                # It may have failed because it is leaving the space.
+                reached.role_until = 0.0
             if not is_transient(failure.error) or (reached and not key and not is_free):
                 break
             if stale and stale.era != self.session.era and (is_free or not reached):
