@@ -19,7 +19,8 @@ const PROBE_PATH: &str = "/v1/tables";
 /// The paths that belong to no space.
 const CLUSTER_PATHS: [&str; 2] = ["/v1/spaces", "/v1/tokens"];
 /// The paths below which a request can hold keys or values.
-const DATA_PATHS: [&str; 7] = [
+const DATA_PATHS: [&str; 8] = [
+    "/couch",
     "/v1/access",
     "/v1/batch",
     "/v1/changes",
@@ -59,31 +60,34 @@ impl CliClient {
         if space.is_default() || call.resource.is_below(&CLUSTER_PATHS) {
             return self.exchange(&given, "", &call);
         }
-        let is_known = self.spaces.found().contains_key(&(space, given.to_string()));
-        if !is_known && call.resource.is_below(&DATA_PATHS) {
+        // Another thread may forget the address, so it is read only once.
+        let known = self.spaces.found().get(&(space, given.to_string())).cloned();
+        let mut address = known.as_ref().unwrap_or(&given).clone();
+        if known.is_none() && call.resource.is_below(&DATA_PATHS) {
             let probe = RestCall::new("GET", &given, RestTarget::at(PROBE_PATH));
-            match self.follow(space, &given, &probe) {
+            match self.follow(space, &given, &mut address, &probe) {
                 // The call itself gets the refusal that fits it.
                 Ok(_) | Err(CliError::Refused(ProblemReply { status: 403, .. })) => {}
                 Err(failure) => return Err(failure),
             }
         }
-        self.follow(space, &given, &call)
+        self.follow(space, &given, &mut address, &call)
     }
 
+    /// Calls `address`, and leaves there the last address that it has called.
     fn follow(
         &self,
         space: SpaceName,
         given: &Address,
+        address: &mut Address,
         call: &RestCall<'_>,
     ) -> Result<RestReply, CliError> {
         let prefix = format!("/spaces/{space}");
         let key = (space, given.to_string());
-        let mut address = self.spaces.found().get(&key).unwrap_or(given).clone();
-        let mut result = self.exchange(&address, &prefix, call);
-        for member in members(&result, &address) {
-            address = member;
-            result = self.exchange(&address, &prefix, call);
+        let mut result = self.exchange(address, &prefix, call);
+        for member in members(&result, address) {
+            *address = member;
+            result = self.exchange(address, &prefix, call);
             if !needs_another_region(&result) {
                 if !self.spaces.is_quiet && call.space.is_none() {
                     print_note(&format!("{given} is outside the space {space}; using {address}"));
@@ -93,8 +97,8 @@ impl CliClient {
         }
         if needs_another_region(&result) {
             self.spaces.found().remove(&key);
-        } else if address != *given || result.is_ok() && call.resource.is_below(&[PROBE_PATH]) {
-            self.spaces.found().insert(key, address);
+        } else if *address != *given || result.is_ok() && call.resource.is_below(&[PROBE_PATH]) {
+            self.spaces.found().insert(key, address.clone());
         }
         result
     }
