@@ -13,8 +13,8 @@ use tombolo_replication::space::{CopyState, CopyStatus, Outside, Space, SpaceNam
 
 use crate::admin::agreement::names;
 use crate::problem::{Problem, excerpt};
-use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
+use crate::request::{ApiRequest, Source};
 
 /// Returns the whole list. `region` may be that of any space.
 pub(crate) fn body(region: &Region) -> SpacesBody {
@@ -93,8 +93,19 @@ fn visible(cx: &ApiContext, request: &ApiRequest<'_>) -> Vec<SpaceBody> {
     let grants = request.context.grants();
     let mut spaces = body(&cx.region).spaces;
     spaces.retain(|space| space.name.parse().is_ok_and(|name| grants.may_see_space(name)));
-    if grants.check_unconfined(Scope::Monitor).is_err() {
-        for space in &mut spaces {
+    let own = cx.region.settings().space_name();
+    let monitors = |name: SpaceName| {
+        grants.in_space(name).is_ok_and(|held| {
+            held.unwrap_or_else(|| grants.clone()).check_unconfined(Scope::Monitor).is_ok()
+        })
+    };
+    let shows_cause = |name: SpaceName| {
+        !matches!(request.source, Source::Peer)
+            && (own.is_default() || own == name)
+            && (monitors(name) || monitors(SpaceName::default()))
+    };
+    for space in &mut spaces {
+        if space.here.error.is_some() && !space.name.parse::<SpaceName>().is_ok_and(shows_cause) {
             space.here.error = None;
         }
     }

@@ -10,6 +10,7 @@ use actix_web::dev::Payload;
 use arc_swap::{ArcSwapOption, Guard};
 use tokio::net::TcpStream;
 use tombolo_actors::{Nodes, SubmitError};
+use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Settings, SpaceIdentity};
 use tombolo_tls::Tls;
 
@@ -29,6 +30,7 @@ pub(super) struct Gate {
     /// Only a node has one.
     relay: Option<Relay>,
     startup: Mutex<Startup>,
+    has_tokens: bool,
 }
 
 /// The progress of a region that does not serve yet.
@@ -48,6 +50,7 @@ impl Gate {
             sessions: SessionCodec::new(&settings.cluster),
             relay,
             startup: Mutex::default(),
+            has_tokens: settings.security.tokens,
         }
     }
 
@@ -117,8 +120,28 @@ impl Gate {
             && self.nodes().is_none_or(|nodes| nodes.holder().is_none())
             && let Some(cause) = self.startup().failure.clone()
         {
-            return Err(Problem::SpaceUnavailable { space: space.name, cause });
+            return Err(failed_copy(space.name, &cause, self.has_tokens));
         }
         self.relay.as_ref().ok_or_else(|| SubmitError::Starting.into())
+    }
+}
+
+/// The cause may quote a key, and a failed copy checks no token. So it is given only where none is needed.
+pub(super) fn failed_copy(space: SpaceName, cause: &str, has_tokens: bool) -> Problem {
+    let cause =
+        if has_tokens { "its copy has failed; GET /v1/spaces has the cause" } else { cause };
+    Problem::SpaceUnavailable { space, cause: cause.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tokens_hide_the_cause_of_a_failure() {
+        let detail =
+            |has_tokens| failed_copy(SpaceName::default(), "secret", has_tokens).to_string();
+        assert!(detail(false).contains("secret"));
+        assert!(!detail(true).contains("secret"));
     }
 }

@@ -23,7 +23,7 @@ use crate::problem::Problem;
 use crate::request::query::Query;
 use crate::request::sessions::{self, SESSION, SessionCodec};
 use crate::server::api::RequestHead;
-use crate::server::gate::Gate;
+use crate::server::gate::{Gate, failed_copy};
 use crate::server::node::relay::RELAY;
 use crate::server::redis;
 
@@ -176,7 +176,9 @@ impl Gates {
             return Ok(Destination::Gate(gate));
         }
         Err(match known.own.get(&space.id).map(|report| &report.status) {
-            Some(CopyStatus::Failed(cause)) => unavailable(name, cause),
+            Some(CopyStatus::Failed(cause)) => {
+                failed_copy(name, cause, self.tunnels.settings.security.tokens)
+            }
             _ => unavailable(name, "it is starting in this region"),
         })
     }
