@@ -136,7 +136,8 @@ impl Outsider {
                 Err(AttemptError::NotSent(cause)) => (cause, true),
                 Err(AttemptError::Unanswered(cause)) if !is_read => {
                     let detail = format!(
-                        "region {} did not answer the relayed request: {cause}; the outcome is unknown",
+                        "region {} did not answer the relayed request: {cause}; the outcome is unknown. \
+                         Retry with the same Idempotency-Key at that region; through an outsider it may be applied twice",
                         member.region
                     );
                     return Err(Problem::coded(ErrorCode::ForwardUnanswered, detail));
@@ -166,8 +167,7 @@ impl Outsider {
         let listed = match connection.listener {
             ListenerKind::Api => Listed::Origins(&self.cors),
             ListenerKind::Admin => {
-                hosts.clone_from(&settings.admin.hosts_allowed);
-                hosts.extend(self.tunnels.url(ListenerKind::Admin).and_then(|url| url.host_name()));
+                hosts = self.tunnels.admin_hosts();
                 Listed::Hosts(&hosts)
             }
         };

@@ -16,7 +16,7 @@ use tombolo_actors::Process;
 use tombolo_causality::RegionId;
 use tombolo_protocol::TunnelKind;
 use tombolo_replication::space::{Outside, SpaceId};
-use tombolo_settings::{ListenerUrl, Settings};
+use tombolo_settings::{HostName, ListenerUrl, Settings};
 use tombolo_tls::Throttle;
 
 use super::node::DRAIN_TIMEOUT;
@@ -69,6 +69,13 @@ impl Tunnels {
         };
         let own = self.process.spaces.get().addresses.get(&region.name).map(ToString::to_string);
         url.or_derived(&own.unwrap_or_default(), bound, self.process.tls.mode(listener.into()))
+    }
+
+    /// Returns the names under which this region's admin listener answers.
+    pub(super) fn admin_hosts(&self) -> Vec<HostName> {
+        let mut hosts = self.settings.admin.hosts_allowed.clone();
+        hosts.extend(self.url(ListenerKind::Admin).and_then(|url| url.host_name()));
+        hosts
     }
 
     /// Waits until no tunnel with `peer` may carry the data of `space`. Returns the reason.

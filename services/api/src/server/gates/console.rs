@@ -74,11 +74,7 @@ impl Gates {
             return default.relay()?.answer(None, head, payload).await;
         };
         // The cookie must not lend its token to another site's page.
-        host_check::check(
-            head.headers,
-            head.connection,
-            &api.cx().region.settings().admin.hosts_allowed,
-        )?;
+        host_check::check(head.headers, head.connection, &self.tunnels.admin_hosts())?;
         let access = Arc::clone(api.access());
         drop(api);
         let mut headers = access.logins.with_token(head.headers);
