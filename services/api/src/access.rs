@@ -39,6 +39,7 @@ use self::limits::ClientLimiter;
 pub(crate) use self::limits::Usage;
 use self::logins::Logins;
 use self::penalties::Penalties;
+use crate::http::connections::Via;
 use crate::http::route::{ListenerKind, Rule, Variable};
 use crate::problem::{AccessRefusal, BadCredential, Problem};
 use crate::request::{ApiRequest, Source};
@@ -123,6 +124,7 @@ impl Access {
         let admitted = rule.admit(&principal, space, table.as_deref());
         let counted = request
             .connection()
+            .filter(|connection| !matches!(connection.via, Via::Console))
             .map_or(Ok(()), |connection| self.limits.admit(&principal, connection));
         if admitted.is_ok() || !is_foreign_user(&principal, region) {
             if let Some(audit) = &mut request.audit {

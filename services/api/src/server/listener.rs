@@ -275,7 +275,9 @@ async fn answer_http1(
         Via::Port(tunnel) => {
             Box::pin(inbound::answer(&gates, tunnel, head, payload.into_inner())).await
         }
-        Via::Listener | Via::Outsider { .. } => gates.answer(head, payload.into_inner()).await,
+        Via::Listener | Via::Console | Via::Outsider { .. } => {
+            gates.answer(head, payload.into_inner()).await
+        }
     };
     progress.answered.set(progress.answered.get() + 1);
     if reply.status() == StatusCode::SWITCHING_PROTOCOLS {

@@ -121,7 +121,7 @@ async fn read_space(
     let mut headers = api.0.access.logins.with_token(credentials);
     headers.insert(header::HOST, header::HeaderValue::from_static("localhost"));
     let connection = ClientConnection {
-        via: Via::Listener,
+        via: Via::Console,
         listener: ListenerKind::Admin,
         bound: api.0.admin_address.ip(),
         remote: None,
