@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use tombolo_actors::{ErasureAnswers, Process, StoppedRegion};
 use tombolo_postgres::Postgres;
 use tombolo_replication::space::{Space, Spaces};
@@ -45,8 +45,8 @@ pub(crate) async fn erase(
     let has_left = !space.is_dropped && !settings.is_witness();
     let backups = if has_left { backups::find(settings)? } else { Vec::new() };
     // Other nodes may have filled a schema again since the mark.
-    let is_marked = schema.is_none() && disk.exists(MARK)?;
-    if has_left && !is_marked {
+    let mark = schema.as_ref().map_or_else(|| MARK.to_owned(), IdleSchema::saved_mark);
+    if has_left && !disk.exists(&mark)? {
         let stores = open_stores(settings, schema.as_ref()).context(
             "cannot search the copy for unshipped writes; to erase it unread, remove it by hand",
         )?;
@@ -56,16 +56,22 @@ pub(crate) async fn erase(
             unshipped::save(&stores, &answers, directory)?;
         }
     }
-    if !disk.exists(MARK)? {
-        disk.create(MARK)?;
-        disk.sync_dir("")?;
+    let saved = directory.join(unshipped::FILE);
+    // This node's disk may not last, and another node would report the erasure once the schema is gone.
+    if has_left && schema.is_some() && saved.try_exists()? {
+        set_mark(&disk, &mark)?;
+        bail!(
+            "the copy holds writes that no member has; move or delete {} \
+             (see docs/operating/change-a-space.md)",
+            saved.display()
+        );
     }
+    set_mark(&disk, MARK)?;
     backups.iter().try_for_each(|backup| backups::remove(backup))?;
     if let Some(IdleSchema { database, lease }) = schema {
         database.erase(lease).context("cannot drop the space's tables")?;
     }
     remove_data(directory)?;
-    let saved = directory.join(unshipped::FILE);
     ensure!(
         !(has_left && saved.try_exists()?),
         "the copy is erased, except for writes that no member has; move or delete {} \
@@ -104,6 +110,19 @@ impl IdleSchema {
         let lease = database.idle_lease()?.context("another node still runs the space")?;
         Ok(Some(Self { database: Arc::new(database), lease }))
     }
+
+    /// Names the empty file which tells that this node has saved the schema's writes. A later run changes the name.
+    fn saved_mark(&self) -> String {
+        format!("saved-{}-{}", self.lease.holder, self.lease.revision)
+    }
+}
+
+fn set_mark(disk: &RealDisk, name: &str) -> io::Result<()> {
+    if !disk.exists(name)? {
+        disk.create(name)?;
+        disk.sync_dir("")?;
+    }
+    Ok(())
 }
 
 /// Opens the data in the directory and in the schema. After a change of the settings, both may have some.
