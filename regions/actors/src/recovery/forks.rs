@@ -145,6 +145,15 @@ pub enum ForkRecoveryError {
         /// The data directory.
         path: PathBuf,
     },
+    /// A folder of the other spaces is a mount point.
+    #[error(
+        "{} is a mount point, so it cannot move to the new directory; unmount it for the recovery",
+        path.display()
+    )]
+    MountedSpaces {
+        /// The folder.
+        path: PathBuf,
+    },
     /// An earlier attempt was interrupted.
     #[error(
         "{} is left over from an interrupted recovery; if it has no `identity` file, remove it; otherwise \

@@ -22,12 +22,20 @@ pub async fn recover_fork(
 ) -> Result<ForkRecovery, ForkRecoveryError> {
     let data_dir = &settings.region.data_dir;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(data_dir)?);
+    let beside = beside(data_dir, "anew");
+    // An earlier run has ended just after its swap.
+    if space_folders(&beside).iter().any(|path| path.exists()) {
+        move_spaces(&beside, data_dir)?;
+        return Err(ForkRecoveryError::LeftoverDirectory { path: beside });
+    }
     let forked = ForkedDisk::find(&disk, settings, without).await?;
 
     if is_mount_point(data_dir) {
         return Err(ForkRecoveryError::MountPoint { path: data_dir.clone() });
     }
-    let beside = beside(data_dir, "anew");
+    if let Some(path) = space_folders(data_dir).into_iter().find(|path| is_mount_point(path)) {
+        return Err(ForkRecoveryError::MountedSpaces { path });
+    }
     if beside.exists() {
         return Err(ForkRecoveryError::LeftoverDirectory { path: beside });
     }
@@ -65,16 +73,26 @@ fn exchange(data_dir: &Path, new: &Path, own: ReplicaId) -> Result<PathBuf, Fork
     };
     let exchanged = renameat_with(CWD, new, CWD, data_dir, RenameFlags::EXCHANGE);
     exchanged.map_err(|error| failed(data_dir)(error.into()))?;
-    // The other spaces have histories of their own, and stay in the data directory.
-    for folder in SPACE_FOLDERS.into_iter().filter(|folder| new.join(folder).exists()) {
-        let from = new.join(folder);
-        let to = data_dir.join(folder);
-        fs::rename(&from, &to).and_then(|()| sync_parent(&to)).map_err(failed(&from))?;
-    }
+    move_spaces(new, data_dir)?;
     let old_directory = beside(data_dir, &format!("forked-{}", own.incarnation));
     fs::rename(new, &old_directory).map_err(failed(&old_directory))?;
     sync_parent(data_dir).map_err(failed(data_dir))?;
     Ok(old_directory)
+}
+
+fn space_folders(directory: &Path) -> [PathBuf; 2] {
+    SPACE_FOLDERS.map(|folder| directory.join(folder))
+}
+
+/// Returns the other spaces to the data directory, because they have histories of their own. It replaces no data.
+fn move_spaces(old: &Path, data_dir: &Path) -> Result<(), ForkRecoveryError> {
+    for (from, to) in space_folders(old).into_iter().zip(space_folders(data_dir)) {
+        if from.exists() {
+            let moved = fs::rename(&from, &to).and_then(|()| sync_parent(&to));
+            moved.map_err(|source| ForkRecoveryError::Io { path: from, source })?;
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -98,6 +116,20 @@ mod tests {
         let old = exchange(&data_dir, &new, "a:0000000000000001:0".parse().unwrap()).unwrap();
         assert!(data_dir.join("spaces/1").exists() && !old.join("spaces").exists());
         assert!(old.join("journal").exists());
+    }
+
+    #[test]
+    fn an_interrupted_move_is_finished_and_replaces_no_data() {
+        let folder = tempfile::tempdir().unwrap();
+        let [data_dir, old] = ["data", "old"].map(|name| folder.path().join(name));
+        fs::create_dir_all(data_dir.join("spaces/1")).unwrap();
+        fs::create_dir_all(old.join("witnesses/2")).unwrap();
+        move_spaces(&old, &data_dir).unwrap();
+        assert!(data_dir.join("witnesses/2").exists());
+
+        fs::create_dir_all(old.join("spaces/3")).unwrap();
+        move_spaces(&old, &data_dir).unwrap_err();
+        assert!(data_dir.join("spaces/1").exists() && old.join("spaces/3").exists());
     }
 
     #[test]
