@@ -72,16 +72,42 @@ impl SpaceMembers {
 
     async fn round(&mut self, region: &Region) {
         let mut failures = Vec::new();
+        if let Err(error) = self.resume_writes(region).await {
+            failures.push(self.log_once(&error));
+        }
         for step in region.plan_members() {
             if let Err(error) = self.perform(region, step).await {
-                let cause = error.to_string();
-                if !self.failures.contains(&cause) {
-                    tracing::info!(cause, "the change of the space's regions is waiting");
-                }
-                failures.push(cause);
+                failures.push(self.log_once(&error));
             }
         }
         self.failures = failures;
+    }
+
+    fn log_once(&self, error: &StepError) -> String {
+        let cause = error.to_string();
+        if !self.failures.contains(&cause) {
+            tracing::info!(cause, "the change of the space's regions is waiting");
+        }
+        cause
+    }
+
+    /// Takes writes again if the region stays after all. A restored list may have shown an earlier leave.
+    async fn resume_writes(&mut self, region: &Region) -> Result<(), StepError> {
+        let stays = || {
+            region.is_member()
+                && region.listed_space().is_some_and(|space| space.admits(region.name()))
+        };
+        if !region.0.membership_status.has_stopped_writes() || !stays() {
+            return Ok(());
+        }
+        // Its removal may be agreed already.
+        let catalog_order = &region.0.members.catalog_order;
+        catalog_order.read_index(catalog_order.wait).await?;
+        if stays() {
+            self.goal = None;
+            region.0.membership_status.resume_writes();
+        }
+        Ok(())
     }
 
     async fn perform(&mut self, region: &Region, step: MemberStep) -> Result<(), StepError> {

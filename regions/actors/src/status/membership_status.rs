@@ -54,6 +54,10 @@ impl MembershipStatus {
         self.has_stopped_writes.store(true, Ordering::Release);
     }
 
+    pub(crate) fn resume_writes(&self) {
+        self.has_stopped_writes.store(false, Ordering::Release);
+    }
+
     pub(crate) fn has_stopped_writes(&self) -> bool {
         self.has_stopped_writes.load(Ordering::Acquire)
     }
