@@ -70,7 +70,7 @@ async fn vote(runner: &Runner<'_>, id: SpaceId, witness: &Witness) -> anyhow::Re
     let own = runner.settings.region.name;
     let is_replaced = || {
         listed(runner.shared, id)
-            .is_some_and(|space| !space.is_dropped && Part::of(&space, own) == Part::Outsider)
+            .is_some_and(|space| !space.is_dropped && Part::of(&space, own) != Part::Witness)
     };
     let retired = async {
         while is_replaced() && witness.agreement().voters.contains(&own) {
