@@ -103,12 +103,13 @@ async fn run_copy(
 ) -> anyhow::Result<()> {
     let region = &shared.settings;
     let known = shared.process.spaces.get();
-    let older =
-        known.list.iter().flat_map(|list| &list.all).take_while(|other| other.id != space.id);
-    let older_copies =
-        older.filter(|other| Part::of(other, region.region.name) == Part::Copy).count();
+    let own = region.region.name;
+    let state = space.copy(own).map(|copy| copy.state);
+    let spaces = known.list.iter().flat_map(|list| &list.all);
+    let copies = spaces.filter_map(|other| Some((other.id, other.copy(own)?.state))).collect();
+    // A copy must run to leave, which makes room.
     ensure!(
-        older_copies < region.spaces_max(),
+        state == Some(CopyState::Leaving) || rank(copies, space.id) < region.spaces_max(),
         "the memory bound has room for {} spaces beside default; raise region.memory_bytes_max",
         region.spaces_max()
     );
@@ -120,12 +121,17 @@ async fn run_copy(
             space.name
         );
     }
-    let state = space.copy(region.region.name).map(|copy| copy.state);
     if state == Some(CopyState::Joining) && settings.storage.url.is_some() {
         // A node that was down since an earlier membership would otherwise wait for that one's data.
         Postgres::found(&settings).context("cannot create the space's tables")?;
     }
     Runner::new(shared, settings, stop)?.run().await
+}
+
+/// Counts the copies that get memory before that of `id`: the working ones by age, then the leaving and joining ones.
+fn rank(mut copies: Vec<(SpaceId, CopyState)>, id: SpaceId) -> usize {
+    copies.sort_by_key(|&(_, state)| (state == CopyState::Joining, state == CopyState::Leaving));
+    copies.iter().take_while(|(other, _)| *other != id).filter(|(_, state)| state.runs()).count()
 }
 
 /// Erases the storage of `settings`. Threads and other nodes may still be letting go of it.
@@ -149,4 +155,16 @@ async fn erase(shared: &Shared, settings: &Settings, space: &Space) -> anyhow::R
         pause = LONGEST_PAUSE.min(2 * pause);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_working_copy_ranks_before_older_ones_that_change() {
+        let states = [CopyState::Erased, CopyState::Joining, CopyState::Leaving, CopyState::Member];
+        let copies: Vec<_> = (0..4).map(SpaceId).zip(states).collect();
+        assert_eq!([3, 2, 1].map(|id| rank(copies.clone(), SpaceId(id))), [0, 1, 2]);
+    }
 }
