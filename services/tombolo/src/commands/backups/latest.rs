@@ -31,6 +31,8 @@ struct LatestSearch<'a> {
     repository: &'a dyn Repository,
     /// The owner that the settings name.
     wanted: Option<String>,
+    /// The start of the owner of each space in the settings' cluster, if the space's id is unknown.
+    wanted_prefix: Option<String>,
     space: Option<SpaceName>,
     candidates: BTreeSet<Candidate>,
     /// The owners that may be meant, with those whose backups cannot be read.
@@ -119,10 +121,15 @@ impl<'a> LatestSearch<'a> {
         let wanted = settings.filter(|_| is_known && !arguments.foreign).map(|settings| {
             owner(arguments, settings.cluster.id.as_str(), settings.region.name.as_str())
         });
+        let wanted_prefix = settings.filter(|_| !is_known && !arguments.foreign).map(|settings| {
+            let id = settings.cluster.id.as_str();
+            format!("cluster \"{}+", id.split_once('+').map_or(id, |(cluster, _)| cluster))
+        });
         let mut search = Self {
             arguments,
             repository,
             wanted,
+            wanted_prefix,
             space,
             candidates: BTreeSet::new(),
             owners: BTreeSet::new(),
@@ -172,6 +179,7 @@ impl<'a> LatestSearch<'a> {
 
     fn wants(&self, owner: &str) -> bool {
         self.wanted.as_deref().is_none_or(|wanted| wanted == owner)
+            && self.wanted_prefix.as_deref().is_none_or(|prefix| owner.starts_with(prefix))
             && is_space(owner) == self.space.is_some()
     }
 
@@ -205,8 +213,9 @@ impl<'a> LatestSearch<'a> {
         if self.owners.len() > 1 {
             let owners = Vec::from_iter(self.owners.clone()).join(" and of ");
             let from = self.arguments.from.display();
-            let detail =
-                format!("{from} holds backups of {owners}; name one backup, or pass --config");
+            let is_table_of_space = self.space.is_some() && self.arguments.table.is_some();
+            let advice = if is_table_of_space { " without --latest" } else { ", or pass --config" };
+            let detail = format!("{from} holds backups of {owners}; name one backup{advice}");
             return Err(CliError::Usage { detail });
         }
         Ok(self.candidates.pop_last().map(|newest| newest.folder))
