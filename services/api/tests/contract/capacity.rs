@@ -15,7 +15,7 @@ async fn capacity(running: &Running) -> Value {
 }
 
 async fn resource(running: &Running, name: &str) -> Value {
-    let capacity = capacity(running).await;
+    let capacity = call(running.admin, "GET", "/v1/capacity", "", "").await.json();
     let mut resources = capacity["resources"].as_array().unwrap().iter();
     resources.find(|resource| resource["name"] == name).unwrap().clone()
 }
