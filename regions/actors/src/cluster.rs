@@ -7,6 +7,7 @@ pub(crate) mod homes;
 pub(crate) mod horizon_proposer;
 pub(crate) mod members;
 pub(crate) mod replicas;
+pub(crate) mod roster;
 mod space_reports;
 pub(crate) mod tables;
 pub(crate) mod witness;

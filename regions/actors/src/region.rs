@@ -62,7 +62,6 @@ pub use self::escrow::{Deficit, Deficits};
 pub use self::feed::ConsumerPermit;
 pub use self::links::{PauseError, ResyncError};
 pub use self::members::MembershipReport;
-pub(crate) use self::nodes::Roster;
 pub use self::nodes::{NodeMetrics, Nodes};
 pub use self::redis_cache::{CacheRoom, RedisTableSize};
 pub use self::waits::{Routed, WaitPermit};

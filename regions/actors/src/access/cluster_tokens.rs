@@ -104,7 +104,7 @@ mod tests {
     use tombolo_replication::access::{Grants, RequestLimits};
 
     use super::*;
-    use crate::NewToken;
+    use crate::access::tokens::NewToken;
 
     #[tokio::test(start_paused = true)]
     async fn a_copy_is_read_again_for_a_new_token_and_is_not_trusted_for_long() {

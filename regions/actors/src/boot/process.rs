@@ -8,10 +8,10 @@ use tombolo_storage::{CachePool, StoreOptions};
 use tombolo_tls::Tls;
 
 use crate::access::cluster_tokens::ClusterTokens;
+use crate::cluster::roster::Roster;
 use crate::error::StartError;
 use crate::host::data_directory::{memory_budget, store_options};
 use crate::host::port::ReplicationPort;
-use crate::region::Roster;
 use crate::status::spaces::SpacesStatus;
 
 /// The parts that all spaces of a process share. Cloning shares them.

@@ -1,9 +1,7 @@
 //! A node announces itself in its region's database, and learns there which node holds the lease.
 
-mod claim;
 mod readers;
 mod replay;
-mod roster;
 #[cfg(test)]
 mod tests;
 mod turns;
@@ -20,9 +18,9 @@ use tombolo_settings::Settings;
 use tombolo_storage::database::{ConnectionCounts, DatabaseError};
 use tombolo_storage::{NodeRecord, Registry};
 
-use self::claim::LeaseClaim;
-pub(crate) use self::roster::Roster;
 use crate::boot::process::Process;
+use crate::cluster::roster::KnownNodes;
+use crate::cluster::roster::claim::LeaseClaim;
 use crate::error::StartError;
 use crate::host::node::Node;
 use crate::host::{self, clock, watch};
@@ -64,14 +62,6 @@ metrics! {
             relayed { result = "relayed" },
             failed { result = "failed" };
     }
-}
-
-#[derive(Debug, Default, PartialEq, Eq)]
-struct KnownNodes {
-    /// The id in the lease, or 0.
-    holder: u64,
-    nodes: Vec<Arc<NodeRecord>>,
-    outage: Option<DatabaseError>,
 }
 
 impl Nodes {
@@ -266,21 +256,5 @@ impl Nodes {
 
     fn record(&self) -> MutexGuard<'_, NodeRecord> {
         self.own.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl KnownNodes {
-    fn next(&self, holder: u64, others: Vec<NodeRecord>) -> Self {
-        let mut next =
-            Self { holder, nodes: others.into_iter().map(Arc::new).collect(), outage: None };
-        if holder == self.holder && next.holder().is_none() {
-            // A holder whose announcements are late can still answer.
-            next.nodes.extend(self.holder().cloned());
-        }
-        next
-    }
-
-    fn holder(&self) -> Option<&Arc<NodeRecord>> {
-        self.nodes.iter().find(|node| node.id == self.holder)
     }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tombolo_postgres::{NodeDatabase, Pools};
 use tombolo_postgres_fixture::Server;
-use tombolo_storage::RecordDisk;
 use tombolo_storage::database::{Area, Database as _, DatabaseReader, Selection, WriteSet};
+use tombolo_storage::disk::RealDisk;
 
 use crate::{FENCE, eventually, settings};
 
@@ -17,13 +17,14 @@ fn value(reader: &dyn DatabaseReader) -> Option<u8> {
 #[test]
 fn many_schemas_share_five_connections_and_one_snapshot() {
     let mut server = Server::new().unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let pools = Pools::default();
-    let spaces = [0, 1, 2, 3, 4, 5].map(|nth| {
+    let spaces = [0_u8, 1, 2, 3, 4, 5].map(|nth| {
         let mut settings = settings(&server.url());
         settings.cluster.id = format!("c{nth}").parse().unwrap();
         settings.storage.connections_max = 5;
-        let space =
-            NodeDatabase::pooled(&pools, &settings, Arc::new(RecordDisk::default())).unwrap();
+        let directory = RealDisk::open(&folder.path().join(nth.to_string())).unwrap();
+        let space = NodeDatabase::pooled(&pools, &settings, Arc::new(directory)).unwrap();
         space.transfer(space.lease().unwrap(), FENCE.holder).unwrap();
         let row = WriteSet { written: vec![(vec![9], vec![nth])], ..WriteSet::default() };
         space.commit(FENCE, Area::Nodes, 2, &row).unwrap();

@@ -162,7 +162,8 @@ fn watch(
             print_note(&format!("waiting: {progress}"));
             reported = progress;
         }
-        std::thread::sleep(POLL_INTERVAL);
+        // Nothing unparks this thread, and an early look would do no harm.
+        std::thread::park_timeout(POLL_INTERVAL);
         let spaces = list(cx).map_err(|failure| CliError::Advised {
             failure: Box::new(failure),
             advice: "The change is agreed and goes on; `tombolo spaces` shows it.".to_owned(),

@@ -1,3 +1,5 @@
+//! These tests dial a real port for several spaces.
+
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tombolo_settings::SpaceIdentity;

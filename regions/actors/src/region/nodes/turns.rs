@@ -12,7 +12,7 @@ use tombolo_replication::space::{Space, SpaceId};
 use tombolo_storage::Lease;
 
 use super::Nodes;
-use super::claim::LeaseClaim;
+use crate::cluster::roster::claim::LeaseClaim;
 use crate::error::StartError;
 
 /// The first node waits for one more look, and so for fresh entries of the others.

@@ -21,23 +21,23 @@ use crate::host::watch;
 const SETTLING_TIME: Duration = Duration::from_secs(30);
 const SETTLING_DURATIONS: u32 = 15;
 
-pub(super) fn settling_time(settings: &Settings) -> Duration {
+pub(crate) fn settling_time(settings: &Settings) -> Duration {
     SETTLING_TIME.min(SETTLING_DURATIONS * settings.storage.lease)
 }
 
 /// One lease of a region. A space's witness has its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct LeaseKey {
-    pub(super) space: SpaceId,
-    pub(super) is_witness: bool,
+pub(crate) struct LeaseKey {
+    pub(crate) space: SpaceId,
+    pub(crate) is_witness: bool,
 }
 
 impl LeaseKey {
-    pub(super) fn of(settings: &Settings) -> Option<Self> {
+    pub(crate) fn of(settings: &Settings) -> Option<Self> {
         Some(Self { space: settings.space?.id, is_witness: settings.is_witness() })
     }
 
-    pub(super) fn find(self, part: &NodeSpaces) -> Option<&SpaceLease> {
+    pub(crate) fn find(self, part: &NodeSpaces) -> Option<&SpaceLease> {
         part.leases
             .iter()
             .find(|lease| lease.space == self.space.0 && lease.is_witness == self.is_witness)
@@ -45,12 +45,12 @@ impl LeaseKey {
 }
 
 #[derive(Debug)]
-pub(super) struct LeaseClaim {
+pub(crate) struct LeaseClaim {
     key: LeaseKey,
-    pub(super) own: SpaceLease,
+    pub(crate) own: SpaceLease,
     /// The id in the lease, or 0. It is `None` while this node does not look.
-    pub(super) holder: Option<u64>,
-    pub(super) known: watch::Sender<KnownNodes>,
+    pub(crate) holder: Option<u64>,
+    pub(crate) known: watch::Sender<KnownNodes>,
     lease: Weak<Lease>,
     /// The pauses count from this time.
     created: Instant,
@@ -61,7 +61,7 @@ pub(super) struct LeaseClaim {
 }
 
 impl LeaseClaim {
-    pub(super) fn new(key: LeaseKey, settings: &Settings) -> Self {
+    pub(crate) fn new(key: LeaseKey, settings: &Settings) -> Self {
         Self {
             key,
             own: SpaceLease {
@@ -80,7 +80,7 @@ impl LeaseClaim {
         }
     }
 
-    pub(super) fn announced(&self) -> SpaceLease {
+    pub(crate) fn announced(&self) -> SpaceLease {
         let now = self.created.elapsed();
         let standing = match self.own.standing {
             Standing::Watching | Standing::Waiting if self.after_failure.lasts(now) => {
@@ -93,20 +93,20 @@ impl LeaseClaim {
     }
 
     /// Notes a look at the lease, which has found `holder`.
-    pub(super) fn ask(&mut self, id: u64, standing: Standing, holder: Option<u64>) {
+    pub(crate) fn ask(&mut self, id: u64, standing: Standing, holder: Option<u64>) {
         self.withdraw();
         self.own.id = id;
         self.own.standing = standing;
         self.holder = standing.is_candidate().then(|| holder.unwrap_or(0));
     }
 
-    pub(super) fn take(&mut self, lease: &Arc<Lease>) {
+    pub(crate) fn take(&mut self, lease: &Arc<Lease>) {
         self.lease = Arc::downgrade(lease);
         self.own.standing = Standing::Starting;
         self.holder = Some(self.own.id);
     }
 
-    pub(super) fn set_serves_reads(&mut self, serves_reads: bool) {
+    pub(crate) fn set_serves_reads(&mut self, serves_reads: bool) {
         self.own.serves_reads = serves_reads;
         match self.own.standing {
             Standing::Starting if serves_reads => self.own.standing = Standing::Holding,
@@ -116,13 +116,13 @@ impl LeaseClaim {
     }
 
     /// Gives the lease up for a better node.
-    pub(super) fn release(&mut self) {
+    pub(crate) fn release(&mut self) {
         self.after_release.begin(self.created.elapsed(), self.shortest_pause);
         self.own.standing = Standing::Absent;
     }
 
     /// Ends the claim. For a holder that counts as a failure.
-    pub(super) fn withdraw(&mut self) {
+    pub(crate) fn withdraw(&mut self) {
         if self.own.standing.is_holder() {
             self.after_failure.begin(self.created.elapsed(), self.shortest_pause);
         }
@@ -131,7 +131,7 @@ impl LeaseClaim {
     }
 
     /// Notices a lease that has ended, as after a failed start.
-    pub(super) fn check_lease(&mut self, others: &[Arc<NodeRecord>]) {
+    pub(crate) fn check_lease(&mut self, others: &[Arc<NodeRecord>]) {
         if self.own.standing.is_holder()
             && self.lease.upgrade().is_none_or(|lease| lease.has_ended())
         {
@@ -141,7 +141,7 @@ impl LeaseClaim {
     }
 
     /// Shows the space the entries of `others`, as if it had a registry of its own.
-    pub(super) fn publish(&self, others: &[Arc<NodeRecord>]) {
+    pub(crate) fn publish(&self, others: &[Arc<NodeRecord>]) {
         let mut holder = self.holder;
         let mut nodes = Vec::new();
         for node in others {

@@ -3,6 +3,8 @@
 //! So only `default` has one, and the spaces of a process meet it here. They leave their claims for its next
 //! announcement, and get their part of the other nodes' entries. Those stay while `default`'s database is away.
 
+pub(crate) mod claim;
+
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -12,23 +14,49 @@ use tokio::time::Instant;
 use tombolo_replication::space::placement::{NodeLeases, Placement, Standing};
 use tombolo_replication::space::{CopyReport, CopyStatus, SpaceId};
 use tombolo_settings::Settings;
+use tombolo_storage::database::DatabaseError;
 use tombolo_storage::{NodeRecord, NodeSpaces};
 
-use super::claim::{LeaseClaim, LeaseKey, settling_time};
+use self::claim::{LeaseClaim, LeaseKey, settling_time};
 use crate::status::spaces::KnownSpaces;
 
 /// A follower pins up to two connections. A node follows one space for each so many in its pool.
 const CONNECTIONS_PER_FOLLOWER: usize = 10;
 
+/// The other nodes, as one space knows them.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct KnownNodes {
+    /// The id in the lease, or 0.
+    pub(crate) holder: u64,
+    pub(crate) nodes: Vec<Arc<NodeRecord>>,
+    pub(crate) outage: Option<DatabaseError>,
+}
+
+impl KnownNodes {
+    pub(crate) fn next(&self, holder: u64, others: Vec<NodeRecord>) -> Self {
+        let mut next =
+            Self { holder, nodes: others.into_iter().map(Arc::new).collect(), outage: None };
+        if holder == self.holder && next.holder().is_none() {
+            // A holder whose announcements are late can still answer.
+            next.nodes.extend(self.holder().cloned());
+        }
+        next
+    }
+
+    pub(crate) fn holder(&self) -> Option<&Arc<NodeRecord>> {
+        self.nodes.iter().find(|node| node.id == self.holder)
+    }
+}
+
 /// The nodes of the region, as all spaces of one process know them.
 #[derive(Debug)]
 pub(crate) struct Roster {
     /// A relayed connection may carry requests for several spaces, so they share the key.
-    pub(super) relay_key: OnceLock<u64>,
+    pub(crate) relay_key: OnceLock<u64>,
     /// Asks for a look at the registry.
-    pub(super) changed: Notify,
+    pub(crate) changed: Notify,
     /// A permit for each space whose journal this node may follow.
-    pub(super) followers: Semaphore,
+    pub(crate) followers: Semaphore,
     settling_time: Duration,
     state: Mutex<RosterState>,
 }
@@ -56,7 +84,7 @@ impl Roster {
     }
 
     /// Changes the claim of the space that runs on `settings`. Returns `None` for `default`.
-    pub(super) fn change<T>(
+    pub(crate) fn change<T>(
         &self,
         settings: &Settings,
         change: impl FnOnce(&mut LeaseClaim) -> T,
@@ -74,7 +102,7 @@ impl Roster {
     }
 
     /// Adds the spaces to this node's entry.
-    pub(super) fn complete(&self, own: NodeRecord, spaces: &KnownSpaces) -> NodeRecord {
+    pub(crate) fn complete(&self, own: NodeRecord, spaces: &KnownSpaces) -> NodeRecord {
         let state = &mut *self.state();
         let is_dropped =
             |id| spaces.list.iter().any(|list| list.get(id).is_some_and(|space| space.is_dropped));
@@ -92,7 +120,7 @@ impl Roster {
     }
 
     /// Takes the other nodes' entries, and returns their reports.
-    pub(super) fn learn(
+    pub(crate) fn learn(
         &self,
         default_holder: u64,
         others: Vec<Arc<NodeRecord>>,
@@ -124,17 +152,17 @@ impl Roster {
     }
 
     /// Notes a failed look at the registry.
-    pub(super) fn interrupt(&self) {
+    pub(crate) fn interrupt(&self) {
         self.state().up_since = None;
     }
 
     /// Returns true if the last look at the registry has succeeded.
-    pub(super) fn is_current(&self) -> bool {
+    pub(crate) fn is_current(&self) -> bool {
         self.state().up_since.is_some()
     }
 
     /// Returns the placement of `spaces`, and this node's position. It omits the node that has the id `dead` in a lease.
-    pub(super) fn placement(&self, spaces: &[SpaceId], dead: Option<u64>) -> (Placement, usize) {
+    pub(crate) fn placement(&self, spaces: &[SpaceId], dead: Option<u64>) -> (Placement, usize) {
         let state = self.state();
         let own = NodeSpaces {
             leases: state.claims.values().map(LeaseClaim::announced).collect(),
