@@ -68,7 +68,7 @@ impl Benchmark for Options {
         let program = users::build()?;
         let (mut cluster, token) =
             BenchCluster::start_with_tokens(&run.site, &REGIONS, plan.base_port, |settings| {
-                plan.adjust(settings)
+                plan.adjust(settings);
             })
             .await?;
         let mut states = [RegionState::Healthy; REGIONS.len()];

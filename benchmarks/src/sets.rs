@@ -111,8 +111,8 @@ impl Trial {
     async fn run(&self, cluster: &BenchCluster) -> anyhow::Result<[f64; 2]> {
         let [writer, peer] = cluster.regions.as_slice() else { bail!("expected two regions") };
         self.fill(writer.api).await?;
-        let writes = try_join_all((0..self.connections).map(|nth| self.add(writer.api, nth)));
-        let costs = cluster.cpu_us_each(self.sets * self.adds_per_set, writes).await?;
+        let adds = try_join_all((0..self.connections).map(|nth| self.add(writer.api, nth)));
+        let costs = cluster.cpu_us_each(self.sets * self.adds_per_set, adds).await?;
         for set in 0..self.sets {
             let item = http::call(peer.api, "GET", &self.path(set), None).await?;
             let found = item["value"].as_array().context("the value is not an array")?.len();

@@ -54,8 +54,8 @@ async fn trial(cluster: &BenchCluster, fields: u32) -> anyhow::Result<[f64; 2]> 
     let path = format!("/v1/tables/documents/items/{fields}");
     let mut document: Map<_, _> = (0..fields).map(|nth| (format!("f{nth}"), json!(-1))).collect();
     http::call(writer.api, "PUT", &path, Some(&json!(document).to_string())).await?;
-    let writes = try_join_all((0..CONNECTIONS).map(|nth| update(writer.api, &path, fields, nth)));
-    let costs = cluster.cpu_us_each(UPDATES, writes).await?;
+    let work = try_join_all((0..CONNECTIONS).map(|nth| update(writer.api, &path, fields, nth)));
+    let costs = cluster.cpu_us_each(UPDATES, work).await?;
     document.extend((0..UPDATES).map(|update| (format!("f{}", update % fields), json!(update))));
     let item = http::call(peer.api, "GET", &path, None).await?;
     ensure!(item["value"] == json!(document), "the peer lacks an update");

@@ -83,7 +83,7 @@ section! {
         /// The scopes that the provider's names in those claims stand for. If any name is listed, no other counts.
         "scope_names" scope_names: ProviderTable<Scope> [None] = ProviderTable::default(),
             Allowed::Form(r#"a table of up to 64 quoted names, each with a scope or an array of scopes, such as `{ "Carts.Read" = "read" }`"#);
-        /// The spaces that a JWT can use, if there are no rules. Without any, it has those of jwt.spaces_claim, or else default.
+        /// The spaces that a JWT can use, if there are no rules. Without any, it has those of `jwt.spaces_claim`, or else default.
         "spaces" spaces: Vec<SpacePattern> [None] = Vec::new(), Allowed::Form("up to 64 names of spaces, or *");
         /// The claim that picks among jwt.spaces, or among a rule's. A JWT that lacks it picks default.
         "spaces_claim" spaces_claim: String [None] = String::new(), CLAIM;

@@ -41,7 +41,8 @@ impl Witness {
         tls: Tls,
         port: &ReplicationPort,
     ) -> Result<Self, StartError> {
-        Self::open(Arc::new(RealDisk::open(&settings.region.data_dir)?), None, settings, tls, port)
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(&settings.region.data_dir)?);
+        Self::open(&disk, None, settings, tls, port)
     }
 
     /// Starts a witness whose record is in the database of `lease`. It sends nothing while that is lapsed, and fails
@@ -54,29 +55,30 @@ impl Witness {
     ) -> Result<Self, StartError> {
         let held = Arc::clone(lease);
         let disk = in_background(move || Ok(RecordDisk::open(&held)?)).await?;
-        Self::open(Arc::new(disk), Some(Arc::clone(lease)), settings, tls, port)
+        let disk: Arc<dyn Disk> = Arc::new(disk);
+        Self::open(&disk, Some(Arc::clone(lease)), settings, tls, port)
     }
 
     /// Starts like [`Self::start`], on `disk` instead of the settings' directory.
-    pub fn start_on(disk: Arc<dyn Disk>, settings: &Settings) -> Result<Self, StartError> {
+    pub fn start_on(disk: &Arc<dyn Disk>, settings: &Settings) -> Result<Self, StartError> {
         let tls = Tls::load(settings)?;
         let port = ReplicationPort::new(settings, tls.clone());
         Self::open(disk, None, settings, tls, &port)
     }
 
     fn open(
-        disk: Arc<dyn Disk>,
+        disk: &Arc<dyn Disk>,
         lease: Option<Arc<Lease>>,
         settings: &Settings,
         tls: Tls,
         port: &ReplicationPort,
     ) -> Result<Self, StartError> {
-        let own = identify(&*disk, settings)?;
-        let voter = Voter { own, record: read_record(&*disk)?, is_confirmed: false };
+        let own = identify(&**disk, settings)?;
+        let voter = Voter { own, record: read_record(&**disk)?, is_confirmed: false };
         let links = Arc::new(
             Links::new(own.region, tls.clone()).in_space(settings).with_lease(lease.clone()),
         );
-        let (agreement, driver) = AgreementHandle::new(settings, voter, &links, &disk)?;
+        let (agreement, driver) = AgreementHandle::new(settings, voter, &links, disk)?;
         let (address, socket) = Socket::listen(port, settings)?;
         let supervisor = Supervisor::default();
         let raft = spawn(supervisor.essential("Raft task", driver.run(None))).abort_handle();

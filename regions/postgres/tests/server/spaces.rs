@@ -23,7 +23,7 @@ fn many_schemas_share_five_connections_and_one_snapshot() {
         let mut settings = settings(&server.url());
         settings.cluster.id = format!("c{nth}").parse().unwrap();
         settings.storage.connections_max = 5;
-        let directory = RealDisk::open(&folder.path().join(nth.to_string())).unwrap();
+        let directory = RealDisk::open(folder.path().join(nth.to_string())).unwrap();
         let space = NodeDatabase::pooled(&pools, &settings, Arc::new(directory)).unwrap();
         space.transfer(space.lease().unwrap(), FENCE.holder).unwrap();
         let row = WriteSet { written: vec![(vec![9], vec![nth])], ..WriteSet::default() };

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tombolo_actors::{AgreementReport, StartError, Witness};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Protocols;
+use tombolo_storage::disk::Disk;
 
 use super::World;
 use crate::coverage::FaultKind;
@@ -68,11 +69,11 @@ impl World {
         let on = (&witness.hardware, &handles.wire);
         let seed = env.random.next_u64();
         let machine = Machine::new(process, on, &handles.tasks, &env.plan, seed);
-        let disk = witness.disk.for_this_process();
+        let disk: Arc<dyn Disk> = Arc::new(witness.disk.for_this_process());
         let settings = settings(env, witness.name);
         let events = handles.events.clone();
         machine.run(async move {
-            let started = Witness::start_on(Arc::new(disk), &settings);
+            let started = Witness::start_on(&disk, &settings);
             let running = started.as_ref().ok().cloned();
             events.push(ObservedEvent::WitnessStarted(process, started));
             if let Some(running) = running {

@@ -62,7 +62,7 @@ async fn follow(shared: &Arc<Shared>, id: SpaceId) -> SpaceId {
         let stop_at_change = async {
             await_other_part(shared, id, part).await;
             stop.hurry();
-            pending().await
+            pending::<()>().await;
         };
         tokio::select! {
             () = keep_running(shared, id, part, &stop) => {}

@@ -123,7 +123,7 @@ impl Applier {
             }
             (None, Body::Members(members)) => self.update_members(members),
             (None, Body::Spaces(records)) => {
-                Arc::make_mut(&mut self.catalog).record_spaces(records)
+                Arc::make_mut(&mut self.catalog).record_spaces(records);
             }
             (None, Body::Collect(horizon, times)) => {
                 self.collect(AgreedHorizon { horizon: horizon.clone(), by: dot, times: *times });

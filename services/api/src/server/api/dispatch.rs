@@ -21,6 +21,7 @@ use crate::request::ApiRequest;
 
 impl Api {
     /// Calls the handler. Rare calls are boxed, so that a call on an item does not carry their state.
+    #[expect(clippy::too_many_lines, reason = "it has one arm for each call")]
     pub(super) async fn dispatch(
         &self,
         request: &mut ApiRequest<'_>,

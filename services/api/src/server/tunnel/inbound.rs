@@ -84,7 +84,7 @@ async fn serve(
             }
         };
     let _plain = peer.is_none().then(|| tls.count_plain());
-    let (used, mut uses) = watch::channel(TunnelUse::None);
+    let (used, mut observed) = watch::channel(TunnelUse::None);
     let connection = ClientConnection {
         listener,
         bound: settings.listen.replication.ip(),
@@ -97,10 +97,10 @@ async fn serve(
         _open: open,
     };
     let forbidden = async {
-        if timeout_at(deadline, uses.changed()).await.is_err() {
+        if timeout_at(deadline, observed.changed()).await.is_err() {
             return "it has not identified itself";
         }
-        let used = uses.wait_for(|used| *used != TunnelUse::Probes).await.map(|used| *used);
+        let used = observed.wait_for(|used| *used != TunnelUse::Probes).await.map(|used| *used);
         let Ok(TunnelUse::Requests { from }) = used else { return pending().await };
         tunnels.forbidden(space, from).await
     };

@@ -67,7 +67,8 @@ fn rs256(claims: &Value) -> String {
 /// Checks what each JWT may do with a key below `prefix`, and that none reaches other keys or tables.
 async fn check(jwt: Jwt, keys: &Value, prefix: &str, cases: &[(String, [u16; 2])]) {
     let (jwks, _) = publish(keys.to_string());
-    let secured = Secured::start_with(|settings| settings.jwt = Jwt { jwks, ..jwt }).await;
+    let secured =
+        Box::pin(Secured::start_with(|settings| settings.jwt = Jwt { jwks, ..jwt })).await;
     secured.root.define("carts", r#"{"type":"register"}"#).await;
     let own = format!("/v1/tables/carts/items/{}1", utf8_percent_encode(prefix, NON_ALPHANUMERIC));
     assert_eq!(secured.root.send("PUT", &own, "1").await.status, 201);
