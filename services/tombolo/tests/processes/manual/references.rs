@@ -84,6 +84,8 @@ fn fits_template(path: &str, template: &str) -> bool {
 /// Returns true if a listener's description has the route and all its query parameters.
 fn has_route(description: &Value, method: Option<&str>, target: &str) -> bool {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    let in_space = path.strip_prefix("/spaces/").and_then(|rest| rest.get(rest.find('/')?..));
+    let path = in_space.unwrap_or(path);
     let paths = description["paths"].as_object().unwrap().iter();
     paths
         .filter(|(template, _)| fits_template(path, template))
@@ -136,6 +138,7 @@ fn all_pages_name_only_routes_and_parameters_that_exist() {
     {
         assert!(!accepts(wrong), "{wrong}");
     }
+    assert!(!accepts("GET /spaces/eu/v1/link"));
     assert!(!accepts("POST /couch/{db}/_change"));
     assert_all_snippets(accepts);
 }

@@ -44,7 +44,7 @@ fn two_nodes_hold_a_space_each_and_one_takes_over_all() {
     }
 
     let relayed = &spaces[of_a];
-    assert_eq!(nodes(relayed)[1]["serves_reads"], false);
+    eventually("the other node only relays", || nodes(relayed)[1]["serves_reads"] == false);
     eventually("reads make the other node follow", || {
         (0..20).all(|_| relayed.value("t", "k") == names[of_a])
             && nodes(relayed)[1]["serves_reads"] == true
