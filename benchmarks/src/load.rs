@@ -52,6 +52,8 @@ pub(crate) struct BenchLoad {
 pub(crate) enum RequestKind {
     /// Write the items in order, one per request.
     Fill,
+    /// The same, and remember every write. No item may get two.
+    Insert,
     /// Write random items. Each connection has its own share.
     Put,
     /// The same, with this many items in a request.
@@ -98,6 +100,11 @@ impl BenchLoad {
     pub(crate) fn fill(server: SocketAddr, keys: u32) -> Self {
         let length = LoadLength::Requests(keys.into());
         Self { server, connections: 64, keys, trial: 0, work: RequestKind::Fill, length }
+    }
+
+    /// Returns the load that overwrites random items.
+    pub(crate) fn put(server: SocketAddr, keys: u32, trial: u32, length: LoadLength) -> Self {
+        Self { trial, work: RequestKind::Put, length, ..Self::fill(server, keys) }
     }
 
     /// Connects, runs to the end and returns once every request is answered.

@@ -58,11 +58,33 @@ pub enum StartError {
     /// A peer knows a different history of this region.
     #[error(
         "{peer} has a different history of this region: the data directory is a copy that was written to; \
-         run `tombolo recover-fork --config FILE`, which keeps the writes of both, then start the region"
+         run `tombolo recover-fork --config FILE` (for a space, with --space), which keeps the writes of both, \
+         then start the region"
     )]
     Forked {
         /// The peer.
         peer: RegionId,
+    },
+    /// A founded space has no data here, and no other region has a copy.
+    #[error(
+        "the data of space {space} is missing, and no other region has a copy; bring its directory or database \
+         back, restore it with `tombolo restore --space {space}`, or run `tombolo spaces drop {space}`"
+    )]
+    OnlyCopyMissing {
+        /// The space.
+        space: tombolo_replication::space::SpaceName,
+    },
+    /// A member of a space has no data, and no other member has shown any.
+    #[error(
+        "the data of space {space} is missing here, and no member that answers has it; start one that does, or \
+         stop this region, delete {} and any schema of the space, and run `tombolo restore --space {space}`",
+        directory.display()
+    )]
+    NoDonor {
+        /// The space.
+        space: tombolo_replication::space::SpaceName,
+        /// The directory of its empty copy.
+        directory: std::path::PathBuf,
     },
     /// The voter's record cannot be used.
     #[error(transparent)]
@@ -130,6 +152,9 @@ pub enum SubmitError {
     /// The region is stopping. Nothing was done.
     #[error("the region is stopping")]
     Stopping,
+    /// The region is leaving the space. Nothing was done.
+    #[error("this region is leaving the space; retry, or use another region")]
+    Leaving,
     /// The table has another home, or a takeover is under way. Nothing was done.
     #[error("this region is not the table's home region")]
     NotHome,
@@ -262,6 +287,14 @@ pub enum MemberError {
     /// The region was asked to remove itself, but only a remaining member can confirm that. Nothing was done.
     #[error("a region cannot remove itself; send the request to another member")]
     SelfRemoval,
+    /// The list of spaces does not give this space to the region. Nothing was done.
+    #[error("space {space} does not list {region}; add it with `tombolo spaces alter`")]
+    NotListed {
+        /// The region to be added.
+        region: RegionId,
+        /// The space.
+        space: tombolo_replication::space::SpaceName,
+    },
     /// The deciding region does not know yet which earlier catalog changes its peers hold. Nothing was done.
     #[error(
         "still waiting for {} to report earlier table and member changes; if a region is permanently \

@@ -1,9 +1,9 @@
 //! Several regions may share a database, so each has a schema of its own, such as `tombolo_shop_eu-west`:
 //!
 //! ```text
-//! nodes, journal, records, state (key, value)   one table for each space
+//! nodes, journal, records, state (key, value)   one table for each area
 //! spaces (space, holder, revision)              the fences; a transfer changes all four holders
-//! locks (space)                                 a row lock orders the commits of a space
+//! locks (space)                                 a row lock orders the commits of an area
 //! version (version)                             written last
 //! ```
 
@@ -15,24 +15,25 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use tombolo_settings::Settings;
-use tombolo_storage::database::{DatabaseError, Space};
+use tombolo_storage::database::{Area, DatabaseError};
 
 pub(crate) use self::survey::Survey;
 use crate::connection::{SqlConnection, column};
 use crate::dialect::Dialect;
 
 const VERSION: i64 = 1;
-const TABLES: [&str; 7] = ["version", "spaces", "locks", "nodes", "journal", "records", "state"];
+pub(crate) const TABLES: [&str; 7] =
+    ["version", "spaces", "locks", "nodes", "journal", "records", "state"];
 /// The room for a cluster's id in a schema's name. The server truncates a name to 63 bytes.
 const CLUSTER_BYTES: usize = 30;
 
-/// Returns the name of a space's table, and of its rows in `spaces` and `locks`.
-pub(crate) fn table(space: Space) -> &'static str {
-    match space {
-        Space::Nodes => "nodes",
-        Space::Journal => "journal",
-        Space::Records => "records",
-        Space::State => "state",
+/// Returns the name of an area's table, and of its rows in `spaces` and `locks`.
+pub(crate) fn table(area: Area) -> &'static str {
+    match area {
+        Area::Nodes => "nodes",
+        Area::Journal => "journal",
+        Area::Records => "records",
+        Area::State => "state",
     }
 }
 
@@ -54,7 +55,7 @@ pub(crate) struct SqlSchema(Arc<SchemaFacts>);
 struct SchemaFacts {
     name: String,
     creation: Creation,
-    /// Set by the first login.
+    /// Set by its first session.
     dialect: OnceLock<Dialect>,
     /// The text before each table's name, if the tables are in another schema.
     borrowed: OnceLock<String>,
@@ -64,9 +65,13 @@ impl SqlSchema {
     /// A cluster's id has no underscore, dot or quote, so no two regions get the same name.
     pub(crate) fn of(settings: &Settings, creation: Creation) -> Self {
         let mut cluster = settings.cluster.id.to_string();
-        if cluster.len() > CLUSTER_BYTES {
+        if settings.is_witness() {
+            // The region may still be erasing its copy of that space.
+            cluster.push_str("+witness");
+        }
+        if cluster.len() > CLUSTER_BYTES || settings.space.is_some() {
             let hash = blake3::hash(cluster.as_bytes()).to_hex();
-            cluster = format!("{cluster:.13}.{hash:.16}");
+            cluster = format!("{:.13}.{hash:.16}", settings.cluster.id.plain());
         }
         Self(Arc::new(SchemaFacts {
             name: format!("tombolo_{cluster}_{}", settings.region.name),
@@ -76,13 +81,22 @@ impl SqlSchema {
         }))
     }
 
+    /// Returns a number that no other schema of this process has now.
+    pub(crate) fn key(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
+    pub(crate) fn set_dialect(&self, dialect: Dialect) {
+        self.0.dialect.get_or_init(|| dialect);
+    }
+
     /// Refuses a newer schema to a new session, and creates a missing one if that is due at the login.
     pub(crate) fn migrate(
         &self,
         connection: &SqlConnection,
         dialect: Dialect,
     ) -> Result<(), DatabaseError> {
-        self.0.dialect.get_or_init(|| dialect);
+        self.set_dialect(dialect);
         let exists = self.0.borrowed.get().is_some() || self.has_version(connection)?;
         if exists || self.0.creation == Creation::Explicit {
             return Ok(());

@@ -13,7 +13,6 @@
 //! directories in it.
 
 mod address;
-mod admin_url;
 mod backup;
 mod cluster;
 mod coordinates;
@@ -27,6 +26,7 @@ mod jwt;
 mod keyspace_events;
 pub mod latency;
 mod layers;
+mod listener_url;
 mod listeners;
 mod logging;
 mod members;
@@ -46,16 +46,18 @@ mod rules;
 mod s3;
 mod section;
 mod security;
+mod space;
 mod storage;
 mod web;
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use tombolo_causality::RegionId;
+use tombolo_replication::space::SpaceName;
 
 pub use address::{PeerAddress, PeerAddressError};
-pub use admin_url::AdminUrl;
 pub use backup::{Backup, BackupDirectory, BackupDirectoryError};
 pub use cluster::{
     ClusterId, ClusterIdError, ClusterSettings, MemberSettings, SessionSecret, SessionSecretError,
@@ -76,9 +78,10 @@ pub use jwt::{
 };
 pub use keyspace_events::{KeyspaceEvents, KeyspaceEventsError};
 pub use latency::{LatencyMatrix, Rtt};
+pub use listener_url::ListenerUrl;
 pub use listeners::{Http, Listen};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
-pub use memory::{MEMORY_BYTES_MIN, MemoryShares};
+pub use memory::{CacheSizes, MEMORY_BYTES_MIN, MemoryShares};
 pub use places::Place;
 pub use redis::RedisSettings;
 pub use reference::{Allowed, SettingDoc, Unit, reference};
@@ -86,6 +89,8 @@ pub use region::RegionSettings;
 pub use replication::Replication;
 pub use s3::{S3AddressError, S3Endpoint, S3Url};
 pub use security::{Listener, Security, TlsMode, TlsSettings};
+pub use space::SpaceIdentity;
+pub use space::section::SpaceSettings;
 pub use storage::{Changes, Clock, Items, Journal, Leader, Overlay, Requests, State};
 pub use web::{Admin, HostName, OtlpEndpoint, Telemetry, WebOrigin, WebTextError};
 
@@ -141,6 +146,11 @@ pub struct Settings {
     pub log: Log,
     /// The export of traces.
     pub telemetry: Telemetry,
+    /// The sections of the spaces that have one.
+    pub spaces: BTreeMap<SpaceName, SpaceSettings>,
+    /// The space for which these settings were derived. `None` stands for `default`.
+    pub space: Option<SpaceIdentity>,
+    is_only_copy: bool,
     origins: Origins,
 }
 
@@ -214,6 +224,9 @@ impl Settings {
             replication: Replication::default(),
             log: Log::default(),
             telemetry: Telemetry::default(),
+            spaces: BTreeMap::new(),
+            space: None,
+            is_only_copy: false,
             origins: Origins::default(),
         }
     }
@@ -232,7 +245,8 @@ impl Settings {
         self.backup.check()?;
         self.check_security()?;
         self.check_memory()?;
-        rules::check(self)
+        rules::check(self)?;
+        self.check_spaces()
     }
 
     /// Renders a file that [`load`](Self::load) reads back to equal settings. Durations are truncated to
@@ -268,7 +282,8 @@ impl Settings {
         self.backup.overlay(layers)?;
         self.replication.overlay(layers)?;
         self.log.overlay(layers)?;
-        self.telemetry.overlay(layers)
+        self.telemetry.overlay(layers)?;
+        self.overlay_spaces(layers)
     }
 
     fn sections(&self) -> [SectionValues; 22] {

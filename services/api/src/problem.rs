@@ -9,6 +9,7 @@ mod reply;
 mod shortage;
 
 use core::time::Duration;
+use std::collections::BTreeMap;
 
 use actix_web::http::Method;
 use tombolo_actors::{
@@ -21,6 +22,7 @@ use tombolo_datatypes::{DataType, JsonError};
 use tombolo_protocol::{DecodeError, EncodeError, SessionTokenError};
 use tombolo_replication::access::Denial;
 use tombolo_replication::request::{ErrorCode, Failure};
+use tombolo_replication::space::SpaceName;
 use tombolo_replication::{KeyError, TableNameError};
 use tombolo_storage::StorageError;
 
@@ -193,6 +195,8 @@ pub(crate) enum Problem {
         "the region was restored, and honours tokens again once it has heard a peer's revocations"
     )]
     TokensOutdated,
+    #[error("this node cannot check tokens now, because the space \"default\" is unavailable")]
+    TokensStale,
     #[error("the region lacks the JWT's key, and cannot read the identity provider's keys now")]
     KeysUnavailable,
     #[error("invalid token request: {detail}")]
@@ -230,10 +234,16 @@ pub(crate) enum Problem {
         "the request was relayed to a process that does not hold the lease; if this lasts, check storage.node_host"
     )]
     Misrelayed,
+    #[error("space {name:?} does not exist; `tombolo spaces` lists and creates spaces")]
+    NoSuchSpace { name: String },
+    #[error("space \"{space}\" is unavailable: {cause}")]
+    SpaceUnavailable { space: SpaceName, cause: String },
     #[error("node {node}, which holds the lease, is unreachable: {cause}")]
     HolderUnreachable { node: String, cause: String },
     #[error("node {node} did not answer the relayed request: {cause}; the outcome is unknown")]
     HolderUnanswered { node: String, cause: String },
+    #[error("this region is outside the space {space}; call {}", members.join(" or "))]
+    OutsideSpace { space: SpaceName, members: Vec<String>, urls: BTreeMap<String, String> },
     #[error("the region is stopping")]
     Stopping,
     #[error("cannot read stored data: {0}")]

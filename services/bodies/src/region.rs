@@ -13,6 +13,9 @@ use crate::resolvers::ResolverFailureBody;
 #[expect(clippy::struct_excessive_bools, reason = "they are independent members of a report")]
 pub struct RegionBody {
     pub region: String,
+    /// The space that this report describes. It is `default` without the prefix `/spaces/NAME`.
+    #[cfg_attr(feature = "openapi", schema(required, nullable = false))]
+    pub space: Option<String>,
     /// False if the region was removed. It then accepts no writes.
     pub is_member: bool,
     /// The members in their order, as far as this region knows.
@@ -75,6 +78,12 @@ pub struct RegionBody {
     /// The URL of its console, below `admin.url`. It is null if other machines cannot reach the admin listener.
     #[cfg_attr(feature = "openapi", schema(required))]
     pub console_url: Option<String>,
+    /// The region's part in the spaces beside `default`; within a space, only in that one. It needs `monitor` for all tables.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spaces: Vec<crate::spaces::SpaceBody>,
+    /// The names of its `[spaces.NAME]` sections for which there is no space.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unused_space_sections: Vec<String>,
     /// The time of its latest successful backup.
     #[cfg_attr(feature = "openapi", schema(required, format = DateTime))]
     pub last_backup_at: Option<String>,

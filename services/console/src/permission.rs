@@ -21,6 +21,12 @@ impl Context {
         self.has(Scope::Monitor)
     }
 
+    pub(crate) fn may_monitor_space(&self, space: &str) -> bool {
+        let Some(principal) = &self.cluster_principal else { return true };
+        let narrowed = space.parse().ok().and_then(|space| principal.in_space(space).ok());
+        narrowed.is_some_and(|principal| principal.grants.allows_some_table(Scope::Monitor))
+    }
+
     pub(crate) fn may_see_events(&self) -> bool {
         self.grants().check_unconfined(Scope::Monitor).is_ok()
     }
@@ -39,7 +45,12 @@ impl Context {
         self.grants().check(Scope::Operate, table, "").is_ok()
     }
 
-    /// Changes of members, resolvers, tokens and the audit log.
+    /// Tokens, and changes of members and spaces.
+    pub(crate) fn may_administer_all_spaces(&self) -> bool {
+        self.grants().check_all_spaces(Scope::Administer).is_ok()
+    }
+
+    /// Resolvers and the audit log.
     pub(crate) fn may_administer_cluster(&self) -> bool {
         self.grants().check_unconfined(Scope::Administer).is_ok()
     }

@@ -13,6 +13,8 @@ mod page_tests;
 mod resolvers;
 mod setup;
 mod simulate;
+mod space;
+mod spaces;
 mod strategy;
 mod tables;
 mod ttl;
@@ -47,6 +49,7 @@ pub(crate) use self::operators::{
 pub(crate) use self::resolvers::{Install, ResolversArgs, ResolversSubcommand};
 pub(crate) use self::setup::{Doctor, Init, StorageCheck, StorageInit};
 pub(crate) use self::simulate::Simulate;
+pub(crate) use self::spaces::{SpaceGoalArgs, SpaceWaitArgs, SpacesArgs, SpacesSubcommand};
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 pub(crate) use self::tables::{Alter, Apply, Define, SchemaArgs, TablesArgs, TablesSubcommand};
 pub(crate) use self::ttl::TimeToLive;
@@ -76,10 +79,12 @@ pub(crate) enum CliCommand {
     /// Check that the region of a settings file is ready on this machine.
     ///
     /// It asks /readyz, needs no token and checks no certificate. Exits with 1 unless the region is ready.
-    #[command(args = ClientArgs::hidden_except(&[]))]
+    #[command(args = ClientArgs::hidden_except(&["space"]))]
     Health(HealthArgs),
     /// Run a cluster on this machine, with realistic latency between its regions.
-    #[command(args = ClientArgs::hidden_except(&[]))]
+    ///
+    /// With --space, it also creates that space in two of its regions, and prints commands to try it.
+    #[command(args = ClientArgs::hidden_except(&["space"]))]
     Demo(Demo),
     /// Run a throwaway cluster for the test fixtures of the clients.
     ///
@@ -90,8 +95,9 @@ pub(crate) enum CliCommand {
     #[command(args = ClientArgs::hidden_except(&["output"]))]
     Init(Init),
     Doctor(Doctor),
-    #[command(args = ClientArgs::hidden_except(&[]))]
+    #[command(args = ClientArgs::hidden_except(&["space"]))]
     StorageCheck(StorageCheck),
+    #[command(args = ClientArgs::hidden_except(&["space"]))]
     StorageInit(StorageInit),
     /// Read an item, or several from one view.
     Get(Get),
@@ -121,6 +127,8 @@ pub(crate) enum CliCommand {
     Links(LinksArgs),
     /// List, add and remove the regions of the cluster.
     Members(MembersArgs),
+    /// List, create, alter and drop spaces: sets of tables that stay in chosen regions.
+    Spaces(SpacesArgs),
     /// Show the identity and replication progress of regions.
     Regions(RegionsArgs),
     /// List and resolve conflicts between concurrent writes.
@@ -146,10 +154,10 @@ pub(crate) enum CliCommand {
     Certs(CertsArgs),
     /// Back up a running region.
     Backup(Backup),
-    #[command(args = ClientArgs::hidden_except(&["output"]))]
+    #[command(args = ClientArgs::hidden_except(&["output", "space"]))]
     Backups(BackupsArgs),
     Restore(Restore),
-    #[command(args = ClientArgs::hidden_except(&["output"]))]
+    #[command(args = ClientArgs::hidden_except(&["output", "space"]))]
     RecoverFork(RecoverFork),
     ExportUnshipped(ExportUnshipped),
     Watch(WatchArgs),
@@ -227,6 +235,9 @@ pub(crate) struct Demo {
     /// The nodes of each region, from 1 to 9. Each further node adds 100 to its region's ports.
     #[arg(long, default_value_t = 1, value_name = "N", requires = "postgres", value_parser = clap::value_parser!(u16).range(1..=9))]
     pub(crate) nodes: u16,
+    /// The regions of --space. The default is the last two. Its Redis port follows each one's own.
+    #[arg(long, value_delimiter = ',', value_name = "A,B")]
+    pub(crate) space_regions: Vec<RegionId>,
     /// List the available regions and exit.
     #[arg(long)]
     pub(crate) list: bool,

@@ -17,10 +17,12 @@ mod links;
 mod load;
 mod members;
 mod pages;
+mod question;
 mod regions;
 mod reports;
 mod resolvers;
 mod scan;
+mod spaces;
 mod tables;
 mod tokens;
 mod transact;
@@ -36,7 +38,7 @@ use tombolo_storage::with_causes;
 
 pub(crate) use self::init::Placement;
 use crate::cli::{CliCommand, ClientArgs, OutputFormat};
-use crate::client::{CliClient, CliSession};
+use crate::client::CliClient;
 use crate::failure::CliError;
 use crate::output::Printer;
 
@@ -52,6 +54,7 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
     match execute(options, command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
+            let failure = with_space_advice(options, command, failure);
             report(options.output, &failure);
             ExitCode::from(&failure)
         }
@@ -59,8 +62,7 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
 }
 
 fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
-    let session = CliSession::load(options.session.as_ref())?;
-    let client = CliClient::new(session, (options.ca.clone(), options.token.as_ref()), load::JOBS)?;
+    let client = CliClient::new(options, load::JOBS)?;
     let mut cx = CommandContext { options, client, printer: Printer::new(options.output) };
     let result = match command {
         CliCommand::Init(arguments) => init::run(&mut cx, arguments),
@@ -78,6 +80,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Failover(arguments) => failover::run(&mut cx, arguments),
         CliCommand::Links(arguments) => links::run(&mut cx, arguments),
         CliCommand::Members(arguments) => members::run(&mut cx, arguments),
+        CliCommand::Spaces(arguments) => spaces::run(&mut cx, arguments),
         CliCommand::Regions(arguments) => regions::run(&mut cx, arguments),
         CliCommand::Conflicts(arguments) => conflicts::run(&mut cx, arguments),
         CliCommand::Resolvers(arguments) => resolvers::run(&mut cx, arguments),
@@ -110,6 +113,22 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     // A closed pipe is no failure, so it must hide none.
     let mut failures = [result, flushed, saved].into_iter().filter_map(Result::err);
     failures.find(|failure| !failure.is_broken_pipe()).map_or(Ok(()), Err)
+}
+
+/// An earlier release takes the prefix of a space for an unknown path.
+fn with_space_advice(options: &ClientArgs, command: &CliCommand, failure: CliError) -> CliError {
+    let feature = match command {
+        CliCommand::Spaces(_) => "`tombolo spaces`",
+        _ if options.space().is_some() => "--space",
+        _ => return failure,
+    };
+    match &failure {
+        CliError::Refused(problem) if problem.code() == Some("no_such_route") => {
+            let advice = format!("{feature} needs a region that runs 0.4.0 or later.");
+            CliError::Advised { failure: Box::new(failure), advice }
+        }
+        _ => failure,
+    }
 }
 
 /// Prints a failure to standard error. With JSON output, a region's refusal is printed verbatim.

@@ -11,17 +11,19 @@ mod output;
 mod simulate;
 mod storage_check;
 mod storage_init;
+mod stored_spaces;
 
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::CommandFactory as _;
 use tombolo_server::{ServeOptions, logging};
 
 use crate::cli::{Cli, CliCommand};
 
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
-    let Cli { command, asking } = Cli::parse();
+    let parsed = Cli::checked(&Cli::command().get_matches());
+    let Cli { command, asking } = parsed.unwrap_or_else(|error| error.exit());
     asking.hide_token();
     let done = match command {
         CliCommand::Serve(arguments) => tombolo_server::run(ServeOptions {
@@ -29,14 +31,14 @@ pub fn run() -> ExitCode {
             end_with_parent: arguments.end_with_parent,
             demo_regions: &arguments.demo_regions,
         }),
-        CliCommand::Demo(arguments) => demo::run(&arguments),
+        CliCommand::Demo(arguments) => demo::run(&arguments, asking.space()),
         CliCommand::TestCluster => demo::test_cluster::run(),
         CliCommand::Simulate(arguments) => return simulate::run(&arguments),
         CliCommand::Completions { shell } => cli::completions(shell),
         CliCommand::Man { dir } => cli::manual_pages(&dir),
-        CliCommand::Health(arguments) => health::run(&arguments),
-        CliCommand::StorageCheck(arguments) => storage_check::run(&arguments),
-        CliCommand::StorageInit(arguments) => storage_init::run(&arguments),
+        CliCommand::Health(arguments) => health::run(&arguments, asking.space()),
+        CliCommand::StorageCheck(arguments) => storage_check::run(&arguments, asking.space()),
+        CliCommand::StorageInit(arguments) => storage_init::run(&arguments, asking.space()),
         other => return commands::run(&asking, &other),
     };
     let code = match done {

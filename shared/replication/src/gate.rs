@@ -157,7 +157,7 @@ impl TableOperation {
 impl Grants {
     /// Returns the first protocol that reads these grants, among those that know principals.
     pub fn protocol_min(&self) -> u8 {
-        needs(5, self.single().is_none())
+        needs(5, self.single().is_none_or(|grant| grant.spaces.is_some()))
     }
 }
 
@@ -238,6 +238,7 @@ impl Body {
             Self::RedefineMany(tables) => newest(tables.iter().map(TableDefinition::protocol_min))
                 .max(Self::REDEFINE_MANY_PROTOCOL_MIN),
             Self::Members(members) => members.protocol_min(),
+            Self::Spaces(_) => crate::space::Spaces::PROTOCOL_MIN,
             Self::Upgrade(_) => Gate::FIRST_RECORDED,
             Self::Announce(_) => 4,
             Self::Install(_) | Self::DeleteFunction(_) => crate::Function::PROTOCOL_MIN,

@@ -37,7 +37,7 @@ pub struct AuditEvent {
 /// An entry, and a sender that is dropped once it has been written.
 type QueuedAuditEntry = (AuditEntry, oneshot::Sender<()>);
 
-/// A region's audit log.
+/// A region's audit log of one space.
 #[derive(Debug)]
 pub struct Audit {
     disk: Arc<dyn Disk>,

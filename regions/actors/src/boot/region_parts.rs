@@ -16,6 +16,7 @@ use tombolo_storage::{DiskSpace, FeedReader, Identity, TransitionSlot, View};
 use super::threads::Threads;
 use crate::access::audit::Audit;
 use crate::access::tokens::Tokens;
+use crate::boot::process::Process;
 use crate::cluster::homes::Homes;
 use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
@@ -43,8 +44,11 @@ use crate::texts::Texts;
 
 #[derive(Debug)]
 pub(crate) struct RegionParts {
+    pub(crate) process: Process,
     pub(crate) settings: Settings,
     pub(crate) identity: Identity,
+    /// True if this start has created the storage, so that no earlier run has met a peer.
+    pub(crate) is_first_run: bool,
     pub(crate) started_at_ms: u64,
     pub(crate) replication_address: SocketAddr,
     pub(crate) disk: Arc<dyn Disk>,

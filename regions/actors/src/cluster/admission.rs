@@ -8,17 +8,19 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{
     AdmissionPolicy, DialingPeer, Frame, HandshakeRefusal, Hello, Protocols, Purpose,
 };
 use tombolo_replication::Gate;
+use tombolo_replication::space::SpaceId;
 use tombolo_settings::Settings;
 use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::HandshakeError;
 
 use crate::cluster::agreement::AgreementHandle;
+use crate::host::port::PendingHandshake;
 use crate::host::supervisor::spawn_isolated;
 use crate::host::transport::AcceptedConnection;
 use crate::host::{Connection, Socket};
@@ -26,6 +28,7 @@ use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_
 use crate::peers::endpoint::DialError;
 use crate::peers::links::Links;
 use crate::status::membership_view::MembershipView;
+use crate::status::spaces::SpacesStatus;
 
 /// The reason for a refusal before the region is open.
 pub(crate) const STARTING: &str = "the region is starting";
@@ -54,6 +57,8 @@ pub(crate) struct PeerAdmission {
     links: Arc<Links>,
     /// A witness has no list of members.
     membership: Option<Arc<MembershipView>>,
+    space: Option<SpaceId>,
+    spaces: SpacesStatus,
     permits: Arc<Semaphore>,
     hello_timeout: Duration,
 }
@@ -68,21 +73,26 @@ impl PeerAdmission {
             cluster: settings.cluster.id.as_str().to_owned(),
             links,
             membership,
+            space: settings.space.map(|space| space.id),
+            spaces: SpacesStatus::default(),
             permits: Arc::new(Semaphore::new(settings.replication.unauthenticated_connections_max)),
             hello_timeout: settings.replication.hello_timeout,
         }
+    }
+
+    /// Makes a space refuse the regions that this list does not name.
+    pub(crate) fn with_list(self, spaces: &SpacesStatus) -> Self {
+        Self { spaces: spaces.clone(), ..self }
     }
 
     /// Accepts connections for ever, and passes the admitted ones to `service`.
     pub(crate) async fn listen(self, mut socket: Socket, service: impl PeerService) {
         let admission = Arc::new(self);
         loop {
-            let (incoming, from) = match socket.accept().await {
+            let (incoming, from, pending) = match socket.accept().await {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    // File descriptors have probably run out. Wait for some to close.
                     tracing::warn!(%error, "cannot accept a connection");
-                    sleep(admission.hello_timeout / 10).await;
                     continue;
                 }
             };
@@ -93,7 +103,7 @@ impl PeerAdmission {
             let admission = Arc::clone(&admission);
             let service = service.clone();
             spawn_isolated(async move {
-                let reason = admission.handle((incoming, from), permit, service).await;
+                let reason = admission.handle((incoming, from), pending, permit, service).await;
                 tracing::debug!(%from, %reason, "peer connection closed");
             });
         }
@@ -102,10 +112,11 @@ impl PeerAdmission {
     async fn handle(
         &self,
         (incoming, from): (AcceptedConnection, SocketAddr),
+        pending: Option<PendingHandshake>,
         permit: OwnedSemaphorePermit,
         service: impl PeerService,
     ) -> ConnectionError {
-        let peer = match self.admit(incoming, from, || service.agreement()).await {
+        let peer = match self.admit(incoming, from, pending, || service.agreement()).await {
             Ok(peer) => peer,
             Err(error) => return error,
         };
@@ -120,10 +131,13 @@ impl PeerAdmission {
         &self,
         incoming: AcceptedConnection,
         from: SocketAddr,
+        pending: Option<PendingHandshake>,
         agreement: impl FnOnce() -> Option<Arc<AgreementHandle>>,
     ) -> Result<AdmittedPeer, ConnectionError> {
         let tls = &self.links.tls;
-        let deadline = Instant::now() + self.hello_timeout;
+        let deadline = pending
+            .as_ref()
+            .map_or(Instant::now() + self.hello_timeout, |pending| pending.deadline);
         let opened = incoming.open(tls, deadline).await;
         let Connection { reader, writer, peer } = opened.map_err(DialError::Tls)?;
         let record = |error| tls.record(Listener::Replication, Some(from), &error);
@@ -162,12 +176,14 @@ impl PeerAdmission {
         let region = hello.region;
         let transport = agreement.map(|it| &*it.transport);
         let members = self.membership.as_ref().map(|membership| membership.members());
+        let known = self.spaces.get();
         let policy = AdmissionPolicy {
             cluster: &self.cluster,
             region: self.links.own(),
             protocols: Protocols::SUPPORTED,
             needs_certificate: self.needs_certificate(),
             members: members.as_deref(),
+            space: self.space.and_then(|id| known.list.as_ref()?.get(id)),
             agreement_unavailable: match transport {
                 Some(transport) => transport.is_full().then_some("too many regions are connected"),
                 None => Some(STARTING),
@@ -217,7 +233,7 @@ mod tests {
         };
         let incoming = AcceptedConnection::Simulated(connection);
         let from = ([127, 0, 0, 1], 1).into();
-        assert!(admission.admit(incoming, from, || None).await.is_err());
+        assert!(admission.admit(incoming, from, None, || None).await.is_err());
         match FrameReader::new(Box::new(answers)).read(HELLO_BYTES_MAX, Duration::MAX).await {
             Ok(Frame::Refused { code, .. }) => code,
             other => panic!("{other:?}"),

@@ -6,18 +6,21 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use tokio::task::AbortHandle;
 use tombolo_causality::ReplicaId;
 use tombolo_settings::Settings;
-use tombolo_storage::Identity;
 use tombolo_storage::disk::{Disk, RealDisk};
+use tombolo_storage::{Identity, Lease, RecordDisk};
 use tombolo_tls::Tls;
 
 use crate::cluster::admission::{AdmittedPeer, PeerAdmission, PeerService};
 use crate::cluster::agreement::{AgreementHandle, AgreementReport, Voter, read_record};
 use crate::error::StartError;
-use crate::host::Socket;
 use crate::host::data_directory::{check_owner, new_incarnation};
+use crate::host::port::ReplicationPort;
+use crate::host::reads::in_background;
 use crate::host::supervisor::{Supervisor, spawn};
+use crate::host::{Socket, node};
 use crate::peers::connection::ConnectionError;
 use crate::peers::links::Links;
 
@@ -25,7 +28,7 @@ use crate::peers::links::Links;
 #[derive(Clone, Debug)]
 pub struct Witness {
     agreement: Arc<AgreementHandle>,
-    settings: Arc<Settings>,
+    raft: AbortHandle,
     address: SocketAddr,
     supervisor: Supervisor,
     tls: Tls,
@@ -33,28 +36,57 @@ pub struct Witness {
 
 impl Witness {
     /// Opens its directory and listens. It runs until its actix system ends, and needs no orderly stop.
-    pub async fn start(settings: Settings, tls: Tls) -> Result<Self, StartError> {
-        Self::open(Arc::new(RealDisk::open(&settings.region.data_dir)?), settings, tls).await
+    pub fn start(
+        settings: &Settings,
+        tls: Tls,
+        port: &ReplicationPort,
+    ) -> Result<Self, StartError> {
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(&settings.region.data_dir)?);
+        Self::open(&disk, None, settings, tls, port)
+    }
+
+    /// Starts a witness whose record is in the database of `lease`. It sends nothing while that is lapsed, and fails
+    /// when it ends.
+    pub async fn start_leased(
+        lease: &Arc<Lease>,
+        settings: &Settings,
+        tls: Tls,
+        port: &ReplicationPort,
+    ) -> Result<Self, StartError> {
+        let held = Arc::clone(lease);
+        let disk = in_background(move || Ok(RecordDisk::open(&held)?)).await?;
+        let disk: Arc<dyn Disk> = Arc::new(disk);
+        Self::open(&disk, Some(Arc::clone(lease)), settings, tls, port)
     }
 
     /// Starts like [`Self::start`], on `disk` instead of the settings' directory.
-    pub async fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
-        let tls = Tls::load(&settings)?;
-        Self::open(disk, settings, tls).await
+    pub fn start_on(disk: &Arc<dyn Disk>, settings: &Settings) -> Result<Self, StartError> {
+        let tls = Tls::load(settings)?;
+        let port = ReplicationPort::new(settings, tls.clone());
+        Self::open(disk, None, settings, tls, &port)
     }
 
-    async fn open(disk: Arc<dyn Disk>, settings: Settings, tls: Tls) -> Result<Self, StartError> {
-        let own = identify(&*disk, &settings)?;
-        let voter = Voter { own, record: read_record(&*disk)?, is_confirmed: false };
-        let links = Arc::new(Links::new(own.region, tls.clone()));
-        let (agreement, driver) = AgreementHandle::new(&settings, voter, &links, &disk)?;
-        let address = settings.listen.replication;
-        let bound = Socket::bind(address).await;
-        let (address, socket) = bound.map_err(|source| StartError::Listen { address, source })?;
+    fn open(
+        disk: &Arc<dyn Disk>,
+        lease: Option<Arc<Lease>>,
+        settings: &Settings,
+        tls: Tls,
+        port: &ReplicationPort,
+    ) -> Result<Self, StartError> {
+        let own = identify(&**disk, settings)?;
+        let voter = Voter { own, record: read_record(&**disk)?, is_confirmed: false };
+        let links = Arc::new(
+            Links::new(own.region, tls.clone()).in_space(settings).with_lease(lease.clone()),
+        );
+        let (agreement, driver) = AgreementHandle::new(settings, voter, &links, disk)?;
+        let (address, socket) = Socket::listen(port, settings)?;
         let supervisor = Supervisor::default();
-        spawn(supervisor.essential("Raft task", driver.run(None)));
-        let admission = PeerAdmission::new(&settings, links, None);
-        let witness = Self { agreement, settings: Arc::new(settings), address, supervisor, tls };
+        let raft = spawn(supervisor.essential("Raft task", driver.run(None))).abort_handle();
+        if let Some(lease) = lease {
+            spawn(supervisor.essential("lease", node::ended(lease)));
+        }
+        let admission = PeerAdmission::new(settings, links, None);
+        let witness = Self { agreement, raft, address, supervisor, tls };
         let listener = admission.listen(socket, witness.clone());
         spawn(witness.supervisor.essential("replication listener", listener));
         Ok(witness)
@@ -72,7 +104,12 @@ impl Witness {
 
     /// Returns the agreement's status as this witness knows it.
     pub fn agreement(&self) -> AgreementReport {
-        AgreementReport::new(&self.agreement.status(), &self.settings)
+        AgreementReport::new(&self.agreement)
+    }
+
+    /// Ends the witness's writes, so that its lease can be released.
+    pub fn stop_voting(&self) {
+        self.raft.abort();
     }
 
     /// Waits until the witness fails. Returns the name of the part that did.

@@ -14,14 +14,13 @@ use tombolo_storage::{Follower, token_file, with_causes};
 use super::{Nodes, Region};
 use crate::boot;
 use crate::error::{RouteError, StartError};
-use crate::host::data_directory::store_options;
 use crate::host::reads::in_background;
 use crate::host::watch;
 
 /// The pause between two polls of the journal.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A follower takes requests for this long after it began its last successful poll.
-const POLL_AGE_MAX: Duration = Duration::from_millis(500);
+pub(super) const POLL_AGE_MAX: Duration = Duration::from_millis(500);
 /// The pause before a follower is opened again.
 const REOPEN_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -54,6 +53,15 @@ impl Nodes {
         engines: (Arc<dyn Engine>, Arc<dyn TextEngine>),
         serve: impl Fn(Region) -> T,
     ) -> Infallible {
+        let follow = async || self.follow_holders(&engines, &serve).await;
+        if self.settings.space.is_some() { self.while_read(follow).await } else { follow().await }
+    }
+
+    async fn follow_holders<T>(
+        &self,
+        engines: &(Arc<dyn Engine>, Arc<dyn TextEngine>),
+        serve: impl Fn(Region) -> T,
+    ) -> Infallible {
         let mut logged = String::new();
         loop {
             self.await_holder().await;
@@ -78,7 +86,7 @@ impl Nodes {
         serve: impl FnOnce(Region) -> T,
     ) -> Result<(), StartError> {
         let database = Arc::clone(self.node.database());
-        let options = store_options(&self.settings)?;
+        let options = self.process.store_options(&self.settings)?;
         let opened = in_background(move || Follower::open(database, &options));
         let Some(mut follower) = opened.await? else { return Ok(()) };
         let poll = |mut follower: Follower| in_background(move || Ok((follower.poll()?, follower)));
@@ -91,17 +99,19 @@ impl Nodes {
         let signals = (published.subscribe(), current_until.subscribe());
         let parts = boot::follower::parts(
             &follower,
+            self.process.clone(),
             self.settings.clone(),
-            self.tls.clone(),
             engine,
             signals,
         )?;
         let region = Region(Arc::new(parts)).with_text(text);
         region.date_feed().await;
         let _served = serve(region.clone());
+        let mut published_catalog = None;
         loop {
             let news;
             let began = Instant::now();
+            follower.resize(region.fit_caches().recent_bytes);
             (news, follower) = poll(follower).await?;
             if !follower.is_complete() {
                 return Ok(());
@@ -114,14 +124,14 @@ impl Nodes {
                 region.0.views.store(follower.views().load_full());
                 published.send_modify(|count| *count += 1);
             }
+            let catalog = Some(Arc::clone(region.view().catalog()));
+            if catalog != published_catalog {
+                region.publish_spaces();
+                published_catalog = catalog;
+            }
             current_until.send_replace(began + POLL_AGE_MAX);
             self.set_serves_reads(true);
             sleep(POLL_INTERVAL).await;
         }
-    }
-
-    /// Waits until no follower admits a request without knowing the tokens that are stored now.
-    pub async fn outlast_followers(&self) {
-        sleep(POLL_AGE_MAX).await;
     }
 }

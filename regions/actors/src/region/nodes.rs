@@ -1,16 +1,26 @@
 //! A node announces itself in its region's database, and learns there which node holds the lease.
 
+mod readers;
+mod replay;
+#[cfg(test)]
+mod tests;
+mod turns;
+
+use core::sync::atomic::AtomicUsize;
 use core::time::Duration;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
+use tombolo_replication::space::placement::Standing;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{ConnectionCounts, DatabaseError};
 use tombolo_storage::{NodeRecord, Registry};
-use tombolo_tls::Tls;
 
+use crate::boot::process::Process;
+use crate::cluster::roster::KnownNodes;
+use crate::cluster::roster::claim::LeaseClaim;
 use crate::error::StartError;
 use crate::host::node::Node;
 use crate::host::{self, clock, watch};
@@ -18,21 +28,24 @@ use crate::status::metrics::{IntCounter, metrics};
 
 /// The longest time between two looks at the registry.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The time between two resizes of a space's pool.
+const RESIZE_INTERVAL: Duration = Duration::from_secs(5);
 /// A holder gives its lease up after an outage of this many lease durations.
 const OUTAGE_DURATIONS: u32 = 3;
 /// The time for a former holder's last answers to arrive.
 const LAST_ANSWERS_WAIT: Duration = Duration::from_millis(250);
 
-/// This node's knowledge of its region's nodes.
+/// This node's knowledge of its region's nodes, in one space.
 #[derive(Debug)]
 pub struct Nodes {
     /// The counters of this process, over all its roles.
     pub metrics: NodeMetrics,
     pub(super) node: Node,
     pub(super) settings: Settings,
-    pub(super) tls: Tls,
+    pub(super) process: Process,
     own: Mutex<NodeRecord>,
-    own_changed: Notify,
+    /// The recent reads that a follower could answer.
+    reads: AtomicUsize,
     known: watch::Sender<KnownNodes>,
 }
 
@@ -51,17 +64,9 @@ metrics! {
     }
 }
 
-#[derive(Debug, Default, PartialEq, Eq)]
-struct KnownNodes {
-    /// The id in the lease, or 0.
-    holder: u64,
-    nodes: Vec<Arc<NodeRecord>>,
-    outage: Option<DatabaseError>,
-}
-
 impl Nodes {
     /// Describes `node`. The listeners in `settings` must have their real ports.
-    pub fn new(node: Node, settings: Settings, tls: Tls) -> Result<Self, StartError> {
+    pub fn new(node: Node, process: Process, settings: Settings) -> Result<Self, StartError> {
         let machine = std::fs::read_to_string("/proc/sys/kernel/hostname");
         let machine = machine.as_deref().map_or("localhost", str::trim);
         let address = |listener: SocketAddr| match (&settings.storage.node_host, listener.port()) {
@@ -70,9 +75,10 @@ impl Nodes {
             (None, port) if listener.ip().is_unspecified() => format!("{machine}:{port}"),
             (None, _) => listener.to_string(),
         };
+        let random = clock::random().map_err(StartError::Random)?;
         let own = NodeRecord {
             name: settings.storage.node.clone().unwrap_or_else(|| address(settings.listen.api)),
-            relay_key: clock::random().map_err(StartError::Random)?,
+            relay_key: *process.roster.relay_key.get_or_init(|| random),
             pid: std::process::id(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             api: address(settings.listen.api),
@@ -82,10 +88,14 @@ impl Nodes {
             ..NodeRecord::default()
         };
         let metrics = NodeMetrics::default();
+        let known = process.roster.change(&settings, |claim| {
+            claim.own.redis.clone_from(&own.redis);
+            claim.ask(node.id(), Standing::Waiting, None);
+            claim.known.clone()
+        });
+        let known = known.unwrap_or_default();
         let own = Mutex::new(own);
-        let own_changed = Notify::new();
-        let known = watch::Sender::default();
-        Ok(Self { metrics, node, settings, tls, own, own_changed, known })
+        Ok(Self { metrics, node, settings, process, own, reads: AtomicUsize::new(0), known })
     }
 
     /// The node's settings.
@@ -97,7 +107,7 @@ impl Nodes {
     pub fn own(&self) -> NodeRecord {
         NodeRecord {
             id: self.node.id(),
-            certificate: self.tls.https_fingerprint(),
+            certificate: self.process.tls.https_fingerprint(),
             ..self.record().clone()
         }
     }
@@ -139,18 +149,30 @@ impl Nodes {
     /// Announces whether this node answers reads itself.
     pub fn set_serves_reads(&self, serves_reads: bool) {
         if core::mem::replace(&mut self.record().serves_reads, serves_reads) != serves_reads {
-            self.own_changed.notify_one();
+            self.change_claim(|claim| claim.set_serves_reads(serves_reads));
+            self.process.roster.changed.notify_one();
         }
     }
 
     /// Announces this node and reads the others, until `leaving` ends. Then it removes its entry.
     pub async fn run(&self, leaving: &Notify) -> Result<(), StartError> {
+        tokio::select! {
+            biased;
+            left = self.keep_registry(leaving) => left,
+            never = self.follow_tokens() => match never {},
+        }
+    }
+
+    async fn keep_registry(&self, leaving: &Notify) -> Result<(), StartError> {
+        if self.settings.space.is_some() {
+            return self.resize_pool(leaving).await;
+        }
         let lease = self.settings.storage.lease;
         let mut registry = Registry::new(Arc::clone(self.node.database()), lease);
         let mut read_at = Instant::now();
         let mut has_failed = false;
         loop {
-            let own = self.own();
+            let own = self.process.roster.complete(self.own(), &self.process.spaces.get());
             let database = Arc::clone(self.node.database());
             let polled = host::blocking(move || {
                 // A full database refuses the entry, and still tells who the holder is.
@@ -171,10 +193,11 @@ impl Nodes {
                 read_at = Instant::now();
             }
             self.learn(read, read_at.elapsed());
+            self.tell_spaces();
             tokio::select! {
                 biased;
                 () = leaving.notified() => break,
-                _ = timeout(POLL_INTERVAL.min(lease / 8), self.own_changed.notified()) => {}
+                _ = timeout(POLL_INTERVAL.min(lease / 8), self.process.roster.changed.notified()) => {}
             }
         }
         if let Err(cause) =
@@ -185,19 +208,38 @@ impl Nodes {
         Ok(())
     }
 
+    /// `default` announces this node for all spaces. But a space may have a database of its own.
+    async fn resize_pool(&self, leaving: &Notify) -> Result<(), StartError> {
+        while timeout(RESIZE_INTERVAL, leaving.notified()).await.is_err() {
+            let database = Arc::clone(self.node.database());
+            host::blocking(move || database.resize_pool()).await.map_err(|_| StartError::Thread)?;
+        }
+        Ok(())
+    }
+
+    fn tell_spaces(&self) {
+        let Process { roster, spaces, .. } = &self.process;
+        let known = self.known.borrow();
+        if known.outage.is_some() {
+            return roster.interrupt();
+        }
+        let reports = roster.learn(known.holder, known.nodes.clone());
+        if spaces.get().of_nodes != reports {
+            spaces.update(|spaces| spaces.of_nodes = reports);
+        }
+    }
+
+    fn change_claim(&self, change: impl FnOnce(&mut LeaseClaim)) {
+        self.process.roster.change(&self.settings, change);
+    }
+
     fn learn(&self, read: Result<(u64, Vec<NodeRecord>), DatabaseError>, outage: Duration) {
         let own = self.record().relay_key;
         self.known.send_if_modified(|known| {
             let next = match read {
-                Ok((holder, nodes)) => {
-                    let others = nodes.into_iter().filter(|it| it.relay_key != own);
-                    let mut next =
-                        KnownNodes { holder, nodes: others.map(Arc::new).collect(), outage: None };
-                    if holder == known.holder && next.holder().is_none() {
-                        // A holder whose announcements are late can still answer.
-                        next.nodes.extend(known.holder().cloned());
-                    }
-                    next
+                Ok((holder, mut nodes)) => {
+                    nodes.retain(|node| node.relay_key != own);
+                    known.next(holder, nodes)
                 }
                 Err(cause) if outage < OUTAGE_DURATIONS * self.settings.storage.lease => {
                     KnownNodes {
@@ -214,11 +256,5 @@ impl Nodes {
 
     fn record(&self) -> MutexGuard<'_, NodeRecord> {
         self.own.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl KnownNodes {
-    fn holder(&self) -> Option<&Arc<NodeRecord>> {
-        self.nodes.iter().find(|node| node.id == self.holder)
     }
 }

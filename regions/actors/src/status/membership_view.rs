@@ -14,12 +14,15 @@ use tombolo_settings::Settings;
 use tombolo_storage::View;
 
 use crate::host::watch;
+use crate::status::spaces::SpacesStatus;
 
 #[derive(Debug)]
 pub(crate) struct MembershipView {
     own: RegionId,
     founding: Arc<Membership>,
-    configured: BTreeMap<RegionId, (String, u16)>,
+    configured: BTreeMap<RegionId, PeerAddress>,
+    /// In a space, the source of the addresses by which `default` dials. They override all others.
+    cluster: Option<SpacesStatus>,
     views: Arc<ArcSwap<View>>,
     /// Publishes the version of the visible list.
     version: watch::Sender<(u64, u64)>,
@@ -35,15 +38,20 @@ impl MembershipView {
             let address = MemberAddress::new(&member.replication.to_string()).ok()?;
             Some((member.name, address))
         });
-        let configured = regions().map(|member| (member.name, host_and_port(&member.replication)));
+        let configured = regions().map(|member| (member.name, member.replication.clone()));
         Self {
             own: settings.region.name,
             founding: Arc::new(Membership::founding(founding)),
             configured: configured.collect(),
+            cluster: None,
             catalog: watch::Sender::new(Arc::clone(views.load().catalog())),
             views,
             version: watch::Sender::default(),
         }
+    }
+
+    pub(crate) fn within(self, cluster: Option<SpacesStatus>) -> Self {
+        Self { cluster, ..self }
     }
 
     /// Notifies the watchers if the list or the catalog has changed. Runs after every group.
@@ -107,11 +115,20 @@ impl MembershipView {
 
     /// Returns the address of `member`, or `None` if it has only an invalid agreed one.
     pub(crate) fn address(&self, member: &Member) -> Option<(String, u16)> {
-        let configured = self.configured.get(&member.region).cloned();
-        configured.or_else(|| Some(host_and_port(&member.address.as_str().parse().ok()?)))
+        let cluster = self.cluster.as_ref().map(SpacesStatus::get);
+        let in_cluster = cluster.and_then(|known| known.addresses.get(&member.region).cloned());
+        let address = in_cluster.or_else(|| self.peer_address(member))?;
+        Some((address.host().to_owned(), address.port()))
     }
-}
 
-fn host_and_port(address: &PeerAddress) -> (String, u16) {
-    (address.host().to_owned(), address.port())
+    /// Returns the addresses of all members.
+    pub(crate) fn addresses_in(&self, catalog: &Catalog) -> BTreeMap<RegionId, PeerAddress> {
+        let entry = |member: &Member| Some((member.region, self.peer_address(member)?));
+        self.members_in(catalog).listed().iter().filter_map(entry).collect()
+    }
+
+    fn peer_address(&self, member: &Member) -> Option<PeerAddress> {
+        let configured = self.configured.get(&member.region).cloned();
+        configured.or_else(|| member.address.as_str().parse().ok())
+    }
 }

@@ -8,7 +8,7 @@ use tombolo_postgres::{Founded, NodeDatabase, Postgres};
 use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
-    Database as _, DatabaseError, Selection, Space, WriteSet, contract,
+    Area, Database as _, DatabaseError, Selection, WriteSet, contract,
 };
 use tombolo_storage::disk::RealDisk;
 
@@ -21,12 +21,12 @@ fn node(settings: &Settings, directory: &TempDir) -> NodeDatabase {
     NodeDatabase::new(settings, Arc::new(RealDisk::open(directory.path()).unwrap())).unwrap()
 }
 
-/// Takes the lease of a new region, and gives each space a row.
+/// Takes the lease of a new region, and gives each area a row.
 fn fill(node: &NodeDatabase) {
     node.transfer(node.lease().unwrap(), FENCE.holder).unwrap();
     let row = WriteSet { written: vec![(vec![9], vec![9])], ..WriteSet::default() };
-    for space in Space::ALL {
-        node.commit(FENCE, space, 1, &row).unwrap();
+    for area in Area::ALL {
+        node.commit(FENCE, area, 1, &row).unwrap();
     }
 }
 
@@ -58,7 +58,7 @@ fn nodes_wait_for_every_part_of_a_restore() {
 
     // A pin delays no operator, and does not outlive the data.
     let pin = running.pin().unwrap();
-    let read_pinned = || pin.read(Space::State, Selection::Keys(&[]), 1);
+    let read_pinned = || pin.read(Area::State, Selection::Keys(&[]), 1);
     read_pinned().unwrap();
     query(&server, &format!("SET lock_timeout = '20s'; DROP SCHEMA {SCHEMA} CASCADE"));
     read_pinned().unwrap_err();
@@ -79,7 +79,7 @@ fn nodes_wait_for_every_part_of_a_restore() {
 
     // The node misses the start of each restore, and any table may come last.
     for table in TABLES {
-        running.commit(FENCE, Space::Nodes, 2, &WriteSet::default()).unwrap();
+        running.commit(FENCE, Area::Nodes, 2, &WriteSet::default()).unwrap();
         assert_eq!(running.lease().unwrap().revision, 2);
         query(
             &server,
@@ -195,4 +195,20 @@ fn a_role_needs_rights_only_in_its_schema() {
     assert!(matches!(node(&rows, &directory).lease(), Err(DatabaseError::Unavailable(_))));
     let refusal = scratch(&rows).lease().unwrap_err().to_string();
     assert!(refusal.contains("CREATE SCHEMA tombolo_check AUTHORIZATION rows"), "{refusal}");
+}
+
+#[test]
+fn an_erasure_spares_a_new_holder_and_no_late_node_undoes_it() {
+    let server = Server::new().unwrap();
+    let settings = settings(&server.url());
+    let directory = TempDir::new().unwrap();
+    let late = node(&settings, &directory);
+    late.lease().unwrap();
+    let eraser = Postgres::open(&settings).unwrap().unwrap();
+    let idle = eraser.idle_lease().unwrap().unwrap();
+    fill(&late);
+    assert_eq!(eraser.erase(idle), Err(DatabaseError::Fenced));
+    eraser.erase(late.lease().unwrap()).unwrap();
+    assert_waits(&late, "is missing");
+    assert!(Postgres::open(&settings).unwrap().is_none());
 }

@@ -111,13 +111,33 @@ impl Overlay {
     /// Seals the active layer if only its pins are left, now or with the open group. Returns the result of
     /// [`Self::next_layer`].
     pub fn seal_for_pins(&mut self) -> Option<SealedLayer> {
-        if self.pending.is_empty() && !self.active_pins().is_empty() {
+        let has_pins = !self.active_pins().is_empty();
+        self.seal_early(has_pins)
+    }
+
+    /// Does the same if a start would replay at least `bytes` of the journal for the active layer.
+    pub fn seal_for_replay(&mut self, bytes: usize) -> Option<SealedLayer> {
+        self.seal_early(self.active_journaled_bytes >= bytes)
+    }
+
+    fn seal_early(&mut self, is_wanted: bool) -> Option<SealedLayer> {
+        if is_wanted && self.pending.is_empty() {
             self.is_seal_requested = true;
             if self.frame.records() == 0 {
                 self.seal_between_groups();
             }
         }
         self.next_layer()
+    }
+
+    /// Changes the size of layers and of the write cache. A layer that is too large now is sealed, unless a group is open.
+    pub fn resize(&mut self, seal_bytes: usize, recent_bytes_max: usize) {
+        let shrinks = seal_bytes < self.options.seal_bytes;
+        self.options.seal_bytes = seal_bytes;
+        self.cache.resize(recent_bytes_max);
+        if shrinks && self.frame.records() == 0 {
+            self.seal_if_due();
+        }
     }
 
     /// Seals the active layer after the last closed group, which need not be published yet.

@@ -13,7 +13,7 @@ use super::replay::Replay;
 use super::{OverlayOptions, StoreOptions};
 use crate::backup::is_half_restored;
 use crate::database::lease::Renewal;
-use crate::database::{Database, DatabaseError, LeaseRecord, Space, pages};
+use crate::database::{Area, Database, DatabaseError, LeaseRecord, pages};
 use crate::disk::Disk;
 use crate::journal::{FollowedJournal, JournalPosition, JournalReader};
 use crate::keys::byte_range::ByteRange;
@@ -106,6 +106,11 @@ impl Follower {
         &self.options.memory
     }
 
+    /// Changes the size of the write cache. The holder's layers bound this node's.
+    pub fn resize(&mut self, recent_bytes_max: usize) {
+        self.replay.overlay.resize(self.options.overlay.seal_bytes, recent_bytes_max);
+    }
+
     /// Returns a reader of the journal.
     pub fn reader(&self) -> JournalReader {
         self.reader.clone()
@@ -167,7 +172,7 @@ impl Follower {
             }
         }
         // The records are read last, so that they are never older than the view.
-        if pages::revision(&*self.database, Space::Records)? != self.records.revision() {
+        if pages::revision(&*self.database, Area::Records)? != self.records.revision() {
             followed.has_new_records |= self.pin()?;
         }
         followed.has_new_view |= self.adopt_snapshot()?;
@@ -195,7 +200,7 @@ impl Follower {
         let pin = self.database.pin()?;
         self.lease = self.check_holder()?;
         let has_new_records = self.records.follow(&*pin)?;
-        let revision = pages::revision(&*pin, Space::State)?;
+        let revision = pages::revision(&*pin, Area::State)?;
         match revision.cmp(&self.snapshot.revision()) {
             core::cmp::Ordering::Less => return Err(DatabaseError::Fenced.into()),
             core::cmp::Ordering::Equal => self.snapshot.set_pin(pin),

@@ -1,6 +1,7 @@
 //! These handlers report the region's identity, progress and health.
 
 mod nodes;
+mod spaces;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use tombolo_bodies::region::{
 };
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Grants;
-use tombolo_settings::AdminUrl;
+use tombolo_settings::ListenerUrl;
 use tombolo_storage::View;
 use tombolo_tls::CertificateExpiry;
 
@@ -66,7 +67,7 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
 pub(crate) fn get(
     cx: &ApiContext,
     request: &ApiRequest<'_>,
-    admin_url: Option<AdminUrl>,
+    admin_url: Option<ListenerUrl>,
     load: Option<Load>,
     jwks: Option<JwksBody>,
     redis: Option<&dyn SocketService>,
@@ -84,6 +85,7 @@ pub(crate) fn get(
     let (latitude, longitude) = region.settings().coordinates().unzip();
     let body = RegionBody {
         region: name.as_str().to_owned(),
+        space: Some(region.settings().space_name().to_string()),
         is_member: region.is_member(),
         members: members.listed().iter().map(|member| member.region.to_string()).collect(),
         membership_epoch: members.epoch(),
@@ -105,7 +107,9 @@ pub(crate) fn get(
         impairment: region.impairment().map(Impairment::name).map(str::to_owned),
         resolver_failures: resolvers::failures(region, grants),
         redis_contests: redis.map(|redis| redis.contests(grants)).unwrap_or_default(),
-        console_url: admin_url.map(|url| format!("{url}/console")),
+        console_url: admin_url.map(|url| format!("{url}{}/console", cx.responses.prefix)),
+        spaces: spaces::parts(region, request),
+        unused_space_sections: spaces::unused_sections(region, request),
         last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
         resources: Some(resources_body(region, load)),
         feed: feed_body(region),

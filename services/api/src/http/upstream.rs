@@ -1,6 +1,7 @@
 //! A node without the lease keeps connections to the holder for each of its clients' connections.
 //!
 //! No two clients share one, so the holder counts a token's connections as it does for its own clients.
+//! An outsider keeps its tunnels in the same way, but for all clients of a worker.
 
 use core::cell::RefCell;
 use core::time::Duration;
@@ -26,7 +27,7 @@ pub(crate) struct Upstream {
     pub(crate) open: OpenConnection,
 }
 
-/// The idle connections of one client's connection.
+/// The idle connections of one client's connection, or the idle tunnels of one worker.
 #[derive(Debug)]
 pub(crate) struct Upstreams {
     /// The oldest comes first.
@@ -47,12 +48,14 @@ impl Upstreams {
         upstreams
     }
 
-    /// Returns a connection that `holder` has not closed.
+    /// Returns a connection that `holder` has not closed. Those to the holders of other spaces stay.
     pub(crate) fn take(&self, holder: u64) -> Option<Upstream> {
         self.expire();
+        let mut idle = self.idle.borrow_mut();
         loop {
-            let (mut upstream, _) = self.idle.borrow_mut().pop()?;
-            if upstream.holder == holder && upstream.socket.read_u8().now_or_never().is_none() {
+            let newest = idle.iter().rposition(|(upstream, _)| upstream.holder == holder)?;
+            let (mut upstream, _) = idle.remove(newest);
+            if upstream.socket.read_u8().now_or_never().is_none() {
                 return Some(upstream);
             }
         }
@@ -62,7 +65,16 @@ impl Upstreams {
         self.idle.borrow_mut().push((upstream, Instant::now()));
     }
 
+    pub(crate) fn close_oldest(&self) {
+        let mut idle = self.idle.borrow_mut();
+        if !idle.is_empty() {
+            idle.remove(0);
+        }
+    }
+
     fn expire(&self) {
-        self.idle.borrow_mut().retain(|(_, since)| since.elapsed() < self.lifetime);
+        let mut idle = self.idle.borrow_mut();
+        let expired = idle.iter().take_while(|(_, since)| since.elapsed() >= self.lifetime).count();
+        idle.drain(..expired);
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! The commands use the ports of the demo's first region. The reference page puts its own address there.
 
+use super::documents::EXAMPLE_BASES;
 use super::operations::{JSON, OperationSpec};
 use super::parameters::{Param, ParamLocation};
 use crate::http::route::{ListenerKind, Route, Verb};
@@ -9,9 +10,10 @@ use crate::request::javascript::JAVASCRIPT;
 
 /// Returns the shell commands that show `operation`, one a line.
 pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String {
+    let [api, admin] = EXAMPLE_BASES;
     let base = match listener {
-        ListenerKind::Api => "http://127.0.0.1:7401",
-        ListenerKind::Admin => "http://127.0.0.1:7402",
+        ListenerKind::Api => api,
+        ListenerKind::Admin => admin,
     };
     let (table, definition) = table(operation);
     let mut url = format!("{base}{}", operation.route.template());
@@ -36,6 +38,9 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
             "{}\n{call}",
             command(Verb::Put, &url, Some((JAVASCRIPT, body_of("Text"))))
         );
+    }
+    if operation.route == Route::Space && operation.verb != Verb::Put {
+        return format!("{}\n{call}", command(Verb::Put, &url, Some((JSON, body_of("SpaceGoal")))));
     }
     let Some(definition) = definition else { return call };
     let define = command(Verb::Put, &format!("{base}/v1/tables/{table}"), Some((JSON, definition)));
@@ -68,6 +73,7 @@ fn value(parameter: &str, operation: &OperationSpec) -> &'static str {
         "id" if operation.route == Route::Token => "TOKEN_ID",
         "id" => "CONFLICT_ID",
         "name" if operation.route == Route::Resolver => "oldest",
+        "name" if operation.route == Route::Space => "customers",
         "name" => "by_city",
         "peer" => "eu-west",
         "region" => "sa-east",
@@ -96,6 +102,7 @@ fn body_of(schema: &str) -> &'static str {
         "BackupRequest" => r#"{"path":"/var/backups/tombolo/monday"}"#,
         "TokenRequest" => r#"{"name":"shop","scopes":["read","write"],"tables":["users"]}"#,
         "ExplainRequest" => r#"{"call":{"method":"PUT","path":"/v1/tables/users/items/alice"}}"#,
+        "SpaceGoal" => r#"{"regions":["us-east"]}"#,
         "NewMember" => r#"{"region":"sa-east","replication":"127.0.0.1:7433"}"#,
         _ => "",
     }

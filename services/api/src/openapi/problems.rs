@@ -169,7 +169,7 @@ pub(super) const MEMBERS: Codes = &[
 pub(super) const ADD_MEMBER: Codes =
     &[Code::BadMember, Code::UnknownMember, Code::MemberExists, Code::TooManyMembers];
 pub(super) const REMOVE_MEMBER: Codes =
-    &[Code::BadPath, Code::NoSuchMember, Code::LastMember, Code::AskedToLeave];
+    &[Code::BadPath, Code::NoSuchMember, Code::LastMember, Code::AskedToLeave, Code::SpaceConflict];
 pub(super) const LINK_ACTION: Codes =
     &[Code::BadPath, Code::NoSuchPeer, Code::Stopping, Code::StorageFailed];
 
@@ -190,6 +190,9 @@ pub(super) fn implied(route: Route, verb: Verb, listener: ListenerKind) -> Vec<C
     }
     if route.has(Property::NeedsData) {
         codes.extend([Code::CatchingUp, Code::Overloaded, Code::StorageUnavailable]);
+    }
+    if route != Route::Live {
+        codes.push(Code::SpaceUnavailable);
     }
     // Any node may have to relay the call.
     if !matches!(route, Route::Live | Route::Ready) {

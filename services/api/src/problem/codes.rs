@@ -114,6 +114,7 @@ impl Problem {
             Self::Unauthenticated(_) => Code::Unauthenticated,
             Self::Limited { limit: ReachedLimit::Connections(_), .. } => Code::TooManyConnections,
             Self::Limited { .. } => Code::RateLimited,
+            Self::TokensStale => Code::StorageUnavailable,
             Self::TokensOutdated => Code::CatchingUp,
             Self::KeysUnavailable => Code::JwksUnavailable,
             Self::BadTokenRequest { .. } => Code::BadTokenRequest,
@@ -128,6 +129,9 @@ impl Problem {
             Self::NotReady { .. } | Self::NodeNotReady { .. } => Code::NotReady,
             Self::Takeover | Self::Misrelayed | Self::HolderUnreachable { .. } => Code::Starting,
             Self::HolderUnanswered { .. } => Code::ForwardUnanswered,
+            Self::NoSuchSpace { .. } => Code::NoSuchSpace,
+            Self::SpaceUnavailable { .. } => Code::SpaceUnavailable,
+            Self::OutsideSpace { .. } => Code::OutsideSpace,
             Self::Stopping => Code::Stopping,
             Self::Verify(error) | Self::Resync(ResyncError::Verify(error)) => verify_code(*error),
             Self::Backup(error) => backup_code(error),
@@ -196,6 +200,7 @@ fn member_code(error: &MemberError) -> Code {
         | MemberError::SequencerUnreachable { .. }
         | MemberError::Undecided { .. }
         | MemberError::NotPromoted => Code::MembershipPending,
+        MemberError::NotListed { .. } => Code::SpaceConflict,
         MemberError::SelfRemoval => Code::AskedToLeave,
         MemberError::Submit(error) => error.failure().code,
         _ => Code::StorageFailed,

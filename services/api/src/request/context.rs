@@ -10,10 +10,11 @@ use tombolo_replication::Key;
 
 use crate::http::connections::Connections;
 use crate::http::reply::ResponseHeaders;
+use crate::http::route::SPACES;
 use crate::problem::Problem;
 use crate::request::body::BodyLimits;
 use crate::request::guarantees::WaitLimits;
-use crate::telemetry::traces::Tracer;
+use crate::telemetry::traces::{Tracer, Traces};
 
 /// The region, and the limits under which it is served.
 #[derive(Debug)]
@@ -39,11 +40,13 @@ impl ApiContext {
         region: Region,
         nodes: Option<Arc<Nodes>>,
         connections: [Arc<Connections>; 2],
+        traces: &Traces,
     ) -> Self {
         let http = &region.settings().http;
         let shares = region.settings().memory_shares();
+        let prefix = region.settings().space.map(|space| format!("{SPACES}{}", space.name));
         Self {
-            responses: ResponseHeaders::new(region.name()),
+            responses: ResponseHeaders::new(region.name()).below(prefix.unwrap_or_default()),
             body_limits: BodyLimits {
                 bytes_max: http.value_bytes_max,
                 timeout: http.body_timeout,
@@ -52,7 +55,7 @@ impl ApiContext {
             wait_limits: WaitLimits { wait_max: http.wait_max, timeout_max: http.timeout_max },
             connections,
             nodes,
-            tracer: Tracer::start(&region),
+            tracer: traces.tracer(&region),
             conflict_page_permits: ReadPermits::for_pages(shares),
             conflict_search_permits: ReadPermits::new(1),
             audit_permits: ReadPermits::new(1),

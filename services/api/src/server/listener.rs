@@ -5,7 +5,7 @@
 use core::cell::{OnceCell, RefCell};
 use core::time::Duration;
 use std::io;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -20,21 +20,25 @@ use actix_web::dev::AppConfig;
 use actix_web::http::{ConnectionType, StatusCode};
 use actix_web::rt::net::TcpStream;
 use actix_web::{App, HttpRequest, HttpResponse, web};
+use futures_util::FutureExt as _;
 use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
+use tokio::task::spawn_local;
 use tokio_util::either::Either;
 use tombolo_actors::memory::SMALL_BYTES;
+use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Http, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError, TlsStream};
 
 use super::api::RequestHead;
 use super::client::{ClientStream, Timeouts};
 use super::connection_memory::ConnectionMemory;
+use super::gates::Gates;
 use super::paced::Paced;
 use super::pipelining::Progress;
-use super::startup_gate::StartupGate;
+use super::tunnel::{Tunnels, inbound};
 use super::{half_close, http2, redis};
-use crate::http::connections::{ClientConnection, Connections};
+use crate::http::connections::{ClientConnection, Connections, Via};
 use crate::http::route::ListenerKind;
 use crate::mount::Socket;
 
@@ -48,12 +52,13 @@ const LINGER: Duration = Duration::from_secs(5);
 const STOP_TIMEOUT_S: u64 = 10;
 
 type Http1Stream = ClientStream<Paced<Socket>, Rc<ClientConnection>>;
+type Http1Connection = (Http1Stream, Option<SocketAddr>);
 
 /// Returns the server of one listener. Its workers also serve `redis`, within the same connection limit.
 pub(super) fn server(
     listener: TcpListener,
-    redis: Option<TcpListener>,
-    gate: &StartupGate,
+    redis: Vec<(SpaceName, TcpListener)>,
+    gates: &Arc<Gates>,
     kind: ListenerKind,
     http: &Http,
     workers: usize,
@@ -68,12 +73,12 @@ pub(super) fn server(
         .shutdown_timeout(STOP_TIMEOUT_S)
         .disable_signals();
     let signal = builder.graceful_shutdown_signal();
-    let gate = gate.clone();
+    let gates = gates.clone();
     let connections = Arc::clone(connections);
     let keep_alive = http.keep_alive;
     let stall_timeout = http.stall_timeout;
-    if let Some(listener) = redis {
-        builder = add_redis(builder, listener, &gate, &connections, stall_timeout)?;
+    for (space, listener) in redis {
+        builder = add_redis(builder, space, listener, &gates, &connections, stall_timeout)?;
     }
     let service = move || {
         tombolo_storage::name_thread(match kind {
@@ -81,16 +86,16 @@ pub(super) fn server(
             ListenerKind::Admin => "admin",
         });
         // Each worker keeps its own reference count.
-        let gate = Rc::new(gate.clone());
+        let gates = Rc::new(gates.clone());
         let connections = Arc::clone(&connections);
         let signal = signal.clone();
         let stopping = move || {
             let signal = signal.clone();
             async move { signal.notified().await }
         };
-        let http1_gate = Rc::clone(&gate);
+        let http1_gates = Rc::clone(&gates);
         let app = App::new().default_service(web::to(move |request, payload| {
-            answer_http1(Rc::clone(&http1_gate), request, payload)
+            answer_http1(Rc::clone(&http1_gates), request, payload)
         }));
         let http1 = HttpService::build()
             .keep_alive(keep_alive)
@@ -102,9 +107,10 @@ pub(super) fn server(
                 data.insert((Rc::clone(&stream.data), Rc::clone(&stream.pipelining.progress)));
             })
             .h1(map_config(app.into_factory(), |()| AppConfig::default()));
-        apply_fn_factory(shared(http1), move |stream: TcpStream, http1| {
+        let http1 = shared(http1, Arc::clone(&gates.tunnels), kind);
+        apply_fn_factory(http1, move |stream: TcpStream, http1| {
             set_options(&stream, stall_timeout);
-            let gate = Rc::clone(&gate);
+            let gates = Rc::clone(&gates);
             let http1 = Rc::clone(http1);
             let stopping = stopping();
             let from = stream.peer_addr().ok();
@@ -112,11 +118,13 @@ pub(super) fn server(
             async move {
                 // The handshake has counted and logged its failure.
                 let Ok(mut accepted) =
-                    gate.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
+                    gates.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
                 else {
                     return Ok::<_, DispatchError>(());
                 };
-                limit_tls_buffer(&mut accepted);
+                if let Accepted::Tls(stream) = &mut accepted {
+                    limit_tls_buffer(stream);
+                }
                 let connection = Rc::new(ClientConnection {
                     listener: kind,
                     bound: address.ip(),
@@ -125,16 +133,17 @@ pub(super) fn server(
                     upstreams: OnceCell::new(),
                     is_tls: matches!(accepted, Accepted::Tls(_)),
                     counted: RefCell::default(),
+                    via: Via::Listener,
                     _open: open,
                 });
-                let memory_gate = Rc::clone(&gate);
-                let memory = ConnectionMemory::new(move || memory_gate.memory());
+                let memory_gates = Rc::clone(&gates);
+                let memory = ConnectionMemory::new(move || memory_gates.process.memory.clone());
                 let stream = match accepted {
                     Accepted::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(b"h2") => {
                         let timeouts = http2::Timeouts { idle: keep_alive, stall: stall_timeout };
                         Box::pin(http2::serve(
                             stream,
-                            &gate,
+                            &gates,
                             &connection,
                             &memory,
                             timeouts,
@@ -146,18 +155,11 @@ pub(super) fn server(
                     Accepted::Tls(stream) => Either::Right(stream),
                     Accepted::Plain(stream) => Either::Left(stream),
                 };
-                if !connection.is_tls && gate.tls().mode(kind.into()) == TlsMode::Required {
+                if !connection.is_tls && gates.tls().mode(kind.into()) == TlsMode::Required {
                     // The gate tells the client.
-                    gate.tls().record(kind.into(), from, &HandshakeError::PlainText);
+                    gates.tls().record(kind.into(), from, &HandshakeError::PlainText);
                 }
-                let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
-                let stream = ClientStream::new(
-                    Paced::new(stream, &memory, None),
-                    timeouts,
-                    memory,
-                    connection,
-                );
-                http1.call((stream, from)).await
+                http1.call(http1_connection(stream, connection, memory, keep_alive)).await
             }
         })
     };
@@ -166,40 +168,42 @@ pub(super) fn server(
 
 fn add_redis(
     builder: ServerBuilder,
+    space: SpaceName,
     listener: TcpListener,
-    gate: &StartupGate,
+    gates: &Arc<Gates>,
     connections: &Arc<Connections>,
     stall_timeout: Duration,
 ) -> io::Result<ServerBuilder> {
     listen(&listener, BACKLOG_MAX)?;
-    let gate = gate.clone();
+    let gates = gates.clone();
     let connections = Arc::clone(connections);
     let serve = move |stream: TcpStream| {
         set_options(&stream, stall_timeout);
-        let gate = gate.clone();
+        let gates = gates.clone();
         let open = connections.open();
         async move {
             let _open = open;
-            Box::pin(redis::serve(&gate, stream)).await
+            Box::pin(redis::serve(&gates, space, stream)).await
         }
     };
     builder.listen("redis", listener, move || fn_service(serve.clone()))
 }
 
 /// By default, rustls alone would fill a connection's share of memory for a slow reader.
-fn limit_tls_buffer(accepted: &mut Accepted<Box<TlsStream>>) {
-    if let Accepted::Tls(stream) = accepted
-        && let TlsStream::Server(stream) = &mut **stream
-    {
+pub(super) fn limit_tls_buffer(stream: &mut TlsStream) {
+    if let TlsStream::Server(stream) = stream {
         stream.get_mut().1.set_buffer_limit(Some(SMALL_BYTES));
     }
 }
 
 /// Makes a factory's services shareable, so that a connection can call one after its handshake.
-fn shared<F, Request>(
+/// Each also serves tunnels.
+fn shared<F>(
     factory: F,
+    tunnels: Arc<Tunnels>,
+    kind: ListenerKind,
 ) -> impl ServiceFactory<
-    Request,
+    Http1Connection,
     Config = (),
     Service = Rc<F::Service>,
     Response = F::Response,
@@ -207,17 +211,52 @@ fn shared<F, Request>(
     InitError = F::InitError,
 >
 where
-    F: ServiceFactory<Request, Config = ()>,
+    F: ServiceFactory<
+            Http1Connection,
+            Config = (),
+            Service: 'static,
+            Response: 'static,
+            Error: 'static,
+        >,
 {
     let factory = Rc::new(factory);
     fn_factory(move || {
         let service = factory.new_service(());
-        async move { service.await.map(Rc::new) }
+        let tunnels = Arc::clone(&tunnels);
+        async move {
+            let service = Rc::new(service.await?);
+            let http1 = Rc::clone(&service);
+            let budget = tunnels.process.memory.clone();
+            let keep_alive = tunnels.settings.http.keep_alive;
+            let serve = move |socket, connection| {
+                let budget = budget.clone();
+                let memory = ConnectionMemory::new(move || budget.clone());
+                // A failure concerns only the other end, as with a client's connection.
+                http1
+                    .call(http1_connection(socket, connection, memory, keep_alive))
+                    .map(drop)
+                    .boxed_local()
+            };
+            spawn_local(inbound::accept(tunnels, kind, Rc::new(serve)));
+            Ok(service)
+        }
     })
 }
 
+fn http1_connection(
+    socket: Socket,
+    connection: Rc<ClientConnection>,
+    memory: Rc<ConnectionMemory>,
+    keep_alive: Duration,
+) -> Http1Connection {
+    let from = connection.remote;
+    let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
+    (ClientStream::new(Paced::new(socket, &memory, None), timeouts, memory, connection), from)
+}
+
+#[expect(clippy::redundant_allocation, reason = "each worker keeps its own reference count")]
 async fn answer_http1(
-    gate: Rc<StartupGate>,
+    gates: Rc<Arc<Gates>>,
     request: HttpRequest,
     payload: web::Payload,
 ) -> HttpResponse {
@@ -229,9 +268,17 @@ async fn answer_http1(
         connection,
         method: request.method(),
         uri: request.uri(),
+        sent_uri: request.uri(),
         headers: request.headers(),
     };
-    let mut reply = gate.answer(head, payload.into_inner()).await;
+    let mut reply = match &connection.via {
+        Via::Port(tunnel) => {
+            Box::pin(inbound::answer(&gates, tunnel, head, payload.into_inner())).await
+        }
+        Via::Listener | Via::Console | Via::Outsider { .. } => {
+            gates.answer(head, payload.into_inner()).await
+        }
+    };
     progress.answered.set(progress.answered.get() + 1);
     if reply.status() == StatusCode::SWITCHING_PROTOCOLS {
         progress.is_upgraded.set(true);

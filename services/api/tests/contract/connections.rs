@@ -1,21 +1,32 @@
 //! These tests check the limits and timeouts of connections.
 
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tombolo_actors::Region;
-use tombolo_api::{Listeners, open};
+use tombolo_actors::{Process, Region};
+use tombolo_api::{Listeners, Servers};
 use tombolo_causality::RegionId;
 use tombolo_functions::QuickJs;
 use tombolo_settings::Settings;
 
-use crate::support::{Running, call, exchange, refused};
+use crate::space;
+use crate::support::{Reply, Running, call, exchange, refused};
 
 const LIVE: &[u8] = b"GET /livez HTTP/1.1\r\nHost: a\r\n\r\n";
+
+async fn call_default(
+    listener: SocketAddr,
+    method: &str,
+    path: &str,
+    headers: &str,
+    body: &str,
+) -> Reply {
+    call(listener, method, &space::in_default(path), headers, body).await
+}
 
 async fn round_trip(stream: &mut TcpStream) {
     stream.write_all(LIVE).await.unwrap();
@@ -108,31 +119,36 @@ async fn the_startup_gate_answers_until_the_region_runs() {
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
     settings.http.workers = 1;
     let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
-    let listeners = Listeners { api: bind(), admin: bind(), redis: None };
+    let listeners = Listeners { api: bind(), admin: bind(), redis: Vec::new() };
     let addresses =
         [&listeners.api, &listeners.admin].map(|listener| listener.local_addr().unwrap());
     let tls = tombolo_tls::Tls::load(&settings).unwrap();
-    let waiting = open(&settings, &tls, listeners).unwrap();
+    let process = Process::new(&settings, tls);
+    let servers = Servers::open(&process, &settings, listeners).unwrap();
+    let gate = servers.gate(&settings, None);
     for listener in addresses {
-        assert_eq!(call(listener, "GET", "/livez", "", "").await.json()["status"], "live");
-        let ready = call(listener, "GET", "/readyz", "", "").await;
+        assert_eq!(call_default(listener, "GET", "/livez", "", "").await.json()["status"], "live");
+        let ready = call_default(listener, "GET", "/readyz", "", "").await;
         assert_eq!(ready.refusal(), refused(503, "not_ready"));
-        let write = call(listener, "PUT", "/v1/tables/t/items/k", "", "1").await;
+        let write = call_default(listener, "PUT", "/v1/tables/t/items/k", "", "1").await;
         assert_eq!(write.refusal(), refused(503, "starting"));
         assert!(write.header("retry-after").is_some());
         // The client keeps its session token.
         for (path, header) in [("/readyz?session=abc", ""), ("/readyz", "Tombolo-Session: abc\r\n")]
         {
-            let starting = call(listener, "GET", path, header, "").await;
+            let starting = call_default(listener, "GET", path, header, "").await;
             assert_eq!(starting.header("tombolo-session"), Some("abc"));
         }
     }
-    let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
-    let serving = waiting.serve(region.clone(), Vec::new(), None).unwrap();
+    let region = Region::start(process, settings, Arc::new(QuickJs)).await.unwrap();
+    let _served = gate.serve(region.clone(), Vec::new(), None);
     for listener in addresses {
-        assert_eq!(call(listener, "GET", "/readyz", "", "").await.json()["status"], "ready");
+        assert_eq!(
+            call_default(listener, "GET", "/readyz", "", "").await.json()["status"],
+            "ready"
+        );
     }
-    serving.stop().await.unwrap();
+    servers.stop().await.unwrap();
     region.stop().await;
 }
 
@@ -148,6 +164,7 @@ async fn a_client_that_stops_reading_is_disconnected() {
     assert_eq!(running.put(item, &format!("\"{}\"", "x".repeat(1_000_000))).await.status, 201);
     let mut silent = TcpStream::connect(running.api).await.unwrap();
     // The responses exceed the kernel's buffers on both sides.
+    let item = space::below(item);
     let requests = format!("GET {item} HTTP/1.1\r\nHost: a\r\n\r\n").repeat(16);
     silent.write_all(requests.as_bytes()).await.unwrap();
     // This is served once the stalled connection is closed.

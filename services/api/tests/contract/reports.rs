@@ -10,6 +10,7 @@ use tombolo_replication::leader::ItemCommand;
 use tombolo_replication::{ItemKey, Key};
 
 use crate::openapi::check;
+use crate::space;
 use crate::support::{Running, call, refused};
 
 /// Asks until the report is `ready`, and checks it against the `OpenAPI` document.
@@ -18,7 +19,7 @@ pub(crate) async fn report(running: &Running, path: &str, ready: impl Fn(&Value)
     let poll = async {
         loop {
             let reply = call(running.admin, "GET", path, "", "").await;
-            check(&document, ("GET", path), &reply);
+            check(&document, ("GET", path.trim_start_matches("/spaces/default")), &reply);
             if ready(&reply.json()) {
                 return reply.json();
             }
@@ -63,7 +64,7 @@ async fn a_region_reports_its_console_and_its_resources() {
     })
     .await;
     let region = report(&running, "/v1/region", |_| true).await;
-    assert_eq!(region["console_url"], "https://ops.example/console");
+    assert_eq!(region["console_url"], format!("https://ops.example{}", space::below("/console")));
     assert_eq!(region["last_backup_at"], Value::Null);
     let bytes = |name: &str| region["resources"][name].as_u64().unwrap();
     assert!((1..=bytes("disk_total_bytes")).contains(&bytes("disk_free_bytes")), "{region}");

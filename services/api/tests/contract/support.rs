@@ -13,7 +13,6 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tombolo_actors::Region;
-use tombolo_api::{Listeners, RunningServers, serve};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
@@ -22,6 +21,7 @@ use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 
 use crate::engine;
+use crate::space::{self, Front};
 
 /// A test that hangs fails after this long.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -33,7 +33,7 @@ pub(crate) struct Running {
     pub(crate) api: SocketAddr,
     pub(crate) admin: SocketAddr,
     region: Region,
-    servers: RunningServers,
+    pub(crate) front: Front,
     directory: TempDir,
 }
 
@@ -115,16 +115,15 @@ impl Running {
             engine::select(&mut settings);
         }
         set(&mut settings);
+        let given = settings.clone();
+        space::select(&mut settings);
         let region = match disk {
             Some(disk) => Region::start_on(disk, settings).await.unwrap(),
             None => Box::pin(engine::start(settings)).await.with_text(Arc::new(tombolo_text::Yrs)),
         };
-        let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
-        let listeners = Listeners { api: bind(), admin: bind(), redis: None };
-        let (api, admin) =
-            (listeners.api.local_addr().unwrap(), listeners.admin.local_addr().unwrap());
-        let servers = serve(region.clone(), listeners).unwrap();
-        Self { api, admin, region, servers, directory }
+        let front = Box::pin(Front::start(&region, given)).await;
+        let [api, admin] = *front.addresses.last().unwrap();
+        Self { api, admin, region, front, directory }
     }
 
     /// Starts `us-east` with the register table `reg` and the counter table `cnt`.
@@ -172,9 +171,14 @@ impl Running {
         &self.region
     }
 
+    /// Returns the region of `default`, which keeps the tokens.
+    pub(crate) fn default_region(&self) -> &Region {
+        self.front.default.as_ref().map_or(&self.region, |(region, _)| region)
+    }
+
     /// Stops the servers and the region, and returns the data directory.
     pub(crate) async fn stop(self) -> TempDir {
-        self.servers.stop().await.unwrap();
+        self.front.stop().await;
         self.region.stop().await;
         self.directory
     }
@@ -242,10 +246,17 @@ pub(crate) async fn call(
         "{method} {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\
          Content-Length: {length}\r\n{headers}\r\n{body}"
     );
-    let reply = exchange(address, request.as_bytes()).await;
-    assert_eq!(reply.header("tombolo-region"), Some("us-east"), "{reply:?}");
-    assert_eq!(reply.header("tombolo-served-by"), Some("us-east"), "{reply:?}");
+    let mut reply = exchange(address, request.as_bytes()).await;
+    let receiver = space::receiver(path);
+    assert_eq!(reply.header("tombolo-region"), Some(receiver), "{reply:?}");
+    // An outsider refuses a foreign page itself.
+    let is_foreign = reply.status == 403 && reply.text().contains("foreign_origin");
+    let server = if is_foreign { receiver } else { "us-east" };
+    assert_eq!(reply.header("tombolo-served-by"), Some(server), "{reply:?}");
     assert!(reply.header("tombolo-session").is_some_and(|token| !token.is_empty()), "{reply:?}");
+    if path == "/metrics" {
+        reply.body = space::unlabelled(reply.text()).into();
+    }
     reply
 }
 
@@ -260,6 +271,7 @@ pub(crate) async fn exchange_all(address: SocketAddr, request: &[u8]) -> Reply {
 }
 
 async fn read_until(address: SocketAddr, request: &[u8], enough: fn(&[u8]) -> bool) -> Vec<u8> {
+    let request = &space::addressed(request);
     let exchanged = tokio::time::timeout(TIMEOUT, async {
         let mut stream = TcpStream::connect(address).await.unwrap();
         let (mut reader, mut writer) = stream.split();

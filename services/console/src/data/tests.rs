@@ -78,6 +78,7 @@ fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<AdminCall
         form,
         is_tls: false,
         principal: None,
+        cluster_principal: None,
     };
     let region = Arc::new(Region::default());
     let console = Console::new("a".into(), ConsoleAccess::ReadWrite);

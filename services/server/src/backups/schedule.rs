@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use tombolo_actors::{RecordedBy, Region, RegionBackupError};
 use tombolo_settings::Backup;
 use tombolo_settings::Settings;
-use tombolo_storage::backup::LastBackups;
+use tombolo_storage::backup::{LastBackups, create_space_root};
 use tombolo_storage::{lower_thread_priority, with_causes};
 
 use super::client::StopSignal;
@@ -97,8 +97,7 @@ impl Schedule {
     async fn round(&self, region: &Region) -> anyhow::Result<ScheduledBackup> {
         // A node that regains the lease may still be aborting its last upload.
         let permit = Arc::clone(&self.upload).acquire_owned().await?;
-        let mut backups =
-            self.in_background(|it| it.series.sweep(&LocalRepository(&it.directory))).await?;
+        let mut backups = self.in_background(Self::sweep).await?;
         backups.retain(|backup| backup.is_readable);
         let now_ms = region.now_ms();
         let is_recent = |it: &_| !time_left(it, self.settings.interval, now_ms).is_zero();
@@ -120,6 +119,13 @@ impl Schedule {
             self.record(region, |last| &mut last.succeeded_at_ms).await;
         }
         Ok(newest)
+    }
+
+    fn sweep(&self) -> anyhow::Result<Vec<ScheduledBackup>> {
+        let directory = &self.directory;
+        create_space_root(directory)
+            .with_context(|| format!("cannot create {}", directory.display()))?;
+        self.series.sweep(&LocalRepository(directory))
     }
 
     /// Uploads a written backup and prunes the others. Returns false if that was done before.
@@ -171,7 +177,9 @@ impl Schedule {
     ) -> anyhow::Result<T> {
         let schedule = self.clone();
         let (reply, result) = oneshot::channel();
+        let space = tombolo_storage::current_space();
         thread::Builder::new().name("backup".to_owned()).spawn(move || {
+            tombolo_storage::set_current_space(space);
             lower_thread_priority("backup schedule");
             // The region may have stopped.
             reply.send(work(&schedule)).ok();

@@ -12,6 +12,7 @@ use tombolo_settings::{LatencyMatrix, Settings};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::balancer;
+use super::space::DemoSpace;
 use crate::cli::{Demo, DemoLatency};
 
 const CLUSTER: &str = "demo";
@@ -29,6 +30,7 @@ pub(super) struct DemoPlan {
     pub(super) regions: Vec<DemoRegion>,
     /// All nodes, beginning with `regions`.
     pub(super) processes: Vec<DemoRegion>,
+    pub(super) space: Option<DemoSpace>,
     database: Option<DatabaseUrl>,
     pub(super) restart: bool,
     pub(super) is_secure: bool,
@@ -95,6 +97,7 @@ impl DemoPlan {
         Ok(Self {
             regions: processes[..arguments.regions.len()].to_vec(),
             processes,
+            space: None,
             database,
             restart: arguments.restart,
             is_secure: arguments.secure,
@@ -191,6 +194,12 @@ impl DemoPlan {
             settings.storage.url = Some(url.clone());
             settings.storage.node = Some(region.label());
             settings.storage.single_copy = true;
+        }
+        // A section begins with the values above.
+        if let Some(space) = &self.space
+            && let Some(redis) = space.redis(region)
+        {
+            settings.space_mut(space.name).redis = Some(redis);
         }
         settings.check()?;
         Ok(settings)

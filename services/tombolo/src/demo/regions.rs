@@ -86,6 +86,9 @@ impl<'a> DemoProcesses<'a> {
                     starting -= usize::from(!core::mem::replace(&mut ready[nth], true));
                     self.pids[nth] = Some(pid);
                     if starting == 0 {
+                        if let Some(space) = &self.plan.space {
+                            space.create(self.plan, self.credentials.as_ref()).await?;
+                        }
                         self.announce();
                     }
                 }
@@ -139,6 +142,9 @@ impl<'a> DemoProcesses<'a> {
             let url = self.plan.url(self.plan.regions[0].api);
             print_note(&format!("try a takeover: kill the first of the nodes in {url}/v1/region"));
         } else if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
+            print_note(&text);
+        }
+        if let Some(text) = walkthrough::of_space(self.plan) {
             print_note(&text);
         }
         print_status("ready");

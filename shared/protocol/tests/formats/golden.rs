@@ -21,9 +21,11 @@ mod relative;
 mod requests;
 mod revisions;
 mod rows;
+mod spaces;
 mod stored;
 mod strategies;
 mod texts;
+mod tunnels;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -228,6 +230,7 @@ fn catalogs() {
         ("catalog-of-version-7", protocol_5::catalog()),
         ("catalog-with-times", expiry::catalog()),
         ("catalog-with-functions", functions::catalog()),
+        ("catalog-with-spaces", spaces::catalog()),
     ] {
         let bytes = golden(name, &encode_catalog(&catalog).unwrap());
         assert_eq!(decode_catalog(&bytes), Ok(catalog), "{name}");
@@ -267,6 +270,9 @@ fn tokens_and_principals() {
     golden("token", access::secret().reveal().as_bytes());
     let text = golden("principal", encode_principal(&access::principal()).unwrap().as_bytes());
     assert_eq!(decode_principal(str::from_utf8(&text).unwrap()), Ok(access::principal()));
+    let with_spaces = access::principal_with_spaces();
+    let text = golden("principal-spaces", encode_principal(&with_spaces).unwrap().as_bytes());
+    assert_eq!(decode_principal(str::from_utf8(&text).unwrap()), Ok(with_spaces));
     let several = access::principal_of_several_grants();
     let text = golden("principal-grants", encode_principal(&several).unwrap().as_bytes());
     assert_eq!(decode_principal(str::from_utf8(&text).unwrap()), Ok(several));
@@ -374,6 +380,7 @@ fn every_golden_file_is_checked() {
         "token",
         "principal",
         "principal-grants",
+        "principal-spaces",
         "token-pull",
         "token-push",
         "token-reply",
@@ -404,6 +411,7 @@ fn every_golden_file_is_checked() {
         "row-expiring",
         "catalog-with-times",
         "catalog-with-functions",
+        "catalog-with-spaces",
         "request-record-tentative",
         "void-write",
         "catalog-with-reign",
@@ -415,7 +423,7 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
-    let names = names.chain([listeners::NAME]);
+    let names = names.chain([listeners::NAME]).chain(tunnels::NAMES);
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names = names.chain(pages::NAMES).chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();

@@ -21,8 +21,8 @@ struct Lossy {
 }
 
 impl DatabaseReader for Lossy {
-    fn read(&self, space: Space, keys: Selection<'_>, bytes: usize) -> Result<Page, DatabaseError> {
-        self.memory.read(space, keys, bytes)
+    fn read(&self, area: Area, keys: Selection<'_>, bytes: usize) -> Result<Page, DatabaseError> {
+        self.memory.read(area, keys, bytes)
     }
 }
 
@@ -42,11 +42,11 @@ impl Database for Lossy {
     fn commit(
         &self,
         fence: Fence<'_>,
-        space: Space,
+        area: Area,
         revision: u64,
         writes: &WriteSet,
     ) -> Result<(), DatabaseError> {
-        self.memory.commit(fence, space, revision, writes)?;
+        self.memory.commit(fence, area, revision, writes)?;
         let lost = self
             .lost_answers
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
@@ -126,9 +126,9 @@ fn a_write_is_repeated_until_the_lease_ends() {
     let (database, lease, _) = held();
     let mut revision = 0;
     database.lost_answers.store(5, Ordering::Relaxed);
-    lease.commit(Space::State, &mut revision, &WriteSet::default()).unwrap();
+    lease.commit(Area::State, &mut revision, &WriteSet::default()).unwrap();
     database.lost_answers.store(u32::MAX, Ordering::Relaxed);
-    assert_eq!(lease.commit(Space::State, &mut revision, &WriteSet::default()), Err(reset()));
+    assert_eq!(lease.commit(Area::State, &mut revision, &WriteSet::default()), Err(reset()));
     assert_eq!((revision, lease.has_ended()), (1, true));
 }
 
@@ -208,4 +208,21 @@ fn the_next_holder_finds_the_small_files_as_they_were_last_synced() {
         assert_eq!(small_file::read(&new, "file").unwrap(), Some(bytes));
         assert_eq!(new.list("").unwrap(), ["file"]);
     }
+}
+
+#[test]
+fn a_node_waits_its_turn_for_a_free_lease_and_for_its_own_after_a_refusal() {
+    let database = Arc::new(MemoryDatabase::default());
+    let mut node = Candidate::new(database, Arc::new(RecordDisk::default()), LEASE).unwrap();
+    let delay = LEASE.interval();
+    let mut poll = |id| node.poll_after(id, delay).unwrap();
+    assert!(poll(1).is_none());
+    pass(delay);
+    poll(1).unwrap().end(reset());
+    poll(2).unwrap().end(DatabaseError::Refused("permission denied".to_owned()));
+    assert!(poll(3).is_none());
+    pass(LEASE.duration);
+    assert!(poll(3).is_none());
+    pass(delay);
+    assert!(poll(3).is_some());
 }

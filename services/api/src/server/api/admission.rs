@@ -8,7 +8,7 @@ use tombolo_settings::HostName;
 
 use super::peer_calls::CONSOLE_HEADER;
 use super::{Api, RoutedCall};
-use crate::http::connections::ClientConnection;
+use crate::http::connections::{ClientConnection, Via};
 use crate::http::route::{ListenerKind, Property, Route, Rule};
 use crate::problem::{AccessRefusal, Problem};
 use crate::request::audit::AuditTrail;
@@ -25,11 +25,17 @@ impl Api {
     ) -> Result<(), Problem> {
         let region = &self.cx().region;
         let access = &self.0.access;
+        // The gate gives these to `default`, but the console's calls pass no gate.
+        if matches!(route, Route::Tokens | Route::Token) && region.settings().space.is_some() {
+            return Err(Problem::NoSuchRoute { escaped: None });
+        }
         let is_action = route.is_audited(verb);
         let is_from_peer = matches!(request.source, Source::Peer);
         let is_remote_action = is_from_peer && route.has(Property::PeersAct);
         // Reading tokens or the audit log is no action, but an attempt without the right is recorded.
-        if (is_action || matches!(rule, Rule::Cluster(_))) && !is_from_peer || is_remote_action {
+        if (is_action || matches!(rule, Rule::Cluster(_) | Rule::AllSpaces(_))) && !is_from_peer
+            || is_remote_action
+        {
             let action = format!("{} {}", verb.name(), route.template());
             request.audit =
                 Some(Box::new(AuditTrail::begin(region.audit(), action, request.uri.path())));
@@ -42,7 +48,7 @@ impl Api {
             && connection.listener == ListenerKind::Admin
             && is_checked
         {
-            host_check::check(request.headers, connection, &self.admin_hosts())?;
+            host_check::check(request.headers, connection, &self.admin_hosts(request))?;
         }
         self.check_origin(request)?;
         if !route.has(Property::Console) {
@@ -71,14 +77,17 @@ impl Api {
                 origin::check(request.headers, Listed::Origins(&self.0.cors))
             }
             Some(ListenerKind::Admin) => {
-                origin::check(request.headers, Listed::Hosts(&self.admin_hosts()))
+                origin::check(request.headers, Listed::Hosts(&self.admin_hosts(request)))
             }
             None => Ok(()),
         }
     }
 
-    /// Returns the names under which the admin listener answers.
-    fn admin_hosts(&self) -> Vec<HostName> {
+    /// Returns the names under which the admin listener that the client has called answers.
+    fn admin_hosts(&self, request: &ApiRequest<'_>) -> Vec<HostName> {
+        if let Some(ClientConnection { via: Via::Outsider { hosts }, .. }) = request.connection() {
+            return hosts.clone();
+        }
         let mut hosts = self.cx().region.settings().admin.hosts_allowed.clone();
         hosts.extend(self.admin_url().and_then(|url| url.host_name()));
         hosts

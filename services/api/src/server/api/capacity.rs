@@ -6,7 +6,7 @@ use tombolo_actors::memory::{MemoryBudget, Purpose};
 use tombolo_actors::metrics::Page;
 
 use super::{Api, ApiState};
-use crate::telemetry::capacity::{CapacityReport, Fills, Resource};
+use crate::telemetry::capacity::{CapacityReport, Fills, Resource, ServerResources};
 use crate::telemetry::metrics::{self, catalog};
 
 impl Api {
@@ -16,17 +16,16 @@ impl Api {
         capacity.report(&cx.region, requests, self.resources())
     }
 
-    /// Answers `GET /metrics`.
+    /// Answers `GET /metrics`. That of `default` covers all local spaces.
     pub(super) fn metrics(&self) -> HttpResponse {
         let cx = self.cx();
-        if let Some(nodes) = cx.nodes.as_deref().filter(|_| cx.region.is_follower()) {
-            return metrics::get_for_node(nodes, cx.region.tls(), self.0.access.jwks());
+        let mut page = Page::default();
+        if let Some(space) = cx.region.settings().space {
+            catalog::spaces::add(&mut page, space.name, self.scrape());
+        } else if let Some(gates) = self.0.gates.upgrade() {
+            page = gates.scrape(self.0.access.jwks());
         }
-        cx.responses.reply(
-            StatusCode::OK,
-            metrics::CONTENT_TYPE,
-            self.scrape().encode().into_bytes(),
-        )
+        cx.responses.reply(StatusCode::OK, metrics::CONTENT_TYPE, page.encode().into_bytes())
     }
 
     /// Asks every part for its metrics, in the order of the manual.
@@ -65,8 +64,20 @@ impl Api {
         capacity.run(&cx.region, requests, || self.resources()).await;
     }
 
-    fn resources(&self) -> Vec<Resource> {
-        let ApiState { cx, mounts, redis, .. } = &*self.0;
+    fn resources(&self) -> ServerResources {
+        let ApiState { cx, gates, mounts, redis, .. } = &*self.0;
+        let space = cx.region.settings().space;
+        let gates = gates.upgrade();
+        let reports_process = gates.as_ref().is_none_or(|gates| gates.is_first_holder(space));
+        let reports_database = gates.is_none_or(|gates| gates.is_first_in_database(space));
+        let mut resources = if reports_process { self.process_resources() } else { Vec::new() };
+        resources.extend(mounts.iter().flat_map(|mount| mount.resources()));
+        resources.extend(redis.iter().flat_map(|redis| redis.resources()));
+        ServerResources { resources, reports_process, reports_database }
+    }
+
+    fn process_resources(&self) -> Vec<Resource> {
+        let cx = self.cx();
         let [api, admin] = &cx.connections;
         let mut resources = vec![
             Resource::count(
@@ -84,8 +95,6 @@ impl Api {
             .at(admin.count(), admin.limit),
         ];
         resources.extend(memory_resources(cx.region.memory()));
-        resources.extend(mounts.iter().flat_map(|mount| mount.resources()));
-        resources.extend(redis.iter().flat_map(|redis| redis.resources()));
         resources
     }
 }

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::{Caller, Secured, column};
+use crate::space;
 use crate::support::{Reply, exchange, refused};
 
 /// Returns a browser that shows a page of the console.
@@ -28,17 +29,17 @@ async fn a_session_opens_only_pages_and_ends_with_logout_or_revocation() {
     let set = first.header("set-cookie").unwrap();
     assert!(set.contains("; HttpOnly; SameSite=Strict") && !set.contains(&token), "{set}");
     let [first, second] = [first, second].map(|login| browser(&secured).with(&cookie(&login)));
-    assert_eq!(first.get("/console/tokens").await.status, 200);
+    assert_eq!(first.get("/console/audit").await.status, 200);
     assert_eq!(first.get("/v1/tokens").await.status, 401);
     assert_eq!(first.at(secured.running.api).get("/docs").await.status, 401);
 
     assert_eq!(first.send("POST", "/console/logout", "").await.status, 303);
-    assert_eq!(first.get("/console/tokens").await.status, 401);
-    assert_eq!(second.get("/console/tokens").await.status, 200);
+    assert_eq!(first.get("/console/audit").await.status, 401);
+    assert_eq!(second.get("/console/audit").await.status, 200);
     secured.root.send("DELETE", &format!("/v1/tokens/{id}"), "").await;
-    assert_eq!(second.get("/console/tokens").await.status, 401);
+    assert_eq!(second.get("/console/audit").await.status, 401);
 
-    let audit = secured.root.get("/v1/audit").await.json();
+    let audit = secured.root.get(&space::in_default("/v1/audit")).await.json();
     let entries =
         column(&audit["entries"], "who").into_iter().zip(column(&audit["entries"], "action"));
     let own: Vec<_> =
@@ -73,7 +74,7 @@ async fn failed_logins_are_slowed_while_tokens_are_served() {
         reply = log_in(&secured, "guess").await;
     }
     assert_eq!((reply.status, reply.header("retry-after").is_some()), (429, true));
-    let audit = secured.root.get("/v1/audit").await;
+    let audit = secured.root.get(&space::in_default("/v1/audit")).await;
     assert!(column(&audit.json()["entries"], "outcome").contains(&"unauthenticated"));
     assert!(!audit.text().contains("guess"));
     secured.stop().await;

@@ -4,6 +4,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, split};
 
 use super::{handshake, start};
+use crate::space;
 use crate::support::Running;
 
 const DATA: u8 = 0;
@@ -26,7 +27,7 @@ fn head(stream: u32, method: &str, path: &str) -> Vec<u8> {
         (":method", method),
         (":scheme", "https"),
         (":authority", "localhost"),
-        (":path", path),
+        (":path", &space::below(path)),
         ("accept", "text/event-stream"),
     ] {
         // A literal field that is not indexed (RFC 7541, section 6.2.2).
@@ -87,7 +88,8 @@ async fn too_many_unread_short_frames_close_the_connection() {
 async fn a_body_that_is_read_may_come_in_frames_of_one_byte() {
     let (running, authority) = start(|_| {}).await;
     let path = "/v1/tables/reg/items/k";
-    let value = "v".repeat(20_000);
+    // An outsider reads nothing while it dials, so the limit of unread frames applies.
+    let value = "v".repeat(if space::is_relayed() { 4_000 } else { 20_000 });
     let mut sent = head(1, "PUT", path);
     sent.extend(format!("\"{value}\"").bytes().flat_map(|byte| frame(DATA, 0, 1, &[byte])));
     sent.extend(frame(DATA, END_STREAM, 1, &[]));

@@ -70,7 +70,7 @@ error_codes! {
         meaning: "The cursor is damaged, or belongs to another listing."
         remedy: "Send `next` unchanged, or start again without a cursor."
     BadSessionToken("bad_session_token", 400, NotApplied, Final, "Invalid session token")
-        meaning: "The session token is damaged, or comes from another cluster or secret."
+        meaning: "The session token is damaged, or comes from another cluster, space or secret."
         remedy: "Start a new session without a session token."
     UnsupportedMediaType("unsupported_media_type", 415, NotApplied, Final, "Unsupported media type")
         meaning: "The body is not declared as JSON, or is compressed."
@@ -299,6 +299,20 @@ error_codes! {
         meaning: "Two regions disagree on the first entry of `cluster.regions`."
         remedy: "Correct the [setting](settings.md), and restart that region."
 
+    ["Spaces"]
+    NoSuchSpace("no_such_space", 404, NotApplied, Final, "Space not found")
+        meaning: "No space has that name."
+        remedy: "Compare it with `tombolo spaces`."
+    BadSpace("bad_space", 400, NotApplied, Final, "Invalid space")
+        meaning: "The name or the body is malformed, or the call would change `default`."
+        remedy: "See [the fields](spaces.md#create-or-change-a-space)."
+    SpaceConflict("space_conflict", 409, NotApplied, Final, "A space needs another step first")
+        meaning: "The change would leave a space without its data, names a region that is still leaving, or removes a member that a space needs."
+        remedy: "Take the step that `detail` names. See [the rules](spaces.md#rules)."
+    TooManySpaces("too_many_spaces", 422, NotApplied, Final, "Too many spaces")
+        meaning: "The cluster has its maximum of spaces, or the region's memory bound allows no more."
+        remedy: "Drop a space, or do what `detail` names."
+
     ["Members, links and backups"]
     BadMember("bad_member", 400, NotApplied, Final, "Invalid member")
         meaning: "The new member's name or address is invalid."
@@ -345,6 +359,9 @@ error_codes! {
     BackupFailed("backup_failed", 500, NotApplied, Transient, "The backup failed")
         meaning: "The backup could not be written."
         remedy: "Correct the cause in `detail`, and retry."
+    OutsideSpace("outside_space", 421, NotApplied, Final, "The region is outside the space")
+        meaning: "The space refuses requests through [other regions](outsiders.md) than its members."
+        remedy: "Send the request to a region in `members`; `urls` has their addresses."
     ForeignHost("foreign_host", 403, NotApplied, Final, "Host not allowed")
         meaning: "The `Host` header does not name the admin listener."
         remedy: "Use its address, or add the name to `admin.hosts_allowed`."
@@ -365,6 +382,9 @@ error_codes! {
     NotReady("not_ready", 503, NotApplied, Transient, "The region is not ready")
         meaning: "The region takes no writes, so `/readyz` fails."
         remedy: "See [a region that is not ready](../alerts/region-not-ready.md)."
+    SpaceUnavailable("space_unavailable", 503, NotApplied, Transient, "The space is unavailable")
+        meaning: "This region's copy of the space is starting or has failed, or the region reaches no member."
+        remedy: "Retry, or ask another member. The detail and `tombolo spaces` name the cause."
     Overloaded("overloaded", 503, NotApplied, Transient, "The region is overloaded")
         meaning: "A queue is full, the region has no free file descriptor, or a document has too many [replaced attachments](revisions.md#replaced-attachments)."
         remedy: "Wait for `Retry-After`. If it lasts, see [overload](../alerts/overloaded.md)."
