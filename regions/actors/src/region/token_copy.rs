@@ -1,6 +1,6 @@
 //! A node reads the tokens straight from the database of `default`, for its other spaces.
 //!
-//! That needs neither a holder nor a follower, so a takeover of `default` does not interrupt those spaces.
+//! Reading them needs neither a holder nor a follower, so a takeover of `default` does not interrupt those spaces.
 
 use core::convert::Infallible;
 use core::time::Duration;

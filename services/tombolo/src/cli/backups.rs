@@ -8,7 +8,7 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub(crate) struct Backup {
     /// The directory to create: an absolute path on the region's machine, inside its backup.directory.
-    /// That of a space is the folder spaces/NAME there, unless the space has its own.
+    /// Each space writes to a folder spaces/NAME there, unless the space has its own.
     pub(crate) path: String,
 }
 
