@@ -88,6 +88,8 @@ fn a_tunnel_reaches_only_its_space_and_only_from_the_cluster() {
 fn an_outsider_relays_every_protocol_until_the_space_refuses() {
     let cluster = LocalCluster::start_with(Distance::None, &|settings| {
         settings.http.cors_allow_origins = vec![PAGE.parse().unwrap()];
+        // This leaves the member files for more tunnels than the outsider has.
+        settings.http.connections_max = 300;
         if settings.region.name.as_str() == "c" {
             settings.log.level = LogLevel::Trace;
             settings.http.workers = 1;
