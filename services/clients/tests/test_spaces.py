@@ -68,5 +68,7 @@ class Spaces(unittest.TestCase):
         page = self.eu.scan_page("notes", limit=1)
         self.assertRaisesRegex(Refused, "another cluster or space", default.with_session(self.eu.session).tables)
         self.assertRaisesRegex(Refused, "bad_cursor", default.scan_page, "notes", cursor=page["next"])
-        self.assertRaisesRegex(PositionExpired, "another space", default.changes, page["position"])
+        # The region asks for a retry until its peer's reports show that nobody has these changes.
+        retrying = self.client(self.cluster.urls[1], retry_s=30, space="default")
+        self.assertRaisesRegex(PositionExpired, "another space", retrying.changes, page["position"])
         self.assertRaises(Refused, default.put, "notes", "a", 2, if_match=page["items"][0]["version"])
