@@ -1,6 +1,6 @@
 //! The supervisor follows the list of spaces, and runs this region's [part](part::Part) in each.
 //!
-//! A part has its own [thread](thread), so it can fail, panic or hang alone. One space has one part at a time. The
+//! A part has its own [thread], so it can fail, panic or hang alone. One space has one part at a time. The
 //! supervisor itself waits for no disk and no database, and goes on while `default` changes its holder.
 
 mod part;
