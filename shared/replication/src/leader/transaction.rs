@@ -12,8 +12,8 @@ use crate::{Catalog, Change, ItemKey, Quorum, Strategy, TableDefinition};
 
 impl WriteCommand {
     /// Returns the table whose epoch and strategy govern the change, after checking that they fit all items.
-    pub fn governing_table<'c>(
-        &self,
+    pub fn governing_table<'s, 'c>(
+        &'s self,
         catalog: &'c Catalog,
     ) -> Result<&'c TableDefinition, WriteRefusal> {
         let count = self.items.len();
@@ -23,11 +23,14 @@ impl WriteCommand {
         if count == 1 {
             return Ok(first);
         }
+        let is_ascending = self.items.is_sorted_by(|one, next| one.item.key < next.item.key);
         let mut seen = BTreeSet::new();
-        let mut admit = |item| {
-            check_shared(first, find(item)?)?;
+        let mut admit = |item: &'s ItemKey| {
+            if item.table != first.id {
+                check_shared(first, find(item)?)?;
+            }
             let duplicate = || WriteRefusal::DuplicateItem { key: item.key.clone() };
-            seen.insert(item).then_some(()).ok_or_else(duplicate)
+            (is_ascending || seen.insert(item)).then_some(()).ok_or_else(duplicate)
         };
         for (index, ItemCommand { item, .. }) in self.items.iter().enumerate() {
             admit(item).map_err(|refusal| refusal.among(index, count))?;
