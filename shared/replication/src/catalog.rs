@@ -19,7 +19,8 @@ use crate::{
 /// The tables, the functions, the members and the collection horizon. Clones share the definitions.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Catalog {
-    by_id: BTreeMap<TableId, Arc<TableDefinition>>,
+    /// The tables, in the order that [`Self::position`] searches.
+    tables: Vec<Arc<TableDefinition>>,
     /// A name has several ids if two incarnations defined it concurrently. The largest id wins.
     by_name: BTreeMap<TableName, BTreeSet<TableId>>,
     functions: functions::Functions,
@@ -48,17 +49,24 @@ impl Catalog {
 
     /// Looks a table up by id.
     pub fn by_id(&self, id: &TableId) -> Option<&Arc<TableDefinition>> {
-        self.by_id.get(id)
+        self.tables.get(self.position(id).ok()?)
+    }
+
+    /// Compares sequence numbers first, because one replica defines nearly all tables.
+    fn position(&self, TableId(dot): &TableId) -> Result<usize, usize> {
+        self.tables.binary_search_by(|table| {
+            (table.id.0.seq, &table.id.0.replica).cmp(&(dot.seq, &dot.replica))
+        })
     }
 
     /// Looks a table up by name.
     pub fn by_name(&self, name: &str) -> Option<&Arc<TableDefinition>> {
-        self.by_name.get(name)?.last().and_then(|id| self.by_id.get(id))
+        self.by_name.get(name)?.last().and_then(|id| self.by_id(id))
     }
 
     /// Iterates over the tables in name order.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<TableDefinition>> {
-        self.by_name.values().flatten().filter_map(|id| self.by_id.get(id))
+        self.by_name.values().flatten().filter_map(|id| self.by_id(id))
     }
 
     /// Returns the membership, or `None` if it has never changed.
@@ -108,7 +116,11 @@ impl Catalog {
 
     /// Returns the horizon for `table`, which is empty if the table keeps its tombstones.
     pub fn horizon_in(&self, table: &TableId) -> Horizon<'_> {
-        let collects = self.by_id(table).is_none_or(|table| table.collects_tombstones());
+        self.horizon_if(self.by_id(table).is_none_or(|table| table.collects_tombstones()))
+    }
+
+    /// Returns the horizon for a table that `collects` its tombstones, or keeps them.
+    pub(crate) fn horizon_if(&self, collects: bool) -> Horizon<'_> {
         let vector = if collects { self.horizon() } else { &EMPTY_HORIZON };
         Horizon { vector, expired_ms: self.expiry_times().expired_ms }
     }
@@ -135,9 +147,10 @@ impl Catalog {
         joined.functions =
             functions::joined((&self.functions, seen), (&other.functions, other_seen));
         joined.spaces = self.spaces.joined(seen, &other.spaces, other_seen);
-        let ids: BTreeSet<_> = self.by_id.keys().chain(other.by_id.keys()).collect();
+        let ids: BTreeSet<_> =
+            self.tables.iter().chain(&other.tables).map(|table| &table.id).collect();
         for id in ids {
-            let winner = match (self.by_id.get(id), other.by_id.get(id)) {
+            let winner = match (self.by_id(id), other.by_id(id)) {
                 (Some(ours), Some(theirs)) => {
                     let wins = is_later(
                         (theirs.last_changed_by(), other_seen),
@@ -169,12 +182,12 @@ impl Catalog {
 
     /// Returns the number of tables.
     pub fn len(&self) -> usize {
-        self.by_id.len()
+        self.tables.len()
     }
 
     /// Returns true if there are no tables.
     pub fn is_empty(&self) -> bool {
-        self.by_id.is_empty()
+        self.tables.is_empty()
     }
 
     /// Adds a table.
@@ -186,13 +199,14 @@ impl Catalog {
         let name = definition.name.clone();
         self.remove(&id);
         self.by_name.entry(name).or_default().insert(id);
-        self.by_id.insert(id, Arc::new(definition));
+        let (Ok(at) | Err(at)) = self.position(&id);
+        self.tables.insert(at, Arc::new(definition));
     }
 
     /// Sets a table's default consistency as of the change `dot`, if the table still exists.
     pub fn alter(&mut self, id: &TableId, consistency: Consistency, dot: Dot) {
-        if let Some(definition) = self.by_id.get_mut(id) {
-            let definition = Arc::make_mut(definition);
+        if let Ok(at) = self.position(id) {
+            let definition = Arc::make_mut(&mut self.tables[at]);
             definition.shape.consistency = consistency;
             definition.altered = Some(dot);
         }
@@ -201,10 +215,10 @@ impl Catalog {
     /// Takes all that can change from `next`, if the table is still there.
     pub fn redefine(&mut self, next: &TableDefinition) {
         // The resolver of another data type could not be stored.
-        if let Some(definition) = self.by_id.get_mut(&next.id)
-            && definition.shape.data_type == next.shape.data_type
+        if let Ok(at) = self.position(&next.id)
+            && self.tables[at].shape.data_type == next.shape.data_type
         {
-            let definition = Arc::make_mut(definition);
+            let definition = Arc::make_mut(&mut self.tables[at]);
             definition.shape.resolver = next.shape.resolver;
             definition.shape.strategy = next.shape.strategy;
             definition.shape.consistency = next.shape.consistency;
@@ -219,7 +233,8 @@ impl Catalog {
 
     /// Removes a table. Returns true if it existed.
     pub fn remove(&mut self, id: &TableId) -> bool {
-        let Some(definition) = self.by_id.remove(id) else { return false };
+        let Ok(at) = self.position(id) else { return false };
+        let definition = self.tables.remove(at);
         if let Some(ids) = self.by_name.get_mut(&definition.name) {
             ids.remove(id);
             if ids.is_empty() {

@@ -30,7 +30,7 @@ mod write;
 
 use std::sync::Arc;
 
-use tombolo_causality::{HybridTimestamp, ReplicaId, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::{ItemLimits, ItemState};
 use tombolo_resolvers::WriteId;
 
@@ -147,7 +147,7 @@ impl Leader {
         }
         let applied = self.applier.apply(change, state)?;
         if applied.is_new {
-            self.refresh_deps();
+            self.depend_on(change.dot);
         }
         Ok(applied)
     }
@@ -192,6 +192,13 @@ impl Leader {
             idempotency: None,
             span: None,
             tentative: None,
+        }
+    }
+
+    /// Makes later local changes depend on a change that was just applied.
+    fn depend_on(&mut self, dot: Dot) {
+        if dot.replica != self.replica {
+            Arc::make_mut(&mut self.deps).learn(dot);
         }
     }
 

@@ -138,11 +138,8 @@ impl LeaderActor {
 
     /// Counts the writes that lose through a change. Call it before the change is staged.
     fn count_conflicts(&self, states: &[(ItemKey, ItemState)]) -> Result<(), StorageError> {
-        for (item, state) in states {
+        for (item, state) in states.iter().filter(|(_, state)| state.is_contested()) {
             let Some(table) = self.machine.catalog().by_id(&item.table) else { continue };
-            if !state.is_contested() {
-                continue;
-            }
             let resolver = table.shape.resolver.resolver();
             let before = self.overlay.latest(item)?;
             let before = before.as_deref().map_or(0, |state| resolver.conflict_count(state));

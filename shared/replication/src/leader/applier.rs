@@ -101,6 +101,7 @@ impl Applier {
         match (applied.quarantined, &change.body) {
             (Some(reason), _) => self.quarantine(dot, reason)?,
             (None, Body::Items(items)) => {
+                applied.states.reserve_exact(items.len());
                 for (index, item) in items.iter().enumerate() {
                     let tentative = change.tentative.as_ref().map(|it| it.item(index));
                     self.join(change, item, tentative, &mut state, &mut applied)?;
@@ -216,7 +217,7 @@ impl Applier {
                 }
             }
         }
-        let horizon = self.catalog.horizon_in(table);
+        let horizon = self.catalog.horizon_if(definition.collects_tombstones());
         let present = state(&item).map_err(ApplyError::State)?;
         let mut next = match present {
             Some(present) => Arc::unwrap_or_clone(present),

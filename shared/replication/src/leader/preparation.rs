@@ -229,7 +229,7 @@ impl Preparer {
             .committed_seq(table, command)
             .map(|committed| TentativeItem { committed, increment: 0 });
         let horizon = leader.catalog().horizon_in(&table.id);
-        let mut state = write.state.clone();
+        let mut state = ItemState::clone(&write.state);
         tentative::join(
             write.resolver.resolver(),
             &mut state,
@@ -280,7 +280,7 @@ impl Leader {
             return AppliedChange::default();
         }
         self.applier.learn(change);
-        self.refresh_deps();
+        self.depend_on(change.dot);
         joined.applied
     }
 

@@ -1,5 +1,7 @@
 //! The leader prepares one item's write: it checks the condition and computes the delta.
 
+use std::sync::Arc;
+
 use tombolo_datatypes::{Delta, ItemLimits, ItemState, Operation, OperationError, Settlement};
 use tombolo_resolvers::{ResolverKind, Terms};
 
@@ -15,14 +17,14 @@ pub(super) const ALWAYS_FITTING_BYTES: usize = 1 << 20;
 /// An operation that its item accepts.
 pub(super) struct Prepared {
     pub(super) item: ItemKey,
-    /// The state before the operation.
-    pub(super) state: ItemState,
+    /// A copy of the state before the operation. The join changes it in place.
+    pub(super) state: Arc<ItemState>,
     pub(super) delta: Delta,
     pub(super) resolver: ResolverKind,
     pub(super) existed: bool,
     pub(super) is_put: bool,
     pub(super) returns_value: bool,
-    pub(super) settlement: Option<Settlement>,
+    pub(super) settlement: Option<Box<Settlement>>,
     /// The state after the operation, if another thread has joined it.
     pub(super) joined: Option<Box<JoinedItem>>,
 }
@@ -48,12 +50,12 @@ impl Leader {
         }
         let resolver = shape.resolver.resolver();
         let mut state = state.map_or_else(|| ItemState::new(data_type), ItemState::clone);
-        let horizon = self.catalog().horizon_in(&item.table);
+        let horizon = self.catalog().horizon_if(table.collects_tombstones());
         state.collect_for_decision(horizon);
         let now_ms = self.catalog().expiry_ms(command.clock_ms);
         let existed = resolver.exists_at(&state, now_ms);
         let settlement = match &operation {
-            Operation::Settle(settlement) => Some(settlement.clone()),
+            Operation::Settle(settlement) => Some(Box::new(settlement.clone())),
             _ => None,
         };
         // A deleted item can still have conflicts, and settling them may be conditional on its version.
@@ -113,7 +115,7 @@ impl Leader {
         let resolver = shape.resolver;
         Ok(Prepared {
             item,
-            state,
+            state: Arc::new(state),
             delta,
             resolver,
             existed,

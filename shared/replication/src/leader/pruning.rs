@@ -228,7 +228,7 @@ impl Leader {
         (is_current && delta.bytes() <= bytes_max).then(|| Prepared {
             item,
             existed: table.resolver.resolver().exists_at(&state, now_ms),
-            state,
+            state: Arc::new(state),
             delta,
             resolver: table.resolver,
             is_put: false,

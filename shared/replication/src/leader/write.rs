@@ -100,8 +100,8 @@ impl Leader {
             return Err(WriteRefusal::MembersChanged);
         }
         let items = core::mem::take(&mut command.items);
-        let mut entries = PerItem::new();
         let count = items.len();
+        let mut entries = PerItem::with_capacity(count);
         let bytes_max = self.change_bytes_max();
         // One item has its own limits.
         let mut room = if count > 1 { bytes_max } else { usize::MAX };
@@ -232,9 +232,10 @@ impl Leader {
         tentative: Option<TentativeItem>,
     ) -> (ItemDelta, DecidedItem) {
         let Prepared { item, mut state, delta, resolver, existed, .. } = prepared;
-        let before = prepared.settlement.map(|settlement| (settlement, state.clone()));
+        let before = prepared.settlement.map(|settlement| (settlement, Arc::clone(&state)));
         let horizon = self.catalog().horizon_in(&item.table);
-        let join = |state: &mut ItemState| {
+        let join = |state: &mut Arc<ItemState>| {
+            let state = Arc::make_mut(state);
             tentative::join(resolver.resolver(), state, (written, &delta), tentative, horizon)
         };
         let renamed = prepared
@@ -242,9 +243,9 @@ impl Leader {
             .and_then(|joined| joined.state.rename_write(&delta, joined.provisional, written));
         if let Some(renamed) = renamed {
             debug_assert!(
-                delta.work() > TurnLimits::DEFAULT.small || join(&mut state) && state == renamed
+                delta.work() > TurnLimits::DEFAULT.small || join(&mut state) && *state == renamed
             );
-            state = renamed;
+            state = Arc::new(renamed);
         } else {
             join(&mut state);
         }
@@ -257,7 +258,6 @@ impl Leader {
             conflicts::settled(&item, (&before, &state), resolver, &settlement)
         });
         let delta = ItemDelta { table: item.table, key: item.key.clone(), delta };
-        let state = Arc::new(state);
         let effect = Effect::Written;
         (delta, DecidedItem { item, effect, state, resolver, existed, returns_value, settled })
     }
