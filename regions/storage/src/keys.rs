@@ -2,6 +2,7 @@
 
 pub(crate) mod byte_range;
 pub(crate) mod filter;
+pub(crate) mod hasher;
 pub(crate) mod indexes;
 pub(crate) mod item_bytes;
 pub(crate) mod key_range;

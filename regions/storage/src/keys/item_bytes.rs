@@ -7,9 +7,10 @@ use tombolo_replication::{ItemKey, Key, TableId};
 use crate::StorageError;
 
 pub(crate) const TABLE_BYTES: usize = 8;
+const INLINE_BYTES: usize = 40;
 
 /// A stored key. Most keys fit inline, so comparisons follow no pointer.
-pub(crate) type ItemBytes = SmallVec<[u8; 40]>;
+pub(crate) type ItemBytes = SmallVec<[u8; INLINE_BYTES]>;
 
 pub(crate) fn item_bytes(item: &ItemKey) -> ItemBytes {
     stored_key(&item.table, &item.key)
@@ -17,10 +18,15 @@ pub(crate) fn item_bytes(item: &ItemKey) -> ItemBytes {
 
 pub(crate) fn stored_key(table: &TableId, key: &Key) -> ItemBytes {
     let key = key.as_str().as_bytes();
-    let mut bytes = ItemBytes::with_capacity(TABLE_BYTES + key.len());
-    bytes.extend_from_slice(&table_bytes(table));
-    bytes.extend_from_slice(key);
-    bytes
+    let prefix = table_bytes(table);
+    let length = TABLE_BYTES + key.len();
+    if length > INLINE_BYTES {
+        return [&prefix, key].concat().into();
+    }
+    let mut bytes = [0; INLINE_BYTES];
+    bytes[..TABLE_BYTES].copy_from_slice(&prefix);
+    bytes[TABLE_BYTES..length].copy_from_slice(key);
+    ItemBytes::from_buf_and_len(bytes, length)
 }
 
 /// Returns the item's key within a stored key.

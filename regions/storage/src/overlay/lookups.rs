@@ -12,6 +12,7 @@ use tombolo_replication::{ItemKey, Key, TableId};
 use super::Overlay;
 use super::pins::PinnedBytes;
 use crate::collections::Found;
+use crate::keys::hasher::KeyHasher;
 use crate::keys::item_bytes::{ItemBytes, item_bytes, stored_key};
 use crate::{Prefetched, StorageError};
 
@@ -25,7 +26,7 @@ const FOUND_ITEM_PAGES: usize = 64;
 const KEPT_ENTRIES: usize = 256;
 
 /// The states that the current snapshot has for the items of the last lookup.
-pub(super) type FoundItems = HashMap<ItemBytes, Option<Arc<ItemState>>>;
+pub(super) type FoundItems = HashMap<ItemBytes, Option<Arc<ItemState>>, KeyHasher>;
 
 /// The items of a message that must be in memory together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,12 +5,12 @@
 //! It is bounded in bytes and uses second-chance eviction: the oldest
 //! entry goes first, unless it was rewritten since it was last considered.
 
-use std::hash::RandomState;
 use std::sync::Arc;
 
 use lru::LruCache;
 use tombolo_datatypes::ItemState;
 
+use crate::keys::hasher::KeyHasher;
 use crate::keys::item_bytes::ItemBytes;
 use crate::layer::versions::Versions;
 use crate::layer::weight;
@@ -28,7 +28,7 @@ pub(crate) struct CachedItem {
 
 #[derive(Debug)]
 pub(crate) struct WriteCache {
-    items: LruCache<ItemBytes, CachedItem, RandomState>,
+    items: LruCache<ItemBytes, CachedItem, KeyHasher>,
     bytes: usize,
     bytes_max: usize,
 }
@@ -38,8 +38,7 @@ const ITEM_BYTES: usize = 160;
 
 impl WriteCache {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        // Clients choose the keys, so seed the hash randomly.
-        Self { items: LruCache::unbounded_with_hasher(RandomState::new()), bytes: 0, bytes_max }
+        Self { items: LruCache::unbounded_with_hasher(KeyHasher::default()), bytes: 0, bytes_max }
     }
 
     pub(crate) fn resize(&mut self, bytes_max: usize) {

@@ -4,11 +4,11 @@
 //! superseded snapshot has read holds only for that. An entry can also record that an item has no row.
 
 use core::ops::Range;
-use std::hash::RandomState;
 use std::sync::Arc;
 
 use lru::LruCache;
 
+use crate::keys::hasher::KeyHasher;
 use crate::keys::item_bytes::ItemBytes;
 
 /// The memory of an entry beside its key and row.
@@ -19,7 +19,7 @@ pub(super) type CachedRow = Arc<[u8]>;
 
 #[derive(Debug)]
 pub(super) struct RowCache {
-    rows: LruCache<ItemBytes, (Range<u64>, CachedRow), RandomState>,
+    rows: LruCache<ItemBytes, (Range<u64>, CachedRow), KeyHasher>,
     /// The latest revision.
     pub(super) revision: u64,
     bytes: usize,
@@ -30,7 +30,7 @@ impl RowCache {
     pub(super) fn new(revision: u64, bytes_max: usize) -> Self {
         // Clients choose the keys, so seed the hash randomly.
         Self {
-            rows: LruCache::unbounded_with_hasher(RandomState::new()),
+            rows: LruCache::unbounded_with_hasher(KeyHasher::default()),
             revision,
             bytes: 0,
             bytes_max,
