@@ -76,17 +76,18 @@ impl Layer {
         state: Arc<ItemState>,
         oldest_read: u64,
     ) -> Arc<Versions> {
-        self.note(key, &state);
+        let weight = StateWeight::of(&state);
         let mut is_new = false;
         let versions = self.items.get_or_insert(key, || {
             is_new = true;
             Versions::new(commit, Arc::clone(&state))
         });
         if is_new {
+            self.note(key, &state);
             self.filter.insert(KeyHash::of(key));
-            self.add_weight(KEY_BYTES + key.len() + version_weight(&state));
+            self.add_weight(KEY_BYTES + key.len() + weight.unshared());
         } else {
-            self.replace(&versions, commit, state, oldest_read);
+            self.update(key, &versions, commit, (state, weight), oldest_read);
         }
         versions
     }
@@ -97,27 +98,22 @@ impl Layer {
         key: &[u8],
         versions: &Versions,
         commit: u64,
-        state: Arc<ItemState>,
+        (state, weight): (Arc<ItemState>, StateWeight),
         oldest_read: u64,
     ) {
         self.note(key, &state);
-        self.replace(versions, commit, state, oldest_read);
+        self.add_weight(weight.unshared());
+        versions.push(commit, state, oldest_read, |dropped| {
+            self.remove_weight(StateWeight::of(dropped).unshared());
+        });
     }
 
     /// Drops the versions that are invisible at `oldest_read` and later. `items` must belong to this layer.
     pub(crate) fn prune(&self, items: &[Arc<Versions>], oldest_read: u64) {
         let mut dropped = 0;
         for item in items {
-            item.prune(oldest_read, |state| dropped += version_weight(state));
+            item.prune(oldest_read, |state| dropped += StateWeight::of(state).unshared());
         }
-        self.remove_weight(dropped);
-    }
-
-    fn replace(&self, versions: &Versions, commit: u64, state: Arc<ItemState>, oldest_read: u64) {
-        let added = version_weight(&state);
-        let mut dropped = 0;
-        versions.push(commit, state, oldest_read, |state| dropped += version_weight(state));
-        self.add_weight(added);
         self.remove_weight(dropped);
     }
 
@@ -243,20 +239,33 @@ impl Layer {
 
 /// Returns the approximate memory of a state.
 pub(crate) fn weight(state: &ItemState) -> usize {
-    VERSION_BYTES + state.footprint().bytes + undo_weight(state)
+    StateWeight::of(state).total()
 }
 
-/// Returns the part of [`weight`] that a state does not share with its earlier versions.
-fn version_weight(state: &ItemState) -> usize {
-    let Footprint { bytes, shared_bytes } = state.footprint();
-    VERSION_BYTES + bytes - shared_bytes + undo_weight(state)
+/// The approximate memory of a state in a layer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StateWeight {
+    pub(crate) footprint: Footprint,
+    undo_bytes: usize,
 }
 
-fn undo_weight(state: &ItemState) -> usize {
-    state.undo_log().map_or(0, |undo| {
-        version_weight(&undo.base)
-            + undo.writes.iter().map(|it| KEY_BYTES + it.delta.bytes()).sum::<usize>()
-    })
+impl StateWeight {
+    pub(crate) fn of(state: &ItemState) -> Self {
+        let undo_bytes = state.undo_log().map_or(0, |undo| {
+            Self::of(&undo.base).unshared()
+                + undo.writes.iter().map(|it| KEY_BYTES + it.delta.bytes()).sum::<usize>()
+        });
+        Self { footprint: state.footprint(), undo_bytes }
+    }
+
+    pub(crate) fn total(self) -> usize {
+        VERSION_BYTES + self.footprint.bytes + self.undo_bytes
+    }
+
+    /// Returns the part that the state does not share with its earlier versions.
+    fn unshared(self) -> usize {
+        self.total() - self.footprint.shared_bytes
+    }
 }
 
 #[cfg(test)]

@@ -71,8 +71,13 @@ impl Versions {
 }
 
 fn prune(chain: &mut Chain, oldest_read: u64, mut dropped: impl FnMut(&ItemState)) {
-    let read = chain.partition_point(|(written, _)| *written <= oldest_read);
-    for (_, state) in chain.drain(..read.saturating_sub(1)) {
+    // A version is invisible once every reader sees its successor.
+    let successors = chain.iter().skip(1);
+    let invisible = successors.take_while(|(written, _)| *written <= oldest_read).count();
+    if invisible == 0 {
+        return;
+    }
+    for (_, state) in chain.drain(..invisible) {
         dropped(&state);
     }
 }

@@ -5,18 +5,17 @@ use tombolo_replication::ItemKey;
 
 /// The changed items of the [watched](DataType::is_watched) data types. An item may repeat.
 #[derive(Debug, Default)]
-pub struct ChangedItems([Vec<ItemKey>; DataType::ALL.len()]);
+pub struct ChangedItems(Vec<(DataType, ItemKey)>);
 
 impl ChangedItems {
     pub(super) fn note(&mut self, data_type: DataType, item: &ItemKey) {
-        let items = &mut self.0[data_type as usize];
-        if data_type.is_watched() && items.last() != Some(item) {
-            items.push(item.clone());
+        if data_type.is_watched() && self.0.last().is_none_or(|(_, last)| last != item) {
+            self.0.push((data_type, item.clone()));
         }
     }
 
     /// Takes the items of one data type.
     pub fn take(&mut self, data_type: DataType) -> Vec<ItemKey> {
-        core::mem::take(&mut self.0[data_type as usize])
+        self.0.extract_if(.., |(of, _)| *of == data_type).map(|(_, item)| item).collect()
     }
 }

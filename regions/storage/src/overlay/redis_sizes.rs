@@ -6,7 +6,7 @@ use tombolo_datatypes::redis::KeySize;
 use tombolo_replication::{Change, ItemKey};
 
 use super::Overlay;
-use crate::StorageError;
+use crate::{Prefetched, StorageError};
 
 /// One new state of a Redis key.
 #[derive(Clone, Debug)]
@@ -46,13 +46,14 @@ impl Overlay {
     pub(super) fn note_size(
         &mut self,
         item: &ItemKey,
+        key: &[u8],
         state: &ItemState,
         change: Option<&Change>,
     ) -> Result<(), StorageError> {
         if self.resized.is_none() || !state.data_type().is_redis() {
             return Ok(());
         }
-        let earlier = self.latest(item)?;
+        let earlier = self.latest_at(key, &Prefetched::default())?;
         let name_bytes = item.key.as_str().len();
         let before = earlier.as_ref().map(|state| state.key_size(name_bytes)).unwrap_or_default();
         let after = state.key_size(name_bytes);
@@ -68,6 +69,9 @@ impl Overlay {
             if evicts { ResizeCause::Eviction(change.dot) } else { ResizeCause::Write(change.dot) }
         });
         if let Some(resized) = &mut self.resized {
+            if resized.is_empty() {
+                resized.reserve(change.map_or(0, |change| change.deltas().len()));
+            }
             resized.push(ResizedKey { item: item.clone(), before, after, written_ms, cause });
         }
         Ok(())

@@ -7,13 +7,13 @@ use tombolo_datatypes::ItemState;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::AppliedChange;
 use tombolo_replication::tentative::CommitPoint;
-use tombolo_replication::{Body, Catalog, ItemKey, SealedChange};
+use tombolo_replication::{Body, Catalog, Change, ItemKey, SealedChange};
 
 use super::Overlay;
 use crate::StorageError;
 use crate::keys::filter::KeyHash;
 use crate::keys::item_bytes::item_bytes;
-use crate::layer::weight;
+use crate::layer::StateWeight;
 use crate::overlay::write_cache::CachedItem;
 use crate::view::LISTED_ITEM_BYTES;
 
@@ -81,8 +81,7 @@ impl Overlay {
         for (item, state) in states {
             self.record_transition(&item, &state)?;
             self.recordings.record_write(&item, &sealed.change);
-            self.note_size(&item, &state, Some(&sealed.change))?;
-            self.stage_state(&item, state);
+            self.stage_state(&item, state, Some(&sealed.change))?;
             changes_items = true;
         }
         self.transitions.end_step(sealed.change.stamp.millis());
@@ -104,70 +103,82 @@ impl Overlay {
     /// layer already counts.
     ///
     /// So a layer holds at most the cache's size beyond its own.
-    fn count_shared(&self, key: &[u8], state: &ItemState) {
-        let shared = state.footprint().shared_bytes;
-        if shared > 0 {
+    fn count_shared(&self, key: &[u8], shared_bytes: usize) {
+        if shared_bytes > 0 {
             let before = self.cache.state(key).cloned().or_else(|| self.active.get(key, u64::MAX));
             let counted = before.map_or(0, |before| before.footprint().shared_bytes);
-            self.active.add_weight(shared.saturating_sub(counted));
+            self.active.add_weight(shared_bytes.saturating_sub(counted));
         }
     }
 
-    pub(super) fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
-        let bytes = state.footprint().bytes;
-        if bytes >= LISTED_ITEM_BYTES {
+    /// Stages an item's new state. A repair, a state transfer and a failover have no `change`.
+    pub(super) fn stage_state(
+        &mut self,
+        item: &ItemKey,
+        state: Arc<ItemState>,
+        change: Option<&Change>,
+    ) -> Result<(), StorageError> {
+        let key: &[u8] = &item_bytes(item);
+        self.note_size(item, key, &state, change)?;
+        let weight = StateWeight::of(&state);
+        if weight.footprint.bytes >= LISTED_ITEM_BYTES {
             self.active.add_listed(item);
         }
-        if bytes > self.largest_item_bytes {
+        if weight.footprint.bytes > self.largest_item_bytes {
             self.largest_item_bytes =
                 self.largest_item_bytes.max(state.limited_bytes(self.catalog.horizon()));
         }
         self.needs_collection |= state.needs_collection();
         self.changed.note(state.data_type(), item);
-        let key = item_bytes(item);
-        self.stage_hints(&key, &state);
+        self.stage_hints(key, &state);
         let is_pinned = self.needs_pin(&state);
         if is_pinned {
-            self.pin(&key, &state);
+            self.pin(key, &state);
         }
-        if self.snapshot.collections().may_contain(&key) {
-            self.follow_shrinking(&key, &state);
+        if self.snapshot.collections().may_contain(key) {
+            self.follow_shrinking(key, &state);
         }
         // This may end the undo log's pin, so the layer's comes first.
         self.tentative.update(item, &state, self.snapshot.collections());
         if is_pinned {
-            self.cache.remove(&key);
-            self.replaced.push(self.active.insert(&key, self.commit, state, self.oldest_read));
-            return;
+            self.cache.remove(key);
+            self.replaced.push(self.active.insert(key, self.commit, state, self.oldest_read));
+        } else {
+            self.stage_unpinned(key, state, weight);
         }
-        self.count_shared(&key, &state);
+        Ok(())
+    }
+
+    /// Adds a state to the active layer and to the write cache.
+    fn stage_unpinned(&mut self, key: &[u8], state: Arc<ItemState>, weight: StateWeight) {
+        self.count_shared(key, weight.footprint.shared_bytes);
         let active = &self.active;
         let number = self.active_number;
         let commit = self.commit;
         let oldest_read = self.oldest_read;
-        let Some(cached) = self.cache.get_mut(&key) else {
+        let bytes = weight.total();
+        let Some(cached) = self.cache.get_mut(key) else {
             // Among millions of items most are not written again soon, and would only displace the others.
             let is_rare = self.snapshot.exceeds_cache()
-                && state.footprint().shared_bytes == 0
-                && !active.may_contain(KeyHash::of(&key));
-            let versions = active.insert(&key, commit, Arc::clone(&state), oldest_read);
+                && weight.footprint.shared_bytes == 0
+                && !active.may_contain(KeyHash::of(key));
+            let versions = active.insert(key, commit, Arc::clone(&state), oldest_read);
             if is_rare {
                 return;
             }
             self.replaced.push(Arc::clone(&versions));
-            let item = CachedItem { state, versions, layer: number, is_used: false };
-            return self.cache.insert(&key, item);
+            let item = CachedItem { state, bytes, versions, layer: number, is_used: false };
+            return self.cache.insert(key, item);
         };
         if cached.layer == number {
-            active.update(&key, &cached.versions, commit, Arc::clone(&state), oldest_read);
+            active.update(key, &cached.versions, commit, (Arc::clone(&state), weight), oldest_read);
             self.replaced.push(Arc::clone(&cached.versions));
         } else {
-            cached.versions = active.insert(&key, commit, Arc::clone(&state), oldest_read);
+            cached.versions = active.insert(key, commit, Arc::clone(&state), oldest_read);
             cached.layer = number;
         }
-        let after = weight(&state);
-        let before = core::mem::replace(&mut cached.state, state);
-        let before = weight(&before);
-        self.cache.adjust_size(before, after);
+        cached.state = state;
+        let bytes_before = core::mem::replace(&mut cached.bytes, bytes);
+        self.cache.adjust_size(bytes_before, bytes);
     }
 }

@@ -179,13 +179,12 @@ impl Overlay {
             }
             let (state, void) =
                 resolve(table.shape.resolver.resolver(), &state, &fate, self.catalog.horizon());
-            self.note_size(&item, &state, None)?;
             let state = Arc::new(state);
             if is_undone {
                 self.record_transition(&item, &state)?;
                 self.transitions.end_step(0);
             }
-            self.stage_state(&item, state);
+            self.stage_state(&item, state, None)?;
             for write in void {
                 self.stage_void(VoidWrite { item: item.clone(), write });
             }

@@ -64,7 +64,7 @@ fn a_range_has_changed_whether_its_write_is_staged_sealed_or_materialized() {
         (after.get(&k).unwrap().unwrap(), false),
         (ItemState::new(DataType::Register).into(), true),
     ] {
-        region.overlay.stage_state(&k, state);
+        region.overlay.stage_state(&k, state, None).unwrap();
         assert_eq!(changed(&region, after), [expected, false]);
     }
 }

@@ -56,9 +56,7 @@ impl Overlay {
         self.transitions.end_step(0);
         self.joined.join(state.context());
         self.recordings.interrupt(|recorded| recorded == item);
-        self.note_size(item, &state, None)?;
-        self.stage_state(item, state);
-        Ok(())
+        self.stage_state(item, state, None)
     }
 
     /// Returns true if a join with `state` takes too long for the leader.

@@ -13,11 +13,12 @@ use tombolo_datatypes::ItemState;
 use crate::keys::hasher::KeyHasher;
 use crate::keys::item_bytes::ItemBytes;
 use crate::layer::versions::Versions;
-use crate::layer::weight;
 
 #[derive(Debug)]
 pub(crate) struct CachedItem {
     pub(crate) state: Arc<ItemState>,
+    /// The memory of `state`.
+    pub(crate) bytes: usize,
     /// The item's versions in `layer`.
     pub(crate) versions: Arc<Versions>,
     /// The serial number of the layer last written to.
@@ -63,16 +64,16 @@ impl WriteCache {
     }
 
     pub(crate) fn insert(&mut self, key: &[u8], item: CachedItem) {
-        self.bytes += ITEM_BYTES + key.len() + weight(&item.state);
+        self.bytes += ITEM_BYTES + key.len() + item.bytes;
         if let Some(before) = self.items.put(ItemBytes::from_slice(key), item) {
-            self.bytes -= ITEM_BYTES + key.len() + weight(&before.state);
+            self.bytes -= ITEM_BYTES + key.len() + before.bytes;
         }
         self.evict();
     }
 
     pub(crate) fn remove(&mut self, key: &[u8]) {
         if let Some(item) = self.items.pop(key) {
-            self.bytes -= ITEM_BYTES + key.len() + weight(&item.state);
+            self.bytes -= ITEM_BYTES + key.len() + item.bytes;
         }
     }
 
@@ -83,7 +84,7 @@ impl WriteCache {
                 item.is_used = false;
                 self.items.push(key, item);
             } else {
-                self.bytes -= ITEM_BYTES + key.len() + weight(&item.state);
+                self.bytes -= ITEM_BYTES + key.len() + item.bytes;
             }
         }
     }
@@ -98,12 +99,12 @@ mod tests {
     fn item() -> CachedItem {
         let state = Arc::new(ItemState::new(DataType::Register));
         let versions = Arc::new(Versions::new(1, state.clone()));
-        CachedItem { state, versions, layer: 1, is_used: false }
+        CachedItem { state, bytes: 320, versions, layer: 1, is_used: false }
     }
 
     #[test]
     fn the_least_recently_written_item_is_evicted() {
-        let one = ITEM_BYTES + 1 + weight(&item().state);
+        let one = ITEM_BYTES + 1 + item().bytes;
         let mut cache = WriteCache::new(2 * one);
         cache.insert(b"a", item());
         cache.insert(b"b", item());
