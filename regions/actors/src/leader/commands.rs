@@ -223,7 +223,7 @@ impl LeaderActor {
         encoded: Option<EncodedItems>,
         ctx: &mut Context<Self>,
     ) -> PerItem<DecidedItem> {
-        let states = decided.states();
+        let states = decided.items.iter().filter_map(DecidedItem::written_state);
         self.stage_encoded(
             decided.change,
             encoded,

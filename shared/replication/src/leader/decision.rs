@@ -149,12 +149,16 @@ impl Effect {
 impl Decided {
     /// Returns the new states, to be staged.
     pub fn states(&self) -> PerItem<(ItemKey, Arc<ItemState>)> {
-        let written = self.items.iter().filter(|it| it.effect == Effect::Written);
-        written.map(|it| (it.item.clone(), Arc::clone(&it.state))).collect()
+        self.items.iter().filter_map(DecidedItem::written_state).collect()
     }
 }
 
 impl DecidedItem {
+    /// Returns the state to be staged, if the item is written.
+    pub fn written_state(&self) -> Option<(ItemKey, Arc<ItemState>)> {
+        matches!(self.effect, Effect::Written).then(|| (self.item.clone(), Arc::clone(&self.state)))
+    }
+
     /// Returns the value that a full response includes.
     pub(super) fn returned(&self) -> VisibleItem<'_> {
         let visible = || self.resolver.resolver().visible(&self.state);
