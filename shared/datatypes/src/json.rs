@@ -81,6 +81,11 @@ impl JsonText {
             offset: error.valid_up_to(),
             fault: JsonFault::NotUtf8,
         })?;
+        Self::parse_str(text)
+    }
+
+    /// Works like [`Self::parse`], for bytes that are known to be UTF-8.
+    pub fn parse_str(text: &str) -> Result<Self, JsonError> {
         let spaces = scan::check(text)?;
         if spaces == 0 { Ok(Self(text.into())) } else { Ok(Self(scan::compact(text).into())) }
     }
@@ -200,10 +205,14 @@ mod tests {
         let twice = JsonFault::DuplicateName { name: "a".into() };
         assert_eq!(fault(r#"{"a":1,"b":2,"a":3}"#), twice);
         assert_eq!(fault(r#"{"a":1,"\u0061":2}"#), twice);
+        assert_eq!(fault(r#"{"\u0061":1,"a":2}"#), twice);
         assert_eq!(parsed(r#"{"a":{"a":1},"b":[{"a":2}]}"#), r#"{"a":{"a":1},"b":[{"a":2}]}"#);
         let many: Vec<_> = (0..100).map(|n| format!("\"{n}\":0")).collect();
         assert!(JsonText::parse(format!("{{{}}}", many.join(",")).as_bytes()).is_ok());
-        assert!(JsonText::parse(format!("{{{},\"7\":1}}", many.join(",")).as_bytes()).is_err());
+        for name in [7, 77] {
+            let text = format!("{{{},\"{name}\":1}}", many.join(","));
+            assert_eq!(fault(&text), JsonFault::DuplicateName { name: name.to_string() });
+        }
     }
 
     #[test]

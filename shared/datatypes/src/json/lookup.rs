@@ -2,6 +2,7 @@
 
 use super::JsonText;
 use super::escapes::unescaped;
+use super::scan::closing_quote;
 
 impl JsonText {
     /// Returns the value that the unescaped `segments` of a JSON pointer name (RFC 6901, section 4).
@@ -45,18 +46,6 @@ pub(super) fn split_value(text: &str) -> (&str, &str) {
         at += 1;
     }
     (text, "")
-}
-
-/// Returns the end of the string whose characters begin at `at`.
-fn closing_quote(bytes: &[u8], mut at: usize) -> usize {
-    loop {
-        let rest = bytes.get(at..).unwrap_or_default();
-        match rest.iter().position(|byte| matches!(byte, b'"' | b'\\')) {
-            Some(plain) if rest[plain] == b'"' => return at + plain,
-            Some(plain) => at += plain + 2,
-            None => return bytes.len(),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! The scanner validates a JSON text (RFC 8259) in one pass, without building a tree.
 
+mod list;
+
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
@@ -8,41 +10,62 @@ use super::{JsonError, JsonFault, JsonText};
 
 /// Checks that `text` is one JSON value. Returns the number of white space bytes outside strings.
 pub(super) fn check(text: &str) -> Result<usize, JsonError> {
-    let mut scanner = Scanner { source: text, text: text.as_bytes(), at: 0, spaces: 0 };
+    let mut scanner = Scanner::new(text);
     scanner.value(0)?;
-    scanner.skip_space();
-    if scanner.at < scanner.text.len() {
-        return Err(scanner.fault(JsonFault::Trailing));
-    }
+    scanner.end()?;
     Ok(scanner.spaces)
 }
 
 /// Strips the white space outside strings from a validated `text`.
 pub(super) fn compact(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    let mut quoted = false;
-    let mut escaped = false;
-    for c in text.chars() {
-        if quoted || !matches!(c, ' ' | '\t' | '\n' | '\r') {
-            out.push(c);
+    let bytes = text.as_bytes();
+    let mut copied = 0;
+    let mut at = 0;
+    while let Some(byte) = bytes.get(at) {
+        match byte {
+            b'"' => at = closing_quote(bytes, at + 1),
+            b' ' | b'\t' | b'\n' | b'\r' => {
+                if copied < at {
+                    out.push_str(&text[copied..at]);
+                }
+                copied = at + 1;
+            }
+            _ => {}
         }
-        (quoted, escaped) = match c {
-            _ if escaped => (quoted, false),
-            '\\' => (quoted, quoted),
-            '"' => (!quoted, false),
-            _ => (quoted, false),
-        };
+        at += 1;
     }
+    out.push_str(&text[copied..]);
     out
 }
 
-/// Returns the number of bytes before the first quote, backslash or control character.
+/// Returns the end of the validated string whose characters begin at `at`.
+pub(super) fn closing_quote(bytes: &[u8], mut at: usize) -> usize {
+    loop {
+        at += plain_bytes(bytes.get(at..).unwrap_or_default());
+        match bytes.get(at) {
+            Some(b'"') => return at,
+            Some(_) => at += 2,
+            None => return bytes.len(),
+        }
+    }
+}
+
+/// Returns the number of bytes before the first quote, backslash or control character. Tests eight at once.
 fn plain_bytes(text: &[u8]) -> usize {
-    let is_plain = |byte: &u8| !matches!(byte, b'"' | b'\\' | 0..=0x1f);
-    // Without an early exit, the compiler tests a whole block at once.
-    let are_plain = |block: &&[u8; 16]| block.iter().fold(true, |all, byte| all & is_plain(byte));
-    let skipped = 16 * text.as_chunks().0.iter().take_while(are_plain).count();
-    skipped + text[skipped..].iter().take_while(|byte| is_plain(byte)).count()
+    let each = |byte| u64::from_le_bytes([byte; 8]);
+    // The lowest bit of the result marks the first byte below `limit` (Hacker's Delight, section 6-1).
+    let below = |word: u64, limit| word.wrapping_sub(each(limit)) & !word & each(0x80);
+    let (words, rest) = text.as_chunks();
+    for (nth, word) in words.iter().enumerate() {
+        let word = u64::from_le_bytes(*word);
+        let marks = below(word, b' ') | below(word ^ each(b'"'), 1) | below(word ^ each(b'\\'), 1);
+        if marks != 0 {
+            return 8 * nth + marks.trailing_zeros() as usize / 8;
+        }
+    }
+    let special = rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..=0x1f));
+    8 * words.len() + special.unwrap_or(rest.len())
 }
 
 struct Scanner<'a> {
@@ -51,9 +74,21 @@ struct Scanner<'a> {
     text: &'a [u8],
     at: usize,
     spaces: usize,
+    /// True if a duplicate name is a fault. Only this check takes more than linear time.
+    checks_names: bool,
 }
 
 impl<'a> Scanner<'a> {
+    fn new(source: &'a str) -> Self {
+        Self { source, text: source.as_bytes(), at: 0, spaces: 0, checks_names: true }
+    }
+
+    /// Checks that only white space is left.
+    fn end(&mut self) -> Result<(), JsonError> {
+        self.skip_space();
+        if self.at < self.text.len() { Err(self.fault(JsonFault::Trailing)) } else { Ok(()) }
+    }
+
     fn value(&mut self, depth: usize) -> Result<(), JsonError> {
         self.skip_space();
         match self.peek()? {
@@ -70,22 +105,20 @@ impl<'a> Scanner<'a> {
 
     fn object(&mut self, depth: usize) -> Result<(), JsonError> {
         self.open(depth)?;
-        let mut names = Names::default();
+        let mut names = self.checks_names.then(Names::default);
         if self.closes(b'}')? {
             return Ok(());
         }
         loop {
             self.skip_space();
-            if self.peek()? != b'"' {
-                return Err(self.fault(JsonFault::Unexpected));
-            }
             let offset = self.at;
-            let name = self.string()?;
-            if let Err(name) = names.insert(unescaped(name)) {
+            let name = self.name()?;
+            if let Some(names) = &mut names
+                && let Err(name) = names.insert(name)
+            {
                 return Err(JsonError { offset, fault: JsonFault::DuplicateName { name } });
             }
-            self.skip_space();
-            self.consume(b':')?;
+            self.token(b':')?;
             self.value(depth)?;
             if !self.has_next(b'}')? {
                 return Ok(());
@@ -106,10 +139,18 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Returns the raw text between the quotes.
-    fn string(&mut self) -> Result<&'a str, JsonError> {
-        self.at += 1;
-        let start = self.at;
+    /// Consumes a member's name, and returns its characters.
+    fn name(&mut self) -> Result<Cow<'a, str>, JsonError> {
+        let start = self.at + 1;
+        let has_escapes = self.string()?;
+        let raw = &self.source[start..self.at - 1];
+        Ok(if has_escapes { unescaped(raw) } else { Cow::Borrowed(raw) })
+    }
+
+    /// Consumes a string. Returns true if it has escapes.
+    fn string(&mut self) -> Result<bool, JsonError> {
+        self.consume(b'"')?;
+        let mut has_escapes = false;
         loop {
             self.at += plain_bytes(&self.text[self.at..]);
             match self.peek()? {
@@ -117,9 +158,10 @@ impl<'a> Scanner<'a> {
                 b'\\' => self.escape()?,
                 _ => return Err(self.fault(JsonFault::Text)),
             }
+            has_escapes = true;
         }
         self.at += 1;
-        Ok(&self.source[start..self.at - 1])
+        Ok(has_escapes)
     }
 
     fn escape(&mut self) -> Result<(), JsonError> {
@@ -219,6 +261,12 @@ impl<'a> Scanner<'a> {
         self.consume(b',').map(|()| true)
     }
 
+    /// Consumes `byte` after any white space.
+    fn token(&mut self, byte: u8) -> Result<(), JsonError> {
+        self.skip_space();
+        self.consume(byte)
+    }
+
     fn consume(&mut self, byte: u8) -> Result<(), JsonError> {
         if self.peek()? != byte {
             return Err(self.fault(JsonFault::Unexpected));
@@ -243,10 +291,11 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// An object's member names. The list saves allocations for a few; the tree avoids quadratic time for many.
+/// An object's member names. The array saves allocations for a few; the tree avoids quadratic time for many.
 #[derive(Default)]
 struct Names<'a> {
-    few: Vec<Cow<'a, str>>,
+    few: [&'a str; FEW_MAX],
+    few_count: usize,
     many: BTreeSet<Cow<'a, str>>,
 }
 
@@ -255,15 +304,36 @@ const FEW_MAX: usize = 16;
 impl<'a> Names<'a> {
     /// Inserts a name, or returns it as the error if it is a duplicate.
     fn insert(&mut self, name: Cow<'a, str>) -> Result<(), String> {
-        if self.few.contains(&name) || self.many.contains(&name) {
+        if self.few[..self.few_count].contains(&&*name) || self.many.contains(&name) {
             return Err(name.into_owned());
         }
-        if self.many.is_empty() && self.few.len() < FEW_MAX {
-            self.few.push(name);
+        if let Cow::Borrowed(name) = name
+            && self.few_count < FEW_MAX
+        {
+            self.few[self.few_count] = name;
+            self.few_count += 1;
         } else {
-            self.many.extend(self.few.drain(..));
             self.many.insert(name);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_byte_is_classified_at_every_position() {
+        for byte in 0..=u8::MAX {
+            let is_special = byte < b' ' || byte == b'"' || byte == b'\\';
+            for filler in [b' ', b'#', b']', 0x80, 0xff] {
+                for at in 0..19 {
+                    let mut text = [filler; 19];
+                    text[at] = byte;
+                    assert_eq!(plain_bytes(&text), if is_special { at } else { 19 }, "{text:?}");
+                }
+            }
+        }
     }
 }
