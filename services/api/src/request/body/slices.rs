@@ -3,10 +3,9 @@
 //! So the limits of depth and size apply to each value in a body, and not to the body around it.
 
 use core::fmt;
-use core::marker::PhantomData;
 use std::borrow::Cow;
 
-use serde::de::{DeserializeSeed, Error as _, MapAccess, SeqAccess, Visitor};
+use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer as _};
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
@@ -34,18 +33,13 @@ pub(crate) struct Object<'a> {
     members: Members<'a>,
 }
 
-type Members<'a> = Vec<(Text<'a>, &'a RawValue)>;
+type Members<'a> = Vec<(Cow<'a, str>, &'a str)>;
 
 /// A visitor that keeps at most this many members of an object.
-#[derive(Clone, Copy)]
 struct FirstMembers(usize);
 
-/// A visitor that keeps at most this many elements of an array, as the seed reads them.
-#[derive(Clone, Copy)]
-struct FirstElements<S>(usize, S);
-
-/// A visitor of an object that has only the member of this name, which the seed reads.
-struct OnlyMember<S>(&'static str, S);
+/// A visitor that keeps at most this many elements of an array.
+struct FirstElements(usize);
 
 impl<'a> JsonSlice<'a> {
     /// Checks the grammar of a whole body.
@@ -64,7 +58,7 @@ impl<'a> JsonSlice<'a> {
 
     /// Validates the slice as a value to store.
     pub(crate) fn json(self) -> Result<JsonText, Problem> {
-        JsonText::parse(self.text.as_bytes())
+        JsonText::parse_str(self.text)
             .map_err(|error| malformed(self.offset + error.offset, error.fault))
     }
 
@@ -78,9 +72,8 @@ impl<'a> JsonSlice<'a> {
 
     /// Returns the first `max` elements of an array, or `None` for any other value.
     pub(crate) fn elements(self, max: usize) -> Option<Vec<Self>> {
-        let elements = Deserializer::from_str(self.text)
-            .deserialize_seq(FirstElements(max, PhantomData))
-            .ok()?;
+        let elements =
+            Deserializer::from_str(self.text).deserialize_seq(FirstElements(max)).ok()?;
         Some(elements.into_iter().map(|element| self.part(element)).collect())
     }
 
@@ -91,14 +84,14 @@ impl<'a> JsonSlice<'a> {
         Some(Object { within: self, members: members.ok()? })
     }
 
-    fn part(self, part: &'a RawValue) -> Self {
-        let text = part.get();
+    fn part(self, text: &'a str) -> Self {
         Self { text, offset: self.offset + (text.as_ptr().addr() - self.text.as_ptr().addr()) }
     }
 }
 
 impl<'a> Object<'a> {
-    /// Reads the first `max` objects of the body `{"NAME":[{…},…]}` in one pass. Returns `None` for any other body.
+    /// Reads the first `max` objects of the body `{"NAME":[{…},…]}` in one pass. Returns `None` for any other body,
+    /// and for one with half a surrogate pair or too deep a value.
     pub(crate) fn list(
         body: &'a [u8],
         name: &'static str,
@@ -106,11 +99,8 @@ impl<'a> Object<'a> {
         names: usize,
     ) -> Option<Vec<Self>> {
         let within = JsonSlice { text: str::from_utf8(body).ok()?, offset: 0 };
-        let mut json = Deserializer::from_str(within.text);
-        let list = json
-            .deserialize_map(OnlyMember(name, FirstElements(max, FirstMembers::beyond(names))))
-            .ok()?;
-        json.end().ok()?;
+        let FirstMembers(members_max) = FirstMembers::beyond(names);
+        let list = JsonText::split_list(within.text, name, max, members_max)?;
         Some(list.into_iter().map(|members| Self { within, members }).collect())
     }
 
@@ -120,7 +110,7 @@ impl<'a> Object<'a> {
         names: [&str; N],
     ) -> Result<[Option<JsonSlice<'a>>; N], Problem> {
         let mut found = [None; N];
-        for (Text(name), value) in self.members {
+        for (name, value) in self.members {
             let at = names.iter().position(|known| *known == name);
             let at = at.ok_or_else(|| Problem::UnknownMember { name: excerpt(&name) })?;
             let value = self.within.part(value);
@@ -153,17 +143,17 @@ impl<'a> Visitor<'a> for FirstMembers {
 
     fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
         let mut members = Vec::new();
-        while let Some(member) = map.next_entry()? {
+        while let Some((Text(name), value)) = map.next_entry()? {
             if members.len() < self.0 {
-                members.push(member);
+                members.push((name, RawValue::get(value)));
             }
         }
         Ok(members)
     }
 }
 
-impl<'a, S: DeserializeSeed<'a> + Copy> Visitor<'a> for FirstElements<S> {
-    type Value = Vec<S::Value>;
+impl<'a> Visitor<'a> for FirstElements {
+    type Value = Vec<&'a str>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an array")
@@ -171,43 +161,11 @@ impl<'a, S: DeserializeSeed<'a> + Copy> Visitor<'a> for FirstElements<S> {
 
     fn visit_seq<A: SeqAccess<'a>>(self, mut array: A) -> Result<Self::Value, A::Error> {
         let mut elements = Vec::new();
-        while let Some(element) = array.next_element_seed(self.1)? {
+        while let Some(element) = array.next_element()? {
             if elements.len() < self.0 {
-                elements.push(element);
+                elements.push(RawValue::get(element));
             }
         }
         Ok(elements)
-    }
-}
-
-impl<'a, S: DeserializeSeed<'a>> Visitor<'a> for OnlyMember<S> {
-    type Value = S::Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
-    }
-
-    /// The parser refuses the members that this leaves unread.
-    fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        match map.next_key()? {
-            Some(Text(name)) if name == self.0 => map.next_value_seed(self.1),
-            _ => Err(A::Error::missing_field(self.0)),
-        }
-    }
-}
-
-impl<'a> DeserializeSeed<'a> for FirstMembers {
-    type Value = Members<'a>;
-
-    fn deserialize<D: serde::Deserializer<'a>>(self, json: D) -> Result<Self::Value, D::Error> {
-        json.deserialize_map(self)
-    }
-}
-
-impl<'a, S: DeserializeSeed<'a> + Copy> DeserializeSeed<'a> for FirstElements<S> {
-    type Value = Vec<S::Value>;
-
-    fn deserialize<D: serde::Deserializer<'a>>(self, json: D) -> Result<Self::Value, D::Error> {
-        json.deserialize_seq(self)
     }
 }
