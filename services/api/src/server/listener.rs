@@ -3,23 +3,20 @@
 //! It is assembled from parts, because actix-web's `HttpServer` accepts no custom stream ([`ClientStream`]).
 
 use core::cell::{OnceCell, RefCell};
+use core::convert::Infallible;
 use core::time::Duration;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use actix_http::HttpService;
 use actix_http::error::DispatchError;
+use actix_http::{HttpService, Request};
 use actix_server::{Server, ServerBuilder};
-use actix_service::{
-    IntoServiceFactory as _, Service as _, ServiceFactory, apply_fn_factory, fn_factory,
-    fn_service, map_config,
-};
-use actix_web::dev::AppConfig;
+use actix_service::{Service as _, ServiceFactory, apply_fn_factory, fn_factory, fn_service};
+use actix_web::HttpResponse;
 use actix_web::http::{ConnectionType, StatusCode};
 use actix_web::rt::net::TcpStream;
-use actix_web::{App, HttpRequest, HttpResponse, web};
 use futures_util::FutureExt as _;
 use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
@@ -94,9 +91,9 @@ pub(super) fn server(
             async move { signal.notified().await }
         };
         let http1_gates = Rc::clone(&gates);
-        let app = App::new().default_service(web::to(move |request, payload| {
-            answer_http1(Rc::clone(&http1_gates), request, payload)
-        }));
+        // The box keeps a request's state out of idle connections.
+        let answer =
+            fn_service(move |request| Box::pin(answer_http1(Rc::clone(&http1_gates), request)));
         let http1 = HttpService::build()
             .keep_alive(keep_alive)
             .client_request_timeout(HEAD_TIMEOUT)
@@ -106,7 +103,7 @@ pub(super) fn server(
             .on_connect_ext(|stream: &Http1Stream, data| {
                 data.insert((Rc::clone(&stream.data), Rc::clone(&stream.pipelining.progress)));
             })
-            .h1(map_config(app.into_factory(), |()| AppConfig::default()));
+            .h1(answer);
         let http1 = shared(http1, Arc::clone(&gates.tunnels), kind);
         apply_fn_factory(http1, move |stream: TcpStream, http1| {
             set_options(&stream, stall_timeout);
@@ -257,27 +254,23 @@ fn http1_connection(
 #[expect(clippy::redundant_allocation, reason = "each worker keeps its own reference count")]
 async fn answer_http1(
     gates: Rc<Arc<Gates>>,
-    request: HttpRequest,
-    payload: web::Payload,
-) -> HttpResponse {
+    mut request: Request,
+) -> Result<HttpResponse, Infallible> {
+    let payload = request.take_payload();
     let Some((connection, progress)) = request.conn_data::<(Rc<ClientConnection>, Rc<Progress>)>()
     else {
-        return HttpResponse::InternalServerError().finish();
+        return Ok(HttpResponse::InternalServerError().finish());
     };
     let head = RequestHead {
         connection,
         method: request.method(),
         uri: request.uri(),
         sent_uri: request.uri(),
-        headers: request.headers(),
+        headers: request.head().headers(),
     };
     let mut reply = match &connection.via {
-        Via::Port(tunnel) => {
-            Box::pin(inbound::answer(&gates, tunnel, head, payload.into_inner())).await
-        }
-        Via::Listener | Via::Console | Via::Outsider { .. } => {
-            gates.answer(head, payload.into_inner()).await
-        }
+        Via::Port(tunnel) => Box::pin(inbound::answer(&gates, tunnel, head, payload)).await,
+        Via::Listener | Via::Console | Via::Outsider { .. } => gates.answer(head, payload).await,
     };
     progress.answered.set(progress.answered.get() + 1);
     if reply.status() == StatusCode::SWITCHING_PROTOCOLS {
@@ -286,7 +279,7 @@ async fn answer_http1(
         // After a refused upgrade, the library closes the connection without announcing it.
         reply.head_mut().set_connection_type(ConnectionType::Close);
     }
-    half_close::watch(reply, progress)
+    Ok(half_close::watch(reply, progress))
 }
 
 /// Disables send delays, and lets the kernel close a stalled connection, which actix-http never does.
