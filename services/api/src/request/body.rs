@@ -45,6 +45,10 @@ impl Media {
     /// Reads `Content-Type`, ignoring parameters such as a charset.
     pub(crate) fn declared(headers: &HeaderMap) -> Self {
         let Some(value) = headers.get(header::CONTENT_TYPE) else { return Self::Undeclared };
+        // Nearly every client sends exactly this, which needs no parsing.
+        if value == "application/json" {
+            return Self::Json;
+        }
         let value = value.to_str().unwrap_or_default();
         let essence = value.split(';').next().unwrap_or_default().trim();
         if essence.eq_ignore_ascii_case("application/json") {

@@ -1,6 +1,6 @@
 //! The API checks each request and dispatches it to its handler.
 //!
-//! It is the default service and does its own routing ([`crate::http::route`]). A request passes no lock, log line
+//! It does its own routing ([`crate::http::route`]). A request passes no lock, log line
 //! or middleware.
 
 mod admission;
@@ -350,7 +350,7 @@ fn find_call(request: &ApiRequest<'_>) -> Result<RoutedCall, Problem> {
 
 /// Refuses unknown parameters, and those of other calls that would do harm if they were ignored.
 fn check_parameters(query: Query<'_>, route: Route, verb: Verb) -> Result<(), Problem> {
-    if !route.refuses_unknown_parameters() {
+    if query.0.is_empty() || !route.refuses_unknown_parameters() {
         return Ok(());
     }
     let misplaced = || misplaced_parameter(query, route, verb).map(Cow::Borrowed);
