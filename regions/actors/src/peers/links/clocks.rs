@@ -12,16 +12,20 @@ use crate::status::home_clock::HomeClock;
 impl Links {
     /// Reads this region's clock and the known clocks of its peers.
     pub(crate) fn clocks(&self) -> Clocks {
-        let links = self.all();
+        let links = self.peers.load();
         let now_us = monotonic_us();
         let peer_clock =
             |link: &Arc<Link>| Some((link.peer, link.health().clock_skew.peer_ms(now_us)?));
-        let peers = links.iter().filter_map(peer_clock);
+        let peers = links.values().filter_map(peer_clock);
         Clocks::new(peers.chain([(self.own(), wall_ms())]), links.is_empty())
     }
 
     /// Returns this region's time, or its peers' if they dispute it by more than `skew_max`.
     pub(crate) fn undisputed_ms(&self, skew_max: Duration) -> u64 {
+        // It takes two peers to outvote this region.
+        if self.count() < 2 {
+            return wall_ms();
+        }
         self.clocks().undisputed_ms(self.own(), ms(skew_max))
     }
 
