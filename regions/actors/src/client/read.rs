@@ -57,11 +57,11 @@ impl ClientCall<'_> {
         self.satisfy(self.freshness_of_read(None, version)).await
     }
 
-    /// Returns true if neither the request, its session nor its table requires a guarantee.
+    /// Returns true if `view` shows the session, and neither the request nor its table requires a guarantee.
     fn is_plain(&self, view: &View, name: Option<&str>) -> bool {
         let table_level = || Some(view.catalog().by_name(name?)?.shape.consistency);
         let Guarantees { consistency, r, staleness_ms_max, .. } = self.guarantees;
-        if !self.context.session.is_empty() || r.is_some() || staleness_ms_max.is_some() {
+        if !self.context.is_shown_by(view.vector()) || r.is_some() || staleness_ms_max.is_some() {
             return false;
         }
         consistency.or_else(table_level).unwrap_or_default() == Consistency::Eventual

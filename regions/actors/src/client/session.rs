@@ -130,7 +130,7 @@ impl ClientCall<'_> {
     ) -> Result<Option<PeerReply>, RequestError> {
         let needs_only_session =
             freshness.staleness_ms_max.is_none() && freshness.version.is_none();
-        if needs_only_session && self.context.session.is_empty() {
+        if needs_only_session && self.context.is_shown_by(self.region.0.views.load().vector()) {
             return Ok(None);
         }
         let met = Box::pin(self.route(freshness, self.guarantees.wait)).await;
