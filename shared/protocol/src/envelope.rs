@@ -14,8 +14,8 @@ pub(crate) fn append<T: Serialize + ?Sized>(
     mut out: Vec<u8>,
     value: &T,
 ) -> Result<Vec<u8>, EncodeError> {
-    // Most encodings on the write path fit, and so never reallocate.
-    if out.capacity() < INITIAL_CAPACITY {
+    // Most encodings on the write path fit, and so never reallocate. A buffer with room was sized by the caller.
+    if out.len() == out.capacity() && out.len() < INITIAL_CAPACITY {
         out.reserve(INITIAL_CAPACITY);
     }
     postcard::serialize_with_flavor(value, Appended(out))
@@ -34,6 +34,10 @@ impl Flavor for Appended {
     }
 
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        // Most integers have one byte.
+        if let [byte] = bytes {
+            return self.try_push(*byte);
+        }
         // Without spare room, the bytes after a long value would copy it into a buffer of twice its size.
         if bytes.len() > LONG_VALUE_BYTES {
             self.0.reserve(bytes.len() + LONG_VALUE_BYTES);
