@@ -16,6 +16,7 @@ use smallvec::SmallVec;
 use tombolo_causality::VersionVector;
 
 use crate::envelope::append;
+use crate::fields::{put_int, take_int_bytes};
 use crate::rules::require;
 use crate::vector::encode_vector;
 use crate::{DecodeError, EncodeError, change};
@@ -221,20 +222,6 @@ fn zigzag(difference: u64) -> u64 {
 
 fn unzigzag(code: u64) -> u64 {
     (code >> 1) ^ (code & 1).wrapping_neg()
-}
-
-fn put_int(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value.to_le_bytes()[0] | 0x80);
-        value >>= 7;
-    }
-    out.push(value.to_le_bytes()[0]);
-}
-
-/// Takes the bytes of an integer of any width.
-fn take_int_bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let last = rest.iter().position(|byte| *byte < 0x80)?;
-    rest.split_off(..=last)
 }
 
 /// Takes an integer, if it has the bytes that [`put_int`] would write. Postcard also accepts padded ones.

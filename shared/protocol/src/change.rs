@@ -1,21 +1,22 @@
 //! An author encodes each change once, and its bytes then travel verbatim.
 
 mod body;
+mod decoder;
 mod encoded_items;
 pub(crate) mod idempotency;
+mod items;
 pub(crate) mod recorded_conflict;
 
-use std::sync::Arc;
-
-use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
+use tombolo_causality::{Dot, ReplicaId};
 use tombolo_datatypes::Delta;
 use tombolo_replication::tentative::Tentative;
 use tombolo_replication::{Body, Catalog, Change, Gate, SealedChange, SpanContext, TableId};
 
+pub use self::decoder::ChangeDecoder;
 pub use self::encoded_items::EncodedItems;
-use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
+use crate::envelope::{INITIAL_CAPACITY, append, strip_version, take};
 use crate::limits::{ITEMS_MAX, REPLACED_MAX};
-use crate::replica_table::{ReplicaLookup, ReplicaTable};
+use crate::replica_table::ReplicaTable;
 use crate::rules::{FormatViolation, ascending, at_most, distinct, require};
 use crate::settled::check_decisions;
 use crate::wire::{ChangeV1, body_kind};
@@ -73,31 +74,7 @@ pub fn seal_with(change: Change, items: Option<EncodedItems>) -> Result<SealedCh
 
 /// Decodes a change that any region encoded with [`seal`].
 pub fn decode_change(bytes: &[u8]) -> Result<Change, DecodeError> {
-    let wire: ChangeV1<'_> = decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
-    let replicas = ReplicaLookup::new(&wire.replicas)?;
-    let dot = replicas.dot((0, wire.seq))?;
-    let (tentative, kind, body) = if wire.body_kind == body_kind::TENTATIVE_ITEMS {
-        let ((committed, increments), items) = take(WHAT, wire.body)?;
-        (Some(Tentative { committed, increments }), body_kind::ITEMS, items)
-    } else {
-        (None, wire.body_kind, wire.body)
-    };
-    let change = Change {
-        dot,
-        stamp: HybridTimestamp::from_wide_bits(wire.stamp),
-        deps: Arc::new(replicas.vector(&wire.deps)?),
-        horizon: Arc::new(replicas.vector(&wire.horizon)?),
-        body: body::decode(kind, body, dot, replicas)?,
-        idempotency: wire
-            .idempotency
-            .map(|record| idempotency::decode(&record, replicas))
-            .transpose()?,
-        span: wire.span.map(|(trace, span)| SpanContext { trace, span }),
-        tentative,
-    };
-    check(&change)?;
-    check_deltas(&change)?;
-    Ok(change)
+    ChangeDecoder::default().decode(bytes)
 }
 
 /// Decodes only the dot of a change.
@@ -119,7 +96,7 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
     match &change.body {
         Body::Items(items) => {
             at_most("items of a change", items.len(), Change::DELTAS_MAX)?;
-            distinct("items of a change", items.iter().map(|item| (item.table, &item.key)))
+            distinct("items of a change", items.iter().map(|item| (&item.key, &item.table)))
         }
         Body::Define(definition) => {
             let is_original = definition.id == TableId(change.dot) && definition.altered.is_none();

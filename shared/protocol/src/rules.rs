@@ -35,8 +35,11 @@ pub(crate) fn distinct<T: Ord>(
     items: impl IntoIterator<Item = T>,
 ) -> Result<(), FormatViolation> {
     let mut items: SmallVec<[T; 2]> = items.into_iter().collect();
+    if ascending(what, &items).is_ok() {
+        return Ok(());
+    }
     items.sort_unstable();
-    ascending(what, items)
+    ascending(what, &items)
 }
 
 #[cfg(test)]

@@ -39,8 +39,8 @@ pub(crate) mod body_kind {
     pub(crate) const TENTATIVE_ITEMS: u8 = 20;
 }
 
-/// A change. The author is replica 0.
-#[derive(Serialize, Deserialize)]
+/// A change. The author is replica 0. [`ChangeDecoder`](crate::ChangeDecoder) reads the fields in this order.
+#[derive(Serialize)]
 pub(crate) struct ChangeV1<'a> {
     pub(crate) seq: u64,
     pub(crate) replicas: Vec<ReplicaId>,
@@ -48,9 +48,8 @@ pub(crate) struct ChangeV1<'a> {
     pub(crate) deps: Vec<WireDot>,
     pub(crate) horizon: Vec<WireDot>,
     pub(crate) body_kind: u8,
-    #[serde(borrow, serialize_with = "raw")]
+    #[serde(serialize_with = "raw")]
     pub(crate) body: &'a [u8],
-    #[serde(borrow)]
     pub(crate) idempotency: Option<IdempotencyV1<'a>>,
     /// The trace id and span id.
     pub(crate) span: Option<([u8; 16], [u8; 8])>,
@@ -116,18 +115,6 @@ pub(crate) enum RecordedValueV1<'a> {
     Json(&'a str),
     /// The winner has the same value as the lost write, as after a restore.
     SameAsLost,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct ItemDeltaV1<'a> {
-    pub(crate) table: WireDot,
-    pub(crate) key: &'a str,
-    pub(crate) ctx: Vec<WireDot>,
-    pub(crate) kind: u8,
-    #[serde(borrow, serialize_with = "raw")]
-    pub(crate) body: &'a [u8],
-    #[serde(borrow)]
-    pub(crate) decisions: Option<DeltaDecisionsV1<'a>>,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tombolo_causality::VersionVector;
-use tombolo_protocol::{DecodeError, JournalRecord, change_dot, decode_change, decode_position};
+use tombolo_protocol::{ChangeDecoder, DecodeError, JournalRecord, change_dot, decode_position};
 use tombolo_replication::feed::{FeedBatch, FeedCursor, FeedFilter, Gap};
 use tombolo_replication::{Catalog, TableName};
 
@@ -162,6 +162,7 @@ fn walk_frame(
     applied: &mut VersionVector,
 ) -> Result<Option<WalkEnd>, StorageError> {
     let mut dropped = None;
+    let mut decoder = ChangeDecoder::default();
     for record in decode(frame)?.records() {
         match record.map_err(malformed)? {
             JournalRecord::Dropped(name) => dropped = Some(table_name(name)?),
@@ -175,7 +176,7 @@ fn walk_frame(
                 if !read.until.contains(&dot) {
                     return Ok(Some(WalkEnd::End));
                 }
-                match cursor.pass(&decode_change(bytes).map_err(malformed)?, dropped) {
+                match cursor.pass(&decoder.decode(bytes).map_err(malformed)?, dropped) {
                     Ok(true) => {}
                     Ok(false) => return Ok(Some(WalkEnd::Full)),
                     Err(Gap) => return Ok(Some(WalkEnd::Gap)),

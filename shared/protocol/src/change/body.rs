@@ -1,11 +1,9 @@
 //! This module encodes each kind of change body.
 
-use smallvec::SmallVec;
 use tombolo_causality::Dot;
-use tombolo_datatypes::Delta;
-use tombolo_replication::{Body, ExpiryTimes, ItemDelta, ItemKey, Key, TableId};
+use tombolo_replication::{Body, ExpiryTimes, ItemKey, TableId};
 
-use crate::deadline::{decode_delta, encode_delta};
+use super::items::{decode_items, decode_key, encode_items};
 use crate::definition::{
     TableV1, decode_consistency, decode_definition, decode_table, encode_definition, encode_table,
 };
@@ -16,9 +14,8 @@ use crate::members::{
 };
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
-use crate::settled::{decode_decisions, encode_decisions};
 use crate::space::{SpaceV1, decode_space, encode_space};
-use crate::wire::{ItemDeltaV1, body_kind};
+use crate::wire::body_kind;
 use crate::{DecodeError, EncodeError};
 
 pub(super) fn encode(
@@ -91,10 +88,7 @@ pub(super) fn decode(
     replicas: ReplicaLookup<'_>,
 ) -> Result<Body, DecodeError> {
     match kind {
-        body_kind::ITEMS => {
-            let wire: Vec<ItemDeltaV1<'_>> = decode_exact("items", bytes)?;
-            Ok(Body::Items(collect_exact(wire.iter().map(|item| decode_item(item, replicas)))?))
-        }
+        body_kind::ITEMS => decode_items(bytes, replicas).map(Body::Items),
         body_kind::DEFINE => decode_definition(bytes, dot).map(Box::new).map(Body::Define),
         body_kind::REDEFINE => {
             let table: TableV1<&[u8]> = decode_exact("table", bytes)?;
@@ -154,44 +148,4 @@ pub(super) fn decode(
         }
         kind => Err(DecodeError::UnknownKind { what: "change bodies", kind }),
     }
-}
-
-pub(super) fn encode_items<'a>(
-    items: impl Iterator<Item = (TableId, &'a Key, &'a Delta)> + Clone,
-    replicas: &mut ReplicaTable,
-) -> Result<Vec<u8>, EncodeError> {
-    let bodies = items.clone().map(|(_, _, delta)| encode_delta(delta, replicas));
-    // Most changes touch one item.
-    let bodies: SmallVec<[_; 1]> = bodies.collect::<Result<_, _>>()?;
-    let wire = items.zip(&bodies).map(|((table, key, delta), (kind, body))| {
-        let ctx = collect_exact(delta.ctx.iter().map(|dot| replicas.dot(*dot)))?;
-        let table = replicas.dot(table.0)?;
-        let decisions = delta.decisions.as_deref();
-        let decisions =
-            decisions.map(|decisions| encode_decisions(decisions, replicas)).transpose()?;
-        Ok(ItemDeltaV1 { table, key: key.as_str(), ctx, kind: *kind, body, decisions })
-    });
-    let wire: SmallVec<[_; 1]> = wire.collect::<Result<_, EncodeError>>()?;
-    append("items", Vec::new(), &wire[..])
-}
-
-fn decode_item(
-    wire: &ItemDeltaV1<'_>,
-    replicas: ReplicaLookup<'_>,
-) -> Result<ItemDelta, DecodeError> {
-    let key = decode_key(wire.key)?;
-    let (body, deadline) = decode_delta(wire.kind, wire.body, replicas)?;
-    let decisions = wire.decisions.as_ref();
-    let decisions = decisions.map(|decisions| decode_decisions(decisions, replicas)).transpose()?;
-    let delta = Delta {
-        ctx: replicas.dots(&wire.ctx)?,
-        body,
-        decisions: decisions.map(Box::new),
-        deadline,
-    };
-    Ok(ItemDelta { table: TableId(replicas.dot(wire.table)?), key, delta })
-}
-
-fn decode_key(text: &str) -> Result<Key, DecodeError> {
-    Key::stored(text).map_err(|_| DecodeError::Malformed { what: "key" })
 }

@@ -6,7 +6,8 @@ use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_datatypes::Delta;
 use tombolo_replication::ItemKey;
 
-use super::{body, check_delta};
+use super::check_delta;
+use super::items::encode_items;
 use crate::EncodeError;
 use crate::replica_table::ReplicaTable;
 
@@ -31,7 +32,7 @@ impl EncodedItems {
         replicas.index(author)?;
         replicas.vector(deps)?;
         let replicas_before = replicas.clone();
-        let bytes = body::encode_items(items, &mut replicas)?;
+        let bytes = encode_items(items, &mut replicas)?;
         Ok(Self { replicas_before, replicas_after: replicas, bytes })
     }
 }

@@ -12,9 +12,10 @@ use tombolo_replication::{RunningHash, SealedChange};
 
 use super::BatchFrame;
 use crate::envelope::{append_prefixed, length, take_prefixed, to_usize};
+use crate::fields::RESERVED_ENTRIES_MAX;
 use crate::rules::at_most;
 use crate::wire::BatchV1;
-use crate::{BaseVector, DecodeError, EncodeError, decode_change};
+use crate::{BaseVector, ChangeDecoder, DecodeError, EncodeError};
 
 thread_local! {
     static COMPRESSOR: RefCell<Option<zstd::bulk::Compressor<'static>>> = const { RefCell::new(None) };
@@ -75,7 +76,8 @@ impl BatchFrame {
         if plain.len() != claimed {
             return Err(MALFORMED);
         }
-        let mut changes = Vec::new();
+        let mut changes = Vec::with_capacity(reserved_changes(&plain));
+        let mut decoder = ChangeDecoder::default();
         let mut rest = &*plain;
         let mut bytes = Vec::new();
         let mut expanded_bytes = 0;
@@ -85,7 +87,7 @@ impl BatchFrame {
             base.expand(shrunk, &mut bytes)?;
             expanded_bytes += bytes.len();
             at_most("bytes of an expanded batch", expanded_bytes, unpacked_bytes_max)?;
-            changes.push(SealedChange { change: decode_change(&bytes)?, bytes: bytes[..].into() });
+            changes.push(SealedChange { change: decoder.decode(&bytes)?, bytes: bytes[..].into() });
             rest = after;
         }
         Ok(Batch { origin: self.origin, hash_before: self.hash_before, changes })
@@ -108,6 +110,18 @@ impl BatchFrame {
             packed: wire.packed.to_vec(),
         }
     }
+}
+
+/// Counts the changes to make room for. A decoded change is large, so a growing list would copy much.
+fn reserved_changes(mut plain: &[u8]) -> usize {
+    let mut count = 0;
+    while count < RESERVED_ENTRIES_MAX
+        && let Ok((_, rest)) = take_prefixed(plain)
+    {
+        plain = rest;
+        count += 1;
+    }
+    count
 }
 
 fn compress(plain: &[u8], level: i32) -> io::Result<Vec<u8>> {

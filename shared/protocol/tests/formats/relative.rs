@@ -6,8 +6,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{
-    BaseVector, BatchFrame, DecodeError, FrameBase, JournalFrame, JournalFrameBuilder,
-    RelativeFrame, seal,
+    BaseVector, BatchFrame, ChangeDecoder, DecodeError, FrameBase, JournalFrame,
+    JournalFrameBuilder, RelativeFrame, decode_change, seal,
 };
 use tombolo_replication::{Body, Change, RunningHash, SealedChange, StreamPosition, TableId};
 
@@ -156,7 +156,7 @@ fn a_padded_integer_stays_as_its_author_wrote_it() {
     let base = base(3);
     let sealed = change_after(base.vector());
     let padded = [&[1, 0x80 | 0x33, 0], &sealed.bytes[2..]].concat();
-    assert_eq!(tombolo_protocol::decode_change(&padded), Ok(sealed.change));
+    assert_eq!(decode_change(&padded), Ok(sealed.change));
     assert_eq!(shrunk(&base, &padded), padded);
 }
 
@@ -206,4 +206,19 @@ fn a_reader_of_version_1_refuses_a_relative_frame() {
     let stored = RelativeFrame::encode(&whole, &base, None).unwrap();
     let unknown = DecodeError::UnknownVersion { what: "journal frame", version: 2 };
     assert_eq!(JournalFrame::decode(&stored).unwrap_err(), unknown);
+}
+
+/// A flipped bit in a replica gives the same bytes of `deps` another meaning.
+#[test]
+fn a_decoded_change_does_not_depend_on_the_one_before_it() {
+    let sealed = change_after(base(3).vector());
+    let mut decoder = ChangeDecoder::default();
+    for bit in 0..8 * sealed.bytes.len() {
+        assert_eq!(decoder.decode(&sealed.bytes).as_ref(), Ok(&sealed.change));
+        let mut other = sealed.bytes.to_vec();
+        other[bit / 8] ^= 1 << (bit % 8);
+        for _ in 0..2 {
+            assert_eq!(decoder.decode(&other), decode_change(&other), "bit {bit}");
+        }
+    }
 }

@@ -1,0 +1,97 @@
+//! The body of most changes is a list of items, each with these fields in postcard's encoding:
+//!
+//! ```text
+//! table: dot │ key: text │ ctx: [dot] │ kind u8 │ delta: bytes │ decisions: option
+//! ```
+//!
+//! Replicas get their indexes in another order: first those of all deltas, then those of each item's `ctx`, table and
+//! decisions.
+
+use smallvec::SmallVec;
+use tombolo_datatypes::Delta;
+use tombolo_replication::{ItemDelta, Key, TableId};
+
+use crate::deadline::{decode_delta, encode_delta};
+use crate::envelope::append;
+use crate::fields::{FieldReader, put_bytes, put_int};
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::settled::{decode_decisions, encode_decisions};
+use crate::{DecodeError, EncodeError};
+
+const WHAT: &str = "items";
+/// Room for the numbers of an item, apart from its `ctx`.
+const ITEM_BYTES: usize = 32;
+const DOT_BYTES: usize = 12;
+const NO_DECISIONS: u8 = 0;
+
+pub(super) fn encode_items<'a>(
+    items: impl ExactSizeIterator<Item = (TableId, &'a Key, &'a Delta)> + Clone,
+    replicas: &mut ReplicaTable,
+) -> Result<Vec<u8>, EncodeError> {
+    // Most changes touch one item.
+    let mut bodies = SmallVec::<[_; 1]>::with_capacity(items.len());
+    let mut capacity = 0;
+    for (_, key, delta) in items.clone() {
+        let (kind, body) = encode_delta(delta, replicas)?;
+        capacity += ITEM_BYTES + DOT_BYTES * delta.ctx.len() + key.as_str().len() + body.len();
+        bodies.push((kind, body));
+    }
+    let mut out = Vec::with_capacity(capacity);
+    put_int(&mut out, bodies.len() as u64);
+    for ((table, key, delta), (kind, body)) in items.zip(&bodies) {
+        let mut ctx = SmallVec::<[WireDot; 4]>::new();
+        for dot in &delta.ctx {
+            ctx.push(replicas.dot(*dot)?);
+        }
+        put_dot(&mut out, replicas.dot(table.0)?);
+        put_bytes(&mut out, key.as_str().as_bytes());
+        put_int(&mut out, ctx.len() as u64);
+        for dot in &ctx {
+            put_dot(&mut out, *dot);
+        }
+        out.push(*kind);
+        put_bytes(&mut out, body);
+        match &delta.decisions {
+            None => out.push(NO_DECISIONS),
+            Some(decisions) => {
+                out = append(WHAT, out, &Some(encode_decisions(decisions, replicas)?))?;
+            }
+        }
+    }
+    Ok(out)
+}
+
+fn put_dot(out: &mut Vec<u8>, (index, seq): WireDot) {
+    put_int(out, index.into());
+    put_int(out, seq);
+}
+
+pub(super) fn decode_items(
+    bytes: &[u8],
+    replicas: ReplicaLookup<'_>,
+) -> Result<Vec<ItemDelta>, DecodeError> {
+    let mut fields = FieldReader { what: WHAT, rest: bytes };
+    let items = fields.list(|fields| decode_item(fields, replicas))?;
+    fields.finish()?;
+    Ok(items)
+}
+
+fn decode_item(
+    fields: &mut FieldReader<'_>,
+    replicas: ReplicaLookup<'_>,
+) -> Result<ItemDelta, DecodeError> {
+    let table = TableId(replicas.dot(fields.take()?)?);
+    let key = decode_key(fields.take()?)?;
+    let ctx = fields.list(|fields| replicas.dot(fields.take()?))?;
+    let kind = fields.take()?;
+    let (body, deadline) = decode_delta(kind, fields.take()?, replicas)?;
+    let decisions = match fields.take()? {
+        Some(decisions) => Some(Box::new(decode_decisions(&decisions, replicas)?)),
+        None => None,
+    };
+    Ok(ItemDelta { table, key, delta: Delta { ctx, body, decisions, deadline } })
+}
+
+pub(super) fn decode_key(text: &str) -> Result<Key, DecodeError> {
+    Key::stored(text).map_err(|_| DecodeError::Malformed { what: "key" })
+}
