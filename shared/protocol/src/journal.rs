@@ -16,6 +16,7 @@ use tombolo_replication::{StreamPosition, TableName};
 
 pub use self::relative::{FrameBase, RelativeFrame};
 use crate::envelope::{append, length, strip_version, take, take_prefixed};
+use crate::fields::put_int;
 use crate::limits::{JOINED_BYTES_MAX, STREAMS_MAX};
 use crate::rules::{at_most, distinct};
 use crate::wire::StreamV1;
@@ -155,6 +156,7 @@ impl JournalFrameBuilder {
 
     fn record(&mut self, kind: u8, bytes: &[u8]) -> Result<(), EncodeError> {
         let length = length("a record", bytes.len())?;
+        self.records.reserve(size_of_val(&kind) + size_of_val(&length) + bytes.len());
         self.records.push(kind);
         self.records.extend_from_slice(&length.to_le_bytes());
         self.records.extend_from_slice(bytes);
@@ -179,11 +181,12 @@ impl JournalFrameBuilder {
 
     /// Returns the payload.
     pub fn finish(self) -> Result<Vec<u8>, EncodeError> {
-        let starts = self.starts.iter().map(|start| StreamV1::new(start.replica, start.before));
-        let starts: Vec<_> = starts.collect();
-        let mut out = Vec::with_capacity(self.records.len() + 64 * starts.len() + 2);
+        let mut out = Vec::with_capacity(self.records.len() + 64 * self.starts.len() + 2);
         out.push(VERSION);
-        let mut out = append(WHAT, out, &starts)?;
+        put_int(&mut out, self.starts.len() as u64);
+        for start in &self.starts {
+            out = append(WHAT, out, &StreamV1::new(start.replica, start.before))?;
+        }
         out.extend_from_slice(&self.records);
         Ok(out)
     }

@@ -9,12 +9,13 @@
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::VersionVector;
+use tombolo_replication::RunningHash;
 
 use super::{VERSION, WHAT, record_kind};
 use crate::envelope::{append, strip_version, take, take_prefixed};
+use crate::fields::take_int_bytes;
 use crate::rules::at_most;
 use crate::vector::{VectorV1, decode_vector, encode_vector};
-use crate::wire::StreamV1;
 use crate::{BaseVector, DecodeError, EncodeError};
 
 const RELATIVE_VERSION: u8 = 2;
@@ -88,13 +89,27 @@ impl<'a> RelativeFrame<'a> {
     }
 }
 
+/// Returns the records. [`JournalFrame::decode`](super::JournalFrame::decode) checks the starts before them.
+fn skip_starts(content: &[u8]) -> Result<&[u8], DecodeError> {
+    let (count, mut rest) = take::<usize>(WHAT, content)?;
+    for _ in 0..count {
+        // A start has a region's name, an incarnation, a partition, a sequence and a hash.
+        (_, rest) = take::<&[u8]>(WHAT, rest)?;
+        for _ in 0..3 {
+            take_int_bytes(&mut rest).ok_or(DecodeError::EndsEarly)?;
+        }
+        rest = rest.get(size_of::<RunningHash>()..).ok_or(DecodeError::EndsEarly)?;
+    }
+    Ok(rest)
+}
+
 /// Copies the starts and the records to `out`, and lets `convert` write each change.
 fn convert_changes(
     content: &[u8],
     mut out: Vec<u8>,
     convert: impl Fn(&[u8], &mut Vec<u8>) -> Result<(), DecodeError>,
 ) -> Result<Vec<u8>, DecodeError> {
-    let (_, mut records) = take::<Vec<StreamV1>>(WHAT, content)?;
+    let mut records = skip_starts(content)?;
     out.extend_from_slice(&content[..content.len() - records.len()]);
     while let Some((kind, rest)) = records.split_first() {
         let (record, rest) = take_prefixed(rest)?;
