@@ -116,6 +116,12 @@ impl VersionVector {
     }
 
     fn position(&self, replica: &ReplicaId) -> Result<usize, usize> {
+        // Most vectors are this short, and a test for equality costs far less than one for order.
+        if self.0.len() <= 8
+            && let Some(at) = self.0.iter().position(|(known, _)| known == replica)
+        {
+            return Ok(at);
+        }
         self.0.binary_search_by(|(known, _)| known.cmp(replica))
     }
 }
