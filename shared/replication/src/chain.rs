@@ -55,8 +55,10 @@ impl StreamPosition {
 }
 
 /// A region's position in every stream.
+///
+/// Entries are sorted by replica. They are few, and each group copies them, so a slice beats a tree.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Streams(BTreeMap<ReplicaId, StreamPosition>);
+pub struct Streams(Vec<(ReplicaId, StreamPosition)>);
 
 impl Streams {
     /// The maximum number of streams that a region tracks, its own included.
@@ -64,24 +66,24 @@ impl Streams {
 
     /// Returns the position of `replica`, which is zero for an unknown stream.
     pub fn get(&self, replica: &ReplicaId) -> StreamPosition {
-        self.0.get(replica).copied().unwrap_or_default()
+        self.index(replica).map(|at| self.0[at].1).unwrap_or_default()
     }
 
     /// Sets the position of a stream.
     pub fn set(&mut self, replica: ReplicaId, position: StreamPosition) {
-        self.0.insert(replica, position);
+        *self.entry(replica) = position;
     }
 
     /// Advances the stream of `replica` by one change, encoded as `bytes`.
     pub fn advance(&mut self, replica: ReplicaId, bytes: &[u8]) -> StreamPosition {
-        let position = self.get(&replica).after(bytes);
-        self.set(replica, position);
-        position
+        let position = self.entry(replica);
+        *position = position.after(bytes);
+        *position
     }
 
     /// All streams, by replica.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (ReplicaId, StreamPosition)> + '_ {
-        self.0.iter().map(|(replica, position)| (*replica, *position))
+        self.0.iter().copied()
     }
 
     /// Advances each stream in which `other` is ahead.
@@ -95,12 +97,27 @@ impl Streams {
 
     /// Returns the sequences without their hashes.
     pub fn vector(&self) -> VersionVector {
-        self.iter().map(|(replica, position)| (replica, position.seq)).collect()
+        let entries: Vec<_> =
+            self.iter().map(|(replica, position)| (replica, position.seq)).collect();
+        entries.into()
+    }
+
+    fn entry(&mut self, replica: ReplicaId) -> &mut StreamPosition {
+        let at = self.index(&replica).unwrap_or_else(|at| {
+            self.0.insert(at, (replica, StreamPosition::default()));
+            at
+        });
+        &mut self.0[at].1
+    }
+
+    fn index(&self, replica: &ReplicaId) -> Result<usize, usize> {
+        self.0.binary_search_by(|(known, _)| known.cmp(replica))
     }
 }
 
 impl FromIterator<(ReplicaId, StreamPosition)> for Streams {
     fn from_iter<I: IntoIterator<Item = (ReplicaId, StreamPosition)>>(streams: I) -> Self {
-        Self(streams.into_iter().collect())
+        let sorted: BTreeMap<_, _> = streams.into_iter().collect();
+        Self(sorted.into_iter().collect())
     }
 }
