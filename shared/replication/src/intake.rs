@@ -14,7 +14,6 @@ mod requests;
 mod stream;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
@@ -313,6 +312,7 @@ impl Intake {
         if peer == origin.region && is_shipped {
             self.shipped_at_ms.insert(origin, now_ms);
         }
+        stream.reserve(batch.changes.len() - known);
         for sealed in batch.changes.into_iter().skip(known) {
             stream.push(peer, sealed);
         }
@@ -351,13 +351,12 @@ impl Intake {
         loop {
             let before = ready.len();
             for (origin, stream) in &mut self.streams {
-                while let Some(deps) = stream.head().map(|head| Arc::clone(&head.change.deps)) {
-                    if missing(self.own, &self.delivered, &deps).next().is_some() {
-                        break;
-                    }
-                    let Some(delivered) = stream.pop() else { break };
-                    self.delivered.raise(*origin, delivered.sealed.change.dot.seq);
-                    ready.push(delivered);
+                let are_met = |deps: &&VersionVector| {
+                    missing(self.own, &self.delivered, deps).next().is_none()
+                };
+                let count = stream.held_deps().take_while(are_met).count();
+                if count > 0 {
+                    self.delivered.raise(*origin, stream.deliver(count, &mut ready));
                 }
             }
             if ready.len() == before {

@@ -232,6 +232,7 @@ impl IntakeActor {
         let mut refused = Ok(());
         for output in outputs {
             match output {
+                Output::Apply(changes) if delivery.is_empty() => *delivery = changes,
                 Output::Apply(changes) => delivery.extend(changes),
                 Output::Request { peer, origin, after, up_to } => {
                     let frame = Frame::RequestChanges { origin, after, up_to };

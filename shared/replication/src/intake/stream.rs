@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use tombolo_causality::{Dot, RegionId};
+use tombolo_causality::{Dot, RegionId, VersionVector};
 
 use super::DeliveredChange;
 use crate::{Body, Change, ItemDelta, SealedChange, StreamPosition};
@@ -72,6 +72,11 @@ impl Stream {
         self.held.back().map(|held| held.predecessors)
     }
 
+    /// Makes room for `count` more changes.
+    pub(super) fn reserve(&mut self, count: usize) {
+        self.held.reserve(count);
+    }
+
     /// Appends a change. The caller must rule out gaps.
     pub(super) fn push(&mut self, sender: RegionId, sealed: SealedChange) {
         let position = self.accepted().after(&sealed.bytes);
@@ -82,19 +87,26 @@ impl Stream {
         self.held.push_back(HeldChange { sender, sealed, position, bytes, predecessors: causes });
     }
 
-    pub(super) fn head(&self) -> Option<&SealedChange> {
-        self.held.front().map(|held| &held.sealed)
+    /// Returns the `deps` of each held-back change, in order.
+    pub(super) fn held_deps(&self) -> impl Iterator<Item = &VersionVector> {
+        self.held.iter().map(|held| &*held.sealed.change.deps)
     }
 
     pub(super) fn head_with_sender(&self) -> Option<(RegionId, &SealedChange)> {
         self.held.front().map(|held| (held.sender, &held.sealed))
     }
 
-    pub(super) fn pop(&mut self) -> Option<DeliveredChange> {
-        let HeldChange { sender, sealed, position, bytes, .. } = self.held.pop_front()?;
+    /// Moves the first `count` changes to `ready`, and returns the last delivered sequence.
+    pub(super) fn deliver(&mut self, count: usize, ready: &mut Vec<DeliveredChange>) -> u64 {
+        let mut bytes = 0;
+        ready.reserve(count);
+        for held in self.held.drain(..count) {
+            bytes += held.bytes;
+            self.delivered = held.position;
+            ready.push(DeliveredChange { sender: held.sender, sealed: held.sealed });
+        }
         self.deduct(bytes);
-        self.delivered = position;
-        Some(DeliveredChange { sender, sealed })
+        self.delivered.seq
     }
 
     /// Advances to `at`, which a state transfer has reached.
@@ -136,7 +148,7 @@ mod tests {
     fn a_delivered_backlog_leaves_no_memory() {
         let mut stream = Stream::default();
         (1..=100).for_each(|seq| stream.push(region("b"), change("b", seq, &[])));
-        assert_eq!(core::iter::from_fn(|| stream.pop()).count(), 100);
+        assert_eq!(stream.deliver(100, &mut Vec::new()), 100);
         assert_eq!([stream.held_bytes(), stream.held.capacity()], [0, 0]);
     }
 }

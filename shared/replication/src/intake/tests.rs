@@ -2,6 +2,8 @@
 
 mod requests;
 
+use std::sync::Arc;
+
 use tombolo_causality::{Dot, HybridTimestamp};
 
 use super::stream::weight;
