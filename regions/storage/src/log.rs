@@ -138,6 +138,7 @@ impl LogReader {
                 }
             }
         }
+        cursor.at = search.end(cursor.at);
         self.cursors.insert(origin, cursor);
         Ok(search.run.map_or(LogRead::Nothing, LogRead::Changes))
     }
@@ -197,22 +198,28 @@ enum ScanStep {
 
 impl Search {
     /// Collects the requested changes from `frame` and advances the stream position `at`.
+    ///
+    /// Collected changes are not hashed, because the next frame states the result. So `at` may lag behind the run.
     fn scan_frame(
         &mut self,
         frame: &StoredFrame,
         at: &mut StreamPosition,
     ) -> Result<ScanStep, StorageError> {
         let decoded = decode(frame)?;
-        if !decoded.starts.iter().any(|start| start.replica == self.origin) {
+        let Some(start) = decoded.starts.iter().find(|start| start.replica == self.origin) else {
             return Ok(ScanStep::Continue);
+        };
+        if self.run.as_ref().is_some_and(|run| run.last == start.before.seq) {
+            *at = start.before;
         }
         for record in decoded.records() {
+            let reached = self.run.as_ref().map_or(at.seq, |run| run.last);
             let bytes = match record.map_err(malformed)? {
                 JournalRecord::Change(bytes) => bytes,
                 JournalRecord::Position(bytes) => {
                     let adopted = decode_position(bytes).map_err(malformed)?;
                     let adopted = adopted.streams.get(&self.origin);
-                    if adopted.seq <= at.seq {
+                    if adopted.seq <= reached {
                         continue;
                     }
                     if self.after < adopted.seq {
@@ -226,19 +233,27 @@ impl Search {
                 _ => continue,
             };
             let dot = change_dot(bytes).map_err(malformed)?;
-            if dot.replica != self.origin || dot.seq <= at.seq {
+            if dot.replica != self.origin || dot.seq <= reached {
                 continue;
             }
-            if dot.seq != at.seq + 1 {
+            if dot.seq != reached + 1 {
                 let detail = format!("the journal has a gap before change {dot}");
                 return Err(StorageError::Mismatched { detail });
             }
-            if at.seq >= self.after && !self.try_push(dot.seq, *at, bytes) {
+            if reached < self.after {
+                *at = at.after(bytes);
+            } else if !self.try_push(dot.seq, *at, bytes) {
                 return Ok(ScanStep::Stop);
             }
-            *at = at.after(bytes);
         }
         Ok(ScanStep::Continue)
+    }
+
+    /// Advances `at` to the end of the run.
+    fn end(&self, at: StreamPosition) -> StreamPosition {
+        let Some(run) = &self.run else { return at };
+        let changes = (self.after + 1..).zip(&run.changes);
+        changes.filter(|(seq, _)| *seq > at.seq).fold(at, |at, (_, bytes)| at.after(bytes))
     }
 
     /// Adds a change to the run. Returns false if it exceeds the size or sequence limit.
