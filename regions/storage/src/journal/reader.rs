@@ -7,13 +7,11 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use arc_swap::ArcSwap;
-
 use super::{
     JournalPosition, ReadError, SegmentInfo,
     bases::Bases,
     cache::FrameCache,
-    view::{FrameLocation, JournalView},
+    view::{FrameLocation, SharedView},
 };
 
 /// A payload and its position in the journal.
@@ -40,7 +38,7 @@ pub(super) trait FrameSource: Send + core::fmt::Debug {
 #[derive(Debug)]
 pub struct JournalReader {
     source: Mutex<Box<dyn FrameSource>>,
-    view: Arc<ArcSwap<JournalView>>,
+    view: Arc<SharedView>,
     cache: Arc<FrameCache>,
     /// Set if the reader expands relative frames.
     bases: Option<Arc<Bases>>,
@@ -57,7 +55,7 @@ impl Clone for JournalReader {
 impl JournalReader {
     pub(super) fn new(
         source: Box<dyn FrameSource>,
-        view: Arc<ArcSwap<JournalView>>,
+        view: Arc<SharedView>,
         cache: Arc<FrameCache>,
     ) -> Self {
         Self { source: Mutex::new(source), view, cache, bases: None }

@@ -4,12 +4,10 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use arc_swap::ArcSwap;
-
 use super::cache::FrameCache;
 use super::preparer::Preparation;
 use super::rows::{self, FrameRows, frame_key, head_key, start_of};
-use super::view::JournalView;
+use super::view::{JournalView, SharedView};
 use super::{AppendError, JournalOptions, JournalPosition, JournalReader, JournalStore, Preparer};
 use crate::database::{Area, DatabaseError, DatabaseReader, WriteSet};
 use crate::{Lease, StorageError};
@@ -18,7 +16,7 @@ use crate::{Lease, StorageError};
 #[derive(Debug)]
 pub(crate) struct RemoteJournal {
     lease: Arc<Lease>,
-    view: Arc<ArcSwap<JournalView>>,
+    view: Arc<SharedView>,
     cache: Arc<FrameCache>,
     segment_bytes: u64,
     deletion: Arc<SegmentDeletion>,
@@ -28,14 +26,14 @@ pub(crate) struct RemoteJournal {
 #[derive(Debug)]
 struct SegmentDeletion {
     lease: Arc<Lease>,
-    view: Arc<ArcSwap<JournalView>>,
+    view: Arc<SharedView>,
     first_stored: AtomicU64,
     revision: Mutex<u64>,
 }
 
 fn reader(
     reader: Arc<dyn DatabaseReader>,
-    view: &Arc<ArcSwap<JournalView>>,
+    view: &Arc<SharedView>,
     cache: Arc<FrameCache>,
 ) -> JournalReader {
     JournalReader::new(
@@ -66,7 +64,7 @@ impl RemoteJournal {
         // The takeover was a later commit than this frame, so the frame is durable too.
         lease.set_journal_key(last.map(|frame| frame_key(frame.position)).unwrap_or_default());
         let first_stored = view.first().segment.into();
-        let view = Arc::new(ArcSwap::from_pointee(view));
+        let view = Arc::new(SharedView::new(view));
         let lease = Arc::clone(lease);
         let cache = Arc::new(FrameCache::new(options.newest_bytes_max));
         let reader = reader(lease.clone(), &view, Arc::clone(&cache));
@@ -83,7 +81,7 @@ impl RemoteJournal {
 
 impl JournalStore for RemoteJournal {
     fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<JournalPosition, AppendError> {
-        let JournalView { mut segments, end: mut at } = JournalView::clone(&self.view.load());
+        let JournalView { mut segments, end: mut at } = self.view.load();
         let mut new_head = None;
         if !self.fits(pieces.iter().map(|piece| piece.len()).sum()) {
             new_head = Some(rows::encode_head(at.segment + 1, at.offset, head));
@@ -103,7 +101,7 @@ impl JournalStore for RemoteJournal {
         appended.map_err(|error| failure(error, at.segment))?;
         self.lease.set_journal_key(frame_key(at));
         self.cache.push(at, end, pieces);
-        self.view.store(Arc::new(JournalView { segments, end }));
+        self.view.store(JournalView { segments, end });
         Ok(at)
     }
 
@@ -122,10 +120,10 @@ impl JournalStore for RemoteJournal {
     }
 
     fn release_before(&mut self, segment: u64) {
-        let mut view = JournalView::clone(&self.view.load());
+        let mut view = self.view.load();
         let first_kept = segment.min(view.end.segment);
         Arc::make_mut(&mut view.segments).retain(|stored| stored.number >= first_kept);
-        self.view.store(Arc::new(view));
+        self.view.store(view);
     }
 
     fn preparer(&self) -> Preparer {
@@ -173,7 +171,7 @@ impl Preparation for SegmentDeletion {
 #[derive(Debug)]
 pub(crate) struct FollowedJournal {
     database: Arc<dyn DatabaseReader>,
-    view: Arc<ArcSwap<JournalView>>,
+    view: Arc<SharedView>,
     revision: u64,
 }
 
@@ -184,7 +182,7 @@ impl FollowedJournal {
         durable: Option<JournalPosition>,
     ) -> Result<(Self, JournalReader), StorageError> {
         let view = rows::view(&*database, durable.unwrap_or(start_of(1)))?;
-        let view = Arc::new(ArcSwap::from_pointee(view));
+        let view = Arc::new(SharedView::new(view));
         let reader = reader(Arc::clone(&database), &view, Arc::new(FrameCache::new(0)));
         Ok((Self { database, view, revision: 0 }, reader))
     }
@@ -192,7 +190,7 @@ impl FollowedJournal {
     /// Moves the end past each frame that has a successor or is `confirmed`. A failover of the database may still
     /// lose any other frame.
     pub(crate) fn advance(&mut self, confirmed: &[u8]) -> Result<(), StorageError> {
-        let view = self.view.load_full();
+        let view = self.view.load();
         let (last, revision) = rows::last_frame(&*self.database, view.end)?;
         let end = match last {
             Some(last) if *frame_key(last.position) <= *confirmed => last.next,
@@ -205,7 +203,7 @@ impl FollowedJournal {
         } else {
             rows::view(&*self.database, end)?
         };
-        self.view.store(Arc::new(advanced));
+        self.view.store(advanced);
         self.revision = revision;
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! The journal view publishes the retained segments and the durable end to readers atomically.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use super::{JournalPosition, ReadError, SegmentInfo};
 
@@ -11,6 +11,24 @@ pub(super) struct JournalView {
     pub(super) segments: Arc<Vec<SegmentInfo>>,
     /// The position after the last durable frame.
     pub(super) end: JournalPosition,
+}
+
+/// The latest view. It is replaced about as often as it is read, so a lock is cheaper than an `ArcSwap`.
+#[derive(Debug)]
+pub(super) struct SharedView(Mutex<JournalView>);
+
+impl SharedView {
+    pub(super) fn new(view: JournalView) -> Self {
+        Self(Mutex::new(view))
+    }
+
+    pub(super) fn load(&self) -> JournalView {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn store(&self, view: JournalView) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = view;
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

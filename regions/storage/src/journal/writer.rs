@@ -7,8 +7,6 @@
 
 use std::{io, sync::Arc};
 
-use arc_swap::ArcSwap;
-
 use super::{
     AppendError, JournalOptions, JournalPosition, JournalReader, OpenError, Preparer, SegmentInfo,
     cache::FrameCache,
@@ -17,7 +15,7 @@ use super::{
     preparer::{PreparedSegment, SegmentPool},
     recovery::{self, RecoveredJournal},
     segment::{FileKind, SegmentHead, fill_zeros},
-    view::JournalView,
+    view::{JournalView, SharedView},
 };
 use crate::disk::exhausted::is_full;
 use crate::disk::{Disk, DiskFile};
@@ -30,7 +28,7 @@ const BUFFER_BYTES_KEPT: usize = 4 << 20;
 pub struct Journal {
     disk: Arc<dyn Disk>,
     pool: Arc<SegmentPool>,
-    view: Arc<ArcSwap<JournalView>>,
+    view: Arc<SharedView>,
     cache: Arc<FrameCache>,
     nonce: u64,
     /// The segments in ascending order. The last one's `end` is stale: use `self.end`.
@@ -74,7 +72,7 @@ impl Journal {
                 end.segment + 1,
                 spares,
             )),
-            view: Arc::new(ArcSwap::from_pointee(view)),
+            view: Arc::new(SharedView::new(view)),
             cache: Arc::new(FrameCache::new(options.newest_bytes_max)),
             disk,
             nonce,
@@ -255,7 +253,7 @@ impl Journal {
     }
 
     fn publish(&self, end: JournalPosition) {
-        self.view.store(Arc::new(JournalView { segments: Arc::clone(&self.segments), end }));
+        self.view.store(JournalView { segments: Arc::clone(&self.segments), end });
     }
 
     fn poison(&self, source: io::Error) -> AppendError {
