@@ -273,7 +273,7 @@ impl TestStore {
         let sealed = seal(change).unwrap();
         let overlay = &self.overlay;
         let applied = self.leader.apply(&sealed.change, |item| overlay.latest(item)).unwrap();
-        self.overlay.stage_applied(&sealed, applied, self.leader.catalog()).unwrap();
+        self.overlay.stage_applied(&sealed, None, applied, self.leader.catalog()).unwrap();
         sealed
     }
 

@@ -31,6 +31,15 @@ impl fmt::Debug for RunningHash {
     }
 }
 
+/// The running hashes before and after one change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HashStep {
+    /// The hash before the change.
+    pub before: RunningHash,
+    /// The hash after it.
+    pub after: RunningHash,
+}
+
 /// A sequence in a stream, with the hash of the history up to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct StreamPosition {
@@ -76,8 +85,23 @@ impl Streams {
 
     /// Advances the stream of `replica` by one change, encoded as `bytes`.
     pub fn advance(&mut self, replica: ReplicaId, bytes: &[u8]) -> StreamPosition {
+        self.advance_with(replica, bytes, None)
+    }
+
+    /// Works like [`Self::advance`], but hashes nothing if the change's known `step` starts at the stream's hash.
+    pub fn advance_with(
+        &mut self,
+        replica: ReplicaId,
+        bytes: &[u8],
+        step: Option<HashStep>,
+    ) -> StreamPosition {
         let position = self.entry(replica);
-        *position = position.after(bytes);
+        *position = match step {
+            Some(step) if step.before == position.hash => {
+                StreamPosition { seq: position.seq + 1, hash: step.after }
+            }
+            _ => position.after(bytes),
+        };
         *position
     }
 
@@ -119,5 +143,21 @@ impl FromIterator<(ReplicaId, StreamPosition)> for Streams {
     fn from_iter<I: IntoIterator<Item = (ReplicaId, StreamPosition)>>(streams: I) -> Self {
         let sorted: BTreeMap<_, _> = streams.into_iter().collect();
         Self(sorted.into_iter().collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::replica;
+
+    #[test]
+    fn a_step_from_another_hash_is_ignored() {
+        let start = StreamPosition::default();
+        let first = start.after(b"x");
+        let step = Some(HashStep { before: start.hash, after: first.hash });
+        let mut streams = Streams::default();
+        assert_eq!(streams.advance_with(replica("a"), b"x", step), first);
+        assert_eq!(streams.advance_with(replica("a"), b"x", step), first.after(b"x"));
     }
 }

@@ -22,7 +22,7 @@ use self::origin_losses::OriginLosses;
 pub use self::refusal::BatchRefusal;
 use self::stream::Stream;
 use crate::state_transfer::EndOfLog;
-use crate::{RunningHash, SealedChange, Streams};
+use crate::{HashStep, RunningHash, SealedChange, Streams};
 
 /// The bounds of an intake.
 #[derive(Clone, Copy, Debug)]
@@ -104,6 +104,8 @@ pub struct DeliveredChange {
     pub sender: RegionId,
     /// The change.
     pub sealed: SealedChange,
+    /// Its running hashes, so that the leader need not hash it again.
+    pub step: HashStep,
 }
 
 /// An action that the intake requests.

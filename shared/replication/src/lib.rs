@@ -58,7 +58,7 @@ pub mod text_compaction;
 mod timeline;
 
 pub use catalog::Catalog;
-pub use chain::{RunningHash, StreamPosition, Streams};
+pub use chain::{HashStep, RunningHash, StreamPosition, Streams};
 pub use change::{Body, Change, ItemDelta, SealedChange};
 pub use collection::{AgreedHorizon, ExpiryTimes};
 pub use conflicts::{ConflictId, ConflictIdError, ConflictRecord, RecordedWrite, conflicts};

@@ -6,7 +6,7 @@ use tombolo_datatypes::ItemState;
 use tombolo_protocol::RefusalCode;
 use tombolo_replication::intake::DeliveredChange;
 use tombolo_replication::leader::{AppliedChange, ApplyError, JoinedChange};
-use tombolo_replication::{Change, ItemKey, SealedChange};
+use tombolo_replication::{Change, HashStep, ItemKey, SealedChange};
 use tombolo_storage::{Prefetched, StorageError};
 
 use super::prepared::free_elsewhere;
@@ -24,7 +24,7 @@ impl LeaderActor {
         prefetched: &Prefetched,
         ctx: &mut Context<Self>,
     ) -> Result<(), Box<RejectedChange>> {
-        for DeliveredChange { sender, sealed } in changes {
+        for DeliveredChange { sender, sealed, step } in changes {
             if !self.machine.accepts_from(sender) {
                 let detail = format!("{sender} is no longer a member");
                 return self.reject(
@@ -46,7 +46,7 @@ impl LeaderActor {
                 }
             };
             let staged = match applied {
-                Ok(applied) => self.stage_remote(&sealed, applied),
+                Ok(applied) => self.stage_remote(&sealed, step, applied),
                 Err(ApplyError::State(error)) => Err(error),
                 Err(error @ ApplyError::TooManyExceptions { dot, .. }) => {
                     let code = RefusalCode::TooManyExceptions;
@@ -101,6 +101,7 @@ impl LeaderActor {
     fn stage_remote(
         &mut self,
         sealed: &SealedChange,
+        step: HashStep,
         applied: AppliedChange,
     ) -> Result<(), StorageError> {
         let dot = sealed.change.dot;
@@ -116,7 +117,7 @@ impl LeaderActor {
         self.metrics.changes_remote.inc();
         self.count_conflicts(&applied.states)?;
         let is_visible = applied.quarantined.is_none() && applied.void.is_empty();
-        self.overlay.stage_applied(sealed, applied, self.machine.catalog())?;
+        self.overlay.stage_applied(sealed, Some(step), applied, self.machine.catalog())?;
         if is_visible {
             self.observe_applied(&sealed.change);
         }

@@ -7,7 +7,7 @@ use tombolo_datatypes::ItemState;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::AppliedChange;
 use tombolo_replication::tentative::CommitPoint;
-use tombolo_replication::{Body, Catalog, Change, ItemKey, SealedChange};
+use tombolo_replication::{Body, Catalog, Change, HashStep, ItemKey, SealedChange};
 
 use super::Overlay;
 use crate::StorageError;
@@ -24,15 +24,16 @@ impl Overlay {
     }
 
     /// Stages a change with the result of applying it: new item states, void writes or a quarantine reason.
-    /// `catalog` is the catalog after it.
+    /// `catalog` is the catalog after it. With the intake's `step`, the change is not hashed again.
     pub fn stage_applied(
         &mut self,
         sealed: &SealedChange,
+        step: Option<HashStep>,
         applied: AppliedChange,
         catalog: &Arc<Catalog>,
     ) -> Result<(), StorageError> {
         let states = applied.states.into_iter().map(|(item, state)| (item, Arc::new(state)));
-        self.stage_change(sealed, states)?;
+        self.stage_change(sealed, step, states)?;
         if applied.void.is_empty() {
             self.stage_record(sealed);
         }
@@ -49,7 +50,7 @@ impl Overlay {
         sealed: &SealedChange,
         states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
     ) -> Result<(), StorageError> {
-        self.stage_change(sealed, states)?;
+        self.stage_change(sealed, None, states)?;
         self.stage_record(sealed);
         Ok(())
     }
@@ -68,12 +69,13 @@ impl Overlay {
     fn stage_change(
         &mut self,
         sealed: &SealedChange,
+        step: Option<HashStep>,
         states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
     ) -> Result<(), StorageError> {
         self.stage_dropped_name(&sealed.change)?;
         let replica = sealed.change.dot.replica;
         self.frame.add(replica, self.position.streams.get(&replica), &sealed.bytes)?;
-        self.position.streams.advance(replica, &sealed.bytes);
+        self.position.streams.advance_with(replica, &sealed.bytes, step);
         let floor: &mut HybridTimestamp = &mut self.position.stamp_floor;
         *floor = sealed.change.stamp.time().max(*floor);
         self.active_journaled_bytes += sealed.bytes.len();

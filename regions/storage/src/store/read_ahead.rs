@@ -4,7 +4,7 @@ use std::sync::mpsc::sync_channel;
 use std::thread;
 
 use arc_swap::ArcSwap;
-use tombolo_protocol::{JournalFrame, JournalRecord, decode_change};
+use tombolo_protocol::{ChangeDecoder, JournalFrame, JournalRecord};
 use tombolo_replication::SealedChange;
 
 use crate::journal::{JournalPosition, JournalReader, ReadError, StoredFrame};
@@ -37,13 +37,14 @@ fn read_window(
 ) -> Result<Option<ReadAheadWindow>, StorageError> {
     let mut frames = Vec::new();
     let mut changes = Vec::new();
+    let mut decoder = ChangeDecoder::default();
     let mut window_bytes = 0;
     while window_bytes < WINDOW_BYTES
         && let Some(frame) = journal.next().transpose()?
     {
         for record in JournalFrame::decode(&frame.payload).map_err(malformed)?.records() {
             if let JournalRecord::Change(bytes) = record.map_err(malformed)? {
-                let change = decode_change(bytes).map_err(malformed)?;
+                let change = decoder.decode(bytes).map_err(malformed)?;
                 changes.push(SealedChange { change, bytes: bytes.into() });
             }
         }

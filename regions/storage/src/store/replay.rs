@@ -181,7 +181,7 @@ impl Replay {
         })?;
         if applied.is_new {
             self.overlay.replay_announcement(&sealed.change);
-            self.overlay.stage_applied(sealed, applied, self.applier.catalog())?;
+            self.overlay.stage_applied(sealed, None, applied, self.applier.catalog())?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use tombolo_causality::{Dot, RegionId, VersionVector};
 
 use super::DeliveredChange;
-use crate::{Body, Change, ItemDelta, SealedChange, StreamPosition};
+use crate::{Body, Change, HashStep, ItemDelta, SealedChange, StreamPosition};
 
 /// The memory of a decoded write to a leaf: its place in a tree, and the allocations of its path and its value.
 const LEAF_BYTES: usize = 192;
@@ -102,8 +102,9 @@ impl Stream {
         ready.reserve(count);
         for held in self.held.drain(..count) {
             bytes += held.bytes;
+            let step = HashStep { before: self.delivered.hash, after: held.position.hash };
             self.delivered = held.position;
-            ready.push(DeliveredChange { sender: held.sender, sealed: held.sealed });
+            ready.push(DeliveredChange { sender: held.sender, sealed: held.sealed, step });
         }
         self.deduct(bytes);
         self.delivered.seq

@@ -64,8 +64,11 @@ fn at(name: &str, seq: u64) -> StreamPosition {
 }
 
 fn delivered(sender: &str, changes: &[SealedChange]) -> Vec<DeliveredChange> {
-    let delivered =
-        |sealed: &SealedChange| DeliveredChange { sender: region(sender), sealed: sealed.clone() };
+    let delivered = |sealed: &SealedChange| {
+        let before = hash_before(sealed);
+        let step = HashStep { before, after: before.after(&sealed.bytes) };
+        DeliveredChange { sender: region(sender), sealed: sealed.clone(), step }
+    };
     changes.iter().map(delivered).collect()
 }
 

@@ -23,7 +23,6 @@ use crate::{Body, Change, ItemDelta, TableDefinition, conflicts};
 pub(super) const ITEM_BYTES: usize = 256;
 
 /// One entry of a command that has yet to get its dot.
-#[expect(clippy::large_enum_variant, reason = "nearly every entry is a write")]
 pub(super) enum PreparedEntry {
     /// A write, and the amount that it adds to a counter.
     Write(Prepared, i64),
