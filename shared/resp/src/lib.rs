@@ -12,7 +12,7 @@ mod request;
 
 pub use decode::ReplyDecodeError;
 pub use encoder::ReplyEncoder;
-pub use number::{format_double, format_with_digits, parse_double, parse_integer};
+pub use number::{format_double, format_integer, format_with_digits, parse_double, parse_integer};
 pub use reply::{Protocol, Reply};
 pub use request::{Parser, RespLimits, RespRequestError, encode_request};
 

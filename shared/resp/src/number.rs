@@ -1,6 +1,8 @@
 //! Numbers travel as text, and clients see their spelling. It is that of Redis 7.0: `01` is no integer, and 0.1
 //! is written as `0.10000000000000001`.
 
+use crate::Bytes;
+
 /// The length of the longest integer.
 const INTEGER_BYTES: usize = "-9223372036854775808".len();
 
@@ -12,11 +14,33 @@ const SHORT_WHOLE_NUMBERS: f64 = 1e15;
 
 /// Parses an integer in its only spelling: no plus sign, no leading zero, no space.
 pub fn parse_integer(text: &[u8]) -> Option<i64> {
-    let is_canonical = matches!(text, [b'0'] | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..]);
-    if !is_canonical || text.len() > INTEGER_BYTES {
-        return None;
+    match text {
+        [digit @ b'0'..=b'9'] => Some((digit - b'0').into()),
+        [b'1'..=b'9', ..] => parse_digits(text)?.try_into().ok(),
+        [b'-', b'1'..=b'9', ..] => 0_i64.checked_sub_unsigned(parse_digits(&text[1..])?),
+        _ => None,
     }
-    str::from_utf8(text).ok()?.parse().ok()
+}
+
+fn parse_digits(digits: &[u8]) -> Option<u64> {
+    digits.iter().try_fold(0_u64, |number, digit| {
+        number.checked_mul(10)?.checked_add(char::from(*digit).to_digit(10)?.into())
+    })
+}
+
+/// The inverse of [`parse_integer`].
+pub fn format_integer(number: i64) -> Bytes {
+    let mut text = [b'-'; INTEGER_BYTES];
+    let mut start = INTEGER_BYTES;
+    let mut rest = number.unsigned_abs();
+    loop {
+        start -= 1;
+        text[start] = b'0' + (rest % 10) as u8;
+        rest /= 10;
+        if rest == 0 {
+            return text[start - usize::from(number < 0)..].into();
+        }
+    }
 }
 
 /// Parses a decimal number or an infinity. It refuses NaN, and a number that overflows.
@@ -75,6 +99,18 @@ mod tests {
             "-inf",
         ] {
             assert_eq!(format_double(parse_double(text.as_bytes()).unwrap()), text);
+        }
+    }
+
+    #[test]
+    fn integers_reach_both_ends_of_their_range() {
+        for number in [i64::MIN, -10, -1, 0, 9, 10, i64::MAX] {
+            let text = format_integer(number);
+            assert_eq!(*text, *number.to_string().as_bytes());
+            assert_eq!(parse_integer(&text), Some(number));
+        }
+        for text in ["-9223372036854775809", "18446744073709551617"] {
+            assert_eq!(parse_integer(text.as_bytes()), None, "{text}");
         }
     }
 

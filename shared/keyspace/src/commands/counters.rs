@@ -1,7 +1,7 @@
 //! A counter is a string, or a field of a hash. Its increments add to those of other regions.
 
 use tombolo_datatypes::redis::{Kind, add_decimals};
-use tombolo_resp::{Bytes, Reply, parse_double, parse_integer};
+use tombolo_resp::{Bytes, Reply, format_integer, parse_double, parse_integer};
 
 use crate::Transaction;
 use crate::arguments::double;
@@ -45,7 +45,7 @@ pub(super) fn add(tx: &mut Transaction, key: &[u8], place: CounterPlace, amount:
         None => 0,
     };
     let sum = old.checked_add(amount).ok_or("ERR increment or decrement would overflow")?;
-    counter.increment(name, sum.to_string().as_bytes().into())?;
+    counter.increment(name, format_integer(sum))?;
     tx.notify(place.kind().into(), event, key)?;
     Ok(Reply::Integer(sum))
 }
