@@ -15,6 +15,15 @@ const FRAMED_BYTES: usize = 512 << 20;
 /// The memory of an argument beside its bytes.
 const ARGUMENT_BYTES: usize = 40;
 
+/// Most lines only hold a length, and end within this many bytes. A search for long lines takes longer to start.
+const SHORT_LINE_BYTES: usize = 8;
+
+/// A longer name is not kept for the next request.
+const KEPT_NAME_BYTES: usize = 16;
+
+/// The words for which a request has room from the start.
+const USUAL_WORDS: usize = 4;
+
 /// The limits of one request.
 #[derive(Clone, Copy, Debug)]
 pub struct RespLimits {
@@ -53,6 +62,8 @@ pub struct Parser {
     bytes: usize,
     /// The reason why the current request is being skipped.
     refusal: Option<RespRequestError>,
+    /// Consecutive requests with the same name share it.
+    last_name: Bytes,
 }
 
 impl Parser {
@@ -100,10 +111,10 @@ impl Parser {
                     return Ok(None);
                 }
                 if self.missing_arguments == 0 {
-                    let Self { arguments, refusal, .. } = core::mem::take(self);
-                    return match refusal {
+                    self.bytes = 0;
+                    return match self.refusal.take() {
                         Some(refusal) => Err(refusal),
-                        None => Ok(Some(arguments)),
+                        None => Ok(Some(core::mem::take(&mut self.arguments))),
                     };
                 }
             }
@@ -146,7 +157,15 @@ impl Parser {
         } else if let Some(argument) = input.split_off(..self.pending_bytes) {
             let argument =
                 argument.strip_suffix(LINE_BREAK).ok_or_else(|| framing("invalid bulk length"))?;
-            self.arguments.push(argument.into());
+            if self.arguments.is_empty() && argument.len() <= KEPT_NAME_BYTES {
+                if *self.last_name != *argument {
+                    self.last_name = argument.into();
+                }
+                self.arguments = Vec::with_capacity(USUAL_WORDS);
+                self.arguments.push(self.last_name.clone());
+            } else {
+                self.arguments.push(argument.into());
+            }
             self.bytes += ARGUMENT_BYTES + argument.len();
             self.pending_bytes = 0;
         }
@@ -183,7 +202,9 @@ fn argument_length(line: &[u8]) -> Result<usize, RespRequestError> {
 }
 
 fn take_line<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, RespRequestError> {
-    match memchr::memchr(b'\n', &input[..input.len().min(INLINE_BYTES_MAX)]) {
+    let start = input.first_chunk::<SHORT_LINE_BYTES>();
+    let end = start.and_then(|start| start.iter().position(|byte| *byte == b'\n'));
+    match end.or_else(|| memchr::memchr(b'\n', &input[..input.len().min(INLINE_BYTES_MAX)])) {
         Some(end) => {
             let line = &input[..end];
             *input = &input[end + 1..];
