@@ -12,8 +12,11 @@ use crate::commands::{SECTIONS, keys_and_ids};
 use crate::fault::{Outcome, wrong_arity};
 use crate::{Blocking, Transaction};
 
-/// The bytes of a name that fit into its packed form. No command has a longer name.
-const PACKED_NAME_BYTES: usize = size_of::<u128>();
+/// The buckets of the table of names. Few hold more than one command.
+const NAME_BUCKETS: usize = 512;
+
+/// The bytes of a name that choose its bucket.
+const HASHED_NAME_BYTES: usize = 16;
 
 type Handler = fn(&mut Transaction, &Request) -> Outcome;
 /// Reads from a request what it waits for.
@@ -112,17 +115,15 @@ pub struct Command {
 impl Command {
     /// Finds a command by its name in any case.
     pub fn find(name: &[u8]) -> Option<&'static Self> {
-        static SORTED: LazyLock<Vec<(u128, &Command)>> = LazyLock::new(|| {
-            let mut all: Vec<_> =
-                Command::all().map(|command| (packed(command.name.as_bytes()), command)).collect();
-            all.sort_unstable_by_key(|(packed_name, _)| *packed_name);
-            all
+        static BUCKETS: LazyLock<Vec<Vec<&Command>>> = LazyLock::new(|| {
+            let mut buckets = vec![Vec::new(); NAME_BUCKETS];
+            for command in Command::all() {
+                buckets[bucket_of(command.name.as_bytes())].push(command);
+            }
+            buckets
         });
-        let at =
-            SORTED.binary_search_by_key(&packed(name), |(packed_name, _)| *packed_name).ok()?;
-        let (_, command) = SORTED[at];
-        // Packing ignores leading zero bytes, and the end of a long name.
-        (command.name.len() == name.len()).then_some(command)
+        let mut candidates = BUCKETS[bucket_of(name)].iter().copied();
+        candidates.find(|command| name.eq_ignore_ascii_case(command.name.as_bytes()))
     }
 
     /// Returns all commands, section by section.
@@ -216,9 +217,8 @@ pub fn check_arity(name: &str, arity: i8, request: &[Bytes]) -> Result<(), Reply
     Err(Reply::error(wrong_arity(name.as_bytes())))
 }
 
-/// Packs a name in lower case into one number, which is faster to compare than text.
-fn packed(name: &[u8]) -> u128 {
-    name.iter()
-        .take(PACKED_NAME_BYTES)
-        .fold(0, |bits, byte| bits << 8 | u128::from(byte.to_ascii_lowercase()))
+/// Hashes the low five bits of each letter, which are the same in both cases.
+fn bucket_of(name: &[u8]) -> usize {
+    let letters = name.iter().take(HASHED_NAME_BYTES);
+    letters.fold(0, |hash, letter| (hash * 31 + usize::from(letter % 32)) % NAME_BUCKETS)
 }
