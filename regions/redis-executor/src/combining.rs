@@ -157,7 +157,7 @@ impl Combiner {
 /// Scripts, versions, messages and named authors also need an attempt of their own.
 fn prefetch_if_combinable(job: &PipelineJob, context: &ClientContext) -> Option<Prefetched> {
     let is_plain = |unit: &Unit| !unit.has_script() && !unit.names_versions() && !unit.publishes();
-    if !job.pipeline.units().iter().all(is_plain) || !job.pipeline.is_small() {
+    if !job.pipeline.is_small() || !job.pipeline.units().iter().all(is_plain) {
         return None;
     }
     if job.pipeline.author != PipelineAuthor::Anyone {

@@ -28,6 +28,8 @@ pub struct Pipeline {
     pub(crate) author: PipelineAuthor,
     units: Arc<Vec<Unit>>,
     unanswered: Range<usize>,
+    /// The work of the unanswered units.
+    work: Work,
 }
 
 /// Returns the name of a database's table.
@@ -49,6 +51,7 @@ impl Pipeline {
             needs_home: false,
             is_forwarded: false,
             author: PipelineAuthor::Anyone,
+            work: units.iter().map(Unit::work).sum(),
             units: Arc::new(units),
             unanswered,
         }
@@ -77,13 +80,23 @@ impl Pipeline {
     }
 
     pub(crate) fn advance(&mut self, answered: usize) {
-        self.unanswered.start += answered;
+        let Range { start, end } = self.unanswered;
+        self.narrow(end.min(start + answered)..end);
     }
 
     /// Returns a pipeline of the first `count` units.
     pub(crate) fn first(&self, count: usize) -> Self {
         let start = self.unanswered.start;
-        Self { unanswered: start..start + count, ..self.clone() }
+        let mut first = self.clone();
+        first.narrow(start..start + count);
+        first
+    }
+
+    fn narrow(&mut self, unanswered: Range<usize>) {
+        if unanswered != self.unanswered {
+            self.unanswered = unanswered;
+            self.work = self.units().iter().map(Unit::work).sum();
+        }
     }
 
     /// True if it takes or returns a cursor, which only the region that made it knows.
@@ -92,7 +105,7 @@ impl Pipeline {
     }
 
     pub(crate) fn work(&self) -> Work {
-        self.units().iter().map(Unit::work).sum()
+        self.work
     }
 
     /// True if its arguments need no turn of the leader. Its stored keys or its scripts still may.

@@ -118,13 +118,16 @@ impl Procedure for RedisProcedure {
 
     fn run(self, table: &mut LeaderTable<'_>) -> Attempt {
         match self.work {
-            LeaderWork::Execute { job, allowance } => {
-                job.pipeline.with_units(|units| execute(table, &self.keys, &job, units, allowance))
-            }
+            LeaderWork::Execute { job, allowance } => job.pipeline.with_units(|units| {
+                let units = fitting(units, job.pipeline.work(), allowance);
+                execute(table, &self.keys, &job, units, allowance)
+            }),
             LeaderWork::Combine { job, joined, .. } => {
                 let joined_units = joined.iter().flat_map(Pipeline::units);
                 let units: Vec<_> = job.pipeline.units().iter().chain(joined_units).collect();
-                execute(table, &self.keys, &job, &units, Allowance::COMBINED)
+                let work = job.pipeline.work() + joined.iter().map(Pipeline::work).sum::<Work>();
+                let units = fitting(&units, work, Allowance::COMBINED);
+                execute(table, &self.keys, &job, units, Allowance::COMBINED)
             }
             LeaderWork::Commit { job, drafted } => match drafted.reads.is_outdated(table) {
                 Ok(true) => Attempt::Overtaken,
@@ -137,6 +140,19 @@ impl Procedure for RedisProcedure {
     }
 }
 
+/// Returns the first units that fit the allowance. The client sends the others again, so they wait for another turn.
+fn fitting<'a>(units: &'a [&'a Unit], work_of_all: Work, allowance: Allowance) -> &'a [&'a Unit] {
+    let Some(work_max) = allowance.leader_work.filter(|max| work_of_all > *max) else {
+        return units;
+    };
+    let mut work = Work::NONE;
+    let fitting = units.iter().take_while(|unit| {
+        work += unit.work();
+        work <= work_max
+    });
+    &units[..fitting.count()]
+}
+
 fn execute(
     table: &mut LeaderTable<'_>,
     declared: &[Key],
@@ -144,13 +160,6 @@ fn execute(
     units: &[&Unit],
     allowance: Allowance,
 ) -> Attempt {
-    // The client sends the other units again, so they wait for another turn.
-    let mut work = Work::NONE;
-    let fitting = units.iter().take_while(|unit| {
-        work += unit.work();
-        allowance.leader_work.is_none_or(|work_max| work <= work_max)
-    });
-    let units = &units[..fitting.count()];
     if units.is_empty() {
         return Attempt::TooLong;
     }
