@@ -127,17 +127,21 @@ impl Pipeline {
         self.units().iter().flat_map(Unit::invocations).flat_map(Invocation::keys)
     }
 
-    /// Returns the first keys that the commands name. A script may use others.
+    /// Returns the first keys that the commands name, without consecutive repeats. A script may use others.
     pub(crate) fn keys(&self) -> Vec<Key> {
-        let mut keys = Vec::new();
+        let mut keys = Vec::with_capacity(self.units().len());
         for unit in self.units() {
             match unit {
                 Unit::One(_) => {}
                 Unit::Watch(watched) => keys.extend(watched),
                 Unit::Multi { watched, .. } => keys.extend(watched.iter().step_by(2)),
             }
-            keys.extend(unit.invocations().iter().flat_map(Invocation::keys));
+            for invocation in unit.invocations() {
+                keys.extend(invocation.keys());
+            }
         }
-        keys.into_iter().take(Change::ITEMS_MAX).filter_map(|key| item_key(key)).collect()
+        keys.truncate(Change::ITEMS_MAX);
+        keys.dedup();
+        keys.into_iter().filter_map(|key| item_key(key)).collect()
     }
 }

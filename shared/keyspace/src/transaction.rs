@@ -48,6 +48,8 @@ pub struct Transaction<'a> {
     pub(crate) random: Random,
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
     pub(crate) log: EventLog,
+    /// The expected keys, from the one that was used last.
+    expected: &'a [Key],
     /// The keys that were closed. One that is opened again stays open.
     closed: BTreeSet<Key>,
     /// The memory of the states that were first opened since the last closing.
@@ -88,6 +90,7 @@ impl<'a> Transaction<'a> {
             element_cursors: None,
             lookups: LookupCounter::default(),
             budget: TransactionBudget::new(limits),
+            expected: &[],
             closed: BTreeSet::new(),
             closable_bytes: 0,
             closable_counted_bytes: 0,
@@ -106,6 +109,11 @@ impl<'a> Transaction<'a> {
     #[must_use]
     pub fn with_element_cursors(self, cursors: &'a dyn ElementCursors) -> Self {
         Self { element_cursors: Some(cursors), ..self }
+    }
+
+    /// Lends the keys that the commands are likely to use, in that order. Those need not be built again.
+    pub fn expect_keys(&mut self, keys: &'a [Key]) {
+        self.expected = keys;
     }
 
     /// Lets `meter` reserve the memory of the following commands.
@@ -268,6 +276,17 @@ impl<'a> Transaction<'a> {
         self.unstorable.is_some() && item_key(key).is_none()
     }
 
+    /// Returns the key of the item that holds `key`.
+    fn item(&mut self, key: &[u8]) -> Outcome<Key> {
+        match self.expected.iter().take(2).position(|item| is_item_of(item, key)) {
+            Some(place) => {
+                self.expected = &self.expected[place..];
+                Ok(self.expected[0].clone())
+            }
+            None => checked_key(key),
+        }
+    }
+
     /// Looks at a key without opening it.
     pub(crate) fn existing(&mut self, key: &[u8]) -> Outcome<Option<ExistingKey>> {
         let existing = self.look_at(key)?;
@@ -279,7 +298,7 @@ impl<'a> Transaction<'a> {
         if self.is_unstorable(key) {
             return Ok(None);
         }
-        let item = checked_key(key)?;
+        let item = self.item(key)?;
         if let Some(draft) = self.drafts.get(&item) {
             return Ok(ExistingKey::of_draft(draft));
         }
@@ -302,7 +321,7 @@ impl<'a> Transaction<'a> {
             let draft = unstorable.get_or_insert_default();
             return Ok(OpenKey { draft, kind: Kind::String, budget, random, now_ms: *now_ms });
         }
-        let item = checked_key(key)?;
+        let item = self.item(key)?;
         if self.closable_bytes > OPEN_STATES_BYTES && !self.drafts.contains_key(&item) {
             self.close_unchanged_keys();
         }
@@ -357,6 +376,11 @@ impl<'a> Transaction<'a> {
         }
         Ok(Reply::count(key.len()))
     }
+}
+
+/// True if `item` surely holds `key`. Beyond ASCII, the same bytes may be the escaped form of another key.
+fn is_item_of(item: &Key, key: &[u8]) -> bool {
+    item.as_str().as_bytes() == key && key.is_ascii()
 }
 
 fn checked_key(key: &[u8]) -> Outcome<Key> {
