@@ -100,11 +100,15 @@ impl PipelineJob {
         let value_bytes_max = self.executor.region.settings().http.value_bytes_max;
         let limits = BudgetLimits { value_bytes_max, steps, bytes };
         let declared = if let RowSource::Leader { declared, .. } = source { declared } else { &[] };
+        let reads_locally = matches!(source, RowSource::Worker(view) if !view.is_remote());
         let mut store = AttemptStore::new(self, source, store_work);
         let mut transaction =
             Transaction::new(&mut store, &eval, limits, now_ms, host::fast_random())
                 .with_element_cursors(&*self.executor);
         transaction.expect_keys(declared);
+        if reads_locally {
+            transaction.promise_no_writes();
+        }
         if is_metered {
             transaction.set_meter(self.memory.clone());
         }

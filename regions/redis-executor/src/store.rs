@@ -11,8 +11,8 @@ use tombolo_causality::{RegionId, VersionVector};
 use tombolo_datatypes::redis::stream::StreamId;
 use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_keyspace::{Abort, KeyStore, Rivals};
-use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
+use tombolo_replication::{Key, TableDefinition};
 use tombolo_resp::{Bytes, Reply};
 
 use crate::background::SLOW_LOADS;
@@ -59,6 +59,8 @@ pub(crate) enum RowSource<'a, 'leader> {
 pub(crate) struct AttemptStore<'a, 'leader> {
     job: &'a PipelineJob,
     source: RowSource<'a, 'leader>,
+    /// The database's table, if the source is a view that has it.
+    viewed_table: Option<&'a Arc<TableDefinition>>,
     /// It is `None` once it is overdrawn. Only the next call fails, so one key of any size always fits.
     work_left: Option<usize>,
     loaded_bytes: usize,
@@ -69,9 +71,16 @@ pub(crate) struct AttemptStore<'a, 'leader> {
 
 impl<'a, 'leader> AttemptStore<'a, 'leader> {
     pub(crate) fn new(job: &'a PipelineJob, source: RowSource<'a, 'leader>, work: usize) -> Self {
+        let viewed_table = match source {
+            RowSource::Leader { .. } => None,
+            RowSource::Worker(view) | RowSource::Background { view, .. } => {
+                view.catalog().by_name(job.pipeline.table)
+            }
+        };
         Self {
             job,
             source,
+            viewed_table,
             work_left: Some(work),
             loaded_bytes: 0,
             open_keys: OpenKeys::default(),
@@ -86,7 +95,14 @@ impl<'a, 'leader> AttemptStore<'a, 'leader> {
         let found = match &mut self.source {
             RowSource::Leader { table, .. } => table.find(key),
             RowSource::Worker(view) | RowSource::Background { view, .. } => {
-                find(view, self.job.pipeline.table, key)
+                match self.viewed_table {
+                    Some(table) => view.find(table, key),
+                    // A database without a table is empty, but still refuses keys outside the grant.
+                    None => view
+                        .check(self.job.pipeline.table, key.as_str())
+                        .map(|()| None)
+                        .map_err(RequestError::from),
+                }
             }
         };
         let found = found.map_err(abort)?;
@@ -207,7 +223,7 @@ impl KeyStore for AttemptStore<'_, '_> {
         let name = self.job.pipeline.table;
         let granted = view.granted_prefixes(name).map_err(abort)?.within(prefix);
         let Some(prefix) = granted.common_start() else { return Ok(()) };
-        let Some(table) = view.catalog().by_name(name) else { return Ok(()) };
+        let Some(table) = self.viewed_table else { return Ok(()) };
         let mut range = KeyRange::all().with_prefix(prefix);
         if let Some(after) = after {
             range = range.after(after.clone());
@@ -284,13 +300,4 @@ impl KeyStore for AttemptStore<'_, '_> {
         let tag = StreamId::tag(region.name(), members.listed().iter().map(|member| member.region));
         Some(Rivals { table, region: region.name(), tag })
     }
-}
-
-/// Finds a key. A database without a table is empty, but still refuses keys outside the grant.
-fn find(view: &CheckedView, name: &str, key: &Key) -> Result<Option<Found>, RequestError> {
-    if let Some(table) = view.catalog().by_name(name) {
-        return view.find(table, key);
-    }
-    view.check(name, key.as_str())?;
-    Ok(None)
 }

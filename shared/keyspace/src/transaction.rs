@@ -1,7 +1,8 @@
 //! In `SET a 1` and `INCR a`, the second command must see the first, though nothing is stored before both have run.
 //!
 //! So a transaction runs commands at one instant, on drafts of their keys. It reads each key once, or twice if it
-//! had to close the key: `STRLEN` of a thousand long values must not hold them all.
+//! had to close the key: `STRLEN` of a thousand long values must not hold them all. A transaction that only reads
+//! keeps just the last short string open.
 
 use core::fmt;
 use std::collections::btree_map::Entry;
@@ -37,6 +38,9 @@ const OPEN_STATES_BYTES: usize = 8 << 20;
 /// A state counts for at most this size. The store accounts for larger ones.
 const STATE_BYTES: usize = 2 << 20;
 
+/// The state of a short string has at most this size.
+const SHORT_STRING_BYTES: usize = 2 << 10;
+
 /// A pipeline, a `MULTI` or a script on one database.
 pub struct Transaction<'a> {
     pub(crate) store: &'a mut dyn KeyStore,
@@ -48,6 +52,9 @@ pub struct Transaction<'a> {
     pub(crate) random: Random,
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
     pub(crate) log: EventLog,
+    only_reads: bool,
+    /// If it only reads: the last short string or missing key that it has opened. `drafts` holds none of those.
+    last_read: Option<(Key, Draft)>,
     /// The expected keys, from the one that was used last.
     expected: &'a [Key],
     /// The keys that were closed. One that is opened again stays open.
@@ -90,6 +97,8 @@ impl<'a> Transaction<'a> {
             element_cursors: None,
             lookups: LookupCounter::default(),
             budget: TransactionBudget::new(limits),
+            only_reads: false,
+            last_read: None,
             expected: &[],
             closed: BTreeSet::new(),
             closable_bytes: 0,
@@ -114,6 +123,11 @@ impl<'a> Transaction<'a> {
     /// Lends the keys that the commands are likely to use, in that order. Those need not be built again.
     pub fn expect_keys(&mut self, keys: &'a [Key]) {
         self.expected = keys;
+    }
+
+    /// Promises that no command writes, and that the store can repeat a read.
+    pub fn promise_no_writes(&mut self) {
+        self.only_reads = true;
     }
 
     /// Lets `meter` reserve the memory of the following commands.
@@ -174,10 +188,16 @@ impl<'a> Transaction<'a> {
 
     /// Returns the operation for each written key, in key order.
     pub fn finish(self) -> Vec<(Key, Operation)> {
-        self.drafts
-            .into_iter()
-            .filter_map(|(key, draft)| Some((key, draft.into_operation()?)))
-            .collect()
+        if self.only_reads {
+            return Vec::new();
+        }
+        let mut writes = Vec::with_capacity(self.drafts.len());
+        for (key, draft) in self.drafts {
+            if let Some(operation) = draft.into_operation() {
+                writes.push((key, operation));
+            }
+        }
+        writes
     }
 
     /// Runs a request of the right arity. The caller pays for the reply.
@@ -326,8 +346,13 @@ impl<'a> Transaction<'a> {
             self.close_unchanged_keys();
         }
         self.save(&item);
-        let draft = match self.drafts.entry(item) {
+        let draft: &mut Draft = match self.drafts.entry(item) {
             Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry)
+                if let Some(last) = self.last_read.take_if(|(last, _)| last == entry.key()) =>
+            {
+                &mut self.last_read.insert(last).1
+            }
             Entry::Vacant(entry) => {
                 self.budget.spend_bytes(key.len())?;
                 let state = self.store.get(entry.key())?;
@@ -338,11 +363,16 @@ impl<'a> Transaction<'a> {
                     self.closable_bytes += bytes;
                     self.closable_counted_bytes += counted_bytes;
                 }
-                let draft = Box::new(Draft::new(state, self.now_ms));
+                let draft = Draft::new(state, self.now_ms);
                 if self.lookups.touches && draft.kind().is_some() {
                     self.store.touch(entry.key(), self.now_ms);
                 }
-                entry.insert(draft)
+                let is_string = draft.kind().is_none_or(|kind| kind == Kind::String);
+                if self.only_reads && is_string && bytes <= SHORT_STRING_BYTES {
+                    &mut self.last_read.insert((entry.into_key(), draft)).1
+                } else {
+                    entry.insert(Box::new(draft))
+                }
             }
         };
         self.log.open(key, draft.kind().is_some());
