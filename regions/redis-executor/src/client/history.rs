@@ -4,8 +4,6 @@
 //! Each database has its own session, so a home that lags or is lost delays no other database. The last write to a
 //! database follows the earlier ones, so it stands for all of them.
 
-use std::collections::BTreeMap;
-
 use tombolo_actors::{CheckedView, RestrictedRegion};
 use tombolo_causality::{Dot, Session, VersionVector};
 use tombolo_replication::request::RequestOutcome;
@@ -14,7 +12,8 @@ use tombolo_replication::{Reign, TableDefinition, TableId};
 /// The reads and writes of one connection.
 #[derive(Clone, Debug, Default)]
 pub struct ConnectionHistory {
-    databases: BTreeMap<TableId, DatabaseHistory>,
+    /// Most connections use one database.
+    databases: Vec<(TableId, DatabaseHistory)>,
     /// True if a write is void, stranded or unanswered, and the connection has made none since.
     has_lost_write: bool,
 }
@@ -62,7 +61,7 @@ impl ConnectionHistory {
         table: &TableDefinition,
         region: &RestrictedRegion,
     ) -> Session {
-        if let Some(database) = self.databases.get_mut(&table.id) {
+        if let Some((_, database)) = self.databases.iter_mut().find(|(id, _)| *id == table.id) {
             return core::mem::take(&mut database.session);
         }
         // The table may replace one that was dropped.
@@ -82,7 +81,7 @@ impl ConnectionHistory {
         if let Some((replica, seq)) = written {
             self.drop_lost(&region.view());
             self.has_lost_write = false;
-            self.databases.entry(table.id).or_default().last_write = Some(LastWrite {
+            self.database(table.id).last_write = Some(LastWrite {
                 dot: Dot::new(replica, seq),
                 epoch: table.reign.holder.map_or(0, |holder| holder.epoch),
                 is_confirmed: failure.is_none(),
@@ -91,19 +90,28 @@ impl ConnectionHistory {
         } else if failure == Some(RequestOutcome::Unknown) {
             self.has_lost_write = true;
         }
-        self.databases.entry(table.id).or_default().session = session;
+        self.database(table.id).session = session;
+    }
+
+    fn database(&mut self, table: TableId) -> &mut DatabaseHistory {
+        let place = self.databases.iter().position(|(id, _)| *id == table).unwrap_or_else(|| {
+            self.databases.push((table, DatabaseHistory::default()));
+            self.databases.len() - 1
+        });
+        &mut self.databases[place].1
     }
 
     /// Returns the writes that a message must follow.
     pub(super) fn writes(&mut self, view: &CheckedView) -> VersionVector {
         self.drop_lost(view);
-        let writes = self.databases.values().filter_map(|database| database.last_write);
+        let writes = self.databases.iter().filter_map(|(_, database)| database.last_write);
         writes.map(|write| (write.dot.replica, write.dot.seq)).collect()
     }
 
     /// True if no wait can change the result of [`Self::replicas`].
     pub fn is_final(&self) -> bool {
-        self.has_lost_write || self.databases.values().all(|database| database.last_write.is_none())
+        self.has_lost_write
+            || self.databases.iter().all(|(_, database)| database.last_write.is_none())
     }
 
     /// Counts the regions that hold all writes, beside the one that made them.
@@ -124,7 +132,7 @@ impl ConnectionHistory {
 
     /// Forgets dropped tables, and the writes that a failover has lost.
     fn drop_lost(&mut self, view: &CheckedView) {
-        self.databases.retain(|id, database| {
+        self.databases.retain_mut(|(id, database)| {
             let Some(table) = view.catalog().by_id(id) else { return false };
             if let Some(write) = &mut database.last_write
                 && let Some(kept) = write.lost_after(&table.reign, view.vector())
