@@ -149,7 +149,7 @@ impl ClientRegistry {
     pub(crate) fn kill(&self, client: &ClientEntry) {
         lock(&self.entries).remove(&client.id);
         client.is_killed.store(true, Ordering::Release);
-        client.outbox.changed.notify_one();
+        client.outbox.wake();
     }
 }
 

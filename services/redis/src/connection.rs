@@ -30,8 +30,9 @@ use core::time::Duration;
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::time::{Instant, sleep_until, timeout};
-use tombolo_api::mount::{Admission, Refusal, Socket};
+use tombolo_api::mount::{Admission, Socket};
 use tombolo_redis_executor::RedisClient;
 use tombolo_resp::{Reply, RespLimits, RespRequestError};
 
@@ -61,7 +62,7 @@ struct RedisConnection<'a> {
     server: Arc<ServerState>,
     admission: &'a Admission,
     /// It is ready once the token has ended or the server stops.
-    ended: Pin<&'a mut dyn Future<Output = Refusal>>,
+    ended: Pin<&'a mut dyn Future<Output = ()>>,
     stream: BufferedSocket,
     memory: ConnectionMemory,
     entry: Arc<ClientEntry>,
@@ -101,7 +102,10 @@ pub(crate) async fn serve(server: Arc<ServerState>, socket: Socket, admission: A
         Err(error) => return tracing::debug!(%error, "a Redis connection broke"),
     };
     let _open = GaugeShare::new(&server.metrics.connections);
-    let ended = pin!(admission.ended());
+    let ended = pin!(async {
+        // The set polls its future only when that was woken, so requests do not pay for its timer.
+        FuturesUnordered::from_iter([admission.ended()]).next().await;
+    });
     let id = registration.entry.id;
     let combiner = server.combiner_of_this_worker();
     let frontend = ConnectionFrontend { server: Arc::clone(&server), admission: &admission, id };
@@ -259,38 +263,35 @@ impl RedisConnection<'_> {
             has_deadline.then(|| Box::pin(self.memory.watch(input, stalled_since, budget)));
         let mut timeout = None;
 
-        let wakeup = {
-            let mut message = pin!(self.subscriptions.outbox.changed.notified());
-            poll_fn(|cx| {
-                let is_late =
-                    login_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready());
-                if is_late || self.entry.is_killed() || self.ended.as_mut().poll(cx).is_ready() {
-                    return Poll::Ready(Err(Closed));
-                }
-                let mut traffic = self.stream.poll_relief(cx);
-                // The deadline comes before requests and messages, or a steady flow of them would hide it.
-                if traffic.is_pending()
-                    && let Some(watch) = &mut memory
-                    && let Poll::Ready(watched) = watch.as_mut().poll(cx)
-                {
-                    timeout = watched.err();
-                    return Poll::Ready(Ok(Wakeup::Traffic));
-                }
-                if traffic.is_pending() && input == InputState::Open {
-                    traffic = self.stream.poll_receive(cx);
-                }
-                match traffic {
-                    Poll::Ready(Ok(())) => return Poll::Ready(Ok(Wakeup::Traffic)),
-                    Poll::Ready(Err(_broken)) => return Poll::Ready(Err(Closed)),
-                    Poll::Pending => {}
-                }
-                if message.as_mut().poll(cx).is_ready() {
-                    return Poll::Ready(Ok(Wakeup::Traffic));
-                }
-                event.as_mut().poll(cx).map(|()| Ok(Wakeup::Event))
-            })
-            .await
-        };
+        let wakeup = poll_fn(|cx| {
+            let is_late =
+                login_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready());
+            if is_late || self.entry.is_killed() || self.ended.as_mut().poll(cx).is_ready() {
+                return Poll::Ready(Err(Closed));
+            }
+            let mut traffic = self.stream.poll_relief(cx);
+            // The deadline comes before requests and messages, or a steady flow of them would hide it.
+            if traffic.is_pending()
+                && let Some(watch) = &mut memory
+                && let Poll::Ready(watched) = watch.as_mut().poll(cx)
+            {
+                timeout = watched.err();
+                return Poll::Ready(Ok(Wakeup::Traffic));
+            }
+            if traffic.is_pending() && input == InputState::Open {
+                traffic = self.stream.poll_receive(cx);
+            }
+            match traffic {
+                Poll::Ready(Ok(())) => return Poll::Ready(Ok(Wakeup::Traffic)),
+                Poll::Ready(Err(_broken)) => return Poll::Ready(Err(Closed)),
+                Poll::Pending => {}
+            }
+            if self.subscriptions.outbox.poll_woken(cx).is_ready() {
+                return Poll::Ready(Ok(Wakeup::Traffic));
+            }
+            event.as_mut().poll(cx).map(|()| Ok(Wakeup::Event))
+        })
+        .await;
         drop(memory);
         if let Some(timeout) = timeout {
             self.give_up_memory(timeout)?;

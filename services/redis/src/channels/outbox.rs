@@ -1,10 +1,11 @@
 //! An outbox holds the messages that a subscriber has yet to read. If it overflows, the connection closes.
 
-use core::sync::atomic::{AtomicUsize, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use core::task::{Context, Poll};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
-use tokio::sync::Notify;
+use futures_util::task::AtomicWaker;
 use tombolo_actors::memory::{MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_replication::access::Principal;
 use tombolo_resp::Reply;
@@ -38,7 +39,8 @@ pub(crate) struct OutboxMessage {
 #[derive(Debug, Default)]
 pub(crate) struct SubscriberOutbox {
     queue: Mutex<UnreadMessages>,
-    pub(crate) changed: Notify,
+    connection: AtomicWaker,
+    is_woken: AtomicBool,
     /// The last principal of its connection, unless tokens are off.
     pub(crate) principal: Mutex<Option<Arc<Principal>>>,
 }
@@ -104,7 +106,18 @@ impl SubscriberOutbox {
             queue.bytes += message.bytes;
             queue.messages.push_back(Arc::clone(message));
         }
-        self.changed.notify_one();
+        self.wake();
+    }
+
+    /// Ends the connection's wait, or else its next one.
+    pub(crate) fn wake(&self) {
+        self.is_woken.store(true, Ordering::Release);
+        self.connection.wake();
+    }
+
+    pub(crate) fn poll_woken(&self, cx: &Context<'_>) -> Poll<()> {
+        self.connection.register(cx.waker());
+        if self.is_woken.swap(false, Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }
     }
 
     pub(crate) fn pop(&self) -> Option<Arc<OutboxMessage>> {

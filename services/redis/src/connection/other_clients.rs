@@ -162,7 +162,7 @@ impl RedisConnection<'_> {
             && let Some(client) = self.visible_client(id)
             && client.change_blockage(Blockage::Blocked, outcome)
         {
-            client.outbox.changed.notify_one();
+            client.outbox.wake();
             return Ok(Reply::Integer(1));
         }
         Ok(Reply::Integer(0))
