@@ -97,6 +97,32 @@ fn a_small_request_for_much_work_exhausts_the_transaction() {
 }
 
 #[test]
+fn a_transaction_without_writes_keeps_collections_open_but_no_short_strings() {
+    let store = &mut Memory::default();
+    commit(store, "MSET a 1 b 2");
+    commit(store, "SADD set x");
+    let mut tx = begin(store, 0);
+    tx.promise_no_writes();
+    assert_eq!(texts(&run(&mut tx, "MGET a a b a").unwrap()), ["1", "1", "2", "1"]);
+    assert_eq!(run(&mut tx, "GET missing").unwrap(), Reply::Null);
+    assert_eq!(run(&mut tx, "SCARD set").unwrap(), Reply::Integer(1));
+    assert_eq!(tx.drafts.len(), 1);
+}
+
+#[test]
+fn expected_keys_do_not_change_which_items_are_written() {
+    let item = |key: &str| crate::item_key(key.as_bytes()).unwrap();
+    let expected = ["a", "", "unused"].map(item);
+    let escaped = expected[1].as_str();
+    let store = &mut Memory::default();
+    let mut tx = begin(store, 0);
+    tx.expect_keys(&expected);
+    run(&mut tx, &format!("MSET a 1 a 2 {escaped} 3 b 4")).unwrap();
+    let written: Vec<_> = tx.finish().into_iter().map(|(key, _)| key).collect();
+    assert_eq!(written, ["a", "b", escaped].map(item));
+}
+
+#[test]
 fn a_command_with_a_long_key_or_string_writes_nothing() {
     let store = &mut Memory::default();
     assert_eq!(commit(store, "SETRANGE long 9999 a"), Reply::Integer(10_000));
