@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::redis::{
     Action, Amount, Block, BlockId, Clearing, ElementWrite, Increments, KeyWrite, Kind, LeafRole,
@@ -12,7 +13,7 @@ use tombolo_datatypes::redis::{
 use tombolo_datatypes::{CellDelta, CellMap, Crdt, Live, Path, RedisDelta, RedisState};
 
 use super::{Format, RowOrigin};
-use crate::envelope::{append, take};
+use crate::envelope::{INITIAL_CAPACITY, append, take};
 use crate::live::{decode_live, encode_live};
 use crate::page::{DecodedLeaf, LeafFormat};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -74,21 +75,13 @@ impl Format for RedisState {
         replicas: &mut ReplicaTable,
     ) -> Result<Vec<u8>, EncodeError> {
         let key = delta.key.as_deref().map(encode_key).transpose()?;
-        let mut out = Vec::with_capacity(128);
+        let mut out = Vec::with_capacity(INITIAL_CAPACITY);
         if let Some(Clearing { seen, spared }) = delta.clears.as_deref() {
             out = append(WHAT, out, &(CLEARING, replicas.vector(seen)?, encode_spared(spared)?))?;
         }
         out = append(WHAT, out, &key)?;
         for (path, touch) in &delta.touched {
-            let (kind, name, role) = path.redis_parts();
-            let replaced: Vec<_> =
-                touch.replaced.iter().map(|dot| replicas.dot(*dot)).collect::<Result<_, _>>()?;
-            let write = touch
-                .content
-                .as_ref()
-                .map(|write| encode_element((kind, role, path.block()), write, replicas));
-            out =
-                append(WHAT, out, &(encode_path(kind, &name, role), replaced, write.transpose()?))?;
+            out = encode_touch(out, path, touch, replicas)?;
         }
         Ok(out)
     }
@@ -119,7 +112,7 @@ impl Format for RedisState {
     fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
         let (root, leaves) = self.cells();
         let root = encode_live(root, replicas, |write, _| encode_key(write))?;
-        let mut out = append(WHAT, Vec::with_capacity(128), &root)?;
+        let mut out = append(WHAT, Vec::with_capacity(INITIAL_CAPACITY), &root)?;
         for (path, cell) in leaves.into_iter().flat_map(CellMap::iter) {
             out = encode_leaf(out, path, cell, replicas)?;
         }
@@ -301,6 +294,23 @@ fn decode_element(
     };
     check_element(leaf, &write)?;
     Ok(write)
+}
+
+fn encode_touch(
+    out: Vec<u8>,
+    path: &Path,
+    touch: &CellDelta<ElementWrite>,
+    replicas: &mut ReplicaTable,
+) -> Result<Vec<u8>, EncodeError> {
+    let mut replaced = SmallVec::<[WireDot; 2]>::new();
+    for dot in &touch.replaced {
+        replaced.push(replicas.dot(*dot)?);
+    }
+    path.with_redis_parts(|kind, name, role| {
+        let leaf = (kind, role, path.block());
+        let write = touch.content.as_ref().map(|write| encode_element(leaf, write, replicas));
+        append(WHAT, out, &(encode_path(kind, name, role), replaced.as_slice(), write.transpose()?))
+    })
 }
 
 fn encode_leaf(
