@@ -32,9 +32,18 @@ impl Path {
             return COUNTER.clone();
         }
         let letter = &LETTERS[kind as usize..][..1];
-        let quoted = escaped(&escape(name));
-        let end = if role == LeafRole::Values { ":0}" } else { ":1}" };
-        Self::from_checked(&["{\"", letter, &quoted[1..], end].concat())
+        let mut text = String::with_capacity(name.len() + r#"{"h":0}"#.len());
+        text.push_str("{\"");
+        text.push_str(letter);
+        match str::from_utf8(name) {
+            Ok(plain) if is_plain(name) => {
+                text.push_str(plain);
+                text.push('"');
+            }
+            _ => text.push_str(&escaped(&escape(name))[1..]),
+        }
+        text.push_str(if role == LeafRole::Values { ":0}" } else { ":1}" });
+        Self::from_checked(&text)
     }
 
     /// The inverse of [`Self::redis`].
@@ -44,6 +53,12 @@ impl Path {
 
     /// Passes the [parts](Self::redis_parts) to `read`. It copies only a name that has escapes.
     pub fn with_redis_parts<T>(&self, read: impl FnOnce(Kind, &[u8], LeafRole) -> T) -> T {
+        if let [b'{', b'"', _, name @ .., b'"', _, _, _] = self.0.as_str().as_bytes()
+            && self.0.as_str().is_ascii()
+            && !self.has_escapes()
+        {
+            return read(self.kind(), name, self.role());
+        }
         read(self.kind(), &key_bytes(self.tagged_name().get(1..).unwrap_or_default()), self.role())
     }
 
@@ -64,12 +79,19 @@ impl Path {
         const OVERHEAD_BYTES: usize = 14;
         let mut rest = self.0.as_str();
         let mut bytes = OVERHEAD_BYTES;
+        if !self.has_escapes() {
+            return bytes + rest.len();
+        }
         while let Some(at) = rest.find('\\') {
             let escape_bytes = if rest.as_bytes().get(at + 1) == Some(&b'u') { 6 } else { 2 };
             bytes += at + 1;
             rest = rest.get(at + escape_bytes..).unwrap_or_default();
         }
         bytes + rest.len()
+    }
+
+    fn has_escapes(&self) -> bool {
+        has_byte(self.0.as_str().as_bytes(), |byte| byte == b'\\')
     }
 
     /// Returns the element's name as text. A string has none, and a stream's entry has its id.
@@ -104,5 +126,39 @@ impl Path {
     pub(super) fn stem(&self) -> &str {
         let text = self.0.as_str();
         text.get(..text.len().saturating_sub(":0}".len())).unwrap_or_default()
+    }
+}
+
+/// True if a path holds `name` as it is.
+fn is_plain(name: &[u8]) -> bool {
+    !has_byte(name, |byte| !(b' '..=b'~').contains(&byte) || byte == b'"' || byte == b'\\')
+}
+
+/// Does `any` for 16 bytes at a time, which the compiler tests at once.
+fn has_byte(bytes: &[u8], is_sought: impl Fn(u8) -> bool) -> bool {
+    let is_in = |chunk: &[u8; 16]| chunk.iter().fold(false, |found, byte| found | is_sought(*byte));
+    match bytes.last_chunk() {
+        Some(last) => is_in(last) || bytes.as_chunks().0.iter().any(is_in),
+        None => bytes.iter().any(|byte| is_sought(*byte)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_may_have_any_byte_in_any_place() {
+        for (length, at) in [(1, 0), (15, 14), (16, 0), (40, 3), (40, 20), (40, 39)] {
+            for byte in 0..=u8::MAX {
+                let mut name = vec![b'a'; length];
+                name[at] = byte;
+                let path = Path::redis(Kind::Hash, &name, LeafRole::Values);
+                let text = format!("h{}", escape(&name));
+                assert_eq!(path.0.as_str(), format!("{{{}:0}}", escaped(&text)));
+                assert_eq!(path.redis_bytes(), text.len() + 20);
+                assert_eq!(path.redis_parts(), (Kind::Hash, name.into(), LeafRole::Values));
+            }
+        }
     }
 }
