@@ -6,6 +6,7 @@ mod diff;
 mod sharing;
 mod unshared;
 
+use core::cmp::Ordering;
 use core::fmt;
 use core::mem::take;
 use core::ops::Range;
@@ -82,20 +83,46 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
 
     /// Estimates the memory of the nodes. They are half full after ascending insertions, and have no spare room.
     pub(crate) fn memory_bytes(&self) -> usize {
-        let nodes = self.len().div_ceil(FANOUT / 2 - 1);
+        let Some(len) = self.0.as_deref().map(TreeNode::len) else { return 0 };
+        let nodes = len.div_ceil(FANOUT / 2 - 1);
         let node_bytes =
             memory::shared(size_of::<TreeNode<K, V>>()) + size_of::<usize>() + size_of::<K>();
         // The allocator rounds up by a sixteenth on average.
-        nodes * node_bytes + self.len() * size_of::<(K, V)>() * 17 / 16
+        nodes * node_bytes + len * size_of::<(K, V)>() * 17 / 16
     }
 
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
+        self.get_by(|other| other.cmp(key)).map(|(_, value)| value)
+    }
+
+    /// Returns an entry without building its key. `order` compares another key with that one.
+    pub(crate) fn get_by(&self, order: impl Fn(&K) -> Ordering) -> Option<&(K, V)> {
         let mut node = self.0.as_deref()?;
         loop {
             match node {
-                TreeNode::Leaf(entries) => return Some(&entries[find(entries, key).ok()?].1),
+                TreeNode::Leaf(entries) => {
+                    return entries.get(search(entries, |(key, _)| order(key)).ok()?);
+                }
+                TreeNode::Branch(branch) => node = &branch.children[branch.child_for(&order)],
+            }
+        }
+    }
+
+    /// Returns the first two entries that do not precede a key, as [`Self::get_by`] names it. It counts no ranks.
+    pub(crate) fn two_from(&self, order: impl Fn(&K) -> Ordering) -> [Option<&(K, V)>; 2] {
+        let Some(mut node) = self.0.as_deref() else { return [None; 2] };
+        let mut following: Option<&Arc<TreeNode<K, V>>> = None;
+        loop {
+            match node {
+                TreeNode::Leaf(entries) => {
+                    let (Ok(at) | Err(at)) = search(entries, |(key, _)| order(key));
+                    let beyond = |at: usize| following?.leaf(0).0.get(at - entries.len());
+                    return [at, at + 1].map(|at| entries.get(at).or_else(|| beyond(at)));
+                }
                 TreeNode::Branch(branch) => {
-                    node = &branch.children[branch.child_for(key)];
+                    let at = branch.child_for(&order);
+                    following = branch.children.get(at + 1).or(following);
+                    node = &branch.children[at];
                 }
             }
         }
@@ -145,8 +172,9 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
             self.0 = Some(Arc::new(TreeNode::Leaf(vec![(key, value)])));
             return None;
         };
-        let before = Arc::make_mut(root).put(key, Some(value)).before;
-        if let Some(upper) = Arc::make_mut(root).split() {
+        let node = Arc::make_mut(root);
+        let before = node.put(key, Some(value)).before;
+        if let Some(upper) = node.split() {
             *root = Arc::new(TreeNode::branch(vec![Arc::clone(root), upper]));
         }
         before
@@ -172,12 +200,26 @@ impl<K: Ord + Clone> OrderedMap<K> {
     }
 }
 
-fn find<K: Ord, V>(entries: &[(K, V)], key: &K) -> Result<usize, usize> {
-    entries.binary_search_by(|(other, _)| other.cmp(key))
+/// Does `binary_search_by` with fewer comparisons. The standard one avoids branches, which suits cheaper keys.
+fn search<T>(sorted: &[T], order: impl Fn(&T) -> Ordering) -> Result<usize, usize> {
+    let mut start = 0;
+    let mut end = sorted.len();
+    while start < end {
+        let middle = start + (end - start) / 2;
+        let found = order(&sorted[middle]);
+        if found.is_lt() {
+            start = middle + 1;
+        } else if found.is_gt() {
+            end = middle;
+        } else {
+            return Ok(middle);
+        }
+    }
+    Err(start)
 }
 
 fn put_entry<K: Ord, V>(entries: &mut Vec<(K, V)>, key: K, value: Option<V>) -> Replaced<V> {
-    let place = find(entries, &key);
+    let place = search(entries, |(other, _)| other.cmp(&key));
     let before = match (place, value) {
         (Ok(at), Some(value)) => Some(core::mem::replace(&mut entries[at], (key, value)).1),
         (Ok(at), None) => {
@@ -303,12 +345,15 @@ impl<K: Ord + Clone, V: Clone> Branch<K, V> {
         *self = Self::new(take(&mut self.children));
     }
 
-    fn child_for(&self, key: &K) -> usize {
-        self.separators.partition_point(|first| first <= key)
+    fn child_for(&self, order: impl Fn(&K) -> Ordering) -> usize {
+        match search(&self.separators, order) {
+            Ok(at) => at + 1,
+            Err(at) => at,
+        }
     }
 
     fn put(&mut self, key: K, value: Option<V>) -> Replaced<V> {
-        let at = self.child_for(&key);
+        let at = self.child_for(|other| other.cmp(&key));
         self.len += usize::from(value.is_some());
         let child = Arc::make_mut(&mut self.children[at]);
         let Replaced { before, is_first } = child.put(key, value);

@@ -80,7 +80,7 @@ impl ItemState {
     /// Returns the largest stamp of any write or decision. That of a collected tombstone may still count.
     pub fn latest_stamp(&self) -> Option<HybridTimestamp> {
         dispatch!(&self.value, TypeState(state) => {
-            let root = root_writes(state).flat_map(CellEntry::write_ids).map(|it| it.stamp).max();
+            let root = root_writes(state).map(CellEntry::latest_stamp).max();
             root.max(state.cells().1.and_then(CellMap::latest_stamp))
         })
     }

@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
 use crate::{
-    ConflictDecision, Content, DeltaHeader, Outcome, Path, Presence, StoredDecision, memory,
+    CellDelta, ConflictDecision, Content, DeltaHeader, Outcome, Path, Presence, StoredDecision,
+    memory,
 };
 
 /// A write's stamp and dot. It sorts by stamp, then by dot.
@@ -71,6 +72,11 @@ impl<T> CellEntry<T> {
             .flatten()
     }
 
+    /// Returns the later stamp of the write and its decision.
+    pub(crate) fn latest_stamp(&self) -> HybridTimestamp {
+        self.settled.as_ref().map_or(self.stamp, |settled| settled.by.stamp.max(self.stamp))
+    }
+
     fn record_decision(&mut self, settled: ConflictDecision) {
         if self.settled.as_ref().is_none_or(|known| known.by < settled.by) {
             self.settled = Some(Box::new(settled));
@@ -113,6 +119,12 @@ impl<T> Live<T> {
         self.iter().next_back()
     }
 
+    /// Returns the entry of a cell that has no other, and no decision. Most cells are such.
+    pub(crate) fn sole(&self) -> Option<&CellEntry<T>> {
+        let [only] = &*self.0 else { return None };
+        only.settled.is_none().then_some(only)
+    }
+
     /// True if no entry is in effect.
     pub fn is_empty(&self) -> bool {
         self.latest().is_none()
@@ -149,10 +161,11 @@ impl<T> Live<T> {
 
     /// Returns the sorted dots of the matching entries, in effect or not.
     pub(crate) fn dots_of(&self, predicate: &dyn Fn(&CellEntry<T>) -> bool) -> Vec<Dot> {
-        let matching = self.all().filter(|entry| predicate(entry));
         // A delta keeps such a list for each cell, and `collect` would give it room for four.
         let mut dots = Vec::with_capacity(self.0.len());
-        dots.extend(matching.map(|entry| entry.dot));
+        for entry in self.all().filter(|entry| predicate(entry)) {
+            dots.push(entry.dot);
+        }
         dots.sort_unstable();
         dots
     }
@@ -168,10 +181,19 @@ impl<T> Live<T> {
 
     /// Removes the entries that a change replaces, and adds its write if it has one.
     pub(crate) fn write(&mut self, header: &DeltaHeader<'_>, content: Option<T>) {
-        self.remove(header.ctx);
-        if let Some(content) = content {
-            self.insert(CellEntry::new(WriteId { stamp: header.stamp, dot: header.dot }, content));
+        let Some(content) = content else { return self.remove(header.ctx) };
+        let entry = CellEntry::new(WriteId { stamp: header.stamp, dot: header.dot }, content);
+        if self.is_only(header.ctx) {
+            self.0[0] = entry;
+        } else {
+            self.remove(header.ctx);
+            self.insert(entry);
         }
+    }
+
+    /// True if `dots` names just the [sole](Self::sole) entry.
+    fn is_only(&self, dots: &[Dot]) -> bool {
+        matches!((self.sole(), dots), (Some(only), [dot]) if only.dot == *dot)
     }
 
     /// Frees the room of removed entries.
@@ -200,6 +222,18 @@ impl<T> Live<T> {
 }
 
 impl<T: Content> Live<T> {
+    /// Returns a leaf as it is after a change.
+    pub(crate) fn after(&self, header: &DeltaHeader<'_>, delta: &CellDelta<T>) -> Self {
+        if self.0.is_empty() || self.is_only(&delta.replaced) {
+            let Some(content) = delta.content.clone() else { return Self::default() };
+            let written = WriteId { stamp: header.stamp, dot: header.dot };
+            return Self(vec![CellEntry::new(written, content)]);
+        }
+        let mut cell = self.clone();
+        cell.write(&DeltaHeader { ctx: &delta.replaced, ..*header }, delta.content.clone());
+        cell
+    }
+
     /// Returns the latest entry in effect on the side `wins`, or else on the other side.
     pub fn winner(&self, wins: Presence) -> Option<&CellEntry<T>> {
         self.iter().rfind(|entry| entry.value.side() == wins).or_else(|| self.latest())
@@ -216,6 +250,9 @@ impl<T: Content> Live<T> {
 
     /// True if the entries in effect disagree, or a conflict was settled.
     pub(crate) fn is_contested(&self) -> bool {
+        if self.sole().is_some() {
+            return false;
+        }
         let mut contents = self.iter().map(|entry| &entry.value);
         self.has_settled()
             || contents.next().is_some_and(|first| contents.any(|it| !it.agrees_with(first)))
@@ -223,7 +260,7 @@ impl<T: Content> Live<T> {
 
     /// True if the cell is contested or holds a decision. No other cell can have a conflict.
     pub(crate) fn is_marked(&self) -> bool {
-        self.is_contested() || self.has_decisions()
+        self.sole().is_none() && (self.is_contested() || self.has_decisions())
     }
 
     pub(crate) fn has_decisions(&self) -> bool {

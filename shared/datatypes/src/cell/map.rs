@@ -16,6 +16,7 @@ mod tests;
 mod tombstones;
 mod totals;
 
+use core::cmp::Ordering;
 use core::fmt;
 use core::iter::Peekable;
 use std::collections::BTreeMap;
@@ -29,7 +30,7 @@ use crate::ordered_map::OrderedMap;
 use crate::{CellEntry, Content, DeltaHeader, Live, Path, Presence, StoredDecision};
 
 /// A change with more cells builds a new map at once, and not cell by cell.
-const BULK_CELLS_MIN: usize = 4;
+pub(crate) const BULK_CELLS_MIN: usize = 4;
 
 /// One change's effect on one cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +43,8 @@ pub struct CellDelta<T> {
 
 /// One change's effect on each cell that it touches. All share the change's dot.
 pub type CellDeltas<T> = BTreeMap<Path, CellDelta<T>>;
+
+type StoredCell<T> = (Path, Arc<Live<T>>);
 
 impl<T> Default for CellDelta<T> {
     fn default() -> Self {
@@ -105,6 +108,16 @@ impl<T: Content> CellMap<T> {
         merged(self.cells.seek(&is_before), self.removed.seek(&is_before))
     }
 
+    /// Returns two present and two removed cells: the first ones for which `order` is not `Less`.
+    pub(crate) fn two_from(
+        &self,
+        order: impl Fn(&Path) -> Ordering,
+    ) -> [Option<&StoredCell<T>>; 4] {
+        let [first, second] = self.cells.two_from(&order);
+        let [third, fourth] = self.removed.two_from(&order);
+        [first, second, third, fourth]
+    }
+
     /// Does [`Self::seek`] among the cells that are not removed.
     pub(crate) fn seek_present(
         &self,
@@ -158,6 +171,9 @@ impl<T: Content> CellMap<T> {
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
+        if self.is_empty() {
+            return 0;
+        }
         let trees = self.cells.memory_bytes() + self.removed.memory_bytes();
         let indexes =
             self.removals.memory_bytes() + self.marked.memory_bytes() + self.decided.memory_bytes();
@@ -166,6 +182,10 @@ impl<T: Content> CellMap<T> {
 
     pub(crate) fn is_contested(&self) -> bool {
         self.totals.contested > 0
+    }
+
+    pub(crate) fn has_decisions(&self) -> bool {
+        self.decided.len() > 0
     }
 
     pub(crate) fn has_tombstones(&self) -> bool {
@@ -178,31 +198,24 @@ impl<T: Content> CellMap<T> {
 
     /// Applies one change's effect.
     pub(crate) fn apply(&mut self, header: &DeltaHeader<'_>, deltas: &CellDeltas<T>) {
-        let write = |cell: &mut Live<T>, delta: &CellDelta<T>| {
-            cell.write(&DeltaHeader { ctx: &delta.replaced, ..*header }, delta.content.clone());
-        };
+        let empty = Live::default();
         if self.is_empty() && deltas.len() > BULK_CELLS_MIN {
-            return self.fill(&mut deltas.iter().map(|(path, delta)| {
-                let mut cell = Live::default();
-                write(&mut cell, delta);
-                (path.clone(), cell)
-            }));
+            let mut cells =
+                deltas.iter().map(|(path, delta)| (path.clone(), empty.after(header, delta)));
+            return self.fill(&mut cells);
         }
         let mut last = None;
         for (path, delta) in deltas {
-            let before = self.find(path).cloned();
-            let mut cell = before.as_deref().cloned().unwrap_or_default();
-            write(&mut cell, delta);
-            last = self.replace(path, before.as_deref(), cell, last.as_ref());
+            let cell = self.get(path).unwrap_or(&empty).after(header, delta);
+            last = self.replace(path, cell, last.as_ref());
         }
     }
 
     /// Changes the cell at `path`. A missing cell is empty, and an empty one is removed.
     pub(crate) fn update<R>(&mut self, path: &Path, change: impl FnOnce(&mut Live<T>) -> R) -> R {
-        let before = self.find(path).cloned();
-        let mut cell = before.as_deref().cloned().unwrap_or_default();
+        let mut cell = self.get(path).cloned().unwrap_or_default();
         let result = change(&mut cell);
-        self.replace(path, before.as_deref(), cell, None);
+        self.put(path, cell);
         result
     }
 
@@ -242,39 +255,33 @@ impl<T: Content> CellMap<T> {
     }
 
     fn put(&mut self, path: &Path, cell: Live<T>) {
-        let before = self.find(path).cloned();
-        self.replace(path, before.as_deref(), cell, None);
+        self.replace(path, cell, None);
     }
 
-    /// Puts `cell` in the place of `before`, the map's cell at `path`. It shares an equal `neighbour`, and returns the
-    /// stored cell.
-    fn replace(
+    /// Puts `cell` at `path`. It shares an equal `neighbour`, and returns the stored cell.
+    pub(crate) fn replace(
         &mut self,
         path: &Path,
-        before: Option<&Live<T>>,
         mut cell: Live<T>,
         neighbour: Option<&Arc<Live<T>>>,
     ) -> Option<Arc<Live<T>>> {
-        if let Some(before) = before {
-            self.unindex(path, before);
-            if let Some(dot) = tombstones::removed_by(before) {
-                self.removed.remove(path);
+        cell.shrink();
+        let cell = if cell.all().len() == 0 { None } else { Some(share(cell, neighbour)) };
+        let present = match &cell {
+            Some(cell) if !cell.is_removed() => self.cells.insert(path.clone(), Arc::clone(cell)),
+            _ => take(&mut self.cells, path),
+        };
+        if let Some(before) = present.or_else(|| take(&mut self.removed, path)) {
+            self.unindex(path, &before);
+            if let Some(dot) = tombstones::removed_by(&before) {
                 self.removals.remove(&(dot, path.clone()));
-            } else if cell.is_removed() {
-                self.cells.remove(path);
             }
         }
-        if cell.all().len() == 0 {
-            return None;
-        }
-        cell.shrink();
-        let cell = share(cell, neighbour);
+        let cell = cell?;
         self.index(path, &cell);
         if let Some(dot) = tombstones::removed_by(&cell) {
             self.removed.insert(path.clone(), Arc::clone(&cell));
             self.removals.add((dot, path.clone()));
-        } else {
-            self.cells.insert(path.clone(), Arc::clone(&cell));
         }
         Some(cell)
     }
@@ -304,21 +311,21 @@ impl<T: Content> CellMap<T> {
     fn index(&mut self, path: &Path, cell: &Live<T>) {
         if cell.is_marked() {
             self.marked.add(path.clone());
-        }
-        if cell.has_decisions() {
-            self.decided.add(path.clone());
+            if cell.has_decisions() {
+                self.decided.add(path.clone());
+            }
         }
         self.totals.add(&Totals::of(path, cell));
-        let stamps = cell.write_ids().map(|written| written.stamp);
+        let stamps = cell.all().map(CellEntry::latest_stamp);
         self.latest_stamp = self.latest_stamp.max(stamps.max());
     }
 
     fn unindex(&mut self, path: &Path, cell: &Live<T>) {
         if cell.is_marked() {
             self.marked.remove(path);
-        }
-        if cell.has_decisions() {
-            self.decided.remove(path);
+            if cell.has_decisions() {
+                self.decided.remove(path);
+            }
         }
         self.totals.subtract(&Totals::of(path, cell));
     }
@@ -328,6 +335,12 @@ impl<T: Content> CellMap<T> {
         let write_ids = self.iter().flat_map(|(_, cell)| cell.write_ids());
         self.latest_stamp = write_ids.map(|written| written.stamp).max();
     }
+}
+
+/// Removes the cell at `path`. If there is none, the tree stays shared with its clones.
+fn take<V: Clone>(tree: &mut OrderedMap<Path, V>, path: &Path) -> Option<V> {
+    tree.get(path)?;
+    tree.remove(path)
 }
 
 /// Returns `neighbour` if it equals `cell`.

@@ -59,3 +59,12 @@ fn a_map_is_built_from_entries_in_any_order() {
         assert_same(&OrderedMap::from_entries(entries.rev().collect()), &plain);
     }
 }
+
+#[test]
+fn two_entries_are_found_across_the_ends_of_nodes() {
+    let map = OrderedMap::from_entries((0..300).map(|nth| (2 * nth + 1, ())).collect());
+    for key in 0..602 {
+        let mut rest = map.seek(&|other| *other < key);
+        assert_eq!(map.two_from(|other| other.cmp(&key)), [rest.next(), rest.next()]);
+    }
+}

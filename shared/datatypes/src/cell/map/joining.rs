@@ -20,9 +20,8 @@ impl<T: Content> CellMap<T> {
                 let mut joined = ours.clone();
                 joined.join(seen, theirs, other_seen);
                 if joined != *ours {
-                    let before = self.find(path).cloned();
                     // The result is mostly their cell, which it then shares.
-                    self.replace(path, before.as_deref(), joined, other.find(path));
+                    self.replace(path, joined, other.find(path));
                 }
             }
         }

@@ -26,6 +26,9 @@ impl Totals {
         let memory_bytes =
             path.text().memory_bytes() + memory::shared(size_of::<Live<T>>()) + cell.memory_bytes();
         let mut totals = Self { memory_bytes, ..Self::default() };
+        if cell.sole().is_some_and(|only| only.value.side() == Presence::Added) {
+            return Self { present_bytes: [bytes; 2], ..totals };
+        }
         if cell.is_removed() {
             totals.removed_bytes = bytes;
             totals.removed_memory_bytes = memory_bytes;

@@ -93,6 +93,11 @@ impl Kind {
 }
 
 impl Amount {
+    /// True if it is within the range of the increments to a string or a field.
+    pub(super) fn is_decimal(self) -> bool {
+        self.0.unsigned_abs() < DECIMAL_RANGE.unsigned_abs()
+    }
+
     /// Returns the lesser double of a score.
     pub(super) fn low(self) -> Self {
         Self::of_doubles((self.doubles().1, 0.0))
@@ -137,7 +142,7 @@ fn plain_decimal(text: &str) -> Option<i128> {
     // One more place decides the rounding.
     let tenths: i128 = format!("{whole}{fraction:0<18.18}").parse().ok()?;
     let rounded = tenths / 10 + tenths % 10 / 5;
-    (rounded.abs() < DECIMAL_RANGE).then_some(rounded)
+    Amount(rounded).is_decimal().then_some(rounded)
 }
 
 #[cfg(test)]

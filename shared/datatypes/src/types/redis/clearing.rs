@@ -124,7 +124,9 @@ impl ItemState {
 impl RedisState {
     /// Returns the removal of all but the `spared` leaves.
     pub(super) fn removal(&self, spared: &Spared, limits: &ItemLimits) -> Removal {
-        if matches!(spared, Spared::Kind(_)) && self.hidden_kinds().next().is_none() {
+        if self.elements.cells.is_empty()
+            || matches!(spared, Spared::Kind(_)) && !self.hides_kinds()
+        {
             return Removal::default();
         }
         let mut listed = self.list(spared, limits.removal_bytes_max.unwrap_or(usize::MAX));

@@ -70,22 +70,27 @@ impl RedisState {
 
     /// True if there is a conflict that no single cell shows.
     pub(super) fn may_have_lost(&self) -> bool {
-        let base = self.base();
-        let mut values = self.root.iter().filter_map(|entry| entry.value.value());
-        if values.any(|value| Some(value) != base) || self.elements.unadded.len() > 0 {
+        if self.has_lost_string() || self.elements.unadded.len() > 0 {
             return true;
         }
         if self.elements.cells.is_empty() {
             return false;
         }
-        self.unadded_counter().is_some()
-            || self.has_lost_registers()
-            || self.hidden_kinds().next().is_some()
+        self.unadded_counter().is_some() || self.has_lost_registers() || self.hides_kinds()
     }
 
-    pub(super) fn hidden_kinds(&self) -> impl Iterator<Item = Kind> {
-        let shown = self.kind();
-        Kind::ALL.into_iter().filter(move |kind| Some(*kind) != shown && self.len(*kind) > 0)
+    fn has_lost_string(&self) -> bool {
+        if let Some(only) = self.root.sole() {
+            return only.value.value().is_some() && !only.wins_alone();
+        }
+        let base = self.base();
+        self.root.iter().filter_map(|entry| entry.value.value()).any(|value| Some(value) != base)
+    }
+
+    /// True if it has data of a kind that does not show.
+    pub(super) fn hides_kinds(&self) -> bool {
+        let all = self.elements.index.len() + self.len(Kind::String);
+        all > self.kind().map_or(0, |kind| self.len(kind))
     }
 
     /// Returns the delta that writes a lost value again. It removes no data, so that it can be undone.
@@ -145,7 +150,9 @@ impl RedisState {
     }
 
     fn unadded_counter(&self) -> Option<&Path> {
-        self.base().and_then(|base| self.counter().resolve(Some(base)).unadded)
+        let base = self.base()?;
+        let (path, cell) = self.counter().increments?;
+        cell.added_to(Kind::String, Some(base)).is_none().then_some(path)
     }
 
     fn is_unadded(&self, path: &Path) -> bool {

@@ -33,6 +33,9 @@ pub struct Edit {
     pub(super) deadline: Option<u64>,
     /// The value of a `SET`.
     pub(super) string: Option<Bytes>,
+    /// The increments to the string, after any `SET`.
+    pub(super) counter: Option<Box<CounterEdit>>,
+    /// The changed elements of a collection.
     pub(super) elements: BTreeMap<Bytes, ElementEdit>,
     /// The new levels of a string's blocks.
     pub(super) blocks: BTreeMap<BlockId, Levels>,
@@ -53,7 +56,24 @@ struct ElementIncrement {
     by: Amount,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct CounterEdit {
+    pub(super) by: Amount,
+    result: Bytes,
+}
+
+impl Edit {
+    /// Counts the written or removed elements and blocks.
+    pub(super) fn written_elements(&self) -> usize {
+        usize::from(self.counter.is_some()) + self.elements.len() + self.blocks.len()
+    }
+}
+
 impl ElementEdit {
+    fn assignment(result: Option<Bytes>) -> Self {
+        Self { assigns: true, increment: None, result }
+    }
+
     /// Returns the value that the edit assigns.
     pub(super) fn base(&self) -> Option<&Bytes> {
         self.increment.as_ref().map_or(&self.result, |increment| &increment.base).as_ref()
@@ -132,7 +152,7 @@ impl Draft {
 
     /// Counts the elements and blocks that commands have written or removed.
     pub fn written_elements(&self) -> usize {
-        self.edit.elements.len() + self.edit.blocks.len()
+        self.edit.written_elements()
     }
 
     /// Returns the kind, or `None` if the key does not exist.
@@ -162,11 +182,18 @@ impl Draft {
 
     /// Does [`Self::get`], but leaves out the blocks of a string.
     fn element(&self, name: &[u8]) -> Option<Bytes> {
+        if let Some(counter) = &self.edit.counter {
+            return Some(counter.result.clone());
+        }
         match self.edit.elements.get(name) {
             Some(edit) => edit.result.clone(),
-            None if !self.spares(name) => None,
-            None => self.edit.string.clone().or_else(|| self.key()?.get(self.kind()?, name)),
+            None => self.edit.string.clone().or_else(|| self.stored(name)),
         }
+    }
+
+    /// Returns the value that shows beneath the edit.
+    fn stored(&self, name: &[u8]) -> Option<Bytes> {
+        if self.spares(name) { self.key()?.get(self.kind()?, name) } else { None }
     }
 
     /// Returns the elements of a collection with these ranks. They sort by score, and then by name.
@@ -235,33 +262,66 @@ impl Draft {
 
     /// Sets an element, and keeps the deadline. Returns its earlier value.
     pub fn insert(&mut self, kind: Kind, name: Bytes, value: Bytes) -> Option<Bytes> {
-        let old = self.get(&name);
         if kind == Kind::String {
+            let old = self.get(&name);
             self.set(value, self.deadline());
-        } else {
-            let change = ValueChange { old: old.clone(), new: Some(value) };
-            let edit = self.change(kind, name, change);
-            edit.assigns = true;
-            edit.increment = None;
+            return old;
         }
+        let edit = ElementEdit::assignment(Some(value.clone()));
+        let old = match self.edit.elements.insert(name.clone(), edit) {
+            Some(earlier) => earlier.result,
+            None => self.stored(&name),
+        };
+        self.record(kind, name, ValueChange { old: old.clone(), new: Some(value) });
         old
     }
 
     /// Takes a number to `result` by an increment, which adds to concurrent ones. Beyond the range of increments, and
     /// beneath bits that would hide them, it works like [`Self::insert`].
     pub fn increment(&mut self, kind: Kind, name: Bytes, result: Bytes) {
+        if kind == Kind::String {
+            return self.increment_string(result);
+        }
         let old = self.get(&name);
         let before = old.as_ref().map_or(Some(Amount::default()), |old| kind.amount_of(old));
-        let has_bits = self.has_blocks() && self.string_parts().has(BlockKind::Bits);
-        let after = if has_bits { None } else { kind.amount_of(&result) };
-        let Some((before, after)) = before.zip(after) else {
+        let Some((before, after)) = before.zip(kind.amount_of(&result)) else {
             self.insert(kind, name, result);
             return;
         };
-        let base = self.edit.elements.get(&name).and_then(ElementEdit::base).cloned();
-        let edit = self.change(kind, name, ValueChange { old, new: Some(result) });
+        let edit = self.edit.elements.entry(name.clone()).or_default();
+        let base = edit.base().cloned();
         let by = kind.sum(edit.by().unwrap_or_default(), kind.difference(after, before));
         edit.increment = Some(Box::new(ElementIncrement { base, by }));
+        edit.result = Some(result.clone());
+        self.record(kind, name, ValueChange { old, new: Some(result) });
+    }
+
+    fn increment_string(&mut self, result: Bytes) {
+        let kind = Kind::String;
+        debug_assert!(self.kind().is_none_or(|own| own == kind));
+        let Some((before, after)) = self.string_amount().zip(kind.amount_of(&result)) else {
+            return self.set(result, self.deadline());
+        };
+        let earlier = self.edit.counter.as_ref().map(|counter| counter.by).unwrap_or_default();
+        let by = kind.sum(earlier, kind.difference(after, before));
+        self.edit.counter = Some(Box::new(CounterEdit { by, result }));
+        self.edit.kind = Some(kind);
+        self.is_changed = true;
+        self.len = 1;
+    }
+
+    /// Returns the string as a number, if an increment can add to it.
+    fn string_amount(&self) -> Option<Amount> {
+        if self.has_blocks() {
+            if self.string_parts().has(BlockKind::Bits) {
+                return None;
+            }
+        } else if !self.is_changed
+            && let Some(sum) = self.key().and_then(RedisState::counted)
+        {
+            return Some(sum);
+        }
+        self.get(b"").map_or(Some(Amount::default()), |old| Kind::String.amount_of(&old))
     }
 
     /// Removes an element and returns its value. The key ends with its last element.
@@ -271,10 +331,8 @@ impl Draft {
         if self.len == 1 {
             self.clear();
         } else {
-            let change = ValueChange { old: Some(old.clone()), new: None };
-            let edit = self.change(kind, name.clone(), change);
-            edit.assigns = true;
-            edit.increment = None;
+            self.edit.elements.insert(name.clone(), ElementEdit::assignment(None));
+            self.record(kind, name.clone(), ValueChange { old: Some(old.clone()), new: None });
         }
         Some(old)
     }
@@ -336,26 +394,22 @@ impl Draft {
 
     /// Deletes a key that is known to exist. The draft need not have its state.
     pub fn clear(&mut self) {
-        let edit = Edit { has_expired: self.edit.has_expired, clears: true, ..Edit::default() };
-        *self = Self { edit, is_changed: true, ..Self::default() };
+        let has_expired = self.edit.has_expired;
+        *self = Self::default();
+        self.edit.has_expired = has_expired;
+        self.edit.clears = true;
+        self.is_changed = true;
     }
 
-    fn change(
-        &mut self,
-        kind: Kind,
-        name: Bytes,
-        ValueChange { old, new }: ValueChange,
-    ) -> &mut ElementEdit {
+    /// Updates the length and the index for the edit of an element.
+    fn record(&mut self, kind: Kind, name: Bytes, ValueChange { old, new }: ValueChange) {
         debug_assert!(self.kind().is_none_or(|own| own == kind));
         self.edit.kind = Some(kind);
         self.is_changed = true;
         self.len = self.len + usize::from(new.is_some()) - usize::from(old.is_some());
-        if kind != Kind::String && old != new {
-            self.unindexed.push((name.clone(), ValueChange { old, new: new.clone() }));
+        if old != new {
+            self.unindexed.push((name, ValueChange { old, new }));
         }
-        let edit = self.edit.elements.entry(name).or_default();
-        edit.result = new;
-        edit
     }
 
     fn update_index(&mut self) {

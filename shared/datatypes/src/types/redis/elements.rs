@@ -9,8 +9,9 @@ use std::sync::LazyLock;
 
 use super::path::COUNTER;
 use super::{BlockKind, Bytes, ElementWrite, Kind, LeafRole, score_of};
+use crate::cell::map::BULK_CELLS_MIN;
 use crate::ordered_map::OrderedMap;
-use crate::{CellDeltas, CellMap, DeltaHeader, Footprint, Live, Outcome, Path, memory};
+use crate::{CellDeltas, CellMap, Content, DeltaHeader, Footprint, Live, Outcome, Path, memory};
 
 /// If a write repeats a value up to this size, the index keeps its earlier copy.
 const SHORT_VALUE_BYTES: usize = 112;
@@ -65,6 +66,13 @@ pub(super) struct Resolved<'a> {
     pub(super) unadded: Option<&'a Path>,
 }
 
+/// The part of an element that the indexes hold.
+struct Indexed {
+    value: Option<Bytes>,
+    /// The leaf of increments that have met no number, and its open shares.
+    unadded: Option<(Path, usize)>,
+}
+
 /// An element's value before and after a write. An absent element has none.
 #[derive(Clone, Debug)]
 pub(super) struct ValueChange {
@@ -91,6 +99,13 @@ impl<'a> Leaves<'a> {
         }
     }
 
+    fn cell(self, role: LeafRole) -> Option<&'a Live<ElementWrite>> {
+        match role {
+            LeafRole::Values => self.values,
+            LeafRole::Increments => self.increments.map(|(_, cell)| cell),
+        }
+    }
+
     pub(super) fn base(self) -> Option<&'a Bytes> {
         self.values?.latest()?.value.value()
     }
@@ -112,6 +127,11 @@ impl<'a> Leaves<'a> {
         writes
             .filter(|(entry, outcome)| *outcome == Outcome::Open && entry.share().is_some())
             .count()
+    }
+
+    fn indexed(self) -> Indexed {
+        let Resolved { value, unadded } = self.resolve(self.base());
+        Indexed { value, unadded: unadded.map(|path| (path.clone(), self.open_shares())) }
     }
 
     pub(super) fn value(self) -> Option<Bytes> {
@@ -165,6 +185,16 @@ impl Elements {
         leaves(&self.cells, stem)
     }
 
+    /// Returns the value of a collection's element.
+    pub(super) fn get(&self, kind: Kind, name: &[u8]) -> Option<Bytes> {
+        if kind == Kind::SortedSet {
+            return self.leaves(Path::redis(kind, name, LeafRole::Values).stem()).value();
+        }
+        // Without scores the index sorts by name, and needs no path.
+        let order = |other: &Element| other.kind.cmp(&kind).then_with(|| (*other.name).cmp(name));
+        self.index.get_by(order).map(|(element, ())| element.value.clone())
+    }
+
     /// Returns the leaf of the string's increments.
     pub(super) fn counter(&self) -> Leaves<'_> {
         Leaves { values: None, increments: self.cells.get(&COUNTER).map(|cell| (&*COUNTER, cell)) }
@@ -184,9 +214,36 @@ impl Elements {
     }
 
     pub(super) fn apply(&mut self, header: &DeltaHeader<'_>, touched: &CellDeltas<ElementWrite>) {
-        let before = self.cells.clone();
-        self.cells.apply(header, touched);
-        self.update_all(touched.keys(), &before);
+        if touched.len() > BULK_CELLS_MIN && self.keeps_little(touched) {
+            self.cells.apply(header, touched);
+            *self = Self::new(core::mem::take(&mut self.cells));
+            return;
+        }
+        let empty = Live::default();
+        let mut last = None;
+        for (path, delta) in touched {
+            if path.kind() == Kind::String {
+                let cell = self.cells.get(path).unwrap_or(&empty).after(header, delta);
+                last = self.cells.replace(path, cell, last.as_ref());
+                self.update_string(path);
+                continue;
+            }
+            let mut leaves = self.leaves(path.stem());
+            let old = leaves.indexed();
+            let cell = leaves.cell(path.role()).unwrap_or(&empty).after(header, delta);
+            leaves.add(path, &cell);
+            let new = leaves.indexed();
+            last = self.cells.replace(path, cell, last.as_ref());
+            self.reindex(path, old, new);
+        }
+    }
+
+    /// True if there are no leaves yet, or a change removes at least half of them. New indexes are faster then.
+    fn keeps_little(&self, touched: &CellDeltas<ElementWrite>) -> bool {
+        let removals =
+            touched.values().filter(|delta| delta.content.as_ref().is_none_or(Content::is_removal));
+        let half = self.cells.present_len().div_ceil(2);
+        touched.len() >= half && removals.count() >= half
     }
 
     /// Does [`Self::update`] for `paths`, which ascend.
@@ -212,23 +269,30 @@ impl Elements {
     /// Indexes the element of `path` again. The index still describes it as in the leaves `before`.
     pub(super) fn update(&mut self, path: &Path, before: &CellMap<ElementWrite>) {
         if path.kind() == Kind::String {
-            return match path.role() {
-                LeafRole::Values => self.update_blocks(),
-                LeafRole::Increments => self.update_counter(),
-            };
+            return self.update_string(path);
         }
-        let before = leaves(before, path.stem());
-        let after = leaves(&self.cells, path.stem());
-        let Resolved { value: old, unadded: was_unadded } = before.resolve(before.base());
-        let Resolved { value: new, unadded } = after.resolve(after.base());
-        if let Some(path) = was_unadded {
-            self.unadded.remove(path);
-            self.unadded_shares -= before.open_shares();
+        let old = leaves(before, path.stem()).indexed();
+        self.reindex(path, old, self.leaves(path.stem()).indexed());
+    }
+
+    fn update_string(&mut self, path: &Path) {
+        match path.role() {
+            LeafRole::Values => self.update_blocks(),
+            LeafRole::Increments => self.update_counter(),
         }
-        if let Some(path) = unadded {
-            self.unadded.add(path.clone());
-            self.unadded_shares += after.open_shares();
+    }
+
+    fn reindex(&mut self, path: &Path, before: Indexed, after: Indexed) {
+        if let Some((path, shares)) = before.unadded {
+            self.unadded.remove(&path);
+            self.unadded_shares -= shares;
         }
+        if let Some((path, shares)) = after.unadded {
+            self.unadded.add(path);
+            self.unadded_shares += shares;
+        }
+        let old = before.value;
+        let new = after.value;
         if new.as_ref().is_some_and(|new| new.len() > SHORT_VALUE_BYTES) || old != new {
             let (kind, name, _) = path.redis_parts();
             if old.is_none() {
@@ -245,9 +309,11 @@ impl Elements {
 
 fn leaves<'a>(cells: &'a CellMap<ElementWrite>, stem: &str) -> Leaves<'a> {
     let mut leaves = Leaves::default();
-    let found =
-        cells.seek(|path| path.text().as_str() < stem).take_while(|(path, _)| path.stem() == stem);
-    found.for_each(|(path, cell)| leaves.add(path, cell));
+    for (path, cell) in cells.two_from(|path| path.text().as_str().cmp(stem)).iter().flatten() {
+        if path.stem() == stem {
+            leaves.add(path, cell);
+        }
+    }
     leaves
 }
 

@@ -84,6 +84,11 @@ impl Live<ElementWrite> {
     /// Adds the shares to `base` in the order of their replicas. Returns `None` if it is no number.
     pub(super) fn added_to(&self, kind: Kind, base: Option<&Bytes>) -> Option<Amount> {
         let mut sum = base.map_or(Some(Amount::default()), |base| kind.amount_of(base))?;
+        if let Some(only) = self.sole()
+            && let Some(share) = only.share()
+        {
+            return Some(kind.sum(sum, share.beyond(kind, self.reset_of(only))));
+        }
         for dot in self.dots(|write| !write.is_removal()) {
             let entry = self.find(&dot)?;
             sum = kind.sum(sum, entry.share()?.beyond(kind, self.reset_of(entry)));
@@ -135,7 +140,9 @@ impl Live<ElementWrite> {
         share: Option<Share>,
         mut resets: Vec<Reset>,
     ) -> CellDelta<ElementWrite> {
-        resets.extend(self.all().filter(|entry| replaces(entry)).flat_map(CellEntry::resets));
+        for entry in self.all().filter(|entry| replaces(entry)) {
+            resets.extend_from_slice(entry.resets());
+        }
         let increments = Increments { share, resets: latest(resets) };
         CellDelta {
             replaced: self.dots_of(replaces),

@@ -3,15 +3,25 @@
 use tombolo_causality::HybridTimestamp;
 
 use super::elements::Leaves;
-use super::{Action, Bytes, KeyWrite, Kind, LeafRole, RedisState};
-use crate::{CellEntry, Path};
+use super::{Action, Amount, Bytes, KeyWrite, Kind, RedisState};
+use crate::CellEntry;
 
 /// The deadline of a write that does not expire. It outlasts all others.
 const NEVER: u64 = u64::MAX;
 
+impl CellEntry<KeyWrite> {
+    /// True if it is a `SET` that wins as the only write of its key.
+    pub(super) fn wins_alone(&self) -> bool {
+        self.value.value().is_some() && self.stamp >= self.value.deleted
+    }
+}
+
 impl RedisState {
     /// Returns the kind of the latest write whose data is left, or `None` if the key does not exist.
     pub fn kind(&self) -> Option<Kind> {
+        if let Some(only) = self.root.sole() {
+            return only.value.kind.filter(|kind| only.wins_alone() || self.len(*kind) > 0);
+        }
         // The increments that came with a lost `SET` outlast its dismissal.
         let sets = self.root.all().filter(|entry| entry.value.value().is_some());
         let mut kinds = self.root.iter().rev().chain(sets).filter_map(|entry| entry.value.kind);
@@ -21,7 +31,7 @@ impl RedisState {
     /// Returns the number of elements of `kind`.
     pub(super) fn len(&self, kind: Kind) -> usize {
         if kind == Kind::String {
-            usize::from(self.winner().is_some() || self.has_string_leaves())
+            usize::from(self.has_string_leaves() || self.winner().is_some())
         } else {
             self.elements.ranks(kind).len()
         }
@@ -32,7 +42,7 @@ impl RedisState {
         if kind == Kind::String {
             return self.plain_string();
         }
-        self.elements.leaves(Path::redis(kind, name, LeafRole::Values).stem()).value()
+        self.elements.get(kind, name)
     }
 
     /// Returns the stamp of the latest deletion.
@@ -45,6 +55,9 @@ impl RedisState {
 
     /// Returns the latest `SET`, unless a deletion is later.
     pub(super) fn winner(&self) -> Option<&CellEntry<KeyWrite>> {
+        if let Some(only) = self.root.sole() {
+            return only.wins_alone().then_some(only);
+        }
         let latest = self.root.iter().rfind(|entry| entry.value.value().is_some())?;
         (latest.stamp >= self.deleted()).then_some(latest)
     }
@@ -73,6 +86,12 @@ impl RedisState {
     /// Returns the string without its blocks.
     pub(super) fn plain_string(&self) -> Option<Bytes> {
         self.counter().resolve(self.base()).value
+    }
+
+    /// Returns the number that [`Self::plain_string`] shows, if it has increments and can take more.
+    pub(super) fn counted(&self) -> Option<Amount> {
+        let (_, cell) = self.counter().increments?;
+        cell.added_to(Kind::String, self.base()).filter(|sum| sum.is_decimal())
     }
 
     /// True if `entry` sets the deadline of a key of `kind`. One that has missed the winning `SET` does not.

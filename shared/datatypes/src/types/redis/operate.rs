@@ -6,8 +6,10 @@ use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 
 use super::clearing::Removal;
 use super::draft::{ElementEdit, packed};
+use super::path::COUNTER;
 use super::{
-    Action, Bytes, Edit, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState, Spared,
+    Action, Amount, Bytes, Edit, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState,
+    Spared,
 };
 use crate::json::string;
 use crate::{
@@ -21,15 +23,15 @@ impl Edit {
     /// Converts an operation. A put is `SET`, and a deletion `DEL`.
     pub(super) fn of(operation: Operation, basis: &Basis) -> Result<Arc<Self>, OperationError> {
         let data_type = DataType::Redis;
-        let deletion = Self { clears: true, ..Self::default() };
+        let deletion = || Self { clears: true, ..Self::default() };
         if let Operation::Redis(edit) = operation {
             Ok(edit)
         } else if let Operation::Put(json) = operation {
             let value = string(json.as_str()).ok_or(OperationError::WrongValue { data_type })?;
             let string = Some(value.as_bytes().into());
-            Ok(Arc::new(Self { kind: Some(Kind::String), string, ..deletion }))
+            Ok(Arc::new(Self { kind: Some(Kind::String), string, ..deletion() }))
         } else if operation == Operation::Delete {
-            basis.is_visible.then(|| Arc::new(deletion)).ok_or(OperationError::NoSuchItem)
+            basis.is_visible.then(|| Arc::new(deletion())).ok_or(OperationError::NoSuchItem)
         } else {
             Err(operation.unsupported_by(data_type))
         }
@@ -39,7 +41,7 @@ impl Edit {
 impl ItemState {
     /// True if the item holds data that a concurrent write of another kind hides, as a string can hide a hash.
     pub fn has_hidden_data(&self) -> bool {
-        self.redis().is_some_and(|key| key.hidden_kinds().next().is_some())
+        self.redis().is_some_and(RedisState::hides_kinds)
     }
 
     /// Returns the delta that removes the item's [hidden data](Self::has_hidden_data), if it has any.
@@ -69,7 +71,11 @@ impl RedisState {
             None => Spared::Nothing,
         };
         let Removal { mut touched, clears } = self.removal(&spared, limits);
-        for (name, element) in &edit.elements {
+        if let Some(counter) = &edit.counter {
+            self.edit_counter(author, counter.by, kept, &mut touched);
+        }
+        // A `BTreeMap` searches its nodes from the front, so descending paths take the fewest comparisons.
+        for (name, element) in edit.elements.iter().rev() {
             let kind = edit.kind.ok_or(OperationError::NoSuchItem)?;
             let kept = kept.filter(|kept| spared.contains(*kept, name));
             self.edit_element(author, kind, name, element, kept, &mut touched);
@@ -99,6 +105,11 @@ impl RedisState {
 
     /// Returns the writes of the root cell that `edit` replaces.
     fn replaced_by(&self, edit: &Edit, kept: Option<Kind>) -> Vec<Dot> {
+        if let Some(only) = self.root.sole()
+            && (only.value.action == Action::Update || edit.clears && only.wins_alone())
+        {
+            return vec![only.dot];
+        }
         let base = self.base();
         let is_hidden = base.is_some() && self.kind() != Some(Kind::String);
         self.root.dots_of(&|entry| match entry.value.value() {
@@ -109,6 +120,24 @@ impl RedisState {
             }
             None => edit.sets_deadline || !kept.is_some_and(|kind| self.sets_deadline(entry, kind)),
         })
+    }
+
+    fn edit_counter(
+        &self,
+        author: ReplicaId,
+        by: Amount,
+        kept: Option<Kind>,
+        touched: &mut Touched,
+    ) {
+        let empty = Live::default();
+        let cell = self.elements.cells.get(&COUNTER).unwrap_or(&empty);
+        let increments = match kept {
+            Some(_) => Some(cell.increment(Kind::String, author, by)),
+            None => cell.reset(Some(by)),
+        };
+        if let Some(increments) = increments {
+            touched.insert(COUNTER.clone(), increments);
+        }
     }
 
     fn edit_element(
@@ -160,6 +189,9 @@ impl RedisState {
         limits: &ItemLimits,
     ) -> Result<(), OperationError> {
         let ItemLimits { item_bytes_max, redis_bytes_max, .. } = *limits;
+        if touched.is_empty() {
+            return Ok(());
+        }
         if self.outgrows(redis_bytes_max, touched, spared) {
             if redis_bytes_max == item_bytes_max {
                 return Err(OperationError::ItemTooLarge { bytes_max: item_bytes_max });

@@ -15,7 +15,7 @@ impl Edit {
         bytes += self.blocks.values().map(|levels| levels.planes().len()).sum::<usize>();
         let is_removal = self.clears || self.has_expired || self.spared.is_some();
         let removed = state.filter(|state| is_removal || state.has_hidden_data());
-        Work::of_cells(self.elements.len() + self.blocks.len())
+        Work::of_cells(self.written_elements())
             + Work::of_bytes(bytes)
             + removed.map_or(Work::NONE, ItemState::removal_work)
     }
