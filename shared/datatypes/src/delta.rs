@@ -92,10 +92,19 @@ impl Delta {
 
     /// Returns the replaced dots of each leaf that the delta touches.
     pub fn superseded_in_leaves(&self) -> Vec<&[Dot]> {
+        let mut all = Vec::with_capacity(self.leaf_count());
+        self.visit_superseded_in_leaves(&mut |replaced| all.push(replaced));
+        all
+    }
+
+    /// Does [`Self::superseded_in_leaves`] without building the list.
+    pub fn visit_superseded_in_leaves<'a>(&'a self, visit: &mut dyn FnMut(&'a [Dot])) {
         dispatch!(&self.body, DeltaBody::<T>(body) => {
-            let leaves = T::delta_writes(body).1.into_iter().flat_map(BTreeMap::values);
-            leaves.map(|leaf| &*leaf.replaced).collect()
-        })
+            let Some(leaves) = T::delta_writes(body).1 else { return };
+            for leaf in leaves.values() {
+                visit(&leaf.replaced);
+            }
+        });
     }
 
     /// Returns the number of leaves that the delta touches.
@@ -187,9 +196,10 @@ impl Delta {
 
     /// Returns the length of the longest list of replaced or settled writes.
     pub fn longest_dot_list(&self) -> usize {
-        let replaced = self.superseded_in_leaves().into_iter().map(<[Dot]>::len);
-        let settled = self.decisions.iter().map(|decisions| decisions.outcomes.len());
-        replaced.chain(settled).fold(self.ctx.len(), usize::max)
+        let settled = self.decisions.as_ref().map_or(0, |decisions| decisions.outcomes.len());
+        let mut longest = settled.max(self.ctx.len());
+        self.visit_superseded_in_leaves(&mut |replaced| longest = longest.max(replaced.len()));
+        longest
     }
 
     /// Estimates the encoded size from above, ignoring the few bytes that every body has.
@@ -241,6 +251,21 @@ pub struct Basis {
     pub fields: Fields,
     /// True if the write is a global claim, which must not merge with a rival.
     pub is_claim: bool,
+}
+
+/// The basis of an item that does not exist.
+impl Default for Basis {
+    fn default() -> Self {
+        Self {
+            ctx: Vec::new(),
+            is_visible: false,
+            generation: None,
+            wins: Presence::Added,
+            version: None,
+            fields: Fields::default(),
+            is_claim: false,
+        }
+    }
 }
 
 /// The change that carries a delta.

@@ -44,9 +44,13 @@ impl ItemState {
         if delta.leaf_count() == 0 || delta.decisions.is_some() {
             return Ok(());
         }
+        let delta_bytes = delta.bytes();
+        if self.content_bytes() + delta_bytes <= limits.item_bytes_max {
+            return Ok(());
+        }
         let Some(before) = self.size(horizon) else { return Ok(()) };
         let adds = dispatch!(&delta.body, DeltaBody::<T>(body) => T::delta_writes(body).1.is_some_and(adds));
-        if before.has_room(delta.bytes(), limits) || !adds && !self.touches_absent(delta) {
+        if before.has_room(delta_bytes, limits) || !adds && !self.touches_absent(delta) {
             return Ok(());
         }
         let DeltaHeader { dot, stamp, .. } = DeltaHeader::latest(author);
@@ -78,6 +82,14 @@ impl ItemState {
     /// Returns true if its tombstones are too large to wait for the regular collection.
     pub fn needs_collection(&self) -> bool {
         dispatch!(&self.value, TypeState(state) => state.needs_collection())
+    }
+
+    /// Returns the live and the removed content of the leaves, with the tombstones that are due.
+    fn content_bytes(&self) -> usize {
+        dispatch!(&self.value, TypeState(state) => {
+            let Some(leaves) = state.cells().1 else { return 0 };
+            leaves.present_bytes(Presence::Added) + leaves.removed_bytes()
+        })
     }
 
     /// Returns `None` if the data type's own limit bounds all its memory.

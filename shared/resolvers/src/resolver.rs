@@ -92,11 +92,8 @@ pub trait Resolver: Debug + Sync {
         Basis {
             ctx: self.replaces(state),
             is_visible: self.visible(state).exists(),
-            generation: None,
             wins: self.winning_side(),
-            version: None,
-            fields: Fields::default(),
-            is_claim: false,
+            ..Basis::default()
         }
     }
 
@@ -170,8 +167,10 @@ impl dyn Resolver + '_ {
         Terms { version, fields, is_claim }: Terms<'_>,
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
-        let fields = fields.cloned().unwrap_or_default();
-        let mut basis = Basis { fields, is_claim, ..self.basis(state) };
+        // A draft has read its key already, and the key knows which writes an edit replaces.
+        let mut basis = if operation.is_drafted() { Basis::default() } else { self.basis(state) };
+        basis.fields = fields.cloned().unwrap_or_default();
+        basis.is_claim = is_claim;
         if let Some(version) = version {
             basis.ctx = state.root().replaced_by(version);
             basis.version = Some(version.clone());

@@ -42,6 +42,9 @@ pub(crate) fn settle(
 
 /// Extends `delta` to replace every write covered by one that it replaces.
 pub(crate) fn supersede_covered(state: &ItemState, delta: &mut Delta) {
+    if !state.has_decisions() {
+        return;
+    }
     let mut decisions = state.decisions();
     decisions.retain(|decision| decision.settled.outcome == Outcome::Covered);
     // A covering write is later than the covered one, so one pass from the latest follows every chain.

@@ -62,8 +62,19 @@ impl ItemState {
         dispatch!(&self.value, TypeState(state) => has_live_data(state))
     }
 
+    /// True if any live write has a decision.
+    pub fn has_decisions(&self) -> bool {
+        dispatch!(&self.value, TypeState(state) => {
+            let (root, leaves) = state.cells();
+            root.has_decisions() || leaves.is_some_and(CellMap::has_decisions)
+        })
+    }
+
     /// Returns the decisions about live writes, by path and then earliest first.
     pub fn decisions(&self) -> Vec<DecidedWrite<'_>> {
+        if !self.has_decisions() {
+            return Vec::new();
+        }
         self.decided_cells().into_iter().flat_map(|(path, cell)| cell.decisions(path)).collect()
     }
 
