@@ -45,9 +45,6 @@ enum ApplicationPart {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "application";
-    const TITLE: &str = "Tombolo, loading, documents, the change feed, expiry and bounded counters";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         for part in &self.parts {
             run.report.surroundings.sample().await?;

@@ -49,9 +49,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "collections";
-    const TITLE: &str = "Tombolo, the cost of a Redis command on a small and on a large collection";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let columns = [
             ("writer's cpu µs", 1),

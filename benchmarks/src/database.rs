@@ -53,9 +53,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "database";
-    const TITLE: &str = "Tombolo on PostgreSQL";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let primary = Server::new_in(run.site.folder())?;
         let _standbys =

@@ -60,9 +60,6 @@ enum User {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "endurance";
-    const TITLE: &str = "Tombolo, three regions over a long time";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let plan = EndurancePlan::new(self);
         let program = users::build()?;

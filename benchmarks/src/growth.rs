@@ -57,9 +57,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "growth";
-    const TITLE: &str = "Tombolo, one region with more and more items";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut items = self.items.clone();
         items.sort_unstable();

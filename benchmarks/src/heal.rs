@@ -49,9 +49,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "heal";
-    const TITLE: &str = "Tombolo, one of three regions cut off and healed";
-
     /// Fails unless the region catches up from the log alone and ends with the same items.
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let (cluster, wan) =

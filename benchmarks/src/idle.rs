@@ -26,9 +26,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "idle";
-    const TITLE: &str = "Tombolo, nine idle regions";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let (demo, _) = start_demo(run, run.site.folder(), &PLACES, self.base_port).await?;
         let mut percents = Vec::new();

@@ -41,9 +41,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "join";
-    const TITLE: &str = "Tombolo, an empty region joins over a long link while writes go on";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let network = NetworkOptions::default();
         let (mut cluster, wan) = BenchCluster::start_apart(&run.site, &REGIONS, network).await?;

@@ -60,9 +60,6 @@ struct KeyedRegion {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "keys";
-    const TITLE: &str = "Tombolo, one region with millions of idempotency keys";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut cluster = BenchCluster::start(&run.site, &["us-east"], |settings| {
             settings.region.memory_bytes_max = (self.memory_mib as usize) << 20;

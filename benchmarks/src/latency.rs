@@ -53,9 +53,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "latency";
-    const TITLE: &str = "Tombolo, latency within and between regions";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         report::progress("starting the regions");
         let places = &PLACES[..self.regions.into()];

@@ -69,16 +69,20 @@ enum BenchAction {
 }
 
 macro_rules! benchmarks {
-    ($($(#[$help:meta])+ $name:ident($options:ty),)+) => {
+    ($(#[doc = $help:literal] $name:ident($options:ty),)+) => {
         /// The benchmarks.
         #[derive(Debug, Subcommand)]
         enum Measure {
-            $($(#[$help])+ $name(BenchCommand<$options>),)+
+            $(#[doc = $help] $name(BenchCommand<$options>),)+
         }
 
         impl Measure {
             async fn run(&self) -> anyhow::Result<FinishedRun> {
-                match self { $(Self::$name(command) => command.run().await,)+ }
+                match self {
+                    $(Self::$name(command) => {
+                        command.run(&stringify!($name).to_lowercase(), $help.trim()).await
+                    })+
+                }
             }
         }
     };

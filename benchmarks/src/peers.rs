@@ -61,9 +61,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "peers";
-    const TITLE: &str = "Tombolo and other stores, the same work in turns";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let installed = StorePrograms::fetch(&run.site)?;
         let mut bench = Bench { options: self, run, installed, trial: 0, terms: Vec::new() };

@@ -54,9 +54,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "publish";
-    const TITLE: &str = "Tombolo, the published figures";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let read = self.from.iter().map(|file| BenchReport::read(file));
         let mut reports = read.collect::<anyhow::Result<Vec<_>>>()?;

@@ -68,9 +68,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "ratios";
-    const TITLE: &str = "Tombolo, what is wanted of it";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let lines = lines(&self.only)?;
         let mut failures = Vec::new();

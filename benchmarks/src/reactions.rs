@@ -43,9 +43,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "reactions";
-    const TITLE: &str = "Tombolo, the time to start and to report a fault";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut rounds = Vec::new();
         for _ in 0..self.rounds {

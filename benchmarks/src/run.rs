@@ -16,11 +16,6 @@ use crate::report::{self, BenchReport};
 
 /// Each benchmark implements this trait on its options.
 pub(crate) trait Benchmark: Args + Serialize {
-    /// The name on the command line.
-    const NAME: &str;
-    /// A one-line description.
-    const TITLE: &str;
-
     /// Measures and adds the results to the report. Results from before an error are kept.
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()>;
 }
@@ -75,18 +70,18 @@ impl BenchSite {
 impl<B: Benchmark> BenchCommand<B> {
     /// Runs the benchmark, then prints and writes its report. Fails only in setup or output; the returned
     /// value holds any measurement error.
-    pub(crate) async fn run(&self) -> anyhow::Result<FinishedRun> {
+    pub(crate) async fn run(&self, name: &str, title: &str) -> anyhow::Result<FinishedRun> {
         if cfg!(debug_assertions) && !self.smoke {
             bail!("cannot measure with a debug build; run with --profile dist");
         }
         self.json.as_deref().map_or(Ok(()), check_file)?;
         let binary = Binary::find(self.binary.as_deref())?;
-        let prefix = format!("tombolo-{}-", B::NAME);
+        let prefix = format!("tombolo-{name}-");
         let folder = tempfile::Builder::new().prefix(&prefix).tempdir_in(binary::target_dir()?)?;
         // PostgreSQL may run as another user.
         fs::set_permissions(&folder, Permissions::from_mode(0o711))?;
         let circumstances = RunMetadata::now(&binary, folder.path())?;
-        let report = BenchReport::new(B::NAME, B::TITLE, circumstances, &self.benchmark)?;
+        let report = BenchReport::new(name, title, circumstances, &self.benchmark)?;
         report::show(&report.head())?;
         let site = BenchSite { binary: binary.into(), folder: folder.into() };
         let mut run = BenchRun { site, report };
@@ -123,9 +118,6 @@ mod tests {
     struct BreaksOff {}
 
     impl Benchmark for BreaksOff {
-        const NAME: &str = "breaks-off";
-        const TITLE: &str = "One that ends half way";
-
         async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
             run.report.add_goal("p50 ms", GoalThreshold::AtMost(3.0), 0.5);
             anyhow::bail!("the disk is gone")
@@ -136,9 +128,6 @@ mod tests {
     struct Succeeds {}
 
     impl Benchmark for Succeeds {
-        const NAME: &str = "succeeds";
-        const TITLE: &str = "One that measures nothing";
-
         async fn measure(&self, _: &mut BenchRun) -> anyhow::Result<()> {
             Ok(())
         }
@@ -150,7 +139,7 @@ mod tests {
         let run = async |smoke| {
             let json = Some(folder.path().join("a.json"));
             let binary = std::env::current_exe().ok();
-            BenchCommand { benchmark: Succeeds {}, json, binary, smoke }.run().await
+            BenchCommand { benchmark: Succeeds {}, json, binary, smoke }.run("a", "").await
         };
         assert_eq!(run(false).await.is_err(), cfg!(debug_assertions));
         let done = run(true).await.unwrap();
@@ -175,7 +164,7 @@ mod tests {
         let binary = std::env::current_exe().ok();
         let command =
             BenchCommand { benchmark: BreaksOff {}, json: Some(json.clone()), binary, smoke: true };
-        let done = command.run().await.unwrap();
+        let done = command.run("a", "").await.unwrap();
         assert_eq!(done.measured.unwrap_err().to_string(), "the disk is gone");
         let written = BenchReport::read(&json).unwrap();
         assert_eq!(written.goals, done.report.goals);

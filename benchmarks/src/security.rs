@@ -31,9 +31,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "security";
-    const TITLE: &str = "Tombolo, writes with and without TLS and tokens";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let names = &REGIONS[..self.regions.into()];
         let plain = ComparedCluster::start("without", &run.site, names.len()).await?;

@@ -43,9 +43,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "sets";
-    const TITLE: &str = "Tombolo, the cost of an add to a small and to a large set";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let columns = [("100 elements", 1), ("100,000 elements", 1)];
         let mut table = ReportTable::new("cpu µs for an add", columns);

@@ -47,9 +47,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "spaces";
-    const TITLE: &str = "Tombolo on PostgreSQL, writes that grow with nodes";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut sides = Vec::new();
         for (_, nodes, spaces) in SIDES {

@@ -47,9 +47,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "strategies";
-    const TITLE: &str = "Latency, staleness and failures of every strategy, at real distances";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let docs = self.docs.clone().unwrap_or_else(|| workspace().join("docs/reference"));
         let page = docs.join(document::FILE);

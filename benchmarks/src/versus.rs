@@ -24,9 +24,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "versus";
-    const TITLE: &str = "Tombolo, writes beside those of an earlier binary";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut earlier = run.site.clone();
         earlier.binary = Binary::find(Some(&self.earlier))?.into();

@@ -40,9 +40,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "wire";
-    const TITLE: &str = "Tombolo, bytes between regions, and writes with live peers";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         self.count(&run.site, &mut run.report).await?;
         run.report.surroundings.sample().await?;

@@ -58,9 +58,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "workloads";
-    const TITLE: &str = "Tombolo, the core workloads of YCSB";
-
     /// Fails if the regions end with different items.
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let Self { items, regions, connections, seconds, warm_up_seconds, rounds, .. } = *self;

@@ -50,9 +50,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "write";
-    const TITLE: &str = "Tombolo, durable writes and reads of one region";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let puts = self.connections.iter().map(|connections| (RequestKind::Put, *connections));
         let works = puts.chain([(RequestKind::Get, GET_CONNECTIONS)]);

@@ -27,9 +27,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "batches";
-    const TITLE: &str = "Tombolo and Redis, many durable writes in a request";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let ours = tombolo::alone(&run.site).await?;
         let redis = redis::alone(&StorePrograms::fetch(&run.site)?, FsyncPolicy::Always).await?;

@@ -42,9 +42,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "redis";
-    const TITLE: &str = "Tombolo and Redis, by redis-benchmark";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let programs = &StorePrograms::fetch(&run.site)?;
         let ours = tombolo::as_redis(&run.site).await?;

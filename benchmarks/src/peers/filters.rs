@@ -44,9 +44,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "filters";
-    const TITLE: &str = "Tombolo and PostgreSQL, filters without an index";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let ours = tombolo::alone(&run.site).await?;
         let theirs = postgres::alone(&StorePrograms::fetch(&run.site)?).await?;

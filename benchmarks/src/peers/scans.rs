@@ -28,9 +28,6 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &str = "scans";
-    const TITLE: &str = "Tombolo and PostgreSQL, short scans";
-
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let installed = StorePrograms::fetch(&run.site)?;
         let mut names = vec!["Tombolo".to_owned()];
