@@ -20,7 +20,6 @@ mod join;
 mod keys;
 mod latency;
 mod load;
-mod loopback;
 mod machine;
 mod noise;
 mod pair;

@@ -1,8 +1,7 @@
 //! The `peers` benchmark runs the load of `write` on Tombolo and other stores, alternating in one run.
 //!
 //! Every store starts with stated settings on the same disk. Clients use its own protocol, at about equal
-//! cost. The stores first run alone, then with a replica. The last writes are read back after each trial. The
-//! table names every store that beats Tombolo.
+//! cost. The stores first run alone, then with a replica. The last writes are read back after each trial.
 
 pub(crate) mod batches;
 mod column;

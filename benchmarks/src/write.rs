@@ -1,7 +1,7 @@
-//! The `write` benchmark compares one region's durable PUTs and GETs with the disk, loopback and the floor.
+//! The `write` benchmark compares one region's durable PUTs and GETs with the disk and the floor.
 //!
 //! The store and the floor alternate under the same load, and each waits for the other's background work. The
-//! probes run before and after the store's trial. Figures are medians over rounds. Ratios are taken within
+//! disk is probed before and after the store's trial. Figures are medians over rounds. Ratios are taken within
 //! each round, since a pair shares the same conditions. The last writes are read back after every trial, and
 //! again after a final SIGKILL.
 
@@ -19,7 +19,6 @@ use crate::disk::SyncProbe;
 use crate::floor::{Floor, ResponseSizes};
 use crate::http::{self, KeepAliveConnection};
 use crate::load::{self, BenchLoad, KeyNumber, LoadLength, RequestKind, StoreProtocol};
-use crate::loopback::EchoProbe;
 use crate::report::{self, Percentiles};
 use crate::run::{BenchRun, Benchmark};
 use crate::trial::LoadTrial;
@@ -81,7 +80,6 @@ impl Options {
         load.run().await?;
         let floor = Floor::start(run.site.folder(), response_sizes(region.api).await?).await?;
         let mut disk = SyncProbe::create(&run.site.folder().join("sync.probe"))?;
-        let mut loopback = EchoProbe::start()?;
         let mut written = Vec::new();
         region.process.wait_idle().await?;
         load.length = LoadLength::seconds(self.warm_up_seconds, self.seconds);
@@ -91,7 +89,7 @@ impl Options {
                 report::progress(&title);
                 run.report.surroundings.sample().await?;
                 (load.connections, load.work) = (comparison.connections, comparison.work);
-                let mut probes_ns = [load::histogram()?, load::histogram()?];
+                let mut sync_ns = load::histogram()?;
                 let taken = run.report.surroundings.round(round, 2, async |side| {
                     load.trial += 1;
                     if side == 1 {
@@ -99,13 +97,11 @@ impl Options {
                         return LoadTrial::run(slice::from_ref(&floor.process), &protocol, &load)
                             .await;
                     }
-                    probes_ns = [load::histogram()?, load::histogram()?];
-                    let mut probe =
-                        || disk.run(&mut probes_ns[0]).and(loopback.run(&mut probes_ns[1]));
-                    probe()?;
+                    sync_ns.reset();
+                    disk.run(&mut sync_ns)?;
                     let trial =
                         LoadTrial::run(slice::from_ref(&region.process), &protocol, &load).await?;
-                    probe()?;
+                    disk.run(&mut sync_ns)?;
                     if load.work == RequestKind::Put {
                         written.clone_from(&trial.written);
                         protocol.read_back(region.api, &written).await?;
@@ -115,7 +111,7 @@ impl Options {
                 let mut trials = taken.await.context(title)?;
                 comparison.floor.extend(trials.pop());
                 comparison.tombolo.extend(trials.pop());
-                comparison.probes_ms.push(probes_ns.map(|ns| Percentiles::of_ns(&ns).p50_us / 1e3));
+                comparison.syncs_ms.push(Percentiles::of_ns(&sync_ns).p50_us / 1e3);
             }
         }
         region.crash_and_start().await.context("after a SIGKILL")?;

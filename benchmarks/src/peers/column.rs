@@ -7,7 +7,6 @@ use super::store::ComparedStore;
 use crate::load::RequestKind;
 use crate::report::{BenchReport, GoalThreshold, ReportCell, ReportTable, median, quotient};
 use crate::trial::{LoadTrial, ratios};
-use Better::{Less, More, Neither};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TrialKind {
@@ -84,60 +83,41 @@ pub(super) fn add_goals(
     }
 }
 
-/// The direction in which a figure improves.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Better {
-    More,
-    Less,
-    Neither,
-}
-
-/// Builds a table with a row per figure and a column per store, Tombolo first. The last column names the
-/// stores that beat it.
+/// Builds a table with a row per figure and a column per store, Tombolo first.
 pub(super) fn table(columns: &[StoreResults]) -> ReportTable {
-    let titles = columns.iter().map(|column| column.store.title());
-    let mut table =
-        ReportTable::new("", titles.chain(["better than Tombolo"]).map(|title| (title, 0)));
+    let mut table = ReportTable::new("", columns.iter().map(|column| (column.store.title(), 0)));
     let Some(first) = columns.first() else { return table };
-    let mut add = |name: &str, decimals, better, figure: &dyn Fn(&StoreResults) -> Option<f64>| {
-        let figures: Vec<Option<f64>> = columns.iter().map(figure).collect();
-        let is_better = |theirs: Option<f64>| match (better, theirs, figures[0]) {
-            (More, Some(theirs), Some(ours)) => theirs > ours,
-            (Less, Some(theirs), Some(ours)) => theirs < ours,
-            _ => false,
-        };
-        let winners = columns.iter().zip(&figures).filter(|(_, theirs)| is_better(**theirs));
-        let winners: Vec<&str> = winners.map(|(column, _)| column.store.title()).collect();
-        let cells = figures.iter().map(|figure| figure.map_or("–".into(), ReportCell::Figure));
-        table.push_with(name, decimals, cells.chain([winners.join(", ").as_str().into()]));
+    let mut add = |name: &str, decimals, figure: &dyn Fn(&StoreResults) -> Option<f64>| {
+        let cell = |column| figure(column).map_or("–".into(), ReportCell::Figure);
+        table.push_with(name, decimals, columns.iter().map(cell));
     };
     for (index, kind) in KINDS.into_iter().enumerate() {
         let of = |figure: fn(&LoadTrial) -> f64| {
             move |column: &StoreResults| column.median_of(index, figure)
         };
-        add(&format!("{}: /s", kind.title()), 0, More, &of(|trial| trial.per_second));
-        add("  Tombolo ÷ it", 2, Neither, &|column| {
+        add(&format!("{}: /s", kind.title()), 0, &of(|trial| trial.per_second));
+        add("  Tombolo ÷ it", 2, &|column| {
             let ratios =
                 ratios(&first.trials[index], &column.trials[index], |trial| trial.per_second);
             (!ratios.is_empty()).then(|| median(ratios))
         });
-        add("  p50 ms", 3, Less, &of(|trial| trial.p50_ms));
-        add("  p99 ms", 3, Less, &of(|trial| trial.p99_ms));
+        add("  p50 ms", 3, &of(|trial| trial.p50_ms));
+        add("  p99 ms", 3, &of(|trial| trial.p99_ms));
         if kind.connections > 1 {
-            add("  cpu s for 100,000", 1, Less, &of(|trial| trial.cpu_us / 10.0));
-            add("  cpu s of the load", 1, Neither, &of(|trial| trial.load_cpu_us / 10.0));
+            add("  cpu s for 100,000", 1, &of(|trial| trial.cpu_us / 10.0));
+            add("  cpu s of the load", 1, &of(|trial| trial.load_cpu_us / 10.0));
         }
     }
     let memory = |column: &StoreResults| {
         column.median_of(0, |trial| quotient(trial.resident_bytes, 1 << 20))
     };
-    add("memory MiB", 0, Less, &memory);
+    add("memory MiB", 0, &memory);
     let of = |figure: fn(&ReplicationCost) -> f64| {
         move |column: &StoreResults| column.replication.as_ref().map(figure)
     };
-    add("write to copy: p50 ms", 3, Less, &of(|replication| ms(&replication.lag_ns, 0.5)));
-    add("  p99 ms", 3, Less, &of(|replication| ms(&replication.lag_ns, 0.99)));
-    add("  bytes for each", 0, Less, &of(|replication| replication.bytes_per_write));
+    add("write to copy: p50 ms", 3, &of(|replication| ms(&replication.lag_ns, 0.5)));
+    add("  p99 ms", 3, &of(|replication| ms(&replication.lag_ns, 0.99)));
+    add("  bytes for each", 0, &of(|replication| replication.bytes_per_write));
     table
 }
 
@@ -158,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn better_stores_are_named_and_missing_figures_are_dashes() {
+    fn ratios_are_paired_and_missing_figures_are_dashes() {
         let ours = column(ComparedStore::Tombolo, &[1_000.0, 10.0, 3_000.0], 0.2);
         let theirs = column(ComparedStore::Redis, &[2_000.0, 20.0, 4_000.0], 0.3);
         let table = table(&[ours, theirs]).to_string();
@@ -166,7 +146,7 @@ mod tests {
             let row = table.lines().find(|row| row.starts_with(start)).unwrap();
             row[start.len()..].split_whitespace().collect::<Vec<_>>()
         };
-        assert_eq!(row("writes, 64 connections: /s"), ["1,000", "2,000", "Redis"]);
+        assert_eq!(row("writes, 64 connections: /s"), ["1,000", "2,000"]);
         assert_eq!(row("  Tombolo ÷ it"), ["1.00", "0.50"]);
         assert_eq!(row("  p50 ms"), ["0.200", "0.300"]);
         assert_eq!(row("reads, 64 connections: /s"), ["–", "–"]);

@@ -13,14 +13,14 @@ pub(super) struct FloorComparison {
     pub(super) connections: u32,
     pub(super) tombolo: Vec<LoadTrial>,
     pub(super) floor: Vec<LoadTrial>,
-    /// The p50 of a page's sync and of a loopback round trip, just before and after the store's trial.
-    pub(super) probes_ms: Vec<[f64; 2]>,
+    /// The p50 of a page's sync, just before and after the store's trial.
+    pub(super) syncs_ms: Vec<f64>,
 }
 
 impl FloorComparison {
     pub(super) fn new(work: RequestKind, connections: u32) -> Self {
-        let (tombolo, floor, probes_ms) = Default::default();
-        Self { work, connections, tombolo, floor, probes_ms }
+        let (tombolo, floor, syncs_ms) = Default::default();
+        Self { work, connections, tombolo, floor, syncs_ms }
     }
 
     pub(super) fn title(&self) -> String {
@@ -42,8 +42,8 @@ impl FloorComparison {
 
     /// Fails if a lone client's PUTs were faster than the disk. A SIGKILL cannot show that they were synced.
     pub(super) fn check_against_disk(&self) -> anyhow::Result<()> {
-        let rounds = self.tombolo.iter().zip(&self.probes_ms);
-        let ratio = median(rounds.map(|(put, [sync_ms, _])| put.p50_ms / sync_ms));
+        let rounds = self.tombolo.iter().zip(&self.syncs_ms);
+        let ratio = median(rounds.map(|(put, sync_ms)| put.p50_ms / sync_ms));
         ensure!(
             (self.work, self.connections) != (RequestKind::Put, 1) || ratio >= 1.0,
             "a lone PUT took {ratio:.2} of the disk's sync: it was not durable, or the machine was not idle"
@@ -66,7 +66,7 @@ pub(super) fn table(comparisons: &[FloorComparison]) -> ReportTable {
         ("baseline: p99 ms", 3),
         ("baseline: cpu µs", 1),
     ];
-    let ratios = [("÷ baseline", 2), ("fdatasync p50 ms", 3), ("loopback p50 ms", 3)];
+    let ratios = [("÷ baseline", 2), ("fdatasync p50 ms", 3)];
     let mut table = ReportTable::new("", ours.into_iter().chain(floor).chain(ratios));
     for comparison in comparisons.iter().filter(|one| !one.tombolo.is_empty()) {
         let mut row = Vec::new();
@@ -74,7 +74,7 @@ pub(super) fn table(comparisons: &[FloorComparison]) -> ReportTable {
             row.extend((0..4).map(|nth| median(trials.iter().map(|trial| trial.figures()[nth]))));
         }
         row.push(median(comparison.ratios()));
-        row.extend([0, 1].map(|nth| median(comparison.probes_ms.iter().map(|ms| ms[nth]))));
+        row.push(median(comparison.syncs_ms.iter().copied()));
         table.push(comparison.title(), row);
     }
     table
@@ -91,7 +91,7 @@ mod tests {
         for &(put_ms, sync_ms) in rounds_ms {
             lone.tombolo.push(trial(put_ms));
             lone.floor.push(trial(sync_ms));
-            lone.probes_ms.push([sync_ms, 0.02]);
+            lone.syncs_ms.push(sync_ms);
         }
         lone
     }
@@ -106,7 +106,7 @@ mod tests {
     fn the_table_shows_medians_and_skips_unmeasured_loads() {
         let table = table(&[lone(&[(0.5, 0.4), (9.0, 0.1), (0.4, 0.2)]), lone(&[])]).to_string();
         let words: Vec<_> = table.lines().skip(1).flat_map(str::split_whitespace).collect();
-        let row = "PUT, 1 connection 2,000 0.500 0.000 0.0 5,000 0.200 0.000 0.0 0.50 0.200 0.020";
+        let row = "PUT, 1 connection 2,000 0.500 0.000 0.0 5,000 0.200 0.000 0.0 0.50 0.200";
         assert_eq!(words.join(" "), row);
     }
 }
