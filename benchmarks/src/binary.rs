@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, ensure};
 
 #[derive(Debug)]
 pub(crate) struct Binary {
@@ -57,9 +57,7 @@ fn dist() -> anyhow::Result<PathBuf> {
     if !path.is_file() {
         build()?;
     }
-    if !path.is_file() {
-        bail!("cargo succeeded, but there is no binary at {}", path.display());
-    }
+    ensure!(path.is_file(), "cargo succeeded, but there is no binary at {}", path.display());
     Ok(path)
 }
 
@@ -67,20 +65,15 @@ fn build() -> anyhow::Result<()> {
     // `cargo run` sets `CARGO`.
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
-    command.args([
-        "build",
-        "--profile",
-        "dist",
-        "--locked",
-        "--package",
-        "tombolo",
-        "--target-dir",
-    ]);
-    command.arg(target_dir()?).current_dir(workspace());
-    let status = command.status().context("cannot run cargo")?;
-    if !status.success() {
-        bail!("cargo cannot build the binary under test: {status}");
-    }
+    command.args(["build", "--profile", "dist", "--locked", "--package", "tombolo"]);
+    command.arg("--target-dir").arg(target_dir()?).current_dir(workspace());
+    run_to_end(&mut command).context("cannot build the binary under test")
+}
+
+/// Runs a command with this process's output. Fails unless it succeeds.
+pub(crate) fn run_to_end(command: &mut Command) -> anyhow::Result<()> {
+    let status = command.status().with_context(|| format!("cannot run {command:?}"))?;
+    ensure!(status.success(), "{command:?} failed: {status}");
     Ok(())
 }
 

@@ -15,7 +15,8 @@ use tombolo_harness::free_address;
 
 use self::load::{CollectionCommand, CollectionLoad};
 use crate::cluster::BenchCluster;
-use crate::report::{GoalThreshold, ReportTable, median, quotient};
+use crate::report::GoalThreshold::AtMost;
+use crate::report::{ReportTable, median, quotient};
 use crate::run::{BenchRun, Benchmark};
 
 const SMALL: u64 = 100;
@@ -129,27 +130,18 @@ fn add_goals(
     small: &[CommandCost],
     large: &[CommandCost],
 ) {
-    let mut goal = |what: &str, most: f64, figure: fn(&CommandCost, &CommandCost) -> f64| {
-        let rounds: Vec<_> =
-            small.iter().zip(large).map(|(small, large)| figure(small, large)).collect();
-        run.report.add_median_goal(
-            &format!("{name}: {what}"),
-            GoalThreshold::AtMost(most),
-            &rounds,
-        );
+    let ratios = |of: fn(&CommandCost) -> f64| -> Vec<_> {
+        small.iter().zip(large).map(|(small, large)| of(large) / of(small)).collect()
     };
-    goal("writer's cpu, large ÷ small", 2.0, |small, large| {
-        large.writer_cpu_us / small.writer_cpu_us
-    });
-    goal("a quiet client's p99, ms", 25.0, |_, large| large.quiet_p99_ms);
+    let mut goal = |what: &str, most: f64, rounds: Vec<f64>| {
+        run.report.add_median_goal(&format!("{name}: {what}"), AtMost(most), &rounds);
+    };
+    goal("writer's cpu, large ÷ small", 2.0, ratios(|cost| cost.writer_cpu_us));
+    goal("a quiet client's p99, ms", 25.0, large.iter().map(|cost| cost.quiet_p99_ms).collect());
     if command != CollectionCommand::Zrank {
-        goal("peer's cpu, large ÷ small", 2.0, |small, large| {
-            large.peer_cpu_us / small.peer_cpu_us
-        });
-        goal("journal, large ÷ small", 2.0, |small, large| {
-            large.journal_bytes / small.journal_bytes
-        });
-        goal("pages written", 3.0, |_, large| large.pages);
+        goal("peer's cpu, large ÷ small", 2.0, ratios(|cost| cost.peer_cpu_us));
+        goal("journal, large ÷ small", 2.0, ratios(|cost| cost.journal_bytes));
+        goal("pages written", 3.0, large.iter().map(|cost| cost.pages).collect());
     }
 }
 

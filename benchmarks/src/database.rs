@@ -133,17 +133,11 @@ impl Options {
         let text = "64 connections. The region's time includes the flush of its sealed write buffers. Vacuums: the \
                     runs of autovacuum on its journal and state so far.";
         run.report.push("Writes", text, table);
-        run.report.add_median_goal(
-            "PUT/s ÷ single-row upserts/s of the same database",
-            AtLeast(2.0),
-            &ratios,
-        );
+        let goal = "PUT/s ÷ single-row upserts/s of the same database";
+        run.report.add_median_goal(goal, AtLeast(2.0), &ratios);
         if let Some(worst) = ratios.into_iter().skip(self.rounds as usize).reduce(f64::min) {
-            run.report.add_goal(
-                &format!("the same in the worst of {} minutes", self.hold_minutes),
-                AtLeast(2.0),
-                worst,
-            );
+            let goal = format!("the same in the worst of {} minutes", self.hold_minutes);
+            run.report.add_goal(&goal, AtLeast(2.0), worst);
             run.report.add_goal("runs of autovacuum", AtLeast(1.0), number(VACUUMS)?);
         }
         Ok(())
@@ -177,11 +171,8 @@ impl Options {
         }
         let size = format!("{} items", whole(items.into()));
         run.report.push(&size, "One node. The peak counts from its start.", table);
-        run.report.add_goal(
-            &format!("a node's peak MiB, {size}"),
-            AtMost(self.memory_mib.into()),
-            peak()?,
-        );
+        let goal = format!("a node's peak MiB, {size}");
+        run.report.add_goal(&goal, AtMost(self.memory_mib.into()), peak()?);
         Ok(())
     }
 
@@ -213,11 +204,8 @@ impl Options {
             holder.region = node;
             holder.read_back(&written).await.context(name)?;
             table.push(name, [ready, took, quotient(holder.region.process.peak_bytes()?, 1 << 20)]);
-            run.report.add_goal(
-                &format!("seconds from the holder's {name} to the next write"),
-                AtMost(5.0),
-                took,
-            );
+            let goal = format!("seconds from the holder's {name} to the next write");
+            run.report.add_goal(&goal, AtMost(5.0), took);
         }
         run.report.push("Takeovers", "A new node starts with an empty directory.", table);
         Ok(())

@@ -17,7 +17,7 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use crate::cluster::{BenchCluster, NetworkOptions};
-use crate::load::{self, BenchLoad, LoadLength, RequestKind};
+use crate::load::{self, BenchLoad, LoadLength};
 use crate::pair::REGIONS;
 use crate::report::{self, GoalThreshold, ReportTable, quotient};
 use crate::run::{BenchRun, Benchmark};
@@ -111,9 +111,8 @@ async fn serve(
 async fn write(cluster: &BenchCluster, trial: u32, writes: u64) -> anyhow::Result<(f64, Vec<f64>)> {
     report::progress(&format!("{writes} writes"));
     cluster.regions.iter().try_for_each(|region| region.process.reset_peak())?;
-    let fill = BenchLoad::fill(cluster.regions[0].api, load::KEYS);
     let load =
-        BenchLoad { trial, work: RequestKind::Put, length: LoadLength::Requests(writes), ..fill };
+        BenchLoad::put(cluster.regions[0].api, load::KEYS, trial, LoadLength::Requests(writes));
     let per_second = load.run().await?.per_second();
     let peaks = cluster.regions.iter().map(|it| Ok(quotient(it.process.peak_bytes()?, 1 << 20)));
     Ok((per_second, peaks.collect::<anyhow::Result<_>>()?))

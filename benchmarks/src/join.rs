@@ -16,7 +16,8 @@ use tokio::time::{Instant, sleep};
 use crate::arrivals::Arrivals;
 use crate::cluster::{BenchCluster, BenchRegion, NetworkOptions};
 use crate::http::{self, KeepAliveConnection};
-use crate::report::{self, GoalThreshold, ReportTable, per_second, quotient};
+use crate::report::GoalThreshold::{AtLeast, AtMost};
+use crate::report::{self, ReportTable, per_second, quotient};
 use crate::run::{BenchRun, Benchmark};
 
 const REGIONS: [&str; 2] = ["us-east", "au-southeast"];
@@ -85,18 +86,12 @@ impl Benchmark for Options {
         }
         run.report.push("An empty region joins", "Values have 100 bytes.", table);
         let goals = &mut run.report;
-        goals.add_goal(
-            "items copied a second",
-            GoalThreshold::AtLeast(100_000.0),
-            per_second(items, time),
-        );
-        goals.add_goal("copies of the state", GoalThreshold::AtMost(1.0), copies);
+        let goal = "items copied a second";
+        goals.add_goal(goal, AtLeast(100_000.0), per_second(items, time));
+        goals.add_goal("copies of the state", AtMost(1.0), copies);
         let share = write_rate / f64::from(self.rate);
-        goals.add_goal(
-            "writes during the copy ÷ those asked for",
-            GoalThreshold::AtLeast(0.95),
-            share,
-        );
+        let goal = "writes during the copy ÷ those asked for";
+        goals.add_goal(goal, AtLeast(0.95), share);
 
         cluster.wait_converged(CONVERGE_TIMEOUT).await?;
         cluster.check_digests().await

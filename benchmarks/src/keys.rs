@@ -13,9 +13,8 @@ use crate::cluster::{BenchCluster, BenchRegion};
 use crate::disk;
 use crate::http::{self, KeepAliveConnection};
 use crate::load::{BenchLoad, LoadLength, StoreProtocol};
-use crate::report::{
-    self, BenchReport, GoalThreshold, ReportTable, median, mib, per_second, quotient, whole,
-};
+use crate::report::GoalThreshold::{AtLeast, AtMost};
+use crate::report::{self, ReportTable, median, mib, per_second, quotient, whole};
 use crate::run::{BenchRun, Benchmark};
 
 const ITEMS: u32 = 10_000;
@@ -41,18 +40,6 @@ pub(crate) struct Options {
     rounds: u32,
 }
 
-/// The figures of the goals. A run that breaks off leaves some unmeasured.
-#[derive(Debug, Default)]
-struct KeyFigures {
-    /// The keyed writes that the region took.
-    taken: Option<f64>,
-    /// The counter's value after its only write was repeated.
-    counted: Option<f64>,
-    peak_mib: Option<f64>,
-    /// Each round's rate of keyed writes ÷ that of unkeyed ones.
-    ratios: Vec<f64>,
-}
-
 /// A region, and the number of its loads so far.
 struct KeyedRegion {
     region: BenchRegion,
@@ -68,27 +55,7 @@ impl Benchmark for Options {
         cluster.define(COUNTERS_PATH, "counter").await?;
         let region = cluster.regions.pop().context("the cluster has no regions")?;
         let mut subject = KeyedRegion { region, trials: 0 };
-        let mut found = KeyFigures::default();
         let report = &mut run.report;
-        let measured = self.examine(&mut subject, &mut found, report).await;
-        let writes = quotient(self.writes, 1);
-        report.add_goal("keyed writes taken", GoalThreshold::AtLeast(writes), found.taken);
-        let goal = "times that the first write is done";
-        report.add_goal(goal, GoalThreshold::AtMost(1.0), found.counted);
-        let bound = GoalThreshold::AtMost(self.memory_mib.into());
-        report.add_goal("peak memory with the keys, MiB", bound, found.peak_mib);
-        report.add_median_goal("keyed ÷ unkeyed PUT/s", GoalThreshold::AtLeast(0.6), &found.ratios);
-        measured
-    }
-}
-
-impl Options {
-    async fn examine(
-        &self,
-        subject: &mut KeyedRegion,
-        found: &mut KeyFigures,
-        report: &mut BenchReport,
-    ) -> anyhow::Result<()> {
         let first = subject.increment().await?;
         BenchLoad::fill(subject.region.api, ITEMS).run().await?;
         subject.region.wait_at_rest().await?;
@@ -97,52 +64,42 @@ impl Options {
             .map(|name| (name, 0));
         let mut table = ReportTable::new("keys", columns);
         let before = subject.changes().await?;
-        let filled = self.fill(subject, &mut table).await;
+        let filled = self.fill(&mut subject, &mut table).await;
         let text = "Single writes of 100 bytes, each with a new key. The state is the disk less the journal.";
         report.push("Load", text, table);
-        // If the region has died, the load's error says more.
-        found.taken = subject.changes().await.ok().map(|after| quotient(after - before, 1));
-        found.peak_mib = subject.region.process.peak_bytes().ok().map(mib);
         filled?;
+        let taken = quotient(subject.changes().await? - before, 1);
+        report.add_goal("keyed writes taken", AtLeast(quotient(self.writes, 1)), taken);
 
-        subject.repeat(&first, found).await?;
-        let mut rates = Vec::new();
-        for round in 1..=self.rounds {
-            let protocols = [StoreProtocol::KeyedTombolo, StoreProtocol::Tombolo];
-            let length = LoadLength::seconds(0, self.seconds);
-            let turn = async |side: usize| subject.write(&protocols[side], length).await;
-            let pair = report.surroundings.round(round, protocols.len(), turn).await?;
-            report::progress(&format!(
-                "round {round} of {}: {} keyed and {} unkeyed PUT/s",
-                self.rounds,
-                whole(pair[0]),
-                whole(pair[1])
-            ));
-            found.ratios.push(pair[0] / pair[1]);
-            rates.push(pair);
-        }
+        subject.repeat(&first).await?;
+        let protocols = [StoreProtocol::KeyedTombolo, StoreProtocol::Tombolo];
+        let length = LoadLength::seconds(0, self.seconds);
+        let turn = async |side: usize| subject.write(&protocols[side], length).await;
+        let rates = report.surroundings.rounds("PUT/s", self.rounds, 2, turn).await?;
+        let ratios: Vec<_> = rates.iter().map(|pair| pair[0] / pair[1]).collect();
+        report.add_median_goal("keyed ÷ unkeyed PUT/s", AtLeast(0.6), &ratios);
         let mut table = ReportTable::new("", [("PUT/s", 0)]);
         for (side, name) in ["keyed", "unkeyed"].into_iter().enumerate() {
             table.push(name, [median(rates.iter().map(|pair| pair[side]))]);
         }
-        report.push(
-            "Writes at that size",
-            "Each turn includes the flush of its sealed layers.",
-            table,
-        );
-        found.peak_mib = Some(mib(subject.region.process.peak_bytes()?));
+        let text = "Each turn includes the flush of its sealed layers.";
+        report.push("Writes at that size", text, table);
+        let peak_bytes = subject.region.process.peak_bytes()?;
 
         subject.region.process.kill();
         let restart = subject.region.restart().await?;
-        subject.repeat(&first, found).await.context("after a SIGKILL")?;
-        let peak_mib = mib(subject.region.process.peak_bytes()?);
-        found.peak_mib = found.peak_mib.map(|earlier| earlier.max(peak_mib));
+        let counted = subject.repeat(&first).await.context("after a SIGKILL")?;
+        report.add_goal("times that the first write is done", AtMost(1.0), counted);
+        let peak_mib = mib(peak_bytes.max(subject.region.process.peak_bytes()?));
+        report.add_goal("peak memory with the keys, MiB", AtMost(self.memory_mib.into()), peak_mib);
         let text =
             format!("The region was ready {restart:.2?} after a SIGKILL, and knew the first key.");
         report.push("Restart", &text, None);
         Ok(())
     }
+}
 
+impl Options {
     /// Makes the keyed writes, and adds a row for each part.
     async fn fill(&self, subject: &mut KeyedRegion, table: &mut ReportTable) -> anyhow::Result<()> {
         let (_, empty_bytes) = subject.journal_and_state_bytes().await?;
@@ -194,15 +151,14 @@ impl KeyedRegion {
         serde_json::from_slice(answer.body()).context("the answer is not JSON")
     }
 
-    /// Repeats the first write. Fails unless it gets the `first` answer, and leaves the counter at 1.
-    async fn repeat(&self, first: &Value, found: &mut KeyFigures) -> anyhow::Result<()> {
+    /// Repeats the first write, and returns the counter. Fails unless that is 1, and the answer is the `first`.
+    async fn repeat(&self, first: &Value) -> anyhow::Result<Option<f64>> {
         let again = self.increment().await?;
         let path = format!("{COUNTERS_PATH}/items/first");
         let item = http::call(self.region.api, "GET", &path, None).await?;
-        found.counted = item["value"].as_f64();
         ensure!(item["value"] == 1, "the first write was not done exactly once: {item}");
         ensure!(again == *first, "the first write got {first}, and its repetition {again}");
-        Ok(())
+        Ok(item["value"].as_f64())
     }
 
     async fn changes(&self) -> anyhow::Result<u64> {

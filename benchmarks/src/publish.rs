@@ -17,7 +17,7 @@ use crate::report::{BenchReport, progress, write_file};
 use crate::run::{BenchRun, Benchmark};
 
 /// The command lines to run. `heal` has no rounds of its own, so it is repeated.
-const RUNS: [&str; 16] = [
+pub(crate) const RUNS: [&str; 16] = [
     "write --connections 1,64 --seconds 3 --rounds 6",
     "heal",
     "latency",
@@ -107,21 +107,9 @@ fn check(reports: &[BenchReport]) -> anyhow::Result<()> {
 mod tests {
     use std::path::Path;
 
-    use clap::Parser as _;
-
     use super::*;
     use crate::binary::{self, Binary};
     use crate::machine::RunMetadata;
-    use crate::{BenchAction, BenchCli};
-
-    #[test]
-    fn every_run_is_a_valid_command_line() {
-        for line in RUNS {
-            let parsed =
-                BenchCli::try_parse_from(["benchmarks"].into_iter().chain(line.split(' ')));
-            assert!(matches!(parsed.map(|cli| cli.action), Ok(BenchAction::Measure(_))), "{line}");
-        }
-    }
 
     #[test]
     fn only_the_text_between_the_marks_is_replaced() {

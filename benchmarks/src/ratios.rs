@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn all_that_is_run_can_be_run_by_hand() {
-        for line in RUNS.into_iter().chain(SCALE) {
+        for line in RUNS.into_iter().chain(SCALE).chain(crate::publish::RUNS) {
             let words = ["ratios"].into_iter().chain(line.split(' '));
             let parsed = BenchCli::try_parse_from(words).map(|cli| cli.action);
             assert!(matches!(parsed, Ok(BenchAction::Measure(_))), "{line}: {parsed:?}");

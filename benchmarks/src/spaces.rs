@@ -149,11 +149,8 @@ impl NodeGroup {
             Ok(killed.elapsed().as_secs_f64())
         };
         let (results, seconds) = tokio::try_join!(self.run_loads(), takeover)?;
-        report.add_goal(
-            "seconds from a node's SIGKILL to writes in its spaces",
-            AtMost(5.0),
-            seconds,
-        );
+        let goal = "seconds from a node's SIGKILL to writes in its spaces";
+        report.add_goal(goal, AtMost(5.0), seconds);
         self.read_back(&self.nodes[1], &results).await?;
         let count: usize = results.iter().map(|result| result.written.len()).sum();
         report.push("A kill", &format!("All {count} acknowledged writes were read back."), None);

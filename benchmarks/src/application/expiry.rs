@@ -11,19 +11,18 @@ use crate::cluster::{BenchCluster, BenchRegion, poll};
 use crate::disk;
 use crate::http;
 use crate::pair::REGIONS;
-use crate::report::{self, GoalThreshold, ReportTable, quotient};
+use crate::report::{self, GoalThreshold, ReportTable, mib, quotient};
 use crate::run::BenchRun;
 
 const COLLECTION_TIMEOUT: Duration = Duration::from_mins(30);
 
 pub(super) async fn measure(run: &mut BenchRun, items: u32) -> anyhow::Result<()> {
     report::progress(&format!("expiry: writing {items} items"));
-    let cluster = BenchCluster::start(&run.site, &REGIONS[..1], |settings| {
+    let region = BenchCluster::start_one(&run.site, REGIONS[0], |settings| {
         settings.items.removals_forgotten_every = Duration::from_hours(24);
         settings.changes.bytes_max = Some(0);
     });
-    let mut cluster = cluster.await?;
-    let region = cluster.regions.first_mut().context("the cluster has no regions")?;
+    let region = &mut region.await?;
     define(region.api, "logins", &json!({ "type": "register", "ttl_ms": 1 })).await?;
     http::fill(region.api, "logins", items, |nth| (key(nth), value(nth))).await?;
     let full = settled_bytes(region).await?;
@@ -39,19 +38,12 @@ pub(super) async fn measure(run: &mut BenchRun, items: u32) -> anyhow::Result<()
     let took = began.elapsed();
     let left = settled_bytes(region).await?;
 
-    let mut table = ReportTable::new(
-        "expired items",
-        [("before: MiB", 0), ("after: MiB", 0), ("collected in s", 0)],
-    );
-    table.push(
-        items.to_string(),
-        [quotient(full, 1 << 20), quotient(left, 1 << 20), took.as_secs_f64()],
-    );
-    run.report.push(
-        "Expiry",
-        "The disk space of the data directory, without the change feed's. Values have 100 bytes.",
-        table,
-    );
+    let columns = [("before: MiB", 0), ("after: MiB", 0), ("collected in s", 0)];
+    let mut table = ReportTable::new("expired items", columns);
+    table.push(items.to_string(), [mib(full), mib(left), took.as_secs_f64()]);
+    let text =
+        "The disk space of the data directory, without the change feed's. Values have 100 bytes.";
+    run.report.push("Expiry", text, table);
     let goal = format!("disk after the collection of {items} expired items ÷ before");
     run.report.add_goal(&goal, GoalThreshold::AtMost(0.1), quotient(left, full));
     Ok(())

@@ -40,11 +40,8 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<(
         let goal = format!("a field's update in the {role}: cpu at 10,000 fields ÷ at 10");
         run.report.add_median_goal(&goal, GoalThreshold::AtMost(2.0), &ratios);
     }
-    run.report.push(
-        "Updates of a document",
-        "Each update merges one field, with `Prefer: return=minimal`.",
-        table,
-    );
+    let text = "Each update merges one field, with `Prefer: return=minimal`.";
+    run.report.push("Updates of a document", text, table);
     Ok(())
 }
 

@@ -31,30 +31,20 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<(
         let (cluster, _wan) = BenchCluster::start_apart(&run.site, &REGIONS, network).await?;
         let strategy =
             json!({ "mode": "leader_follower", "home": REGIONS[1], "acks": "semi_sync" });
-        define(
-            cluster.regions[0].api,
-            "rows",
-            &json!({ "type": "register", "strategy": strategy }),
-        )
-        .await?;
+        let definition = json!({ "type": "register", "strategy": strategy });
+        define(cluster.regions[0].api, "rows", &definition).await?;
         distant.push(load(run, &cluster, DISTANT_ROWS).await?);
     }
     let mut table = ReportTable::new("put --from", [("rows/s", 0)]);
-    for (name, goal, rates) in
+    for (name, least, rates) in
         [("one region", 60_000.0, local), ("semi_sync, home 70 ms away", 5_000.0, distant)]
     {
         table.push(name, [median(rates.iter().copied())]);
-        run.report.add_median_goal(
-            &format!("put --from, {name}: rows/s"),
-            GoalThreshold::AtLeast(goal),
-            &rates,
-        );
+        let goal = format!("put --from, {name}: rows/s");
+        run.report.add_median_goal(&goal, GoalThreshold::AtLeast(least), &rates);
     }
-    run.report.push(
-        "Loading a file",
-        "Rows of 100 bytes. The command shares the machine with the regions.",
-        table,
-    );
+    let text = "Rows of 100 bytes. The command shares the machine with the regions.";
+    run.report.push("Loading a file", text, table);
     Ok(())
 }
 

@@ -203,11 +203,8 @@ impl SampleHistory {
             let RoomRefusals { while_healthy, otherwise } = self.refusals(region);
             table.push(*name, [percent, quotient(while_healthy, 1), quotient(otherwise, 1)]);
         }
-        report.push(
-            "Refusals",
-            "A region is not healthy from a kill until it has caught up.",
-            table,
-        );
+        let text = "A region is not healthy from a kill until it has caught up.";
+        report.push("Refusals", text, table);
 
         let mut table = ReportTable::new("", [("count", 0)]);
         for (cause, count) in &self.counts.errors {

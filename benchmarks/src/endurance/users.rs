@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::sleep;
@@ -56,9 +56,8 @@ pub(super) fn build() -> anyhow::Result<PathBuf> {
     report::progress("building the users");
     let script = binary::workspace().join("benchmarks/users/build");
     let folder = binary::target_dir()?.join("benchmarks/users");
-    let status = Command::new(&script).arg(&folder).status();
-    let status = status.with_context(|| format!("cannot run {}", script.display()))?;
-    ensure!(status.success(), "cannot build the users, which need Node 20.19 and npm: {status}");
+    let built = binary::run_to_end(Command::new(script).arg(&folder));
+    built.context("cannot build the users, which need Node 20.19 and npm")?;
     Ok(folder.join("build/main.js"))
 }
 

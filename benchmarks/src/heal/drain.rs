@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use tokio::time::{Instant, sleep};
 
 use super::{AWAY, others};
-use crate::cluster::{BenchCluster, BenchRegion, EmulatedWan, ReportedVector};
+use crate::cluster::{BenchCluster, BenchRegion, EmulatedWan, ReportedVector, poll};
 use crate::report::{ReportTable, per_second, quotient};
 
 const RECOVERY_TIMEOUT: Duration = Duration::from_mins(10);
@@ -67,16 +67,8 @@ impl DrainingBacklog {
     /// Waits until the whole backlog is applied. Returns the changes a second, without the time to reconnect.
     pub(super) async fn drain(self, away: &BenchRegion) -> anyhow::Result<(f64, ReportTable)> {
         let Self { target, changes, healed, silent_until, rest } = self;
-        loop {
-            let left = lacking(&target, &away.vector().await?);
-            if left == 0 {
-                break;
-            }
-            if healed.elapsed() > RECOVERY_TIMEOUT {
-                bail!("after {RECOVERY_TIMEOUT:?} {AWAY} still lacks {left} of {changes} changes");
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        let is_drained = async || Ok(lacking(&target, &away.vector().await?) == 0);
+        poll(POLL_INTERVAL, RECOVERY_TIMEOUT, is_drained).await.context("a backlog remains")?;
         let waited = silent_until - healed;
         let took = silent_until.elapsed();
         let columns = [("changes lacked", 0), ("begins after s", 1), ("takes s", 1)];

@@ -131,8 +131,7 @@ impl ClientGroup {
                     client.put(key, stamp).await?;
                 }
             }
-            let took = u64::try_from(arrival.intended.elapsed().as_nanos())?;
-            times_ns.borrow_mut().saturating_record(took);
+            load::record(&mut times_ns.borrow_mut(), arrival.intended.elapsed());
         }
         Ok(())
     }
@@ -188,7 +187,6 @@ fn row(times: [&Histogram<u64>; 4]) -> impl Iterator<Item = f64> {
 
 #[cfg(test)]
 mod tests {
-
     use super::*;
 
     #[test]

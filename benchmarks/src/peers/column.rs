@@ -127,7 +127,6 @@ fn ms(times_ns: &Histogram<u64>, quantile: f64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-
     use super::*;
 
     fn column(store: ComparedStore, per_second: &[f64], p50_ms: f64) -> StoreResults {

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, ensure};
 use tombolo_harness::Tether;
 
-use crate::binary::{target_dir, workspace};
+use crate::binary::{run_to_end, target_dir, workspace};
 use crate::run::BenchSite;
 
 /// The folder of the installed programs, and the place for their data.
@@ -21,11 +21,7 @@ impl StorePrograms {
     pub(super) fn fetch(site: &BenchSite) -> anyhow::Result<Self> {
         let folder = target_dir()?.join("peers");
         let script = workspace().join("benchmarks/install-peers");
-        let status = Command::new(&script).arg(&folder).status();
-        let status = status.with_context(|| format!("cannot run {}", script.display()))?;
-        if !status.success() {
-            bail!("{} could not provide Redis and PostgreSQL", script.display());
-        }
+        run_to_end(Command::new(script).arg(&folder))?;
         Ok(Self { folder, site: site.clone() })
     }
 
@@ -36,9 +32,7 @@ impl StorePrograms {
 
     pub(super) fn program(&self, program: &str) -> anyhow::Result<PathBuf> {
         let path = self.folder.join("bin").join(program);
-        if !path.is_file() {
-            bail!("{program} is not installed");
-        }
+        ensure!(path.is_file(), "{program} is not installed");
         Ok(path)
     }
 

@@ -50,7 +50,7 @@ pub(super) async fn measure(
         }
         stamp = stamp.next();
         let lag = clients.lag(key, stamp).await?;
-        lag_ns.saturating_record(u64::try_from(lag.as_nanos()).unwrap_or(u64::MAX));
+        load::record(&mut lag_ns, lag);
         was_idle = lag > IDLE_TIME_MAX;
     }
     let bytes_per_write = bytes_per_write(running, replica, keys, time, trial + 1).await?;
