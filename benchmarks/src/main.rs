@@ -118,11 +118,11 @@ benchmarks! {
     Security(security::Options),
     /// Local write latency and replication delay, with realistic latency between regions.
     Latency(latency::Options),
-    /// The same load on Redis, Postgres, etcd and a Couch-compatible server.
+    /// The same load on Redis, Kvrocks, Postgres, etcd and a Couch-compatible server.
     Peers(peers::Options),
     /// Batches, compared with pipelined writes to Redis.
     Batches(peers::batches::Options),
-    /// Redis commands, compared with Redis by redis-benchmark.
+    /// Redis commands, compared with Redis and Kvrocks by redis-benchmark.
     Redis(peers::commands::Options),
     /// Short scans, compared with those of Postgres.
     Scans(peers::scans::Options),

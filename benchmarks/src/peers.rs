@@ -51,7 +51,7 @@ pub(crate) struct Options {
     #[arg(
         long,
         value_delimiter = ',',
-        default_values = ["redis", "redis-everysec", "postgres", "etcd", "pouchdb"]
+        default_values = ["redis", "redis-everysec", "kvrocks", "postgres", "etcd", "pouchdb"]
     )]
     stores: Vec<ComparedStore>,
     /// Skips reads and replication, which have no goals.

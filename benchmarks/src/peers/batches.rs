@@ -4,8 +4,8 @@ use clap::Args;
 use serde::Serialize;
 
 use super::installed::StorePrograms;
-use super::redis::{self, FsyncPolicy};
-use super::tombolo;
+use super::store::ComparedStore;
+use super::{redis, tombolo};
 use crate::load::{BenchLoad, KEYS, LoadLength, RequestKind};
 use crate::report::{GoalThreshold, ReportTable, median};
 use crate::run::{BenchRun, Benchmark};
@@ -29,7 +29,7 @@ pub(crate) struct Options {
 impl Benchmark for Options {
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let ours = tombolo::alone(&run.site).await?;
-        let redis = redis::alone(&StorePrograms::fetch(&run.site)?, FsyncPolicy::Always).await?;
+        let redis = redis::alone(&StorePrograms::fetch(&run.site)?, ComparedStore::Redis).await?;
         run.report.surroundings.sample().await?;
         let mut table = ReportTable::new("items/s", [("Tombolo", 0), ("Redis", 0)]);
         let length = LoadLength::seconds(0, self.seconds);

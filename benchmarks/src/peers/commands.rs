@@ -1,4 +1,4 @@
-//! The `redis` benchmark runs `redis-benchmark` on a region's Redis listener and on a durable Redis.
+//! The `redis` benchmark runs `redis-benchmark` on a region's Redis listener, and on a durable Redis and Kvrocks.
 
 use std::net::SocketAddr;
 
@@ -10,10 +10,11 @@ use tokio::task::spawn_blocking;
 use tombolo_harness::{ProcessSession, Tether};
 
 use super::installed::StorePrograms;
-use super::redis::FsyncPolicy;
 use super::running::RunningStore;
+use super::store::ComparedStore::{Kvrocks, Redis};
 use super::tombolo;
-use crate::report::{GoalThreshold, ReportTable, median};
+use crate::report::GoalThreshold::AtLeast;
+use crate::report::{ReportTable, median};
 use crate::run::{BenchRun, Benchmark};
 
 const KEYS: u64 = 100_000;
@@ -22,12 +23,13 @@ const CHUNK: usize = 100;
 const WARM_UP_REQUESTS: u64 = 20_000;
 
 /// Each load's name and arguments, with the wanted and the least acceptable ratio to Redis.
-const LOADS: [(&str, &str, f64, f64); 5] = [
-    ("SET", "-t set", 1.0, 0.7),
-    ("INCR", "-t incr", 1.0, 0.7),
-    ("HSET", "-t hset", 1.0, 0.7),
-    ("GET", "-t get", 0.9, 0.7),
-    ("16 pipelined SETs", "-t set -P 16", 0.6, 0.35),
+const LOADS: [(&str, &str, f64, f64); 6] = [
+    ("SET", "-c 64 -t set", 1.0, 0.7),
+    ("INCR", "-c 64 -t incr", 1.0, 0.7),
+    ("HSET", "-c 64 -t hset", 1.0, 0.7),
+    ("GET", "-c 64 -t get", 1.0, 0.7),
+    ("16 pipelined SETs", "-c 64 -t set -P 16", 0.8, 0.35),
+    ("a lone SET", "-c 1 -t set", 1.0, 0.7),
 ];
 
 /// The benchmark's options.
@@ -45,49 +47,51 @@ impl Benchmark for Options {
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let programs = &StorePrograms::fetch(&run.site)?;
         let ours = tombolo::as_redis(&run.site).await?;
-        let redis = super::redis::alone(programs, FsyncPolicy::Always).await?;
-        let sides = [&ours, &redis];
-        for store in sides {
+        let mut sides = vec![ours, super::redis::alone(programs, Redis).await?];
+        let mut text = format!("Redis {}", Redis.version(programs)?);
+        if programs.program("kvrocks").is_ok() {
+            sides.push(super::redis::alone(programs, Kvrocks).await?);
+            text = format!("{text} and Kvrocks {}", Kvrocks.version(programs)?);
+        }
+        for store in &sides {
             store.turn(async { fill(store.server, "MSET", "key:# xxx", KEYS) }).await?;
             store.turn(async { fill(store.server, "HSET myhash", "element:# xxx", KEYS) }).await?;
         }
-        let mut table = ReportTable::new("commands/s", [("Tombolo", 0), ("Redis", 0)]);
+        let columns =
+            [("Tombolo", 0), ("Redis", 0), ("÷ Redis", 2), ("Kvrocks", 0), ("÷ Kvrocks", 2)];
+        let mut table = ReportTable::new("commands/s", columns);
         for (name, arguments, wanted, least) in LOADS {
-            let found = self.alternate(run, programs, arguments, sides).await?;
-            if name == "INCR" {
-                for (store, sent) in sides.into_iter().zip(found.sent) {
-                    store.turn(async { check_counters(store.server, sent) }).await?;
-                }
-            }
-            table.push(name, found.rates);
+            let rounds = self.alternate(run, programs, arguments, &sides).await?;
+            let rate = |side: usize| median(rounds.iter().map(|rates| rates[side]));
+            let ratios = |side: usize| rounds.iter().map(move |rates| rates[0] / rates[side]);
+            let others = (1..sides.len()).flat_map(|side| [rate(side), median(ratios(side))]);
+            table.push(name, [rate(0)].into_iter().chain(others));
             let goal = format!("{name} ÷ Redis (the least is {least})");
-            run.report.add_median_goal(&goal, GoalThreshold::AtLeast(wanted), &found.ratios);
+            run.report.add_median_goal(&goal, AtLeast(wanted), &ratios(1).collect::<Vec<_>>());
         }
-        let text =
-            format!("64 connections, {KEYS} keys. Redis {}.", programs.version("redis-server")?);
         run.report.push("Commands", &text, table);
         Ok(())
     }
 }
 
 impl Options {
-    /// Runs one load on two stores in turns.
+    /// Runs one load on the stores in turns. Returns each round's commands per second.
     async fn alternate(
         &self,
         run: &mut BenchRun,
         programs: &StorePrograms,
         arguments: &str,
-        sides: [&RunningStore; 2],
-    ) -> anyhow::Result<PairedRates> {
+        sides: &[RunningStore],
+    ) -> anyhow::Result<Vec<Vec<f64>>> {
         let program = programs.program("redis-benchmark")?;
-        let mut requests = [WARM_UP_REQUESTS; 2];
-        let mut sent = [0; 2];
+        let mut requests = vec![WARM_UP_REQUESTS; sides.len()];
+        let mut sent = vec![0; sides.len()];
         let mut turn = async |side: usize| {
-            let store = sides[side];
+            let store = &sides[side];
             let count = requests[side];
             let host = store.server.ip();
             let port = store.server.port();
-            let line = format!("-h {host} -p {port} --csv -c 64 -r {KEYS} -n {count} {arguments}");
+            let line = format!("-h {host} -p {port} --csv -r {KEYS} -n {count} {arguments}");
             let mut command = Tether::kill(ProcessSession::Shared).command(&program);
             command.args(line.split(' '));
             let load = async { Ok(spawn_blocking(move || command.output()).await??) };
@@ -102,22 +106,18 @@ impl Options {
             requests[side] = u64::from(rate.max(1)) * self.seconds;
             Ok(f64::from(rate))
         };
-        turn(0).await?;
-        turn(1).await?;
-        let rounds = run.report.surroundings.rounds(arguments, self.rounds, 2, turn).await?;
-        let rates = [0, 1].map(|side| median(rounds.iter().map(|rates| rates[side])));
-        let ratios = rounds.iter().map(|rates| rates[0] / rates[1]).collect();
-        Ok(PairedRates { rates, ratios, sent })
+        for side in 0..sides.len() {
+            turn(side).await?;
+        }
+        let noise = &mut run.report.surroundings;
+        let rounds = noise.rounds(arguments, self.rounds, sides.len(), turn).await?;
+        if arguments.ends_with("incr") {
+            for (store, sent) in sides.iter().zip(sent) {
+                store.turn(async { check_counters(store.server, sent) }).await?;
+            }
+        }
+        Ok(rounds)
     }
-}
-
-struct PairedRates {
-    /// Each side's median, in commands per second.
-    rates: [f64; 2],
-    /// The first side's rate over the second's, in each round.
-    ratios: Vec<f64>,
-    /// The commands that each side got, including the warm-up.
-    sent: [u64; 2],
 }
 
 /// Finds the whole commands per second in the CSV of `redis-benchmark`.

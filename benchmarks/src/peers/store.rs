@@ -4,7 +4,6 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 use super::installed::StorePrograms;
-use super::redis::FsyncPolicy;
 use super::running::RunningStore;
 use super::{couch, etcd, postgres, redis, tombolo};
 use crate::load::KEYS;
@@ -19,6 +18,8 @@ pub(super) enum ComparedStore {
     Redis,
     /// Redis that may lose a second of acknowledged writes.
     RedisEverysec,
+    /// Kvrocks, which keeps its data on disk, with a synced log.
+    Kvrocks,
     /// Postgres with its defaults.
     Postgres,
     /// A three-member etcd cluster.
@@ -40,6 +41,7 @@ impl ComparedStore {
             Self::Tombolo => "Tombolo",
             Self::Redis => "Redis",
             Self::RedisEverysec => "Redis everysec",
+            Self::Kvrocks => "Kvrocks",
             Self::Postgres => "PostgreSQL",
             Self::Etcd => "etcd × 3",
             Self::Pouchdb => "PouchDB",
@@ -52,6 +54,7 @@ impl ComparedStore {
             Self::Tombolo => "default settings; HTTP, PUT and GET of JSON",
             Self::Redis => "appendonly yes, appendfsync always, save \"\"; RESP 2, SET and GET",
             Self::RedisEverysec => "as Redis, but it may lose a second of acknowledged writes",
+            Self::Kvrocks => "rocksdb.write_options.sync yes; RESP 2, SET and GET",
             Self::Postgres => {
                 "default settings, thus synchronous_commit on; wal_level logical with a copy; \
                  extended protocol, prepared upsert and select of a jsonb row"
@@ -79,6 +82,7 @@ impl ComparedStore {
         match self {
             Self::Tombolo => Ok("(the binary under test)".to_owned()),
             Self::Redis | Self::RedisEverysec => installed.version("redis-server"),
+            Self::Kvrocks => installed.version("kvrocks"),
             Self::Postgres => installed.version("postgres"),
             Self::Etcd => installed.version("etcd"),
             Self::Pouchdb => couch::version(),
@@ -87,7 +91,7 @@ impl ComparedStore {
 
     /// Returns true if the comparison must fail without this store.
     pub(super) fn is_required(self) -> bool {
-        !matches!(self, Self::Etcd | Self::Pouchdb)
+        !matches!(self, Self::Kvrocks | Self::Etcd | Self::Pouchdb)
     }
 
     /// Starts the store and waits until it accepts requests.
@@ -96,15 +100,14 @@ impl ComparedStore {
         installed: &StorePrograms,
         copies: Copies,
     ) -> anyhow::Result<RunningStore> {
-        let sync = if self == Self::Redis { FsyncPolicy::Always } else { FsyncPolicy::EverySecond };
         match (self, copies) {
             (Self::Tombolo, Copies::None) => tombolo::alone(&installed.site).await,
             (Self::Tombolo, Copies::Some) => tombolo::replicated(&installed.site).await,
-            (Self::Redis | Self::RedisEverysec, Copies::None) => {
-                redis::alone(installed, sync).await
+            (Self::Redis | Self::RedisEverysec | Self::Kvrocks, Copies::None) => {
+                redis::alone(installed, self).await
             }
-            (Self::Redis | Self::RedisEverysec, Copies::Some) => {
-                redis::replicated(installed, sync).await
+            (Self::Redis | Self::RedisEverysec | Self::Kvrocks, Copies::Some) => {
+                redis::replicated(installed, self).await
             }
             (Self::Postgres, Copies::None) => postgres::alone(installed).await,
             (Self::Postgres, Copies::Some) => postgres::replicated(installed).await,
