@@ -124,6 +124,8 @@ benchmarks! {
     Batches(peers::batches::Options),
     /// Redis commands, compared with Redis and Kvrocks by redis-benchmark.
     Redis(peers::commands::Options),
+    /// Instructions and allocations for one request, counted by valgrind, compared with Redis.
+    Instructions(peers::instructions::Options),
     /// Short scans, compared with those of Postgres.
     Scans(peers::scans::Options),
     /// Filtered counts and scans, compared with those of Postgres.

@@ -4,12 +4,14 @@
 //! cost. The stores first run alone, then with a replica. The last writes are read back after each trial.
 
 pub(crate) mod batches;
+mod callgrind;
 mod column;
 pub(crate) mod commands;
 mod couch;
 mod etcd;
 pub(crate) mod filters;
 mod installed;
+pub(crate) mod instructions;
 mod postgres;
 mod redis;
 mod replication;

@@ -21,7 +21,7 @@ const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-
 const DRAIN: &str = "heal --linked-writes 1000 --seconds 4";
 /// The command lines to run. Sensitive ones run three times and are judged together. Round counts are even,
 /// so both orders of the sides occur equally often.
-const RUNS: [&str; 24] = [
+const RUNS: [&str; 26] = [
     WRITE,
     LATENCY,
     REDIS,
@@ -39,6 +39,8 @@ const RUNS: [&str; 24] = [
     "growth --items 10000,1000000,10000000 --updates 10 --rounds 10 --only-goals",
     DRAIN,
     "batches",
+    "redis",
+    "instructions",
     "scans",
     "filters",
     "idle",

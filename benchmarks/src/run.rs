@@ -3,12 +3,14 @@
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::rc::Rc;
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use serde::Serialize;
 use tempfile::TempDir;
+use tombolo_harness::Tether;
 
 use crate::binary::{self, Binary};
 use crate::machine::RunMetadata;
@@ -46,6 +48,8 @@ pub(crate) struct BenchRun {
 #[derive(Debug, Clone)]
 pub(crate) struct BenchSite {
     pub(crate) binary: Rc<Binary>,
+    /// A program and its arguments, under which the servers run. Usually empty.
+    pub(crate) launcher: Vec<String>,
     folder: Rc<TempDir>,
 }
 
@@ -60,6 +64,14 @@ pub(crate) struct FinishedRun {
 impl BenchSite {
     pub(crate) fn nested(&self) -> anyhow::Result<Self> {
         Ok(Self { folder: TempDir::new_in(self.folder())?.into(), ..self.clone() })
+    }
+
+    /// Builds a command that runs `server` under the launcher.
+    pub(crate) fn command(&self, tether: Tether, server: &Path) -> Command {
+        let [launcher, arguments @ ..] = &*self.launcher else { return tether.command(server) };
+        let mut command = tether.command(launcher);
+        command.args(arguments).arg(server);
+        command
     }
 
     pub(crate) fn folder(&self) -> &Path {
@@ -83,7 +95,7 @@ impl<B: Benchmark> BenchCommand<B> {
         let circumstances = RunMetadata::now(&binary, folder.path())?;
         let report = BenchReport::new(name, title, circumstances, &self.benchmark)?;
         report::show(&report.head())?;
-        let site = BenchSite { binary: binary.into(), folder: folder.into() };
+        let site = BenchSite { binary: binary.into(), launcher: Vec::new(), folder: folder.into() };
         let mut run = BenchRun { site, report };
         run.report.surroundings.sample().await?;
         let measured = self.benchmark.measure(&mut run).await;

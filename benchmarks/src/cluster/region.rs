@@ -31,7 +31,7 @@ pub(crate) struct BenchRegion {
     pub(crate) data_dir: PathBuf,
     /// The credentials for calls that set it up and observe it.
     pub(super) credentials: ClientCredentials,
-    site: BenchSite,
+    pub(crate) site: BenchSite,
     /// The settings of its next start.
     pub(crate) settings: Settings,
     session: ProcessSession,
@@ -190,7 +190,7 @@ fn serve(
     let name = settings.region.name.as_str();
     let file = site.folder().join(format!("{name}.toml"));
     fs::write(&file, without_defaults(settings)?).context("cannot write the settings")?;
-    let binary = without_settings(Tether::kill(session).command(&site.binary.path));
+    let binary = without_settings(site.command(Tether::kill(session), &site.binary.path));
     let log = file.with_extension("log");
     let mut process = ServerProcess::start(name, &mut serve_command(binary, &file), &log);
     process.site = Some(site.clone());

@@ -49,7 +49,7 @@ impl StorePrograms {
         folder: &Path,
         tether: Tether,
     ) -> anyhow::Result<Command> {
-        let mut command = tether.command(self.program(program)?);
+        let mut command = self.site.command(tether, &self.program(program)?);
         command.current_dir(folder).env_remove("MALLOC_CONF");
         Ok(command)
     }
