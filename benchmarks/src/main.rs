@@ -9,6 +9,7 @@ mod binary;
 mod cluster;
 mod collections;
 mod database;
+mod devices;
 mod disk;
 mod endurance;
 mod floor;
@@ -130,6 +131,8 @@ benchmarks! {
     Scans(peers::scans::Options),
     /// Filtered counts and scans, compared with those of Postgres.
     Filters(peers::filters::Options),
+    /// Offline devices and shared editors, compared with their reference servers.
+    Devices(devices::Options),
     /// The CPU time of nine idle regions.
     Idle(idle::Options),
     /// The core workloads of YCSB, from several regions at once.

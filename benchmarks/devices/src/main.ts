@@ -1,9 +1,9 @@
 // Measures the goals for offline devices and shared editing. ../../METHOD.md describes how.
 
-import { existsSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { keystrokes } from "./keystrokes.js";
-import { type Figure, report } from "./report.js";
+import { type Figure, quantile, report } from "./report.js";
 import { pouchdbServer, type Server, tombolo, yWebsocketServer } from "./servers.js";
 import { firstSync } from "./sync.js";
 import { generateTrace, PAPER_EDITS, readTrace, trace } from "./trace.js";
@@ -16,6 +16,7 @@ const USAGE = `usage: benchmarks/devices/run [OPTION...]
   --keystrokes N  the keystrokes of one measurement; default 2000
   --edits N       the edits of the trace; default ${PAPER_EDITS}
   --trace FILE    a trace of josephg/editing-traces (.json.gz); default a generated one
+  --json FILE     also writes each figure's name and median to this file
 
 TOMBOLO_BIN names the binary. The default is target/dist/tombolo.`;
 
@@ -34,6 +35,7 @@ function readOptions() {
                 keystrokes: { type: "string", default: "2000" },
                 edits: { type: "string", default: String(PAPER_EDITS) },
                 trace: { type: "string" },
+                json: { type: "string" },
                 help: { type: "boolean", short: "h" },
             },
         }).values;
@@ -69,4 +71,6 @@ for (const name of chosen) {
     console.error(`measuring ${name}`);
     figures.push(...(await parts[name](ours)));
 }
+const medians = figures.map((figure) => [figure.name, quantile(figure.rounds, 0.5)]);
+if (options.json) writeFileSync(options.json, JSON.stringify(medians));
 process.exit(report(figures) ? 0 : 1);
