@@ -169,17 +169,12 @@ impl BenchCluster {
         for region in &self.regions {
             let digest = region.get("/v1/digests").await?;
             shown.push(format!("{}: {digest}", region.name()));
-            if digest["digest"].as_str().is_none() {
-                bail!("the response has no digest: {digest}");
-            }
+            ensure!(digest["digest"].is_string(), "the response has no digest: {digest}");
             digests.push(digest);
         }
-        if digests.windows(2).any(|pair| pair[0] != pair[1]) {
-            bail!(
-                "the regions applied the same changes, but hold different items:\n{}",
-                shown.join("\n")
-            );
-        }
+        let are_equal = digests.windows(2).all(|pair| pair[0] == pair[1]);
+        let shown = shown.join("\n");
+        ensure!(are_equal, "the regions have the same changes, but different items:\n{shown}");
         Ok(())
     }
 
@@ -187,11 +182,8 @@ impl BenchCluster {
         for region in &self.regions {
             let check = async || {
                 let links = region.links().await?;
-                ensure!(
-                    links.iter().all(|link| link.state == "up"),
-                    "{}: {links:?}",
-                    region.name()
-                );
+                let are_up = links.iter().all(|link| link.state == "up");
+                ensure!(are_up, "{}: {links:?}", region.name());
                 Ok(())
             };
             retry(POLL_INTERVAL, LINK_TIMEOUT, check).await.context("the links are not ready")?;

@@ -96,15 +96,8 @@ impl Options {
         let mut ours = self.start(run, primary, "writes", 0).await?;
         ours.fill(self.keys).await?;
         let number = |sql| anyhow::Ok(primary.query(sql)?.parse::<f64>()?);
-        let columns = [
-            ("PUT/s", 0),
-            ("upserts/s", 0),
-            ("ratio", 2),
-            ("vacuums", 0),
-            ("tables MiB", 0),
-            ("peak MiB", 0),
-        ];
-        let mut table = ReportTable::new("", columns);
+        let columns = ["PUT/s", "upserts/s", "ratio", "vacuums", "tables MiB", "peak MiB"];
+        let mut table = ReportTable::new("", columns.into_iter().zip([0, 0, 2, 0, 0, 0]));
         let mut ratios = Vec::new();
         for round in 1..=self.rounds + self.hold_minutes {
             let seconds = if round > self.rounds { 60 } else { self.seconds };
@@ -164,10 +157,8 @@ impl Options {
         ensure!(digest["items"] == items, "the digest lacks items: {digest}");
         table.push("read all for a digest", [per_second(items.into(), started.elapsed()), peak()?]);
         for (name, work) in [("random GETs", RequestKind::Get), ("random PUTs", RequestKind::Put)] {
-            table.push(
-                name,
-                [holder.run(work, LoadLength::seconds(0, self.seconds)).await?.per_second, peak()?],
-            );
+            let trial = holder.run(work, LoadLength::seconds(0, self.seconds)).await?;
+            table.push(name, [trial.per_second, peak()?]);
         }
         let size = format!("{} items", whole(items.into()));
         run.report.push(&size, "One node. The peak counts from its start.", table);

@@ -15,7 +15,7 @@ use clap::{Args, ValueEnum};
 use serde::Serialize;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::cluster::BenchCluster;
+use crate::cluster::{BenchCluster, retry};
 use crate::pair::REGIONS;
 use crate::report;
 use crate::run::{BenchRun, Benchmark};
@@ -149,13 +149,9 @@ async fn has_caught_up(
 
 /// Waits for equal digests. Collection goes on writing, so one look may find the regions at different changes.
 async fn wait_equal(cluster: &BenchCluster) -> anyhow::Result<()> {
-    let began = Instant::now();
-    loop {
+    let compare = async || {
         cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
-        let compared = cluster.check_digests().await;
-        if compared.is_ok() || began.elapsed() > CONVERGENCE_TIMEOUT {
-            return compared.context("after the load");
-        }
-        sleep(Duration::from_millis(200)).await;
-    }
+        cluster.check_digests().await
+    };
+    retry(Duration::from_millis(200), CONVERGENCE_TIMEOUT, compare).await.context("after the load")
 }

@@ -74,8 +74,6 @@ impl Benchmark for Options {
         let mut table = ReportTable::new("", [("measured", 1)]);
         for (name, figure) in [
             ("seconds until ready", time.as_secs_f64()),
-            ("items a second", per_second(items, time)),
-            ("copies", copies),
             ("writes a second meanwhile", write_rate),
             ("bytes on the link for an item", quotient(carried_bytes, items)),
             ("cpu µs for an item in the donor, with its writes", us_per_item(donor_cpu)),

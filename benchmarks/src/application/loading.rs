@@ -4,14 +4,14 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::{TIMEOUT, define, key, value};
 use crate::cluster::{BenchCluster, NetworkOptions};
 use crate::pair::REGIONS;
-use crate::report::{self, GoalThreshold, ReportTable, median, per_second};
+use crate::report::{self, GoalThreshold, per_second};
 use crate::run::BenchRun;
 
 const LOCAL_ROWS: u32 = 500_000;
@@ -35,16 +35,12 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<(
         define(cluster.regions[0].api, "rows", &definition).await?;
         distant.push(load(run, &cluster, DISTANT_ROWS).await?);
     }
-    let mut table = ReportTable::new("put --from", [("rows/s", 0)]);
     for (name, least, rates) in
         [("one region", 60_000.0, local), ("semi_sync, home 70 ms away", 5_000.0, distant)]
     {
-        table.push(name, [median(rates.iter().copied())]);
         let goal = format!("put --from, {name}: rows/s");
         run.report.add_median_goal(&goal, GoalThreshold::AtLeast(least), &rates);
     }
-    let text = "Rows of 100 bytes. The command shares the machine with the regions.";
-    run.report.push("Loading a file", text, table);
     Ok(())
 }
 
@@ -58,9 +54,8 @@ async fn load(run: &BenchRun, cluster: &BenchCluster, rows: u32) -> anyhow::Resu
     let began = Instant::now();
     let output = tokio::task::spawn_blocking(move || command.output()).await??;
     let rate = per_second(rows.into(), began.elapsed());
-    if !output.status.success() {
-        bail!("the load failed: {}", String::from_utf8_lossy(&output.stderr));
-    }
+    let errors = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "the load failed: {errors}");
     cluster.wait_converged(TIMEOUT).await?;
     cluster.check_digests().await?;
     let digest = region.get("/v1/digests").await?;

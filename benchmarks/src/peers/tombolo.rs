@@ -37,10 +37,7 @@ pub(super) async fn replicated(site: &BenchSite) -> anyhow::Result<RunningStore>
         for (member, advertised) in settings.cluster.regions.iter_mut().zip(&advertised) {
             member.replication = (*advertised).into();
         }
-        let own = places.iter().find(|(region, _)| *region == name.as_str());
-        if let Some((_, address)) = own {
-            settings.listen.replication = *address;
-        }
+        settings.listen.replication = places[usize::from(name.as_str() == REGIONS[1])].1;
     });
     let regions = cluster.await?.regions;
     let Ok([first, second]) = <[_; 2]>::try_from(regions) else { bail!("expected two regions") };
