@@ -11,7 +11,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use serde::Serialize;
 
-use crate::binary::workspace;
+use crate::binary::{target_dir, workspace};
 use crate::ratios;
 use crate::report::{BenchReport, progress, write_file};
 use crate::run::{BenchRun, Benchmark};
@@ -38,8 +38,8 @@ pub(crate) const RUNS: [&str; 16] = [
 
 /// Each page, with the template of the text between its marks.
 const PAGES: [(&str, &str); 2] = [
-    ("benchmarks/README.md", include_str!("publish/results.txt")),
-    ("README.md", include_str!("publish/headline.txt")),
+    ("benchmarks/README.md", "benchmarks/src/publish/results.txt"),
+    ("README.md", "benchmarks/src/publish/headline.txt"),
 ];
 
 const BEGIN: &str = "<!-- The benchmark `publish` writes from here. -->\n";
@@ -51,30 +51,60 @@ pub(crate) struct Options {
     /// Measures nothing, and publishes these JSON reports of one binary.
     #[arg(long, value_name = "FILE", num_args = 1..)]
     from: Vec<PathBuf>,
+    /// Keeps the good reports of an earlier `publish` of this binary, and measures the rest.
+    #[arg(long, conflicts_with = "from")]
+    resume: bool,
 }
 
 impl Benchmark for Options {
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let read = self.from.iter().map(|file| BenchReport::read(file));
-        let mut reports = read.collect::<anyhow::Result<Vec<_>>>()?;
+        let given = self.from.iter().map(|file| BenchReport::read(file));
+        let mut reports = given.collect::<anyhow::Result<Vec<_>>>()?;
         if reports.is_empty() {
-            // A failure is in its report, and does not waste the other benchmarks' time.
-            for line in RUNS {
-                progress(&format!("== {line}"));
-                reports.push(ratios::measure(line, run).await?.report);
-            }
+            reports = self.run_all(run).await?;
         }
         check(&reports)?;
         for (page, template) in PAGES {
-            let figures = template::fill(template, &reports)?;
-            let path = workspace().join(page);
-            let text = fs::read_to_string(&path).with_context(|| format!("cannot read {page}"))?;
-            let text =
-                replace(&text, &figures).with_context(|| format!("{page} lacks its marks"))?;
-            write_file(&path, &text)?;
+            let text = replace(&read(page)?, &template::fill(&read(template)?, &reports)?);
+            let text = text.with_context(|| format!("{page} lacks its marks"))?;
+            write_file(&workspace().join(page), &text)?;
         }
         Ok(())
     }
+}
+
+impl Options {
+    /// Runs each line. A fault is shown at once, but does not waste the other benchmarks' time.
+    async fn run_all(&self, run: &BenchRun) -> anyhow::Result<Vec<BenchReport>> {
+        let mut reports = Vec::new();
+        for (nth, line) in RUNS.into_iter().enumerate() {
+            progress(&format!("== {line}"));
+            let file = format!("benchmarks/publish-{nth:02}-{}.json", line.replace(' ', ""));
+            let file = target_dir()?.join(file);
+            let report = match BenchReport::read(&file) {
+                Ok(kept) if self.resume && check(&[run.report.clone(), kept.clone()]).is_ok() => {
+                    kept
+                }
+                _ => ratios::measure(line, run).await?.report,
+            };
+            report.write(Some(&file))?;
+            let name = report.benchmark.clone();
+            reports.push(report);
+            if !RUNS[nth + 1..].iter().any(|line| line.starts_with(&name)) {
+                let mut own = reports.clone();
+                own.retain(|report| report.benchmark == name);
+                let try_page = |(_, template)| template::fill(&read(template)?, &own).map(drop);
+                if let Err(error) = check(&own).and(PAGES.into_iter().try_for_each(try_page)) {
+                    progress(&format!("CANNOT PUBLISH: {error:#}"));
+                }
+            }
+        }
+        Ok(reports)
+    }
+}
+
+fn read(file: &str) -> anyhow::Result<String> {
+    fs::read_to_string(workspace().join(file)).with_context(|| format!("cannot read {file}"))
 }
 
 /// Puts `figures` between the marks of `page`.
@@ -95,10 +125,7 @@ fn check(reports: &[BenchReport]) -> anyhow::Result<()> {
             "`{name}` of {time} measured another binary than `{}`",
             first.benchmark
         );
-        ensure!(
-            !report.has_failed(),
-            "`{name}` of {time} failed; repeat it, and pass the good reports to --from"
-        );
+        ensure!(!report.has_failed(), "`{name}` of {time} failed; repeat it with --resume");
     }
     Ok(())
 }
@@ -131,8 +158,7 @@ mod tests {
     }
 
     fn published(page: &str) -> String {
-        let text = fs::read_to_string(workspace().join(page)).unwrap();
-        text.split_once(BEGIN).unwrap().1.split_once(END).unwrap().0.to_owned()
+        read(page).unwrap().split_once(BEGIN).unwrap().1.split_once(END).unwrap().0.to_owned()
     }
 
     /// The next run would undo an edit that is made to a page alone.
@@ -141,7 +167,7 @@ mod tests {
         for (page, template) in PAGES {
             let text = published(page);
             let mut rest = text.as_str();
-            for fixed in template.split(['{', '}']).step_by(2) {
+            for fixed in read(template).unwrap().split(['{', '}']).step_by(2) {
                 rest = rest.split_once(fixed).unwrap_or_else(|| panic!("{page}: {fixed}")).1;
             }
             assert_eq!(rest.trim(), "", "{page}");
@@ -154,8 +180,8 @@ mod tests {
         let list = |folder| fs::read_dir(folder).into_iter().flatten().map(|it| it.unwrap().path());
         let root = workspace().join("benchmarks/src");
         let files: Vec<_> = list(root.clone()).chain(list(root.clone()).flat_map(list)).collect();
-        let placeholders =
-            PAGES.iter().flat_map(|page| page.1.split(['{', '}']).skip(1).step_by(2));
+        let templates = PAGES.map(|page| read(page.1).unwrap()).concat();
+        let placeholders = templates.split(['{', '}']).skip(1).step_by(2);
         for (benchmark, names) in placeholders.filter_map(|text| text.split_once("; ")) {
             assert!(RUNS.iter().any(|line| line.starts_with(benchmark)), "{benchmark}");
             let own = files.iter().filter(|file| {

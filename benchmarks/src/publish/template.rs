@@ -35,11 +35,15 @@ fn resolve(placeholder: &str, reports: &[BenchReport]) -> anyhow::Result<String>
     let names: Vec<_> = placeholder.split("; ").collect();
     let [benchmark, name, columns @ ..] = names.as_slice() else { bail!("it names no figure") };
     let own: Vec<_> = reports.iter().filter(|report| report.benchmark == *benchmark).collect();
+    let found: Vec<_> = own.iter().filter_map(|report| cells(name, columns, report)).collect();
     match own.as_slice() {
         [] => Ok(vec![LEFT_OUT; columns.len().max(1)].join(" | ")),
         _ if columns.is_empty() => goal_or_text(name, &own).context("it was not measured"),
-        [report] => cells(name, columns, report).context("no table has these cells"),
-        _ => bail!("there are two reports of `{benchmark}`; use its --rounds"),
+        _ => match &*found {
+            [] => bail!("no table has these cells"),
+            [cells] => Ok(cells.clone()),
+            _ => bail!("there are two reports of `{benchmark}`; use its --rounds"),
+        },
     }
 }
 
@@ -112,12 +116,12 @@ mod tests {
 
     #[test]
     fn a_missing_or_ambiguous_figure_is_refused() {
-        let reports = [peers(), heal(1.0), heal(2.0)];
+        let reports = [peers(), peers()];
         for (template, expected) in [
             ("{peers; gone}", "it was not measured"),
             ("{peers; gone > p50; ours}", "no table has these cells"),
             ("{peers; reads; gone}", "no table has these cells"),
-            ("{heal; row; column}", "there are two reports of `heal`; use its --rounds"),
+            ("{peers; reads; ours}", "there are two reports of `peers`; use its --rounds"),
         ] {
             let error = fill(template, &reports).unwrap_err();
             assert_eq!(format!("{error:#}"), format!("cannot fill {template}: {expected}"));
