@@ -9,7 +9,8 @@ use anyhow::{Context as _, bail, ensure};
 use crate::binary::run_to_end;
 
 /// The entry points of Tombolo's allocator, and of Redis's.
-pub(super) const MIMALLOC: &str = "mi_malloc_aligned mi_zalloc_aligned mi_realloc_aligned";
+pub(super) const MIMALLOC: &str = "mi_wmalloc_small mi_wzalloc_small mi_malloc mi_zalloc mi_realloc \
+                                   mi_malloc_aligned mi_zalloc_aligned mi_realloc_aligned";
 pub(super) const JEMALLOC: &str = "malloc calloc realloc je_malloc je_calloc je_realloc";
 
 /// Returns the words that run a server under callgrind, with its files in `folder`.

@@ -10,10 +10,11 @@ use std::{env, io};
 
 use tombolo_settings::Settings;
 
-/// By default mimalloc keeps freed memory for a second, and asks for huge pages. That is faster, but can
+/// By default mimalloc keeps freed memory for four seconds, and asks for huge pages. That is faster, but can
 /// double the size of a small region. Threads also take back pages in which they free something, and an idle one then keeps them.
 const ALLOCATOR_OPTIONS: [(&str, &str); 3] = [
-    ("MIMALLOC_PURGE_DELAY", "10"),
+    // mimalloc waits four times this many milliseconds.
+    ("MIMALLOC_PURGE_DELAY", "2"),
     ("MIMALLOC_ALLOW_THP", "0"),
     ("MIMALLOC_PAGE_RECLAIM_ON_FREE", "-1"),
 ];
