@@ -1,5 +1,7 @@
 //! A stored key consists of a table prefix and the item's key. The overlay and the state sort by it.
 
+use core::cell::RefCell;
+
 use smallvec::SmallVec;
 use tombolo_causality::Dot;
 use tombolo_replication::{ItemKey, Key, TableId};
@@ -45,10 +47,20 @@ pub(crate) fn parse_key(bytes: Option<&[u8]>) -> Result<Key, StorageError> {
 
 /// Returns a table's key prefix: a hash of its id, short and equal in all regions. At the limit of 10,000
 /// tables, the chance of a collision is 1 in 10¹¹.
-///
-/// Every lookup computes it, so it only passes each word through the `SplitMix64` finalizer ("Fast splittable
-/// pseudorandom number generators", Steele et al., 2014).
 pub(crate) fn table_bytes(table: &TableId) -> [u8; TABLE_BYTES] {
+    thread_local! {
+        /// Consecutive lookups are mostly in one table.
+        static LAST: RefCell<Option<(TableId, [u8; TABLE_BYTES])>> = const { RefCell::new(None) };
+    }
+    LAST.with_borrow_mut(|last| match last {
+        Some((known, prefix)) if known == table => *prefix,
+        _ => last.insert((*table, hash_table(table))).1,
+    })
+}
+
+/// Passes each word through the `SplitMix64` finalizer ("Fast splittable pseudorandom number generators", Steele et
+/// al., 2014).
+fn hash_table(table: &TableId) -> [u8; TABLE_BYTES] {
     let Dot { replica, seq } = table.0;
     let [a, b, c] = replica.region.to_words();
     let words = [a, b, c, replica.incarnation.0, u64::from(replica.partition.0), seq];
