@@ -253,19 +253,12 @@ impl Overlay {
         item: &ItemKey,
         prefetched: &Prefetched,
     ) -> Result<Option<Arc<ItemState>>, StorageError> {
-        self.latest_at(&item_bytes(item), prefetched)
-    }
-
-    fn latest_at(
-        &self,
-        key: &[u8],
-        prefetched: &Prefetched,
-    ) -> Result<Option<Arc<ItemState>>, StorageError> {
-        if let Some(state) = self.in_memory(key) {
+        let key = item_bytes(item);
+        if let Some(state) = self.in_memory(&key) {
             return Ok(Some(state));
         }
-        let found = self.find_stored(key, prefetched)?;
-        found.map(|found| self.snapshot.load(key, found, Retention::Recent)).transpose()
+        let found = self.find_stored(&key, prefetched)?;
+        found.map(|found| self.snapshot.load(&key, found, Retention::Recent)).transpose()
     }
 
     /// False if no item within `range` has gained or lost a write since `view`. Staged writes count.

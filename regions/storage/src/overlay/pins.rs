@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tombolo_datatypes::ItemState;
+use tombolo_datatypes::{Footprint, ItemState};
 
 use super::Overlay;
 use crate::collections::{Found, ItemPin};
@@ -151,6 +151,11 @@ impl Overlay {
 
     pub(super) fn active_pins(&self) -> PinnedBytes {
         self.pins.of_active_layer
+    }
+
+    /// Rules out [`Self::needs_pin`] by a footprint that is known already.
+    pub(super) fn may_need_pin(&self, state: &ItemState, footprint: Footprint) -> bool {
+        footprint.bytes >= PINNED_PAGES * self.options.page_bytes || state.undo_log().is_some()
     }
 
     /// Returns true for a large state whose versions share memory. A layer or the write cache counts any other.

@@ -1,12 +1,14 @@
 //! A region knows the size of each Redis table without a scan, because each group lists how it has resized its keys.
 
+use std::sync::Arc;
+
 use tombolo_causality::Dot;
 use tombolo_datatypes::ItemState;
 use tombolo_datatypes::redis::KeySize;
 use tombolo_replication::{Change, ItemKey};
 
 use super::Overlay;
-use crate::{Prefetched, StorageError};
+use crate::StorageError;
 
 /// One new state of a Redis key.
 #[derive(Clone, Debug)]
@@ -42,18 +44,18 @@ impl Overlay {
         self
     }
 
-    /// Call it before `state` is staged. The caller has just read the earlier state, so that is in memory.
+    /// Without the `earlier` state, call it before `state` is staged. The caller has just read the item, so it is in memory.
     pub(super) fn note_size(
         &mut self,
         item: &ItemKey,
-        key: &[u8],
+        earlier: Option<Arc<ItemState>>,
         state: &ItemState,
         change: Option<&Change>,
     ) -> Result<(), StorageError> {
         if self.resized.is_none() || !state.data_type().is_redis() {
             return Ok(());
         }
-        let earlier = self.latest_at(key, &Prefetched::default())?;
+        let earlier = if earlier.is_some() { earlier } else { self.latest(item)? };
         let name_bytes = item.key.as_str().len();
         let before = earlier.as_ref().map(|state| state.key_size(name_bytes)).unwrap_or_default();
         let after = state.key_size(name_bytes);

@@ -1,5 +1,6 @@
 //! These methods stage changes and their item states in the open group.
 
+use core::mem::replace;
 use std::sync::Arc;
 
 use tombolo_causality::{HybridTimestamp, ReplicaId};
@@ -121,7 +122,6 @@ impl Overlay {
         change: Option<&Change>,
     ) -> Result<(), StorageError> {
         let key: &[u8] = &item_bytes(item);
-        self.note_size(item, key, &state, change)?;
         let weight = StateWeight::of(&state);
         if weight.footprint.bytes >= LISTED_ITEM_BYTES {
             self.active.add_listed(item);
@@ -133,7 +133,7 @@ impl Overlay {
         self.needs_collection |= state.needs_collection();
         self.changed.note(state.data_type(), item);
         self.stage_hints(key, &state);
-        let is_pinned = self.needs_pin(&state);
+        let is_pinned = self.may_need_pin(&state, weight.footprint) && self.needs_pin(&state);
         if is_pinned {
             self.pin(key, &state);
         }
@@ -143,44 +143,61 @@ impl Overlay {
         // This may end the undo log's pin, so the layer's comes first.
         self.tentative.update(item, &state, self.snapshot.collections());
         if is_pinned {
+            self.note_size(item, None, &state, change)?;
             self.cache.remove(key);
             self.replaced.push(self.active.insert(key, self.commit, state, self.oldest_read));
-        } else {
-            self.stage_unpinned(key, state, weight);
+            return Ok(());
+        }
+        self.count_shared(key, weight.footprint.shared_bytes);
+        let cached = self.replace_cached(key, &state, weight);
+        let is_staged = cached.is_some();
+        self.note_size(item, cached, &state, change)?;
+        if !is_staged {
+            self.stage_uncached(key, state, weight);
         }
         Ok(())
     }
 
-    /// Adds a state to the active layer and to the write cache.
-    fn stage_unpinned(&mut self, key: &[u8], state: Arc<ItemState>, weight: StateWeight) {
-        self.count_shared(key, weight.footprint.shared_bytes);
-        let active = &self.active;
-        let number = self.active_number;
-        let commit = self.commit;
-        let oldest_read = self.oldest_read;
-        let bytes = weight.total();
-        let Some(cached) = self.cache.get_mut(key) else {
-            // Among millions of items most are not written again soon, and would only displace the others.
-            let is_rare = self.snapshot.exceeds_cache()
-                && weight.footprint.shared_bytes == 0
-                && !active.may_contain(KeyHash::of(key));
-            let versions = active.insert(key, commit, Arc::clone(&state), oldest_read);
-            if is_rare {
-                return;
-            }
-            self.replaced.push(Arc::clone(&versions));
-            let item = CachedItem { state, bytes, versions, layer: number, is_used: false };
-            return self.cache.insert(key, item);
-        };
-        if cached.layer == number {
-            active.update(key, &cached.versions, commit, (Arc::clone(&state), weight), oldest_read);
+    /// Stages `state` if the write cache has its item, and returns the earlier state.
+    fn replace_cached(
+        &mut self,
+        key: &[u8],
+        state: &Arc<ItemState>,
+        weight: StateWeight,
+    ) -> Option<Arc<ItemState>> {
+        let cached = self.cache.get_mut(key)?;
+        let version = Arc::clone(state);
+        if cached.layer == self.active_number {
+            self.active.update(
+                key,
+                &cached.versions,
+                self.commit,
+                (version, weight),
+                self.oldest_read,
+            );
             self.replaced.push(Arc::clone(&cached.versions));
         } else {
-            cached.versions = active.insert(key, commit, Arc::clone(&state), oldest_read);
-            cached.layer = number;
+            cached.versions = self.active.insert(key, self.commit, version, self.oldest_read);
+            cached.layer = self.active_number;
         }
-        cached.state = state;
-        let bytes_before = core::mem::replace(&mut cached.bytes, bytes);
-        self.cache.adjust_size(bytes_before, bytes);
+        let earlier = replace(&mut cached.state, Arc::clone(state));
+        let earlier_bytes = replace(&mut cached.bytes, weight.total());
+        self.cache.adjust_size(earlier_bytes, weight.total());
+        Some(earlier)
+    }
+
+    fn stage_uncached(&mut self, key: &[u8], state: Arc<ItemState>, weight: StateWeight) {
+        // Among millions of items most are not written again soon, and would only displace the others.
+        let is_rare = self.snapshot.exceeds_cache()
+            && weight.footprint.shared_bytes == 0
+            && !self.active.may_contain(KeyHash::of(key));
+        let versions = self.active.insert(key, self.commit, Arc::clone(&state), self.oldest_read);
+        if is_rare {
+            return;
+        }
+        self.replaced.push(Arc::clone(&versions));
+        let bytes = weight.total();
+        let layer = self.active_number;
+        self.cache.insert(key, CachedItem { state, bytes, versions, layer, is_used: false });
     }
 }
