@@ -51,6 +51,8 @@ struct PinnedItem {
     charged_bytes: usize,
     /// The journal size of the layer at which the item is measured again.
     measure_at: usize,
+    /// True once it shares no leaf with `base`. It never will again.
+    is_copied: bool,
 }
 
 impl PinnedBytes {
@@ -113,7 +115,9 @@ impl PinnedItem {
         let base_bytes = self.base.as_ref().map_or(0, |base| base.footprint().shared_bytes);
         let mut changed_bytes = shared_bytes.saturating_sub(base_bytes);
         if let Some(base) = self.base.as_ref().filter(|_| journaled_bytes >= self.measure_at) {
-            let leaves = state.unshared_leaves(base);
+            let leaves =
+                if self.is_copied { state.leaf_count() } else { state.unshared_leaves(base) };
+            self.is_copied = leaves >= state.leaf_count();
             self.measure_at = journaled_bytes + leaves * JOURNAL_BYTES_PER_MEASURED_LEAF;
             let with_all_values = leaves * (shared_bytes / state.leaf_count().max(1));
             // A copied leaf shares its value. Only a value that has passed the journal is new.
@@ -208,7 +212,15 @@ impl Overlay {
             });
         let pin = self.snapshot.collections().pin(key, 0);
         let layer = self.active_number;
-        let item = PinnedItem { pin, bytes: 0, layer, base, charged_bytes: 0, measure_at: 0 };
+        let item = PinnedItem {
+            pin,
+            bytes: 0,
+            layer,
+            base,
+            charged_bytes: 0,
+            measure_at: 0,
+            is_copied: false,
+        };
         if let Some(earlier) = self.pins.items.insert(key.into(), item) {
             self.pins.of_all_layers.resize(earlier.bytes, 0);
         }
