@@ -62,10 +62,10 @@ impl VersionVector {
 
     /// Takes the pointwise maximum with `other`: the least upper bound.
     pub fn join(&mut self, other: &Self) {
-        // Both vectors are sorted, so one pass merges them.
+        // Both vectors are sorted, so one pass merges them. Equality is cheaper to test than order.
         let mut at = 0;
         for (replica, seq) in other.iter() {
-            while self.0.get(at).is_some_and(|(ours, _)| *ours < replica) {
+            while self.0.get(at).is_some_and(|(ours, _)| *ours != replica && *ours < replica) {
                 at += 1;
             }
             match self.0.get_mut(at) {

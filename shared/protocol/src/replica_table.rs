@@ -41,7 +41,8 @@ impl ReplicaTable {
 
     pub(crate) fn dot(&mut self, dot: Dot) -> Result<WireDot, EncodeError> {
         require("dot", dot.seq > 0)?;
-        let seq = offset_below(self.context.get(&dot.replica), dot.seq);
+        let context = if self.context.is_empty() { 0 } else { self.context.get(&dot.replica) };
+        let seq = offset_below(context, dot.seq);
         Ok((self.index(dot.replica)?, seq))
     }
 

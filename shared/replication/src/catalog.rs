@@ -19,7 +19,7 @@ use crate::{
 /// The tables, the functions, the members and the collection horizon. Clones share the definitions.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Catalog {
-    /// The tables, in the order that [`Self::position`] searches.
+    /// The tables by sequence number, and then by replica. One replica defines nearly all.
     tables: Vec<Arc<TableDefinition>>,
     /// A name has several ids if two incarnations defined it concurrently. The largest id wins.
     by_name: BTreeMap<TableName, BTreeSet<TableId>>,
@@ -49,10 +49,12 @@ impl Catalog {
 
     /// Looks a table up by id.
     pub fn by_id(&self, id: &TableId) -> Option<&Arc<TableDefinition>> {
-        self.tables.get(self.position(id).ok()?)
+        let start = self.tables.partition_point(|table| table.id.0.seq < id.0.seq);
+        let mut candidates =
+            self.tables[start..].iter().take_while(|table| table.id.0.seq == id.0.seq);
+        candidates.find(|table| table.id == *id)
     }
 
-    /// Compares sequence numbers first, because one replica defines nearly all tables.
     fn position(&self, TableId(dot): &TableId) -> Result<usize, usize> {
         self.tables.binary_search_by(|table| {
             (table.id.0.seq, &table.id.0.replica).cmp(&(dot.seq, &dot.replica))
