@@ -45,9 +45,6 @@ impl ItemState {
             return Ok(());
         }
         let delta_bytes = delta.bytes();
-        if self.content_bytes() + delta_bytes <= limits.item_bytes_max {
-            return Ok(());
-        }
         let Some(before) = self.size(horizon) else { return Ok(()) };
         let adds = dispatch!(&delta.body, DeltaBody::<T>(body) => T::delta_writes(body).1.is_some_and(adds));
         if before.has_room(delta_bytes, limits) || !adds && !self.touches_absent(delta) {
@@ -84,8 +81,9 @@ impl ItemState {
         dispatch!(&self.value, TypeState(state) => state.needs_collection())
     }
 
-    /// Returns the live and the removed content of the leaves, with the tombstones that are due.
-    fn content_bytes(&self) -> usize {
+    /// Returns the live and the removed content of the leaves, with the tombstones that are due. While that and a delta
+    /// are within [`ItemLimits::item_bytes_max`], [`Self::limit_growth`] has nothing to do.
+    pub fn content_bytes(&self) -> usize {
         dispatch!(&self.value, TypeState(state) => {
             let Some(leaves) = state.cells().1 else { return 0 };
             leaves.present_bytes(Presence::Added) + leaves.removed_bytes()

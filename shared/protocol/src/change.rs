@@ -126,9 +126,16 @@ fn check_deltas(change: &Change) -> Result<(), FormatViolation> {
 }
 
 pub(crate) fn check_delta(delta: &Delta) -> Result<(), FormatViolation> {
-    delta.superseded_in_leaves().into_iter().chain([&*delta.ctx]).try_for_each(|replaced| {
+    let check = |replaced: &[Dot]| {
         at_most("replaced dots of a delta", replaced.len(), REPLACED_MAX)?;
         ascending("replaced dots of a delta", replaced)
-    })?;
+    };
+    let mut checked = check(&delta.ctx);
+    delta.visit_superseded_in_leaves(&mut |replaced| {
+        if checked.is_ok() {
+            checked = check(replaced);
+        }
+    });
+    checked?;
     check_decisions(delta)
 }

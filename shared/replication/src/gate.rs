@@ -30,6 +30,8 @@ impl Gate {
     pub const WITH_AGREEMENT: u8 = 3;
     /// The first protocol that a catalog records.
     pub const FIRST_RECORDED: u8 = 4;
+    /// The protocol of this release. A gate that allows it allows everything.
+    pub const NEWEST: u8 = 5;
 
     /// The gate of a cluster that has begun no agreement and recorded no protocol.
     pub const OLDEST: Self = Self(Self::FIRST);

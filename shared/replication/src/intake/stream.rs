@@ -31,9 +31,9 @@ fn predecessors(change: &Change) -> u128 {
 pub(super) fn weight(SealedChange { change, bytes }: &SealedChange) -> usize {
     let dots = |count: usize| count * size_of::<Dot>();
     let item = |ItemDelta { delta, .. }: &ItemDelta| {
-        let touched = delta.superseded_in_leaves().into_iter();
-        let touched = touched.map(|replaced| LEAF_BYTES + dots(replaced.len()));
-        size_of::<ItemDelta>() + dots(delta.ctx.len()) + touched.sum::<usize>()
+        let mut replaced = delta.ctx.len();
+        delta.visit_superseded_in_leaves(&mut |in_leaf| replaced += in_leaf.len());
+        size_of::<ItemDelta>() + LEAF_BYTES * delta.leaf_count() + dots(replaced)
     };
     let items: usize = match &change.body {
         Body::Items(items) => items.iter().map(item).sum(),

@@ -20,6 +20,7 @@ pub(super) struct Prepared {
     /// A copy of the state before the operation. The join changes it in place.
     pub(super) state: Arc<ItemState>,
     pub(super) delta: Delta,
+    pub(super) delta_bytes: usize,
     pub(super) resolver: ResolverKind,
     pub(super) existed: bool,
     pub(super) is_put: bool,
@@ -91,24 +92,33 @@ impl Leader {
         if let Some(at_ms) = deadline {
             delta.set_deadline(&state, at_ms);
         }
-        // Earlier forms have passed the gate with their table or their deadline.
-        let protocol_min = delta_protocol_min(&delta);
-        if protocol_min > Gate::FIRST_RECORDED && !self.catalog().gate().allows(protocol_min) {
-            return Err(WriteRefusal::UpgradeNeeded { protocol_min });
-        }
+        check_gate(self.catalog().gate(), &delta)?;
         // A data type limits what it writes. Replacing lost and hidden writes adds to that, and they have no limit.
-        if delta.bytes() > limits.change_bytes_max.max(ALWAYS_FITTING_BYTES) {
+        let mut delta_bytes = delta.bytes();
+        if delta_bytes > limits.change_bytes_max.max(ALWAYS_FITTING_BYTES) {
             return Err(OperationError::TooLarge { bytes_max: limits.change_bytes_max }.into());
         }
-        let expired = self.expired_conflicts.of(shape);
-        prune::prune_conflicts(resolver, &state, &mut delta, expired, &self.limits);
+        if state.is_contested() {
+            let expired = self.expired_conflicts.of(shape);
+            prune::prune_conflicts(resolver, &state, &mut delta, expired, &self.limits);
+            delta_bytes = delta.bytes();
+        }
         if self.applier.horizon().get(&self.replica) > 0 {
             delta.restart_unknown_tally(&state, &self.replica);
         }
         if delta.longest_dot_list() > Delta::REPLACED_MAX {
             return Err(OperationError::TooManyReplaced { max: Delta::REPLACED_MAX }.into());
         }
-        state.limit_growth(self.replica, &mut delta, resolver.winning_side(), &horizon, &limits)?;
+        if state.content_bytes() + delta_bytes > limits.item_bytes_max {
+            state.limit_growth(
+                self.replica,
+                &mut delta,
+                resolver.winning_side(),
+                &horizon,
+                &limits,
+            )?;
+            delta_bytes = delta.bytes();
+        }
         if state.has_due_leaves(&horizon) {
             state.collect_for(&delta, horizon);
         }
@@ -117,6 +127,7 @@ impl Leader {
             item,
             state: Arc::new(state),
             delta,
+            delta_bytes,
             resolver,
             existed,
             is_put,
@@ -125,4 +136,16 @@ impl Leader {
             joined: None,
         })
     }
+}
+
+fn check_gate(gate: Gate, delta: &Delta) -> Result<(), WriteRefusal> {
+    if gate.allows(Gate::NEWEST) {
+        return Ok(());
+    }
+    // Earlier forms have passed the gate with their table or their deadline.
+    let protocol_min = delta_protocol_min(delta);
+    if protocol_min > Gate::FIRST_RECORDED && !gate.allows(protocol_min) {
+        return Err(WriteRefusal::UpgradeNeeded { protocol_min });
+    }
+    Ok(())
 }

@@ -229,6 +229,7 @@ impl Leader {
             item,
             existed: table.resolver.resolver().exists_at(&state, now_ms),
             state: Arc::new(state),
+            delta_bytes: delta.bytes(),
             delta,
             resolver: table.resolver,
             is_put: false,

@@ -49,7 +49,7 @@ impl PreparedEntry {
     pub(super) fn bytes(&self) -> usize {
         ITEM_BYTES
             + match self {
-                Self::Write(it, _) => it.item.key.as_str().len() + it.delta.bytes(),
+                Self::Write(it, _) => it.item.key.as_str().len() + it.delta_bytes,
                 Self::Unwritten(it) => it.effect.refusal().map_or(0, |it| it.detail.len()),
             }
     }
