@@ -107,7 +107,9 @@ impl<'a, 'leader> AttemptStore<'a, 'leader> {
         };
         let found = found.map_err(abort)?;
         self.spend(OPENED_KEY_BYTES);
-        if let Some(Found::State(state)) = &found {
+        if let Some(Found::State(state)) = &found
+            && state.leaf_count() > 0
+        {
             self.spend(state.footprint().shared_bytes.min(DECODED_KEY_BYTES));
         }
         Ok(found)

@@ -235,7 +235,7 @@ impl Crdt for RedisState {
     }
 
     fn footprint(&self) -> Footprint {
-        self.elements.added_to(Footprint::of_cells(self))
+        self.elements.added_to(Footprint { bytes: self.root.memory_bytes(), shared_bytes: 0 })
     }
 
     fn open_conflict_count(&self, _: Presence) -> usize {

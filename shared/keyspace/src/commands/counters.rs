@@ -40,9 +40,11 @@ pub(super) fn add(tx: &mut Transaction, key: &[u8], place: CounterPlace, amount:
     };
     let mut counter = tx.open(key, place.kind())?;
     let name = place.name();
-    let old = match counter.value(&name)? {
-        Some(text) => parse_integer(&text).ok_or(no_integer)?,
-        None => 0,
+    let old = match counter.stored_integer() {
+        Some(stored) => stored,
+        None => {
+            counter.value(&name)?.map_or(Some(0), |text| parse_integer(&text)).ok_or(no_integer)?
+        }
     };
     let sum = old.checked_add(amount).ok_or("ERR increment or decrement would overflow")?;
     counter.increment(name, format_integer(sum))?;

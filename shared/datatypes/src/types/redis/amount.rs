@@ -98,6 +98,12 @@ impl Amount {
         self.0.unsigned_abs() < DECIMAL_RANGE.unsigned_abs()
     }
 
+    /// Returns the amount of a string or a field, if it is an integer of 64 bits.
+    pub(super) fn to_integer(self) -> Option<i64> {
+        let whole = self.0 / ONE;
+        i64::try_from(whole).ok().filter(|_| whole * ONE == self.0)
+    }
+
     /// Returns the lesser double of a score.
     pub(super) fn low(self) -> Self {
         Self::of_doubles((self.doubles().1, 0.0))

@@ -89,6 +89,10 @@ impl RedisState {
 
     /// True if it has data of a kind that does not show.
     pub(super) fn hides_kinds(&self) -> bool {
+        let is_string = self.root.sole().is_some_and(|only| only.value.kind == Some(Kind::String));
+        if is_string && self.elements.index.len() == 0 {
+            return false;
+        }
         let all = self.elements.index.len() + self.len(Kind::String);
         all > self.kind().map_or(0, |kind| self.len(kind))
     }

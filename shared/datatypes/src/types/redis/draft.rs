@@ -3,6 +3,7 @@
 //! So commands read and change a key through a draft. It shows their writes at once, and sums them up in one edit.
 
 mod blocks;
+mod counter;
 
 use core::ops::Range;
 use std::collections::BTreeMap;
@@ -10,9 +11,7 @@ use std::sync::Arc;
 
 use super::clearing::REBUILT_PER_REMOVED;
 use super::elements::ValueChange;
-use super::{
-    Amount, BlockId, BlockKind, Bytes, Element, Kind, LeafRole, Levels, RedisState, Spared,
-};
+use super::{Amount, BlockId, Bytes, Element, Kind, LeafRole, Levels, RedisState, Spared};
 use crate::ordered_map::OrderedMap;
 use crate::{ItemState, Operation, Path};
 
@@ -125,9 +124,10 @@ impl Draft {
         {
             draft.edit.kind = Some(kind);
             draft.edit.deadline = deadline;
-            draft.len = key.len(kind);
+            let ranks = if kind == Kind::String { 0..1 } else { key.elements.ranks(kind) };
+            draft.len = ranks.len();
+            draft.start = ranks.start;
             draft.index = key.elements.index.clone();
-            draft.start = key.elements.ranks(kind).start;
             draft.state = state;
         }
         draft
@@ -296,34 +296,6 @@ impl Draft {
         self.record(kind, name, ValueChange { old, new: Some(result) });
     }
 
-    fn increment_string(&mut self, result: Bytes) {
-        let kind = Kind::String;
-        debug_assert!(self.kind().is_none_or(|own| own == kind));
-        let Some((before, after)) = self.string_amount().zip(kind.amount_of(&result)) else {
-            return self.set(result, self.deadline());
-        };
-        let earlier = self.edit.counter.as_ref().map(|counter| counter.by).unwrap_or_default();
-        let by = kind.sum(earlier, kind.difference(after, before));
-        self.edit.counter = Some(Box::new(CounterEdit { by, result }));
-        self.edit.kind = Some(kind);
-        self.is_changed = true;
-        self.len = 1;
-    }
-
-    /// Returns the string as a number, if an increment can add to it.
-    fn string_amount(&self) -> Option<Amount> {
-        if self.has_blocks() {
-            if self.string_parts().has(BlockKind::Bits) {
-                return None;
-            }
-        } else if !self.is_changed
-            && let Some(sum) = self.key().and_then(RedisState::counted)
-        {
-            return Some(sum);
-        }
-        self.get(b"").map_or(Some(Amount::default()), |old| Kind::String.amount_of(&old))
-    }
-
     /// Removes an element and returns its value. The key ends with its last element.
     pub fn remove(&mut self, name: &Bytes) -> Option<Bytes> {
         let kind = self.kind()?;
@@ -394,9 +366,16 @@ impl Draft {
 
     /// Deletes a key that is known to exist. The draft need not have its state.
     pub fn clear(&mut self) {
-        let has_expired = self.edit.has_expired;
-        *self = Self::default();
-        self.edit.has_expired = has_expired;
+        if self.is_changed {
+            self.edit = Edit { has_expired: self.edit.has_expired, ..Edit::default() };
+            self.unindexed = Vec::new();
+        }
+        self.state = None;
+        self.index = OrderedMap::default();
+        self.start = 0;
+        self.len = 0;
+        self.edit.kind = None;
+        self.edit.deadline = None;
         self.edit.clears = true;
         self.is_changed = true;
     }

@@ -342,10 +342,11 @@ impl BoxedElements {
         Self((!cells.is_empty()).then(|| Box::new(Elements::new(cells))))
     }
 
-    /// Adds the memory of the indexes to that of the `cells`.
-    pub(super) fn added_to(&self, cells: Footprint) -> Footprint {
-        let Some(elements) = self.0.as_deref() else { return cells };
+    /// Adds the memory of the leaves and their indexes to that of the `root` cell.
+    pub(super) fn added_to(&self, root: Footprint) -> Footprint {
+        let Some(elements) = self.0.as_deref() else { return root };
         let trees = elements.index.memory_bytes() + elements.unadded.memory_bytes();
+        let cells = root.with_shared(elements.cells.memory_bytes());
         cells.with_box(elements).with_shared(trees + elements.name_bytes)
     }
 }
