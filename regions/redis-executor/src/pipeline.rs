@@ -80,23 +80,24 @@ impl Pipeline {
     }
 
     pub(crate) fn advance(&mut self, answered: usize) {
-        let Range { start, end } = self.unanswered;
-        self.narrow(end.min(start + answered)..end);
+        self.work = if answered < self.units().len() {
+            let answered: Work = self.units()[..answered].iter().map(Unit::work).sum();
+            Work(self.work.0 - answered.0)
+        } else {
+            Work::NONE
+        };
+        self.unanswered.start += answered;
     }
 
     /// Returns a pipeline of the first `count` units.
     pub(crate) fn first(&self, count: usize) -> Self {
         let start = self.unanswered.start;
         let mut first = self.clone();
-        first.narrow(start..start + count);
-        first
-    }
-
-    fn narrow(&mut self, unanswered: Range<usize>) {
-        if unanswered != self.unanswered {
-            self.unanswered = unanswered;
-            self.work = self.units().iter().map(Unit::work).sum();
+        if count < self.units().len() {
+            first.unanswered = start..start + count;
+            first.work = first.units().iter().map(Unit::work).sum();
         }
+        first
     }
 
     /// True if it takes or returns a cursor, which only the region that made it knows.

@@ -107,6 +107,8 @@ fn a_transaction_without_writes_keeps_collections_open_but_no_short_strings() {
     assert_eq!(run(&mut tx, "GET missing").unwrap(), Reply::Null);
     assert_eq!(run(&mut tx, "SCARD set").unwrap(), Reply::Integer(1));
     assert_eq!(tx.drafts.len(), 1);
+    run(&mut tx, &format!("MGET{}", " a b c".repeat(400))).unwrap();
+    assert_eq!(tx.drafts.len(), 3, "keys that recur very often stay open");
 }
 
 #[test]

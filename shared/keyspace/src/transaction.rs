@@ -1,8 +1,8 @@
 //! In `SET a 1` and `INCR a`, the second command must see the first, though nothing is stored before both have run.
 //!
 //! So a transaction runs commands at one instant, on drafts of their keys. It reads each key once, or twice if it
-//! had to close the key: `STRLEN` of a thousand long values must not hold them all. A transaction that only reads
-//! keeps just the last short string open.
+//! had to close the key: `STRLEN` of a thousand long values must not hold them all. If it only reads, it keeps
+//! none of its first short strings but the last, and may read those again.
 
 use core::fmt;
 use std::collections::btree_map::Entry;
@@ -41,6 +41,9 @@ const STATE_BYTES: usize = 2 << 20;
 /// The state of a short string has at most this size.
 const SHORT_STRING_BYTES: usize = 2 << 10;
 
+/// After so many reads, short strings stay open too. A long command may name a few keys very often.
+const UNKEPT_READS: usize = 1_024;
+
 /// A pipeline, a `MULTI` or a script on one database.
 pub struct Transaction<'a> {
     pub(crate) store: &'a mut dyn KeyStore,
@@ -53,7 +56,8 @@ pub struct Transaction<'a> {
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
     pub(crate) log: EventLog,
     only_reads: bool,
-    /// If it only reads: the last short string or missing key that it has opened. `drafts` holds none of those.
+    unkept_reads_left: usize,
+    /// If it only reads: the last short string or missing key that it has opened.
     last_read: Option<(Key, Draft)>,
     /// The expected keys, from the one that was used last.
     expected: &'a [Key],
@@ -98,6 +102,7 @@ impl<'a> Transaction<'a> {
             lookups: LookupCounter::default(),
             budget: TransactionBudget::new(limits),
             only_reads: false,
+            unkept_reads_left: 0,
             last_read: None,
             expected: &[],
             closed: BTreeSet::new(),
@@ -128,6 +133,7 @@ impl<'a> Transaction<'a> {
     /// Promises that no command writes, and that the store can repeat a read.
     pub fn promise_no_writes(&mut self) {
         self.only_reads = true;
+        self.unkept_reads_left = UNKEPT_READS;
     }
 
     /// Lets `meter` reserve the memory of the following commands.
@@ -368,7 +374,8 @@ impl<'a> Transaction<'a> {
                     self.store.touch(entry.key(), self.now_ms);
                 }
                 let is_string = draft.kind().is_none_or(|kind| kind == Kind::String);
-                if self.only_reads && is_string && bytes <= SHORT_STRING_BYTES {
+                if self.unkept_reads_left > 0 && is_string && bytes <= SHORT_STRING_BYTES {
+                    self.unkept_reads_left -= 1;
                     &mut self.last_read.insert((entry.into_key(), draft)).1
                 } else {
                     entry.insert(Box::new(draft))

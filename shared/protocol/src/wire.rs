@@ -1,4 +1,4 @@
-//! These structures define version 1 of each format.
+//! These structures define version 1 of each format, apart from the items of a change.
 //!
 //! The golden vectors freeze their shape, so a new shape needs a new version.
 
