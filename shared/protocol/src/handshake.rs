@@ -24,7 +24,7 @@ pub type HandshakeRefusal = (RefusalCode, String);
 
 impl Protocols {
     /// The protocols of this release.
-    pub const SUPPORTED: Self = Self { min: 1, max: tombolo_replication::Gate::NEWEST };
+    pub const SUPPORTED: Self = Self { min: 1, max: Gate::NEWEST };
 
     /// The first protocol in which a shipper announces [its configured sequencer](crate::Frame::Sequencer).
     pub const WITH_SEQUENCER: u8 = 2;
