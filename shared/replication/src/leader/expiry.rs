@@ -65,7 +65,7 @@ impl Leader {
         state: &ItemState,
         clock_ms: u64,
     ) -> bool {
-        if !state.may_expire() {
+        if command.operation.handles_expiry() || !state.may_expire() {
             return false;
         }
         let catalog = self.catalog();
