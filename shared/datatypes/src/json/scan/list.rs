@@ -76,7 +76,30 @@ impl<'a> Scanner<'a> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use serde_json::Value;
+
     use super::*;
+
+    proptest! {
+        #[test]
+        fn a_damaged_list_is_split_as_serde_json_reads_it(
+            at in 0..38_usize,
+            removed in 0..3_usize,
+            inserted in r#"[\[\]{},:"1 \\n]{0,2}"#,
+        ) {
+            let mut text = r#"{"w":[{"a":[1,{"b":"]"}],"c":""} , { }] }"#.to_owned();
+            text.replace_range(at..at + removed, &inserted);
+            let parse = |text: &str| serde_json::from_str::<Value>(text).ok();
+            let object = |members: Members<'_>| -> Value {
+                members.into_iter().map(|(name, value)| (name, parse(value).unwrap())).collect()
+            };
+            let ours = JsonText::split_list(&text, "w", 9, 9);
+            let expected = parse(&text).and_then(|json| json["w"].as_array().cloned());
+            let expected = expected.filter(|list| list.iter().all(Value::is_object));
+            prop_assert_eq!(ours.map(|list| list.into_iter().map(object).collect()), expected);
+        }
+    }
 
     #[test]
     fn the_first_objects_and_members_are_kept_as_they_were_sent() {
