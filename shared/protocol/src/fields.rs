@@ -9,7 +9,7 @@ use crate::DecodeError;
 use crate::envelope::{decode_exact, take};
 
 /// The most entries for which a list makes room before they are decoded.
-pub(crate) const RESERVED_ENTRIES_MAX: usize = 4096;
+pub(crate) const RESERVED_ENTRIES: usize = 4096;
 
 pub(crate) fn put_int(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
@@ -50,7 +50,7 @@ impl<'a> FieldReader<'a> {
         mut entry: impl FnMut(&mut Self) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
         let count: usize = self.take()?;
-        let mut entries = Vec::with_capacity(count.min(self.rest.len()).min(RESERVED_ENTRIES_MAX));
+        let mut entries = Vec::with_capacity(count.min(self.rest.len()).min(RESERVED_ENTRIES));
         for _ in 0..count {
             entries.push(entry(self)?);
         }

@@ -12,7 +12,7 @@ use tombolo_replication::{RunningHash, SealedChange};
 
 use super::BatchFrame;
 use crate::envelope::{append_prefixed, length, take_prefixed, to_usize};
-use crate::fields::RESERVED_ENTRIES_MAX;
+use crate::fields::RESERVED_ENTRIES;
 use crate::rules::at_most;
 use crate::wire::BatchV1;
 use crate::{BaseVector, ChangeDecoder, DecodeError, EncodeError};
@@ -115,7 +115,7 @@ impl BatchFrame {
 /// Counts the changes to make room for. A decoded change is large, so a growing list would copy much.
 fn reserved_changes(mut plain: &[u8]) -> usize {
     let mut count = 0;
-    while count < RESERVED_ENTRIES_MAX
+    while count < RESERVED_ENTRIES
         && let Ok((_, rest)) = take_prefixed(plain)
     {
         plain = rest;
