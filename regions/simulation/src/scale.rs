@@ -2,6 +2,7 @@
 //!
 //! `TOMBOLO_SCALE_REGIONS` lists the sizes, and `TOMBOLO_SEED` gives the seed.
 
+mod backlog;
 mod idle;
 mod incarnations;
 
