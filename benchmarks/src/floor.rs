@@ -84,7 +84,7 @@ fn server(options: &Options) -> anyhow::Result<Server> {
     let server = HttpServer::new(move || {
         let journal = journal.clone();
         let constant = constant.clone();
-        // A default service is the cheapest: it needs no router, middleware or state lookup.
+        // A default service needs no router, middleware or state lookup.
         App::new().default_service(web::to(move |request: HttpRequest, body: Bytes| {
             let journal = journal.clone();
             let constant = constant.clone();
