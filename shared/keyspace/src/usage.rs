@@ -37,11 +37,7 @@ pub(crate) struct LookupCounter {
 impl LookupCounter {
     pub(crate) fn begin(&mut self, command: &Command, request: &Request) {
         let reads = command.access == KeyAccess::Read || command.name.starts_with("get");
-        self.touches = match command.name {
-            "memory" | "incr" | "decr" => false,
-            "set" => request.len() > 3,
-            _ => true,
-        };
+        self.touches = command.name != "memory" && (command.name != "set" || request.len() > 3);
         self.left = if reads && self.touches { command.keys_of(request).count() } else { 0 };
     }
 
