@@ -51,7 +51,7 @@ struct PinnedItem {
     charged_bytes: usize,
     /// The journal size of the layer at which the item is measured again.
     measure_at: usize,
-    /// True once it shares no leaf with `base`. It never will again.
+    /// True once it shares no leaf with `base`. Only an undo could share some again, and is then overcharged.
     is_copied: bool,
 }
 
