@@ -31,7 +31,8 @@ impl Benchmark for Options {
         for (name, figure) in serde_json::from_slice::<Vec<(String, f64)>>(&figures)? {
             table.push_with(name, if figure < 100.0 { 2 } else { 0 }, [figure]);
         }
-        run.report.push("Devices", "The script has printed the goals.", table);
+        let verdict = if status.success() { "All goals are met." } else { "A goal is MISSED." };
+        run.report.push("Devices", verdict, table);
         Ok(())
     }
 }

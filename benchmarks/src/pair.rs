@@ -53,7 +53,8 @@ impl ClusterPair {
             table.push(side.name, (0..COLUMNS.len()).map(figure));
         }
         let text = "Durable writes of 100 bytes. All regions and the load share the machine. Level after: how \
-                    long after the last write the peers showed all of them, which /s leaves out.";
+                    long after the last write the peers showed all of them, which /s leaves out. Each \
+                    figure is the median of the rounds.";
         report.push(self.title, text, table);
         Ok(rounds.iter().map(|round| round[1][0] / round[0][0]).collect())
     }
