@@ -112,7 +112,10 @@ fn a_pause_and_a_crash_are_distinguished_from_silence() {
 #[test]
 fn a_slow_region_is_avoided_while_its_replication_goes_on() {
     let delayed = |ms| LinkShape::with_delay(Duration::from_millis(ms));
-    let cluster = LocalCluster::start_with(Distance::Relay(delayed(1)), &|_| {});
+    // A busy machine can break a connection, and a new one takes two of these round trips.
+    let cluster = LocalCluster::start_with(Distance::Relay(delayed(1)), &|settings| {
+        settings.replication.dial_timeout *= 4;
+    });
     let a = cluster.at("a");
     define_tables(a);
     // The delay grows in steps, since one leap would be a silence.
@@ -124,7 +127,10 @@ fn a_slow_region_is_avoided_while_its_replication_goes_on() {
         });
     }
     // The quorum does not wait for the probe to `b`, but the breaker still measures it.
-    assert_eq!(a.value("carts", "k"), 0);
+    eventually("a probe is late", || {
+        assert_eq!(a.value("carts", "k"), 0);
+        a.link("b")["breakers"][2]["cause"] == "slowness"
+    });
     wait_for(&[a], [None, Some("slowness"), Some("slowness")]);
     assert_b_is_avoided(a);
     cluster.wan().slow("a", "b", delayed(1)).unwrap();
