@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { keystrokes } from "./keystrokes.js";
 import { type Figure, quantile, report } from "./report.js";
-import { pouchdbServer, type Server, tombolo, yWebsocketServer } from "./servers.js";
+import { pouchdbServer, type Server, stopServers, tombolo, yWebsocketServer } from "./servers.js";
 import { firstSync } from "./sync.js";
 import { generateTrace, PAPER_EDITS, readTrace, trace } from "./trace.js";
 
@@ -71,6 +71,7 @@ for (const name of chosen) {
     console.error(`measuring ${name}`);
     figures.push(...(await parts[name](ours)));
 }
+await stopServers();
 const medians = figures.map((figure) => [figure.name, quantile(figure.rounds, 0.5)]);
 if (options.json) writeFileSync(options.json, JSON.stringify(medians));
 process.exit(report(figures) ? 0 : 1);

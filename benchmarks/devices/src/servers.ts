@@ -51,6 +51,14 @@ export async function yWebsocketServer(): Promise<Server> {
     return start([process.execPath, `${PEERS}/@y/websocket-server/src/server.js`], port, "/", { HOST, PORT: port });
 }
 
+/** Lets the servers exit by themselves. Only then does an instrumented binary write its profile. */
+export async function stopServers(): Promise<void> {
+    for (const child of children) {
+        child.removeAllListeners("exit").kill("SIGTERM");
+        await once(child, "exit", { signal: AbortSignal.timeout(PATIENCE_MS) });
+    }
+}
+
 /** Sends a request that must succeed, and returns the answer. */
 export async function call<T>(method: string, url: string, body?: unknown): Promise<T> {
     const headers = { "Content-Type": "application/json", Prefer: "return=minimal" };

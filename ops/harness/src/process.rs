@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, channel};
-use std::thread;
 use std::time::Instant;
+use std::{env, thread};
 
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -89,11 +89,27 @@ impl Process {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
-    /// Kills the process and waits for it.
+    /// Kills the process and waits for it. While `ops/build` trains, it may first exit, and so write its profile.
     pub fn kill(&mut self) {
+        if env::var_os("PGO_TRAINING").is_some() {
+            self.ask_to_exit(Signal::TERM);
+        }
         // This also works if the process is suspended or has exited.
         self.child.kill().unwrap();
         self.child.wait().unwrap();
+    }
+
+    /// Sends `signal`, and waits until the process exits or the time is up.
+    fn ask_to_exit(&mut self, signal: Signal) {
+        // The pid of a reaped child may have been reused.
+        if self.exit_status().is_none() {
+            self.signal(signal);
+            self.signal(Signal::CONT);
+        }
+        let started = Instant::now();
+        while self.exit_status().is_none() && started.elapsed() < WAIT_TIMEOUT {
+            throttle(POLL_INTERVAL);
+        }
     }
 
     /// Stops the process with SIGTERM, and asserts that it succeeds.
@@ -158,15 +174,9 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // The pid of a reaped child may have been reused.
-        if self.stop_signal != Signal::KILL && self.exit_status().is_none() {
-            self.signal(self.stop_signal);
-            let started = Instant::now();
-            while self.exit_status().is_none() && started.elapsed() < WAIT_TIMEOUT {
-                throttle(POLL_INTERVAL);
-            }
+        if self.stop_signal != Signal::KILL {
+            self.ask_to_exit(self.stop_signal);
         }
-
         self.kill();
     }
 }
