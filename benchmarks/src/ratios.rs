@@ -143,7 +143,9 @@ mod tests {
 
     #[test]
     fn all_that_is_run_can_be_run_by_hand() {
-        for line in RUNS.into_iter().chain(SCALE).chain(crate::publish::RUNS) {
+        let script = include_str!("../../ops/build").split_once("TRAINING=(").unwrap().1;
+        let training = script.split_once(')').unwrap().0.split('\'').skip(1).step_by(2);
+        for line in RUNS.into_iter().chain(SCALE).chain(crate::publish::RUNS).chain(training) {
             let words = ["ratios"].into_iter().chain(line.split(' '));
             let parsed = BenchCli::try_parse_from(words).map(|cli| cli.action);
             assert!(matches!(parsed, Ok(BenchAction::Measure(_))), "{line}: {parsed:?}");
