@@ -31,12 +31,6 @@ impl Binary {
             built.with_context(|| format!("cannot read the metadata of {}", path.display()))?;
         Ok(Self { path, built })
     }
-
-    /// Returns true if it has the change feed. An earlier release refuses the feed's settings.
-    pub(crate) fn has_feed(&self) -> anyhow::Result<bool> {
-        let help = Command::new(&self.path).args(["changes", "--help"]).output();
-        Ok(help.with_context(|| format!("cannot run {}", self.path.display()))?.status.success())
-    }
 }
 
 /// Returns the workspace folder as of compile time.

@@ -16,24 +16,33 @@ use crate::ratios;
 use crate::report::{BenchReport, progress, write_file};
 use crate::run::{BenchRun, Benchmark};
 
-/// The command lines to run. `heal` has no rounds of its own, so it is repeated.
-pub(crate) const RUNS: [&str; 16] = [
+/// The command lines to run. The longest benchmarks get less than their default sizes.
+pub(crate) const RUNS: [&str; 25] = [
     "write --connections 1,64 --seconds 3 --rounds 6",
+    "peers --rounds 4",
+    "redis",
     "heal",
     "latency",
-    "peers --rounds 4",
-    "heal",
     "wire --rounds 6",
     "security",
     "reactions",
-    "sets",
-    "application",
-    "workloads --items 20000 --seconds 2 --rounds 3",
-    "heal",
-    "growth --items 10000,1000000,10000000 --updates 10 --rounds 10 --only-goals",
     "batches",
     "scans",
     "idle",
+    "workloads --items 20000 --seconds 2 --rounds 3",
+    "filters --rounds 5",
+    "sets",
+    "growth --items 10000,1000000,10000000 --updates 3 --rounds 6 --only-goals",
+    "strategies",
+    "spaces --rounds 3",
+    "devices",
+    "application --expired 1000000 --rounds 3",
+    "collections --rounds 3 --connections 16",
+    "keys --writes 2000000 --seconds 5 --rounds 4",
+    "join --items 2000000",
+    "database --items 2000000 --seconds 5",
+    "endurance --minutes 15",
+    "instructions",
 ];
 
 /// Each page, with the template of the text between its marks.
@@ -178,14 +187,16 @@ mod tests {
     #[test]
     fn each_word_of_a_placeholder_is_in_the_source_of_its_benchmark() {
         let list = |folder| fs::read_dir(folder).into_iter().flatten().map(|it| it.unwrap().path());
-        let root = workspace().join("benchmarks/src");
-        let files: Vec<_> = list(root.clone()).chain(list(root.clone()).flat_map(list)).collect();
+        let root = workspace().join("benchmarks");
+        let top = || ["src", "devices/src"].into_iter().flat_map(|folder| list(root.join(folder)));
+        let files: Vec<_> = top().chain(top().flat_map(list)).collect();
         let templates = PAGES.map(|page| read(page.1).unwrap()).concat();
         let placeholders = templates.split(['{', '}']).skip(1).step_by(2);
         for (benchmark, names) in placeholders.filter_map(|text| text.split_once("; ")) {
             assert!(RUNS.iter().any(|line| line.starts_with(benchmark)), "{benchmark}");
+            let module = benchmark.replace("redis", "commands");
             let own = files.iter().filter(|file| {
-                file.strip_prefix(&root).unwrap().to_string_lossy().contains(benchmark)
+                file.strip_prefix(&root).unwrap().to_string_lossy().contains(&module)
             });
             let source: String = own.filter_map(|file| fs::read_to_string(file).ok()).collect();
             // The names of regions are defined elsewhere.

@@ -15,7 +15,7 @@ use crate::run::{BenchRun, Benchmark};
 /// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// The other binary, built with the same profile.
+    /// The other binary. To compare two versions, build both with the same profile.
     #[arg(value_name = "FILE")]
     earlier: PathBuf,
     /// The number of rounds.

@@ -30,11 +30,8 @@ pub(crate) struct GrowingRegion {
 impl GrowingRegion {
     pub(super) async fn start(run: &BenchRun, name: &str) -> anyhow::Result<Self> {
         // The goal for disk use leaves out the journal that is kept for the change feed.
-        let has_feed = run.site.binary.has_feed()?;
         let region = BenchCluster::start_one(&run.site, name, |settings| {
-            if has_feed {
-                settings.changes.bytes_max = Some(0);
-            }
+            settings.changes.bytes_max = Some(0);
         });
         Ok(Self::new(region.await?))
     }
