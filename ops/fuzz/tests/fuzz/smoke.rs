@@ -9,7 +9,7 @@ use std::path::Path;
 use tombolo_fuzz::{Smoke, Target, seeds, target};
 
 const SEED: u64 = 0x746f_6d62_6f6c_6f21;
-const MUTATIONS: u64 = 5_000;
+const MUTATIONS: u64 = 20_000;
 
 fn chosen(variable: &str) -> Option<u64> {
     env::var(variable).ok().map(|number| number.parse().unwrap())

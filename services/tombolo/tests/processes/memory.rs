@@ -5,22 +5,24 @@ mod largest;
 mod many_items;
 mod request;
 
-use std::{env, fs, thread};
+use std::path::Path;
+use std::{fs, thread};
 
 use tombolo_settings::MEMORY_BYTES_MIN;
 
 use crate::support::{
-    Distance, HttpClient, HttpReply, LocalCluster, LocalRegion, WAIT_TIMEOUT, item, until,
+    Distance, HttpClient, HttpReply, LocalCluster, LocalRegion, WAIT_TIMEOUT, item, tombolo, until,
 };
 
 const BOUND_BYTES: usize = MEMORY_BYTES_MIN;
 const VALUE_BYTES: usize = 120_000;
 const CLIENTS: usize = 16;
 
-/// Returns the number of items in twice the bound, or in `TOMBOLO_BOUND_TIMES` times the bound.
+/// Returns the number of items in ten times the bound. An unoptimized binary would need minutes for them, so
+/// it gets a tenth.
 fn items() -> usize {
-    let times = env::var("TOMBOLO_BOUND_TIMES").map_or(2, |times| times.parse().unwrap());
-    BOUND_BYTES.div_ceil(VALUE_BYTES) * times
+    let is_debug = Path::new(tombolo().get_program()).ends_with("debug/tombolo");
+    BOUND_BYTES.div_ceil(VALUE_BYTES) * if is_debug { 1 } else { 10 }
 }
 
 /// Writes the settings of a cluster of `a` and `b`. They list every setting.
@@ -68,7 +70,7 @@ fn for_all_items(region: &LocalRegion, request: impl Fn(&mut HttpClient, &str, &
 }
 
 #[test]
-fn a_region_and_its_peer_stay_within_the_bound_when_the_data_exceeds_it() {
+fn a_region_and_its_peer_stay_within_the_bound_under_ten_times_as_much_data() {
     let mut cluster = bounded_pair();
     cluster.all().into_iter().for_each(leave_out_defaults);
     cluster.start_together(&["a", "b"]);
