@@ -17,7 +17,7 @@ use crate::report::{BenchReport, progress, write_file};
 use crate::run::{BenchRun, Benchmark};
 
 /// The command lines to run. The longest benchmarks get less than their default sizes.
-pub(crate) const RUNS: [&str; 25] = [
+pub(crate) const RUNS: [&str; 29] = [
     "write --connections 1,64 --seconds 3 --rounds 6",
     "peers --rounds 4",
     "redis",
@@ -33,6 +33,7 @@ pub(crate) const RUNS: [&str; 25] = [
     "filters --rounds 5",
     "sets",
     "growth --items 10000,1000000,10000000 --updates 3 --rounds 6 --only-goals",
+    "growth --items 100000000",
     "strategies",
     "spaces --rounds 3",
     "devices",
@@ -42,6 +43,9 @@ pub(crate) const RUNS: [&str; 25] = [
     "join --items 2000000",
     "database --items 2000000 --seconds 5",
     "endurance --minutes 15",
+    "endurance --user shop --shop-rate 500 --minutes 2",
+    "endurance --user cache --cache-rate 2500 --minutes 2",
+    "endurance --user notes --devices 1000 --minutes 2",
     "instructions",
 ];
 
@@ -194,7 +198,7 @@ mod tests {
         let placeholders = templates.split(['{', '}']).skip(1).step_by(2);
         for (benchmark, names) in placeholders.filter_map(|text| text.split_once("; ")) {
             assert!(RUNS.iter().any(|line| line.starts_with(benchmark)), "{benchmark}");
-            let module = benchmark.replace("redis", "commands");
+            let module = benchmark.split(' ').next().unwrap().replace("redis", "commands");
             let own = files.iter().filter(|file| {
                 file.strip_prefix(&root).unwrap().to_string_lossy().contains(&module)
             });

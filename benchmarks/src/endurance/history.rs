@@ -153,8 +153,6 @@ impl SampleHistory {
             "journal bytes a write".to_owned(),
             format!("memory bytes / {unit}"),
             format!("state bytes / {unit}"),
-            "empty: CPU %".to_owned(),
-            "empty: memory MiB".to_owned(),
         ];
         let mut table = ReportTable::new("", columns.map(|name| (name, 1)));
         for (region, name) in REGIONS.iter().enumerate() {
@@ -169,8 +167,6 @@ impl SampleHistory {
                 figures.bytes_per_write,
                 bytes_each(figures.memory_mib - mib(empty.memory_bytes)),
                 bytes_each(figures.disk_mib - figures.journal_mib - empty_state_mib),
-                100.0 * idle,
-                mib(empty.memory_bytes),
             ];
             table.push(*name, row);
         }

@@ -3,6 +3,7 @@
 //! - `{machine}` describes the day and the machine.
 //! - `{idle; NAME}` is the figure of that benchmark's goal, or the text of its section, with that name.
 //! - `{peers; ROW > ROW; COLUMN; COLUMN}` is some cells of one row in one of that benchmark's tables.
+//!   `{endurance --user shop; …}` takes them from that user's run.
 
 use anyhow::{Context as _, bail};
 
@@ -34,7 +35,9 @@ fn resolve(placeholder: &str, reports: &[BenchReport]) -> anyhow::Result<String>
     }
     let names: Vec<_> = placeholder.split("; ").collect();
     let [benchmark, name, columns @ ..] = names.as_slice() else { bail!("it names no figure") };
-    let own: Vec<_> = reports.iter().filter(|report| report.benchmark == *benchmark).collect();
+    let (benchmark, user) = benchmark.split_once(" --user ").unwrap_or((benchmark, ""));
+    let mut own: Vec<_> = reports.iter().filter(|report| report.benchmark == benchmark).collect();
+    own.retain(|report| report.settings["user"].as_str().unwrap_or_default() == user);
     let found: Vec<_> = own.iter().filter_map(|report| cells(name, columns, report)).collect();
     match own.as_slice() {
         [] => Ok(vec![LEFT_OUT; columns.len().max(1)].join(" | ")),
@@ -101,9 +104,11 @@ mod tests {
 
     #[test]
     fn each_placeholder_gives_plain_figures() {
-        let reports = [heal(9_000.0), peers(), heal(1_100.4), heal(5.0)];
+        let shop = BenchReport { settings: serde_json::json!({"user": "shop"}), ..heal(70.0) };
+        let reports = [heal(9_000.0), peers(), heal(1_100.4), heal(5.0), shop];
         for (template, expected) in [
             ("a {heal; rate} b {heal; ratio} c", "a 1,100 b 0.50 c"),
+            ("{heal --user shop; rate}, {heal --user cache; rate}", "70, n/a"),
             ("| {peers; reads > p50; ours; ours} |", "| 10.0 | 12 |"),
             ("- {peers; Stores}", "- one\n- two"),
             ("{idle; cpu}, {idle; row; a; b}", "n/a, n/a | n/a"),
