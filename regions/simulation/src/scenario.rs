@@ -98,14 +98,15 @@ mod tests {
 
     #[test]
     fn every_fault_and_path_of_a_swarm_is_the_goal_of_a_scenario() {
-        let is_met =
-            |fault: &&FaultKind| Scenario::all().any(|it| it.faults().any(|f| f == **fault));
+        // A swarm runs only these.
+        let scenarios = || Scenario::all().filter(|it| !it.has_strategies());
+        let is_met = |fault: &&FaultKind| scenarios().any(|it| it.faults().any(|f| f == **fault));
         let faults = FaultKind::ALL.iter().filter(|fault| !fault.is_strategies_only());
         assert_eq!(
             faults.filter(|fault| !is_met(fault)).collect::<Vec<_>>(),
             [&FaultKind::PowerCut; 0]
         );
-        let is_taken = |path: &&PathKind| Scenario::all().any(|it| it.paths().any(|p| p == **path));
+        let is_taken = |path: &&PathKind| scenarios().any(|it| it.paths().any(|p| p == **path));
         let paths = PathKind::ALL
             .iter()
             .filter(|path| !path.is_strategies_only() && !path.is_application_only());

@@ -39,6 +39,16 @@ pub(super) const ALL: &[Scenario] = &[
         ],
     },
     Scenario {
+        name: "large items in a database through a takeover",
+        regions: 2,
+        tune: |plan| {
+            plan.has_databases = true;
+            plan.has_tiny_thresholds = true;
+            plan.tuning.seal_bytes = 2_048;
+        },
+        steps: &[Ready, Until(&[P::PagedInDatabase]), Kill(0), Start(0), Ready, Wait(500)],
+    },
+    Scenario {
         name: "large Redis keys on both engines through a failover",
         regions: 3,
         tune: |plan| {
