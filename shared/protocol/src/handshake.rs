@@ -8,7 +8,7 @@ use tombolo_causality::RegionId;
 use tombolo_replication::Gate;
 use tombolo_replication::incarnation::PeerEvidence;
 
-use crate::{Hello, RefusalCode, Welcome};
+use crate::{Hello, Purpose, RefusalCode, Welcome};
 
 /// The inclusive range of protocols that a process supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +65,15 @@ impl Protocols {
              {region}"
         );
         Err((RefusalCode::Protocol, detail))
+    }
+
+    /// Applies [`Self::require`] to the sender of `hello`, unless it only asks whether it may erase its copy of a
+    /// space. The space may have recorded a later protocol because that region left.
+    pub fn require_dialer(hello: &Hello, protocol: u8, gate: Gate) -> Result<(), HandshakeRefusal> {
+        if hello.purpose == Purpose::Erase {
+            return Ok(());
+        }
+        Self::require(hello.region, protocol, gate)
     }
 
     pub(crate) fn negotiate(self, hello: &Hello) -> Result<u8, HandshakeRefusal> {
@@ -146,7 +155,7 @@ fn refused_as(refusals: &[(RegionId, RefusalCode)], wanted: RefusalCode) -> Opti
 #[cfg(test)]
 mod tests {
     use tombolo_causality::{Incarnation, ReplicaId, VersionVector};
-    use tombolo_replication::StreamPosition;
+    use tombolo_replication::{Catalog, StreamPosition};
 
     use super::*;
 
@@ -177,6 +186,26 @@ mod tests {
         assert_eq!(require(3, Gate::OLDEST.with_agreement()), Ok(()));
         let (code, detail) = require(2, Gate::OLDEST.with_agreement()).unwrap_err();
         assert!(code == RefusalCode::Protocol && detail.ends_with("upgrade b"), "{detail}");
+    }
+
+    #[test]
+    fn a_region_of_an_earlier_release_may_still_ask_to_erase_its_copy() {
+        let mut catalog = Catalog::default();
+        catalog.upgrade(6);
+        let refusal = |purpose| {
+            let hello = Hello {
+                cluster: "tombolo".to_owned(),
+                region: region("b"),
+                replica: replica("b"),
+                protocol_min: 1,
+                protocol_max: 5,
+                vector: VersionVector::new(),
+                purpose,
+            };
+            Protocols::require_dialer(&hello, 5, catalog.gate()).err().map(|(code, _)| code)
+        };
+        assert_eq!(refusal(Purpose::Erase), None);
+        assert_eq!(refusal(Purpose::Agree), Some(RefusalCode::Protocol));
     }
 
     #[test]

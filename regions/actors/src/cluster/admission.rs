@@ -203,7 +203,7 @@ impl PeerAdmission {
             (Some(membership), None) => membership.gate(),
             (None, _) => Gate::OLDEST,
         };
-        Protocols::require(region, protocol, gate).map(|()| protocol)
+        Protocols::require_dialer(hello, protocol, gate).map(|()| protocol)
     }
 }
 
