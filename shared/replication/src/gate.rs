@@ -31,7 +31,7 @@ impl Gate {
     /// The first protocol that a catalog records.
     pub const FIRST_RECORDED: u8 = 4;
     /// The protocol of this release. A gate that allows it allows everything.
-    pub const NEWEST: u8 = 5;
+    pub const NEWEST: u8 = 6;
 
     /// The gate of a cluster that has begun no agreement and recorded no protocol.
     pub const OLDEST: Self = Self(Self::FIRST);
@@ -299,12 +299,12 @@ mod tests {
 
     #[test]
     fn the_gate_opens_with_agreement_and_with_each_recorded_protocol() {
-        let allowed = |gate: Gate| (1..=6).filter(|it| gate.allows(*it)).max();
+        let allowed = |gate: Gate| (1..=Gate::NEWEST + 1).filter(|it| gate.allows(*it)).max();
         let mut catalog = Catalog::default();
         assert_eq!(catalog.gate(), Gate::OLDEST);
         assert_eq!(allowed(catalog.gate()), Some(1));
         assert_eq!(allowed(catalog.gate().with_agreement()), Some(3));
-        for protocol in [4, 5] {
+        for protocol in Gate::FIRST_RECORDED..=Gate::NEWEST {
             catalog.upgrade(protocol);
             assert_eq!(allowed(catalog.gate()), Some(protocol));
             assert_eq!(allowed(catalog.gate().with_agreement()), Some(protocol));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tombolo_datatypes::{DataType, Operation};
-use tombolo_replication::{Catalog, ItemKey, RunningHash, SealedChange};
+use tombolo_replication::{Catalog, Gate, ItemKey, RunningHash, SealedChange};
 
 use crate::database::MemoryDatabase;
 use crate::test_store::database::{small_options, take_over};
@@ -162,14 +162,15 @@ fn a_follower_and_the_next_holder_read_relative_frames() {
 
 #[test]
 fn data_that_records_a_later_protocol_is_refused() {
+    const LATER: u8 = Gate::NEWEST + 1;
     for is_materialized in [false, true] {
         let mut region = TestStore::new(NEVER_SEALS);
-        counter(&mut region, 6);
+        counter(&mut region, LATER);
         if is_materialized {
             region.install_active();
         }
         let (error, ..) = region.reopen_error(OpenMode::Existing, |_| {});
-        assert!(matches!(error, StorageError::ProtocolNewer { protocol: 6 }), "{error}");
+        assert!(matches!(error, StorageError::ProtocolNewer { protocol: LATER }), "{error}");
         assert!(error.is_newer_release() && !error.is_damage());
     }
 }
