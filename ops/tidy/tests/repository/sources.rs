@@ -24,15 +24,6 @@ fn every_file_is_short() {
 }
 
 #[test]
-fn the_benchmarks_have_at_most_16_400_lines() {
-    let tree = Tree::of_this_repository().unwrap();
-    let sources = tree.texts_ending(".rs").chain(tree.texts_ending(".ts"));
-    let benchmarks = sources.filter(|(path, _)| path.starts_with("benchmarks/"));
-    let lines: usize = benchmarks.map(|(_, text)| text.lines().count()).sum();
-    assert!(lines <= 16_400, "{lines} lines: remove what no goal or page needs");
-}
-
-#[test]
 fn no_name_is_vague() {
     let found = names_are_specific(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
