@@ -2,15 +2,18 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
 import { afterEach, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { Cluster, US } from "../cluster.js";
 import { agree } from "../yjs/editors.js";
 import { backUp, editorOf, fill, read, redisOf, TABLES, tripsOf } from "./tables.js";
 
+const RELEASES = "tests/whole/releases";
+
 const source = await Cluster.start({ regions: ["us-east"] });
 const target = await Cluster.start({ regions: ["us-east"] });
+await fill(source);
 
 function run(cluster: Cluster, args: string[], input?: Buffer): Buffer {
     const options = { input, maxBuffer: Infinity, stdio: "pipe" } as const;
@@ -42,14 +45,16 @@ async function grow(): Promise<void> {
 
 afterEach(() => Promise.all(TABLES.map((table) => target.api(US, "DELETE", `/v1/tables/${table}`))));
 
-void test("each table returns from a backup of the last release", async () => {
-    await fill(source);
-    const backup = `${target.directory}/last-release`;
-    mkdirSync(backup);
-    execFileSync("tar", ["-xzf", "tests/whole/backup.tar.gz", "-C", backup]);
-    restoreAll(backup);
-    assert.deepEqual(await read(target), await read(source));
-});
+for (const archive of readdirSync(RELEASES)) {
+    const release = archive.replace(".tar.gz", "");
+    void test(`each table returns from a backup of ${release}`, async () => {
+        const backup = `${target.directory}/release-${release}`;
+        mkdirSync(backup);
+        execFileSync("tar", ["-xzf", `${RELEASES}/${archive}`, "-C", backup]);
+        restoreAll(backup);
+        assert.deepEqual(await read(target), await read(source));
+    });
+}
 
 void test("each table goes through a whole export, and a second load changes nothing", async () => {
     await grow();
