@@ -5,7 +5,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-TIMEOUT_S = 90
+# Only a failing run waits this long.
+TIMEOUT_S = 180
 
 
 class Failure(Exception):

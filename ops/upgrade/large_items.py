@@ -1,11 +1,11 @@
-"""Large collections, which the old release stores as whole rows and the new one in pages.
+"""Large collections, which are stored in pages. 0.3.0 stores them as whole rows, which convert at their next write.
 
-Each kind has two items. Every release writes `written`, which so converts to pages. Only the old one writes `kept`.
+Each kind has two items. Every release writes `written`. Only the old one writes `kept`.
 """
 
 from typing import Any
 
-from .assertions import Failure, expect_items
+from .assertions import Failure, expect_items, until
 from .region import Region, wait_for_equal_digests
 
 DATABASE = 3
@@ -44,6 +44,15 @@ class LargeItems:
         region.call("PATCH", f"/v1/tables/{SETS}/items/written", {"remove": [oldest]})
         region.call("PATCH", f"/v1/tables/{DOCUMENTS}/items/written", {"unset": [f"/{oldest}"]})
         self.held["written"] = range(held.start + 1, held.stop + 1)
+
+    def write_until_paged(self, regions: list[Region]) -> None:
+        """Writes through the first region, until each one has written pages since its start."""
+
+        def unpaged() -> object:
+            self.write(regions[0])
+            return [region.name for region in regions if pages_written(region) == 0] or None
+
+        until("every region writes pages", unpaged)
 
     def check(self, region: Region) -> None:
         for key, numbers in self.held.items():

@@ -1,22 +1,27 @@
-"""A client in each region writes rounds until it is stopped. A round writes to every table of `tables`."""
+"""A client in each region writes rounds until it is stopped. A round writes to every table of `tables` and `space`."""
 
 import threading
+import time
 
-from . import couch_load, redis_load, rest_load
+from . import couch_load, redis_load, rest_load, space
 from .assertions import until
 from .region import Region
 from .tables import REDIS_DATABASES
 
 # Each client gets this many rounds acknowledged between two steps.
 ROUNDS = 5
+# The pause between rounds leaves a small machine time for the steps, and bounds the writes to repeat and compare.
+PAUSE_S = 0.3
 
 
 class Client(threading.Thread):
-    def __init__(self, name: str, region: Region) -> None:
+    def __init__(self, name: str, region: Region, has_space: bool) -> None:
         super().__init__(name=name, daemon=True)
         self.rest = rest_load.RestWriter(name, region)
         self.couch = couch_load.CouchWriter(name, region)
         self.redis = [redis_load.RedisWriter(name, region, database) for database in REDIS_DATABASES]
+        self.space = space.SpaceWriter(name, region)
+        self.has_space = has_space
         self.rounds = 0
         self.is_done = False
         self.error: Exception | None = None
@@ -25,6 +30,7 @@ class Client(threading.Thread):
         try:
             while not self.is_done:
                 self.write_round()
+                time.sleep(PAUSE_S)
         except Exception as error:  # noqa: BLE001 - the main thread raises it
             self.error = error
 
@@ -33,10 +39,12 @@ class Client(threading.Thread):
         self.couch.write_round(self.rounds)
         for writer in self.redis:
             writer.write_round(self.rounds)
+        if self.has_space:
+            self.space.write_round(self.rounds)
         self.rounds += 1
 
     def writes(self) -> int:
-        return self.rest.writes + self.couch.writes + sum(writer.writes for writer in self.redis)
+        return self.rest.writes + self.couch.writes + self.space.writes + sum(writer.writes for writer in self.redis)
 
 
 def wait_for_rounds(clients: list[Client]) -> None:
@@ -60,8 +68,18 @@ def stop(clients: list[Client]) -> None:
             raise client.error
 
 
+def repeat_increments(region: Region, clients: list[Client]) -> None:
+    """Each client of the region repeats its increments, which must change nothing."""
+    for client in clients:
+        if client.rest.region is region:
+            client.rest.repeat_patches()
+            client.space.repeat_increments()
+
+
 def check(region: Region, clients: list[Client]) -> None:
     """The region must hold exactly the acknowledged writes."""
     rest_load.check(region, [client.rest for client in clients])
     couch_load.check(region, [client.couch for client in clients])
     redis_load.check(region, [writer for client in clients for writer in client.redis])
+    if clients[0].has_space:
+        space.check(region, [client.space for client in clients])

@@ -1,11 +1,12 @@
-"""What an operator does and sees during an upgrade: table calls, homes, the members and the doctor."""
+"""What an operator does and sees during an upgrade: table calls, homes and the doctor."""
 
 import itertools
 import subprocess
 
 from .assertions import TIMEOUT_S, expect, until
-from .region import API, Binary, Region
-from .tables import HOME_TABLES, STRATEGIES
+from .region import Region
+from .releases import Release
+from .tables import STRATEGIES
 
 
 def check_table_calls(regions: list[Region], step: int) -> None:
@@ -23,41 +24,29 @@ def check_table_calls(regions: list[Region], step: int) -> None:
         second.call("DELETE", path, key=f"drop-{table}")
 
 
-def wait_for_homes(region: Region, names: list[str]) -> None:
+def wait_for_homes(region: Region, tables: list[str], names: list[str]) -> None:
+    """`tables` are the tables' paths."""
+
     def elsewhere() -> object:
-        homes = [region.admin("GET", f"/v1/tables/{table}/home") for table in HOME_TABLES]
+        homes = [region.admin("GET", f"{table}/home") for table in tables]
         return [home for home in homes if home["home"] not in names or home["state"] != "serving"] or None
 
     until(f"{region.name} knows a serving home among {names}", elsewhere)
 
 
-def move_homes(regions: list[Region], to: Region) -> None:
-    for table in HOME_TABLES:
-        to.admin("POST", f"/v1/tables/{table}/home", {"region": to.name})
+def move_homes(regions: list[Region], tables: list[str], to: Region) -> None:
+    for table in tables:
+        to.admin("POST", f"{table}/home", {"region": to.name})
     for region in regions:
-        wait_for_homes(region, [to.name])
+        wait_for_homes(region, tables, [to.name])
 
 
-def wait_for_protocols(region: Region, outdated: list[str]) -> None:
-    """Waits until an upgraded region knows that exactly `outdated` lack its newest protocol."""
+def check_doctor(release: Release, region: Region, is_mixed: bool) -> None:
+    command = [str(release.binary), "doctor"]
+    variables = region.site.command_environment(region.name)
 
-    def differing() -> object:
-        # `upgrade_needed` omits a peer before its first handshake, so it counts only with all links up.
-        links = region.admin("GET", "/v1/links")["links"]
-        if any(link["state"] != "up" for link in links):
-            return links
-        agreement = region.admin("GET", "/v1/members")["agreement"]
-        if not agreement["begun"] or agreement["silent"] or sorted(agreement["upgrade_needed"]) != outdated:
-            return agreement
-        return None
-
-    until(f"{region.name} has heard all members, and lists {outdated} in upgrade_needed", differing)
-
-
-def check_doctor(binary: Binary, region: Region, is_mixed: bool) -> None:
     def wrong() -> object:
-        command = [str(binary), "doctor", "--url", f"127.0.0.1:{region.port(API)}"]
-        report = subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT_S)
+        report = subprocess.run(command, env=variables, capture_output=True, text=True, check=False, timeout=TIMEOUT_S)
         return None if "examined 3 regions" in report.stdout and ("(versions)" in report.stdout) == is_mixed else report
 
     until("the doctor tells whether the releases differ", wrong)

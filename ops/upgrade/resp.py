@@ -2,8 +2,11 @@
 
 import io
 import socket
+import ssl
 from collections.abc import Sequence
 from typing import Any
+
+from .assertions import TIMEOUT_S
 
 Command = Sequence[str | int]
 
@@ -37,10 +40,17 @@ def read_reply(stream: io.BufferedReader) -> Any:
             raise ErrorReply(text)
 
 
-def send(port: int, database: int, command: Command) -> Any:
-    """Sends one command on a new connection, and returns its reply."""
-    with socket.create_connection(("127.0.0.1", port), timeout=30) as connection, connection.makefile("rb") as stream:
-        connection.sendall(encode(["SELECT", database]))
-        read_reply(stream)
-        connection.sendall(encode(command))
-        return read_reply(stream)
+class Connection:
+    def __init__(self, port: int, tls: ssl.SSLContext) -> None:
+        plain = socket.create_connection(("127.0.0.1", port), timeout=TIMEOUT_S)
+        plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, True)
+        self.socket = tls.wrap_socket(plain, server_hostname="127.0.0.1")
+        self.stream = self.socket.makefile("rb")
+
+    def send(self, command: Command) -> Any:
+        self.socket.sendall(encode(command))
+        return read_reply(self.stream)
+
+    def close(self) -> None:
+        self.stream.close()
+        self.socket.close()

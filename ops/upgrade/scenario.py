@@ -1,133 +1,155 @@
 """The steps of one run: write with the old release, upgrade under load, lose a home, and compare."""
 
-import dataclasses
 import signal
 
-from . import load, operations, rest_load, tables
-from .assertions import Failure, until
+from . import load, operations, protocols, releases, rest_load, space, tables
+from .assertions import Failure
 from .conflicts import Conflicts
 from .cursors import Cursors
 from .deadlines import Deadlines
-from .large_items import LargeItems, pages_written
-from .region import Binary, Region, wait_for_equal_digests
+from .large_items import LargeItems
+from .region import Region, in_each, wait_for_equal_digests
+from .releases import Release
+from .tokens import Tokens
 
 
-@dataclasses.dataclass
-class Releases:
-    old: Binary
-    new: Binary
-    has_new_protocol: bool
+class Scenario:
+    def __init__(self, regions: list[Region], old: Release, new: Release) -> None:
+        """Starts the regions with the old release, writes with it, and starts the load."""
+        print("writing every type with the old release", flush=True)
+        self.regions = regions
+        self.old = old
+        self.new = new
+        self.has_space = not old.is_0_3()
+        for region in regions:
+            region.start(self.old)
+        for region in regions:
+            region.wait_ready()
+        first = regions[0]
+        tables.install_resolver(first)
+        # This cuts a region off, so it comes before any table has a home.
+        self.conflicts = Conflicts(regions)
+        self.large_items = LargeItems(regions)
+        if self.has_space:
+            space.create(regions)
+        self.protocols = protocols.Protocols(regions, self.old)
+        # This replaces the operator's token. It comes before the load, because an idempotency key belongs to its token.
+        self.tokens = Tokens(regions, self.has_space)
+        self.tokens.check()
+        tables.define(first)
+        # Only the old release writes this client's own items.
+        self.retired = load.Client("retired", first, self.has_space)
+        for _ in range(load.ROUNDS):
+            self.retired.write_round()
+        self.clients = [load.Client(region.name, region, self.has_space) for region in regions]
+        for client in self.clients:
+            client.start()
+        load.wait_for_rounds(self.clients)
+        if not self.old.is_0_3():
+            self.large_items.write_until_paged(regions)
+        self.cursors = Cursors(first)
+        self.deadlines = Deadlines(first)
 
+    def run(self) -> int:
+        """Returns the number of the load's writes."""
+        self.upgrade_and_go_back()
+        for nth in range(len(self.regions)):
+            self.upgrade(nth)
+        print("writing the large items, until every region stores pages", flush=True)
+        self.large_items.write_until_paged(self.regions)
+        self.lose_home()
+        load.stop(self.clients)
+        writers = [*self.clients, self.retired]
+        self.compare(writers)
+        self.restart_and_stop(writers)
+        return sum(client.writes() for client in writers)
 
-def run(regions: list[Region], releases: Releases) -> int:
-    """Returns the number of the load's writes."""
-    print("writing every type with the old release", flush=True)
-    for region in regions:
-        region.start(releases.old)
-    for region in regions:
+    def start(self, region: Region, release: Release) -> None:
+        region.start(release)
         region.wait_ready()
-    first = regions[0]
-    tables.install_resolver(first)
-    # This cuts a region off, so it comes before any table has a home.
-    conflicts = Conflicts(regions)
-    large_items = LargeItems(regions)
-    tables.define(first)
-    # Only the old release writes this client's own items.
-    retired = load.Client("retired", first)
-    for _ in range(load.ROUNDS):
-        retired.write_round()
-    clients = [load.Client(region.name, region) for region in regions]
-    for client in clients:
-        client.start()
-    load.wait_for_rounds(clients)
-    cursors = Cursors(first)
-    deadlines = Deadlines(first)
+        if self.has_space:
+            region.call("GET", f"{space.PREFIX}/readyz")
 
-    upgrade_and_go_back(regions, releases, clients, large_items)
-    conflicts.check(first)
-    for nth, region in enumerate(regions):
-        upgrade(regions, nth, releases, clients)
-        conflicts.check(region)
-        large_items.write(first)
-    convert(regions, large_items)
-    lose_home(regions, releases.new, clients)
-
-    print("repeating every increment, and comparing", flush=True)
-    load.stop(clients)
-    clients.append(retired)
-    for client in clients:
-        client.rest.repeat_patches()
-    wait_for_equal_digests(regions)
-    for region in regions:
-        operations.wait_for_protocols(region, outdated=[])
-        load.check(region, clients)
-        conflicts.check(region)
-        cursors.check(region)
-        deadlines.check(region)
-    rest_load.sell_out(first, [client.rest for client in clients])
-    conflicts.settle(regions)
-    for region in regions:
-        large_items.check(region)
-        restart(region, releases.new, [])
-        large_items.check(region)
-
-    for region in regions:
+    def restart_under_load(self, region: Region, release: Release) -> None:
         region.stop()
-        if "panicked" in region.log.read_text():
-            raise Failure(f"{region.name} panicked")
-    return sum(client.writes() for client in clients)
+        self.start(region, release)
+        load.wait_for_rounds(self.clients)
 
+    def upgrade_and_go_back(self) -> None:
+        """The manual promises a way back until the last region is upgraded."""
+        region = self.regions[0]
+        print(f"upgrading {region.name}, and taking it back", flush=True)
+        operations.move_homes(self.regions, tables.HOME_TABLES, self.regions[-1])
+        for release in (self.new, self.old):
+            self.restart_under_load(region, release)
+            self.large_items.write(region)
+            self.large_items.check(region)
+            if release is self.new:
+                # The old release must read these tokens from the new one's data.
+                self.tokens.create_in(region)
+        self.conflicts.check(region)
+        self.tokens.check()
 
-def upgrade_and_go_back(regions: list[Region], releases: Releases, clients: list[load.Client], large_items: LargeItems) -> None:
-    """The manual promises a way back until the last region is upgraded."""
-    region = regions[0]
-    print(f"upgrading {region.name}, and taking it back", flush=True)
-    operations.move_homes(regions, regions[-1])
-    for binary in (releases.new, releases.old):
-        restart(region, binary, clients)
-        large_items.write(region)
-        large_items.check(region)
+    def upgrade(self, nth: int) -> None:
+        region = self.regions[nth]
+        print(f"upgrading {region.name}, then calling tables and trying tokens", flush=True)
+        # The manual moves the homes away before a restart. Here they go to a region of either release.
+        operations.move_homes(self.regions, tables.HOME_TABLES, self.regions[nth - 1])
+        self.restart_under_load(region, self.new)
+        operations.check_table_calls(self.regions, nth)
 
+        is_last = region is self.regions[-1]
+        operations.check_doctor(self.new, region, is_mixed=not is_last and self.old.version != self.new.version)
+        protocol = self.protocols.check(upgraded=self.regions[: nth + 1])
+        print(f"the recorded protocol is {protocol}", flush=True)
+        # While the releases are mixed, the second of these regions runs the old one.
+        for issuer in self.regions[nth : nth + 2]:
+            self.tokens.create_in(issuer)
+        self.tokens.check()
+        self.conflicts.check(region)
+        self.large_items.write(self.regions[0])
 
-def convert(regions: list[Region], large_items: LargeItems) -> None:
-    print("writing the large items, until every region stores pages", flush=True)
+    def lose_home(self) -> None:
+        home, *others = self.regions
+        print(f"moving the homes to {home.name}, and killing it", flush=True)
+        home_tables = tables.HOME_TABLES + (space.HOME_TABLES if self.has_space else [])
+        operations.move_homes(self.regions, home_tables, home)
+        load.wait_for_rounds(self.clients)
+        home.stop(signal.SIGKILL)
+        operations.wait_for_homes(others[0], home_tables, [region.name for region in others])
+        load.wait_for_rounds(self.clients[1:])
+        self.start(home, self.new)
+        load.wait_for_rounds(self.clients)
 
-    def unconverted() -> object:
-        large_items.write(regions[0])
-        return [region.name for region in regions if pages_written(region) == 0] or None
+    def compare(self, writers: list[load.Client]) -> None:
+        print("repeating every increment, and comparing", flush=True)
+        in_each(self.regions, lambda region: load.repeat_increments(region, writers))
+        wait_for_equal_digests(self.regions)
+        if self.has_space:
+            wait_for_equal_digests(space.members(self.regions), space.PREFIX)
+        self.protocols.check(upgraded=self.regions)
+        for region in self.regions:
+            load.check(region, writers)
+            self.conflicts.check(region)
+            self.cursors.check(region)
+            self.deadlines.check(region)
+        rest_load.sell_out(self.regions[0], [client.rest for client in writers])
+        self.conflicts.settle(self.regions)
 
-    until("every region writes pages", unconverted)
+    def restart_and_stop(self, writers: list[load.Client]) -> None:
+        print("restarting each region", flush=True)
+        for region in self.regions:
+            self.large_items.check(region)
+            region.stop()
+            if releases.HAS_NEW_PROTOCOL and region.site.database_url is None:
+                protocols.check_data_is_refused(region, self.old)
+            self.start(region, self.new)
+            self.large_items.check(region)
+            if self.has_space:
+                space.check(region, [client.space for client in writers])
+        self.tokens.check()
 
-
-def restart(region: Region, binary: Binary, clients: list[load.Client]) -> None:
-    region.stop()
-    region.start(binary)
-    region.wait_ready()
-    load.wait_for_rounds(clients)
-
-
-def upgrade(regions: list[Region], nth: int, releases: Releases, clients: list[load.Client]) -> None:
-    region = regions[nth]
-    print(f"upgrading {region.name}, then calling tables", flush=True)
-    # The manual moves the homes away before a restart. Here they go to a region of either release.
-    operations.move_homes(regions, regions[nth - 1])
-    restart(region, releases.new, clients)
-    operations.check_table_calls(regions, nth)
-
-    remaining = [later.name for later in regions[nth + 1 :]]
-    operations.check_doctor(releases.new, region, is_mixed=bool(remaining))
-    for upgraded in regions[: nth + 1]:
-        operations.wait_for_protocols(upgraded, outdated=remaining if releases.has_new_protocol else [])
-
-
-def lose_home(regions: list[Region], binary: Binary, clients: list[load.Client]) -> None:
-    home, *others = regions
-    print(f"moving the homes to {home.name}, and killing it", flush=True)
-    operations.move_homes(regions, home)
-    load.wait_for_rounds(clients)
-    home.stop(signal.SIGKILL)
-    operations.wait_for_homes(others[0], [region.name for region in others])
-    load.wait_for_rounds(clients[1:])
-    home.start(binary)
-    home.wait_ready()
-    load.wait_for_rounds(clients)
+        for region in self.regions:
+            region.stop()
+            if "panicked" in region.log.read_text():
+                raise Failure(f"{region.name} panicked")

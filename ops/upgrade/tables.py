@@ -2,12 +2,18 @@
 
 from typing import Any
 
-from .region import ADMIN, Region
+from .region import Region
+from .site import ADMIN
+
+
+def home_strategy(home: str) -> dict[str, object]:
+    # A busy machine must not move the home by itself.
+    return {"mode": "leader_follower", "home": home, "acks": "semi_sync", "failover_after_ms": 10_000}
+
 
 STRATEGIES: dict[str, object] = {
     "multi": {"mode": "multi_leader"},
-    # A busy machine must not move the home by itself.
-    "home": {"mode": "leader_follower", "home": "b", "acks": "semi_sync", "failover_after_ms": 5000},
+    "home": home_strategy("b"),
     "quorum": {"mode": "quorum", "preset": "balanced"},
 }
 FIELDS = {
@@ -37,7 +43,7 @@ STOCK_FLOOR = 10
 STOCK_VALUE = 1_000_000
 # Database 0 is multi-leader, and database 1 has a home.
 REDIS_DATABASES = [0, 1]
-HOME_TABLES = [f"home-{kind}" for kind in TYPES] + ["redis-1"]
+HOME_TABLES = [f"/v1/tables/home-{kind}" for kind in TYPES] + ["/v1/tables/redis-1"]
 
 
 def install_resolver(region: Region) -> None:

@@ -1,0 +1,35 @@
+"""The last release, and what a binary says of itself. Update the two constants after each release."""
+
+import dataclasses
+import pathlib
+import re
+import subprocess
+
+from .assertions import TIMEOUT_S, Failure
+
+LAST_RELEASE = "6865c3d6"
+# Whether this tree speaks a newer protocol than that release.
+HAS_NEW_PROTOCOL = True
+
+
+@dataclasses.dataclass
+class Release:
+    binary: pathlib.Path
+    version: str
+    # The first characters of the commit that the binary was built from.
+    commit: str
+
+    def __str__(self) -> str:
+        return f"{self.version} ({self.commit})"
+
+    def is_0_3(self) -> bool:
+        """0.3.0 has no spaces and no pages, and does not show its protocol."""
+        return self.version == "0.3.0"
+
+
+def identify(binary: str | pathlib.Path) -> Release:
+    output = subprocess.check_output([binary, "--version"], text=True, timeout=TIMEOUT_S).strip()
+    parts = re.fullmatch(r"tombolo (\S+) \((.+)\)", output)
+    if parts is None:
+        raise Failure(f"{binary} names no release and commit: {output}")
+    return Release(pathlib.Path(binary), version=parts[1], commit=parts[2])
