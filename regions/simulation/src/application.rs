@@ -25,7 +25,7 @@ pub(crate) mod stock;
 mod watcher;
 
 use core::time::Duration;
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::{join_all, try_join, try_join_all, try_join3, try_join5};
 use tokio::time::sleep;
@@ -218,19 +218,21 @@ impl Application<'_> {
         region: RegionIndex,
         call: impl AsyncFn(&SimulatedApi) -> T + Send + Sync + 'static,
     ) -> Option<T> {
-        let (sender, answer) = mpsc::channel();
+        // A channel would compile to 8 KB for each `T`.
+        let answer = Arc::new(Mutex::new(None));
+        let slot = Arc::clone(&answer);
         let call = Arc::new(call);
         let task = RegionTask(Arc::new(move |api| {
-            let sender = sender.clone();
+            let slot = Arc::clone(&slot);
             let call = Arc::clone(&call);
             Box::pin(async move {
                 let result = call(&api).await;
-                // The caller may have given up.
-                sender.send(result).ok();
+                // The task may run twice, and the first answer counts.
+                slot.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(result);
             })
         }));
         self.send(region, ClientOperation::Task(task)).await;
-        answer.try_recv().ok()
+        answer.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     async fn send(self, region: RegionIndex, operation: ClientOperation) -> SimulatedReply {
