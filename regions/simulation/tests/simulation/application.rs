@@ -1,25 +1,24 @@
 //! Worlds with documents, transactions, expiry, indexes and the change feed keep their promises.
 
-use tombolo_simulation::{Coverage, PathKind, WorldPlan, run};
+use tombolo_simulation::{PathKind, WorldPlan, run};
+
+use crate::seeds::assert_worlds_hold;
 
 #[test]
 fn an_application_sees_whole_transactions_exact_indexes_and_every_change() {
-    let mut coverage = Coverage::default();
-    for seed in 1..4 {
+    let small = |seed| {
         let mut plan = WorldPlan::application(seed);
-        (plan.regions, plan.run_ms) = (3, 20_000);
-        let outcome = run(&plan);
-        assert_eq!(outcome.violation, None, "seed {seed}");
-        coverage.add(&outcome.coverage);
-    }
-    for goal in [
+        plan.regions = 3;
+        plan.run_ms = 20_000;
+        plan
+    };
+    let goals = [
         PathKind::Transferred,
         PathKind::IndexCompared,
         PathKind::ChangeConsumed,
         PathKind::UnmatchedWatched,
-    ] {
-        assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
-    }
+    ];
+    assert_worlds_hold(1..4, small, &goals);
 }
 
 #[test]
@@ -33,17 +32,14 @@ fn sessions_and_feed_positions_outlive_a_home_that_never_returns() {
 
 #[test]
 fn conflicts_of_idle_items_end_and_take_no_value_with_them() {
-    let mut coverage = Coverage::default();
-    for seed in 1..4 {
+    let small = |seed| {
         let mut plan = WorldPlan::with_pruning(seed);
-        (plan.regions, plan.run_ms) = (3, 15_000);
-        let outcome = run(&plan);
-        assert_eq!(outcome.violation, None, "seed {seed}");
-        coverage.add(&outcome.coverage);
-    }
-    for goal in [PathKind::ConflictsPruned, PathKind::ExpiredMerged, PathKind::ConversionsAdded] {
-        assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
-    }
+        plan.regions = 3;
+        plan.run_ms = 15_000;
+        plan
+    };
+    let goals = [PathKind::ConflictsPruned, PathKind::ExpiredMerged, PathKind::ConversionsAdded];
+    assert_worlds_hold(1..4, small, &goals);
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! Worlds whose clients keep replicas of their own lose nothing that was acknowledged.
 
-use tombolo_simulation::{Coverage, PathKind, WorldPlan, run};
+use tombolo_simulation::{PathKind, WorldPlan};
+
+use crate::seeds::assert_worlds_hold;
 
 fn small(seed: u64) -> WorldPlan {
     let mut plan = WorldPlan::devices(seed);
@@ -10,13 +12,7 @@ fn small(seed: u64) -> WorldPlan {
 
 #[test]
 fn regions_keep_every_acknowledged_revision_and_edit() {
-    let mut coverage = Coverage::default();
-    for seed in 0..2 {
-        let outcome = run(&small(seed));
-        assert_eq!(outcome.violation, None, "seed {seed}");
-        coverage.add(&outcome.coverage);
-    }
-    for goal in [
+    let goals = [
         PathKind::RevisionStored,
         PathKind::BranchesCompared,
         PathKind::TextCompacted,
@@ -30,7 +26,6 @@ fn regions_keep_every_acknowledged_revision_and_edit() {
         PathKind::RedisBlocksCompared,
         PathKind::RedisRanLong,
         PathKind::RedisRepliesCompared,
-    ] {
-        assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
-    }
+    ];
+    assert_worlds_hold(0..2, small, &goals);
 }

@@ -10,6 +10,7 @@ mod journal_damage;
 mod journal_faults;
 mod planted_bugs;
 mod redb_crash;
+mod seeds;
 mod stock;
 mod store_crash;
 mod strategies;

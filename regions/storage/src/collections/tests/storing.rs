@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
+use proptest::test_runner::{RngSeed, TestRunner};
 use tombolo_causality::Incarnation;
 use tombolo_replication::leader::ItemCommand;
 use tombolo_replication::request::Ttl;
@@ -27,56 +27,65 @@ fn assert_shows(view: &View, expected: &BTreeMap<ItemKey, Arc<ItemState>>) {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 5, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
-    #[test]
-    fn every_view_of_paged_items_equals_their_whole_states(
-        collections_bytes_max in prop::sample::select(&[0, 40 << 10, 1 << 20][..]),
-        steps in vec((0..12, 0..4_usize, 0..40_u32, 1..30_u32), 30),
-    ) {
-        for mut store in Fixture::both(5, OverlayOptions { collections_bytes_max, ..TINY_PAGES }) {
-            let mut expected = BTreeMap::new();
-            let mut views = Vec::new();
-            for (step, &(choice, table, start, count)) in steps.iter().enumerate() {
-                let data_type = PAGED_TYPES.get(table).copied().unwrap_or(DataType::Register);
-                let item = store.item(data_type, "k");
-                store.edit(&item, start..start + count, count..start);
-                if choice == 0 {
-                    store.region.operate(&item, Operation::Delete);
-                } else if choice == 1 && store.region.leader.catalog().horizon().is_empty() {
-                    let mut other = store.region.other_region(&format!("r{step}"));
-                    let blind = edit(Arc::new(ItemState::new(data_type)), &[count], &[start]);
-                    store.region.relay_blind(&mut other, &item, blind);
-                }
-                expected.insert(item.clone(), store.region.overlay.latest(&item).unwrap().unwrap());
-                store.region.commit_and_install();
-                match choice {
-                    2 => store.region.advance_horizon(),
-                    3 => {
-                        views.clear();
-                        store = store.restart();
+#[test]
+fn every_view_of_paged_items_equals_their_whole_states() {
+    // A case takes seconds. `proptest!` would let `PROPTEST_CASES` raise their number.
+    let config =
+        ProptestConfig { cases: 5, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() };
+    let bounds = prop::sample::select(&[0, 40 << 10, 1 << 20][..]);
+    let steps = vec((0..12, 0..4_usize, 0..40_u32, 1..30_u32), 30);
+    let outcome =
+        TestRunner::new(config).run(&(bounds, steps), |(collections_bytes_max, steps)| {
+            for mut store in
+                Fixture::both(5, OverlayOptions { collections_bytes_max, ..TINY_PAGES })
+            {
+                let mut expected = BTreeMap::new();
+                let mut views = Vec::new();
+                for (step, &(choice, table, start, count)) in steps.iter().enumerate() {
+                    let data_type = PAGED_TYPES.get(table).copied().unwrap_or(DataType::Register);
+                    let item = store.item(data_type, "k");
+                    store.edit(&item, start..start + count, count..start);
+                    if choice == 0 {
+                        store.region.operate(&item, Operation::Delete);
+                    } else if choice == 1 && store.region.leader.catalog().horizon().is_empty() {
+                        let mut other = store.region.other_region(&format!("r{step}"));
+                        let blind = edit(Arc::new(ItemState::new(data_type)), &[count], &[start]);
+                        store.region.relay_blind(&mut other, &item, blind);
                     }
-                    4..=8 => store.store(),
-                    _ => views.push((store.region.view(), expected.clone())),
+                    expected
+                        .insert(item.clone(), store.region.overlay.latest(&item).unwrap().unwrap());
+                    store.region.commit_and_install();
+                    match choice {
+                        2 => store.region.advance_horizon(),
+                        3 => {
+                            views.clear();
+                            store = store.restart();
+                        }
+                        4..=8 => store.store(),
+                        _ => views.push((store.region.view(), expected.clone())),
+                    }
+                    if let Some((view, expected)) = views.get(step % 3) {
+                        assert_shows(view, expected);
+                    }
                 }
-                if let Some((view, expected)) = views.get(step % 3) {
-                    assert_shows(view, expected);
+                views.clear();
+                store.store();
+                store = store.restart();
+                assert_shows(&store.region.view(), &expected);
+                prop_assert!(store.count("pages") > 0);
+                for data_type in PAGED_TYPES.into_iter().chain([DataType::Register]) {
+                    store.region.drop_table(data_type.name());
                 }
+                store.store();
+                prop_assert_eq!(
+                    ["items", "pages", "sizes", "contested"].map(|name| store.count(name)),
+                    [0; 4]
+                );
+                prop_assert_eq!(store.usage().bytes, 0);
             }
-            views.clear();
-            store.store();
-            store = store.restart();
-            assert_shows(&store.region.view(), &expected);
-            prop_assert!(store.count("pages") > 0);
-            for data_type in PAGED_TYPES.into_iter().chain([DataType::Register]) {
-                store.region.drop_table(data_type.name());
-            }
-            store.store();
-            prop_assert_eq!(["items", "pages", "sizes", "contested"].map(|name| store.count(name)), [0; 4]);
-            prop_assert_eq!(store.usage().bytes, 0);
-        }
-    }
+            Ok(())
+        });
+    outcome.unwrap();
 }
 
 #[test]
