@@ -10,6 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, RwLock};
 use tokio::time::Instant;
 use tombolo_actors::host::permits::{ReadPermits, run_blocking};
 use tombolo_actors::{CheckedView, ClientContext, RequestError, RestrictedRegion};
+use tombolo_causality::CollectFew as _;
 use tombolo_keyspace::Abort;
 use tombolo_replication::Key;
 use tombolo_resp::Reply;
@@ -64,7 +65,7 @@ impl BackgroundTurns {
         Self {
             command_permits: ReadPermits::for_pages(region.settings().memory_shares()),
             script_permits: ReadPermits::new(BACKGROUND_SCRIPTS),
-            script_locks: tables.map(|table| (table, RwLock::default())).collect(),
+            script_locks: tables.map(|table| (table, RwLock::default())).collect_few(),
             key_locks: KeyLocks::default(),
         }
     }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use tombolo_causality::CollectFew as _;
+
 use super::cluster::{REGIONS, SESSION_SECRET};
 use super::database::URL_KEY;
 use super::field::Field;
@@ -54,7 +56,8 @@ pub(super) struct Origins(pub(super) BTreeMap<&'static str, Origin>);
 
 impl Origins {
     pub(super) fn from_layers(layers: &Layers) -> Self {
-        Self(facts().filter_map(|fact| Some((fact.key, layers.find(fact.key)?.origin))).collect())
+        let origins = facts().filter_map(|fact| Some((fact.key, layers.find(fact.key)?.origin)));
+        Self(origins.collect_few())
     }
 }
 
@@ -93,7 +96,7 @@ impl Settings {
     pub fn effective(&self) -> Vec<EffectiveSetting> {
         let entries = self.sections().into_iter().flat_map(|section| section.entries);
         let mut values: BTreeMap<_, _> =
-            entries.filter_map(|entry| Some((entry.fact.key, entry.value?))).collect();
+            entries.filter_map(|entry| Some((entry.fact.key, entry.value?))).collect_few();
         values.insert(REGIONS.key, self.cluster.regions.value(Unit::None));
         values.extend(self.storage.url.as_ref().map(|url| (URL_KEY, url.to_string().into())));
         let settings = facts().filter_map(|fact| {

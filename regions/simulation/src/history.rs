@@ -33,7 +33,7 @@ mod values;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use tombolo_causality::{Dot, RegionId};
+use tombolo_causality::{CollectFew as _, Dot, RegionId};
 use tombolo_resolvers::ResolverKind;
 
 pub use self::lines::LineError;
@@ -130,7 +130,7 @@ impl ClientHistory {
             operation.asked == RecordedRequest::Delete && !is_refused
         };
         let item = |operation: &Operation| (operation.table.clone(), operation.key.clone());
-        let deleted: BTreeSet<_> = self.operations().filter(is_deletion).map(item).collect();
+        let deleted: BTreeSet<_> = self.operations().filter(is_deletion).map(item).collect_few();
         self.events.retain(|event| match event {
             HistoryEvent::Operation(operation) => !deleted.contains(&item(operation)),
             _ => true,

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use tombolo_actors::host;
 use tombolo_actors::memory::{MemoryBudget, Reservation, SMALL_BYTES};
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_protocol::{ChannelDigest, ListenerReport, ListenerStatus, Publication};
 
 use self::counts::{CountsCopy, CountsSender, SubscriberCounts};
@@ -113,7 +113,7 @@ impl PeerListeners {
     /// Returns the last status of each listener, even if it is away.
     pub(crate) fn known(&self) -> BTreeMap<RegionId, ListenerStatus> {
         let table = lock(&self.table);
-        table.peers.iter().map(|(region, peer)| (*region, peer.status.clone())).collect()
+        table.peers.iter().map(|(region, peer)| (*region, peer.status.clone())).collect_few()
     }
 
     /// Returns the listeners that are connected and ready, the nearest first.

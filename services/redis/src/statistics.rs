@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, ThreadId};
 
 use tokio::time::Instant;
+use tombolo_causality::CollectFew as _;
 
 use crate::{ServerState, lock};
 
@@ -155,7 +156,7 @@ impl ServerState {
     }
 
     pub(crate) fn reset_statistics(&self) {
-        *lock(&self.statistics.baseline) = self.totals().into_iter().collect();
+        *lock(&self.statistics.baseline) = self.totals().into_iter().collect_few();
         lock(&self.statistics.errors).clear();
         for (_, worker) in lock(&self.statistics.workers).iter() {
             *lock(worker) = CommandTotals::default();

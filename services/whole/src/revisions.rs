@@ -10,6 +10,7 @@ use base64::prelude::BASE64_STANDARD;
 use md5::{Digest as _, Md5};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{
     Attachment, Blob, DataType, DraftAttachment, JsonText, Revision, RevisionBody, RevisionDraft,
     RevisionId, RevisionsState,
@@ -59,7 +60,7 @@ impl ExportPage {
     ) -> Result<Option<ExportCursor>, ExportError> {
         let first: Option<RevisionId> = first.and_then(|id| id.parse().ok());
         let leaves = tree.leaves().map(|leaf| (leaf.id.clone(), &leaf.body));
-        let mut bodies: BTreeMap<_, _> = leaves.collect();
+        let mut bodies: BTreeMap<_, _> = leaves.collect_few();
         if tree.has_replaced_bodies() {
             // A replaced revision that no line names as an ancestor would return as a conflict.
             let ids = tree.leaves().take(SEARCHED_LEAVES).flat_map(|leaf| tree.ancestry(&leaf.id));

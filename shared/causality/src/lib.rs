@@ -4,6 +4,7 @@
 //! (`HybridTimestamp`, `HybridClock`). All are plain data: the caller supplies wall time and randomness.
 
 mod clock;
+mod collect;
 mod dot;
 mod region;
 mod replica;
@@ -12,6 +13,7 @@ mod session;
 mod vector;
 
 pub use clock::{Epoch, HybridClock, HybridTimestamp};
+pub use collect::CollectFew;
 pub use dot::Dot;
 pub use region::{RegionId, RegionIdError};
 pub use replica::{Incarnation, ParseReplicaError, Partition, ReplicaId};

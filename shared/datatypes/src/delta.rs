@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, HybridTimestamp, ReplicaId, VersionVector};
 
 use crate::{
     CellDelta, CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, Fields, Outcome,
@@ -186,7 +186,8 @@ impl Delta {
             }
         });
         if let Some(ConflictDecisions { outcomes, .. }) = delta.decisions.as_deref_mut() {
-            *outcomes = outcomes.iter().map(|(dot, outcome)| (to.dot(*dot), *outcome)).collect();
+            *outcomes =
+                outcomes.iter().map(|(dot, outcome)| (to.dot(*dot), *outcome)).collect_few();
         }
         if let Some(deadline) = &mut delta.deadline {
             deadline.seen = to.vector(&deadline.seen);

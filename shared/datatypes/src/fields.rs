@@ -6,6 +6,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tombolo_causality::CollectFew as _;
+
 use crate::json::{members, object, string};
 use crate::{JsonText, Pointer, PointerError};
 
@@ -109,7 +111,7 @@ impl Fields {
     /// Returns these declarations and the `added` ones. Fails if one [changes](Self::changed_by) a field, or if they
     /// are too many.
     pub fn with(&self, added: &Self) -> Result<Self, FieldsError> {
-        let all: BTreeSet<_> = self.listed().chain(added.listed()).collect();
+        let all: BTreeSet<_> = self.listed().chain(added.listed()).collect_few();
         Self::parse(&object(all))
     }
 

@@ -1,5 +1,6 @@
 //! This module encodes conflict decisions. A change holds its author's, and a row holds the latest per write.
 
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{
     ConflictDecision, ConflictDecisions, DecidedWrite, Delta, Element, ItemState, Outcome,
     StoredDecision,
@@ -38,7 +39,7 @@ pub(crate) fn decode_decisions(
     ascending(DELTA_DECISIONS, outcomes.iter().map(|(dot, _)| dot))?;
     Ok(ConflictDecisions {
         element: wire.element.map(decode_path).transpose()?,
-        outcomes: outcomes.into_iter().collect(),
+        outcomes: outcomes.into_iter().collect_few(),
     })
 }
 

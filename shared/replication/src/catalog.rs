@@ -7,7 +7,7 @@ mod spaces;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, ReplicaId, VersionVector};
 
 use tombolo_datatypes::Horizon;
 
@@ -149,8 +149,8 @@ impl Catalog {
         joined.functions =
             functions::joined((&self.functions, seen), (&other.functions, other_seen));
         joined.spaces = self.spaces.joined(seen, &other.spaces, other_seen);
-        let ids: BTreeSet<_> =
-            self.tables.iter().chain(&other.tables).map(|table| &table.id).collect();
+        let ids: BTreeSet<&TableId> =
+            self.tables.iter().chain(&other.tables).map(|table| &table.id).collect_few();
         for id in ids {
             let winner = match (self.by_id(id), other.by_id(id)) {
                 (Some(ours), Some(theirs)) => {

@@ -6,7 +6,7 @@
 use core::fmt;
 use std::collections::BTreeMap;
 
-use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, ReplicaId, VersionVector};
 
 /// The hash of a stream up to some sequence; zero before the first change.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Hash)]
@@ -141,7 +141,7 @@ impl Streams {
 
 impl FromIterator<(ReplicaId, StreamPosition)> for Streams {
     fn from_iter<I: IntoIterator<Item = (ReplicaId, StreamPosition)>>(streams: I) -> Self {
-        let sorted: BTreeMap<_, _> = streams.into_iter().collect();
+        let sorted: BTreeMap<_, _> = streams.into_iter().collect_few();
         Self(sorted.into_iter().collect())
     }
 }

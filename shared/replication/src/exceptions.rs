@@ -8,7 +8,7 @@
 use core::fmt;
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_causality::{Dot, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, VersionVector};
 
 /// The reason why a change cannot be applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -68,8 +68,8 @@ impl Exceptions {
 
     /// Counts the changes in `within` that are quarantined here or in `theirs`, but not in both.
     pub fn differing(&self, theirs: &[Dot], within: &VersionVector) -> usize {
-        let theirs: BTreeSet<_> = theirs.iter().filter(|dot| within.contains(dot)).collect();
-        let ours: BTreeSet<_> = self.0.keys().filter(|dot| within.contains(dot)).collect();
+        let theirs: BTreeSet<&Dot> = theirs.iter().filter(|dot| within.contains(dot)).collect_few();
+        let ours: BTreeSet<&Dot> = self.0.keys().filter(|dot| within.contains(dot)).collect_few();
         ours.symmetric_difference(&theirs).count()
     }
 
@@ -96,7 +96,7 @@ impl Exceptions {
 
 impl FromIterator<(Dot, QuarantineReason)> for Exceptions {
     fn from_iter<I: IntoIterator<Item = (Dot, QuarantineReason)>>(exceptions: I) -> Self {
-        Self(exceptions.into_iter().collect())
+        Self(exceptions.into_iter().collect_few())
     }
 }
 

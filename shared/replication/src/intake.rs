@@ -15,7 +15,7 @@ mod stream;
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector};
 
 use self::holders::ChangeHolders;
 use self::origin_losses::OriginLosses;
@@ -169,7 +169,7 @@ impl Intake {
         Self {
             own,
             limits,
-            streams: streams.iter().map(|(id, at)| (id, Stream::new(at))).collect(),
+            streams: streams.iter().map(|(id, at)| (id, Stream::new(at))).collect_few(),
             delivered: streams.vector(),
             dropped: BTreeMap::new(),
             pending: BTreeMap::new(),
@@ -254,7 +254,7 @@ impl Intake {
     ) -> Vec<Output> {
         let will_be_resent = sender == dot.replica.region || self.is_refused(now_ms, &dot.replica);
         let discarded = core::mem::take(&mut self.streams);
-        self.streams = streams.iter().map(|(id, at)| (id, Stream::new(at))).collect();
+        self.streams = streams.iter().map(|(id, at)| (id, Stream::new(at))).collect_few();
         self.delivered = streams.vector();
         self.pending.clear();
         if will_be_resent {

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{DataType, Fields, JsonText, Pointer, TableFeature};
 use tombolo_resolvers::ResolverKind;
 
@@ -170,7 +171,7 @@ impl Schema {
 impl IndexDefinition {
     fn check(&self, name: String) -> Result<(), SchemaError> {
         let count = self.fields.len();
-        let different = self.fields.iter().collect::<BTreeSet<_>>().len();
+        let different = self.fields.iter().collect_few::<BTreeSet<&Pointer>>().len();
         // Stored definitions may have deeper pointers, but none with a wildcard.
         let is_too_deep = |field: &Pointer| {
             field.has_wildcard() && field.segments().count() > JsonText::DEPTH_MAX

@@ -14,7 +14,7 @@ use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::sync::MutexGuard;
 use tokio::time::timeout;
-use tombolo_causality::{Dot, RegionId, ReplicaId};
+use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId};
 use tombolo_protocol::calls;
 use tombolo_replication::acknowledgements::PeerContact;
 use tombolo_replication::{Gate, Member, MemberCommand, Prerequisite};
@@ -224,7 +224,7 @@ impl CatalogOrder {
         let before = || {
             let view = self.views.load();
             let current =
-                self.links.all().iter().filter_map(|l| l.progress().known.replica()).collect();
+                self.links.all().iter().filter_map(|l| l.progress().known.replica()).collect_few();
             let has_no_more = |peer: RegionId| {
                 self.links.get(&peer).is_some_and(|link| {
                     let health = link.health();

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use arc_swap::ArcSwap;
 use tokio::time::{Instant, timeout_at};
-use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_storage::View;
 
 pub(crate) use self::probes::{ProbeResult, RETRY};
@@ -139,7 +139,7 @@ impl Replicas {
     /// Explains why only `received` have answered.
     pub(crate) fn shortfall(&self, needed: usize, received: Vec<RegionId>) -> Shortfall {
         let missing = self.links.all().into_iter().filter(|link| !received.contains(&link.peer));
-        let causes = missing.map(|link| (link.peer, self.cause(link.peer))).collect();
+        let causes = missing.map(|link| (link.peer, self.cause(link.peer))).collect_few();
         Shortfall { needed, received, causes }
     }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::time::{Instant, timeout_at};
-use tombolo_causality::VersionVector;
+use tombolo_causality::{CollectFew as _, VersionVector};
 use tombolo_replication::clock_skew::Clocks;
 use tombolo_replication::leader::ExpiredConflicts;
 use tombolo_replication::{Catalog, Timeline};
@@ -104,11 +104,11 @@ impl ExpiryTask {
         let applied_before = |kept: Duration| -> VersionVector {
             timeline.applied_before(now, ms(kept)).cloned().unwrap_or_default()
         };
-        let of_tables: BTreeSet<_> = retentions_s(&self.catalogs.borrow()).collect();
+        let of_tables: BTreeSet<_> = retentions_s(&self.catalogs.borrow()).collect_few();
         let of_tables = of_tables
             .into_iter()
             .map(|seconds| (seconds, applied_before(Duration::from_secs(seconds))));
-        ExpiredConflicts::new(applied_before(self.conflict_retention), of_tables.collect())
+        ExpiredConflicts::new(applied_before(self.conflict_retention), of_tables.collect_few())
     }
 }
 

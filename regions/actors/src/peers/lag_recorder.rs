@@ -5,6 +5,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::time::{MissedTickBehavior, interval};
+use tombolo_causality::CollectFew as _;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{LastCaughtUp, with_causes};
 
@@ -48,6 +49,6 @@ impl LagRecorder {
         let links = self.links.all();
         let at = |lag_ms: u64| wall_ms.saturating_sub(lag_ms);
         let at_ms = links.iter().map(|link| (link.peer, at(link.progress().lag.at(now_ms))));
-        LastCaughtUp { at_ms: at_ms.collect() }
+        LastCaughtUp { at_ms: at_ms.collect_few() }
     }
 }

@@ -10,7 +10,7 @@ mod lending;
 
 use std::sync::Arc;
 
-use tombolo_causality::Dot;
+use tombolo_causality::{CollectFew as _, Dot};
 use tombolo_datatypes::{Operation, Stock, Transfer};
 use tombolo_replication::escrow::Holders;
 use tombolo_replication::leader::{ItemCommand, WriteCommand};
@@ -82,7 +82,7 @@ impl Region {
             link.progress().known.replica().filter(|_| is_usable)
         };
         let peers = members.listed().iter().map(|it| it.region).filter(|it| *it != own.region);
-        Holders { own, peers: peers.map(|region| (region, reachable(region))).collect() }
+        Holders { own, peers: peers.map(|region| (region, reachable(region))).collect_few() }
     }
 
     /// Submits the transfers as one change. With `members_epoch`, the members must still be those of that epoch.

@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tombolo_causality::{RegionId, VersionVector};
+use tombolo_causality::{CollectFew as _, RegionId, VersionVector};
 use tombolo_datatypes::Work;
 use tombolo_replication::leader::{ExpiredConflicts, Pruning, TurnLimits};
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
@@ -219,7 +219,7 @@ impl Region {
         let view = self.view();
         let tables = view.catalog().iter();
         let tables = tables.filter(|table| Pruning::covers(&table.shape) && is_ours(table));
-        tables.map(|table| (table.id, Arc::clone(table))).collect()
+        tables.map(|table| (table.id, Arc::clone(table))).collect_few()
     }
 
     /// Returns false if `member` is away, or cannot write.

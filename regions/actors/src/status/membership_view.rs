@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::{Catalog, Gate, Member, MemberAddress, Membership};
 use tombolo_settings::PeerAddress;
 use tombolo_settings::Settings;
@@ -42,7 +42,7 @@ impl MembershipView {
         Self {
             own: settings.region.name,
             founding: Arc::new(Membership::founding(founding)),
-            configured: configured.collect(),
+            configured: configured.collect_few(),
             cluster: None,
             catalog: watch::Sender::new(Arc::clone(views.load().catalog())),
             views,
@@ -124,7 +124,7 @@ impl MembershipView {
     /// Returns the addresses of all members.
     pub(crate) fn addresses_in(&self, catalog: &Catalog) -> BTreeMap<RegionId, PeerAddress> {
         let entry = |member: &Member| Some((member.region, self.peer_address(member)?));
-        self.members_in(catalog).listed().iter().filter_map(entry).collect()
+        self.members_in(catalog).listed().iter().filter_map(entry).collect_few()
     }
 
     fn peer_address(&self, member: &Member) -> Option<PeerAddress> {

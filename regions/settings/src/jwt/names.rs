@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::str::FromStr;
 
+use tombolo_causality::CollectFew as _;
 use toml::Value;
 
 use crate::Origin;
@@ -60,13 +61,16 @@ impl<T: FromStr + Display> Field for ProviderTable<T> {
         if table.len() > ELEMENTS_MAX || table.contains_key("") {
             return None;
         }
-        let entries = table.into_iter().map(|(name, value)| Some((name, one_or_more(&value)?)));
-        entries.collect::<Option<_>>().map(Self)
+        let mut entries = BTreeMap::new();
+        for (name, value) in table {
+            entries.insert(name, one_or_more(&value)?);
+        }
+        Some(Self(entries))
     }
 
     fn value(&self, unit: Unit) -> Value {
         let entries = self.0.iter().map(|(name, values)| (name.clone(), values.value(unit)));
-        Value::Table(entries.collect())
+        Value::Table(entries.collect_few())
     }
 }
 

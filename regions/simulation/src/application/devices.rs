@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{
     Attachment, Blob, DataType, DraftAttachment, Leaf, Revise, RevisionDraft, RevisionError,
     RevisionId, RevisionsState,
@@ -59,7 +60,8 @@ pub(super) struct Devices<'a> {
 
 impl<'a> Devices<'a> {
     pub(super) fn new(application: Application<'a>, w: usize) -> Self {
-        Self { application, w, models: (0..KEYS).map(|key| (key, RefCell::default())).collect() }
+        let models = (0..KEYS).map(|key| (key, RefCell::default())).collect_few();
+        Self { application, w, models }
     }
 
     pub(super) async fn run_and_check(&self) -> Result<(), Violation> {
@@ -210,8 +212,8 @@ impl SentRevisions {
     /// Returns the stored revisions without a stored child, the winner first.
     fn leaves(&self, is_stored: impl Fn(&RevisionId) -> bool) -> Vec<(RevisionId, Note)> {
         let stored = || self.sent.iter().filter(|(id, _)| is_stored(id));
-        let parents: BTreeSet<_> =
-            stored().filter_map(|(_, (parent, _))| parent.as_ref()).collect();
+        let parents: BTreeSet<&RevisionId> =
+            stored().filter_map(|(_, (parent, _))| parent.as_ref()).collect_few();
         let mut leaves: Vec<_> = stored().filter(|(id, _)| !parents.contains(id)).collect();
         leaves.sort_by_key(|(id, (_, note))| (!note.is_deleted, id.generation(), id.hash()));
         leaves.into_iter().rev().map(|(id, (_, note))| (id.clone(), note.clone())).collect()
@@ -231,7 +233,7 @@ impl Note {
             (PHOTO.to_owned(), DraftAttachment::Inline(photo))
         });
         let is_deleted = self.is_deleted;
-        let attachments = photos.collect();
+        let attachments = photos.collect_few();
         RevisionDraft { is_deleted, json: json(&self.json), attachments }
     }
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
-use tombolo_causality::VersionVector;
+use tombolo_causality::{CollectFew as _, VersionVector};
 use tombolo_datatypes::{DataType, Operation, TextEdit, TextOperation};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{Guarantees, ItemWrite, WriteOptions};
@@ -172,7 +172,7 @@ impl<'a> Editors<'a> {
                     None => self.application.0.wait_to_retry(PAGES, *region).await?,
                 }
             };
-            let shown: BTreeSet<_> = text.iter().map(|it| (key, *it)).collect();
+            let shown: BTreeSet<_> = text.iter().map(|it| (key, *it)).collect_few();
             if shown.len() < text.len() || text != *first.get_or_insert_with(|| text.clone()) {
                 return Err(
                     Invariant::Resolved.violated(format!("text {key} is {text:?} and {first:?}"))

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{DataType, Fields, Operation, Pointer};
 use tombolo_protocol::{IndexQuery, Page, ScanRange};
 use tombolo_replication::request::{Guarantees, Item, ItemWrite, Ttl, WriteOptions};
@@ -94,7 +95,7 @@ impl Application<'_> {
         items.retain(|item| values(item).iter().any(has_tag));
         if items != found.items {
             let keys = |items: &[_]| {
-                items.iter().map(|it: &Item| it.id.key.clone()).collect::<BTreeSet<_>>()
+                items.iter().map(|it: &Item| it.id.key.clone()).collect_few::<BTreeSet<_>>()
             };
             let detail = format!(
                 "{table} has the tag {tag} on {:?}, its index on {:?}",

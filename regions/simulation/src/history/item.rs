@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{Dot, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
@@ -67,7 +67,7 @@ pub(super) fn items(history: &ClientHistory) -> Vec<ItemHistory<'_>> {
         HistoryEvent::Table { name, resolver } => Some((name.as_str(), *resolver)),
         _ => None,
     });
-    let tables: BTreeMap<&str, ResolverKind> = tables.collect();
+    let tables: BTreeMap<&str, ResolverKind> = tables.collect_few();
     let mut by_item: BTreeMap<(&str, &str), Vec<&Operation>> = BTreeMap::new();
     for operation in history.operations() {
         by_item.entry((&operation.table, &operation.key)).or_default().push(operation);

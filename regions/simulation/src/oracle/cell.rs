@@ -7,7 +7,7 @@
 use core::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::{JsonText, Outcome};
 
 /// The total order of writes: by stamp, then by replica.
@@ -120,7 +120,7 @@ impl OracleCell {
             let settles = by.settles.iter();
             settles.map(|(about, outcome)| (*about, LastDecision { by: by.dot, outcome: *outcome }))
         });
-        decided.collect()
+        decided.collect_few()
     }
 
     /// Returns the writes covered by a restore, each with the restoring change.
@@ -131,7 +131,7 @@ impl OracleCell {
             let unreplaced = self.unreplaced(seen);
             settled.retain(|dot, _| unreplaced.iter().any(|write| write.dot == *dot));
         }
-        settled.into_iter().map(|(dot, settled)| (dot, settled.by)).collect()
+        settled.into_iter().map(|(dot, settled)| (dot, settled.by)).collect_few()
     }
 
     /// Returns the covered writes that no remaining undo can uncover.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_causality::{Dot, RegionId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, RegionId, VersionVector};
 use tombolo_replication::{Body, Change, Holder, ItemKey, ReignEnd, TableDefinition, TableId};
 
 use super::{ModelItem, Oracle};
@@ -42,7 +42,7 @@ impl Oracle {
             let changes = self.streams.get(&end.replica).into_iter().flatten();
             let void = changes.filter(|known| self.cuts.voided_by(&known.change) == Some(by));
             let writes = void.flat_map(|known| self.writes_of(&known.change.dot));
-            for item in writes.map(|write| write.item.clone()).collect::<BTreeSet<_>>() {
+            for item in writes.map(|write| write.item.clone()).collect_few::<BTreeSet<_>>() {
                 self.rebuild_item(&item);
             }
         }

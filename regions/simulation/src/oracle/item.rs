@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_causality::{Dot, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, VersionVector};
 use tombolo_datatypes::{
     DataType, Element, JsonText, Operation, Outcome, SettleAction, Settlement,
 };
@@ -124,7 +124,7 @@ impl ModelItem {
             let records = cell.records(seen).into_iter();
             records.map(move |(write, outcome)| (element.cloned(), write.dot, outcome))
         });
-        records.collect()
+        records.collect_few()
     }
 
     /// Applies an accepted operation.
@@ -357,7 +357,7 @@ fn restoring(cell: &OracleCell, author: &WriteContext, lost: Dot, wrote: CellVal
     let replaced = cell.replaced_by_next(&author.seen);
     let live = cell.live(&author.seen).iter().map(|write| write.dot).collect();
     let covered = (&replaced & &live).into_iter().map(|dot| (dot, Outcome::Covered));
-    let settles = covered.chain([(lost, Outcome::Restored)]).collect();
+    let settles = covered.chain([(lost, Outcome::Restored)]).collect_few();
     ModelWrite { settles, replaces: &replaced - &live, ..written(cell, author, wrote) }
 }
 

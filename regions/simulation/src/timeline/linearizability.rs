@@ -8,6 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use tombolo_causality::CollectFew as _;
+
 use super::{Anomaly, KeyAction, TimedCall, Value};
 
 /// The bound of the search.
@@ -104,7 +106,7 @@ fn prepare(calls: &[TimedCall]) -> (Vec<TimedCall>, Vec<TimedCall>) {
         KeyAction::Read(value) | KeyAction::Swap(value, _) | KeyAction::Mismatch(value) => value,
         KeyAction::Write(_) | KeyAction::Increment => None,
     });
-    let seen: BTreeSet<_> = seen.chain([None]).collect();
+    let seen: BTreeSet<_> = seen.chain([None]).collect_few();
     let mut calls = calls.to_vec();
     let counts = |call: &TimedCall| call.action == KeyAction::Increment;
     calls.retain(|call| call.ended_us.is_some() || call.action.written().is_some() || counts(call));

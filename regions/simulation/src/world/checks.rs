@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::ItemKey;
 use tombolo_resolvers::{Resolver, VisibleItem};
 use tombolo_storage::{StorageError, View};
@@ -107,7 +107,7 @@ fn check_item(
     let lost: BTreeSet<_> = lost
         .into_iter()
         .map(|lost| (lost.element.cloned(), lost.lost.written.dot, lost.outcome))
-        .collect();
+        .collect_few();
     let expected = item.records(view.vector());
     if lost != expected {
         let detail =

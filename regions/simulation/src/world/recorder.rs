@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, RegionId};
+use tombolo_causality::{CollectFew as _, Dot, RegionId};
 use tombolo_datatypes::ItemState;
 use tombolo_replication::leader;
 use tombolo_replication::request::ItemWrite;
@@ -186,7 +186,7 @@ impl World {
             .history
             .operations()
             .map(|operation| (operation.table.clone(), operation.key.clone()))
-            .collect();
+            .collect_few();
         self.recorder.history.events.push(HistoryEvent::Level { at });
         let members = Arc::clone(self.env.oracle.members());
         for region in self.regions.iter().filter(|region| members.contains(region.name)) {

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use tombolo_causality::CollectFew as _;
+
 use super::{Disk, DiskFile};
 use crate::Lease;
 use crate::database::{Area, DatabaseError, DatabaseReader, WriteSet, pages};
@@ -82,7 +84,7 @@ impl RecordDisk {
         }
         let shared =
             files.iter().map(|(name, bytes)| (name.clone(), Arc::new(Arc::clone(bytes).into())));
-        *lock(&self.0.files) = shared.collect();
+        *lock(&self.0.files) = shared.collect_few();
         *stored = Stored { revision, files };
         Ok(true)
     }
@@ -94,7 +96,7 @@ impl RecordDisk {
         let files: BTreeMap<_, _> = lock(&self.0.files)
             .iter()
             .map(|(name, file)| (name.clone(), Arc::clone(&lock(file))))
-            .collect();
+            .collect_few();
         for (name, before) in &stored.files {
             let kept = files.get(name).map_or(0, |bytes| chunks(bytes).count());
             writes.removed.extend((kept..chunks(before).count()).map(|number| key(name, number)));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::Catalog;
 use tombolo_replication::index::{Index, IndexId};
@@ -22,7 +23,7 @@ pub(crate) enum IndexEdit {
 impl Indexes {
     pub(crate) fn of(catalog: &Catalog) -> Self {
         let all = catalog.iter().map(|table| (table_bytes(&table.id), Index::all(table)));
-        Self(all.filter(|(_, indexes)| !indexes.is_empty()).collect())
+        Self(all.filter(|(_, indexes)| !indexes.is_empty()).collect_few())
     }
 
     /// Iterates over the indexes, each with its table's prefix.

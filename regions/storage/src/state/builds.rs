@@ -59,12 +59,13 @@ impl Builds {
     pub(super) fn decode(
         entries: impl Iterator<Item = Result<KeyValue, StorageError>>,
     ) -> Result<Self, StorageError> {
-        let builds = entries.map(|entry| {
+        let mut builds = BTreeMap::new();
+        for entry in entries {
             let (id, build) = entry?;
             let id = IndexId(id.try_into().map_err(|_| StorageError::StateDamaged)?);
-            Ok((id, postcard::from_bytes(&build).map_err(malformed)?))
-        });
-        builds.collect::<Result<_, StorageError>>().map(Self)
+            builds.insert(id, postcard::from_bytes(&build).map_err(malformed)?);
+        }
+        Ok(Self(builds))
     }
 
     /// Returns the builds of `indexes`, before `layer` is written on top of `snapshot`.
@@ -73,16 +74,18 @@ impl Builds {
         snapshot: &dyn StateSource,
         layer: &Layer,
     ) -> Result<Self, StorageError> {
-        let builds = indexes.iter().map(|(table, index)| {
+        let mut builds = BTreeMap::new();
+        for (table, index) in indexes.iter() {
             if let Some(build) = snapshot.builds().0.get(&index.id()) {
-                return Ok((index.id(), build.clone()));
+                builds.insert(index.id(), build.clone());
+                continue;
             }
             let mut rows = snapshot.row_sizes(&KeyRange::all().bytes().under(&table))?;
             let has_items = rows.next().transpose()?.is_some() || layer.is_unbuilt(index.id());
             let phase = if has_items { Phase::Counting } else { Phase::Ready };
-            Ok((index.id(), Build { phase, ..Build::default() }))
-        });
-        builds.collect::<Result<_, StorageError>>().map(Self)
+            builds.insert(index.id(), Build { phase, ..Build::default() });
+        }
+        Ok(Self(builds))
     }
 
     pub(super) fn are_finished(&self) -> bool {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tombolo_causality::CollectFew as _;
 use tombolo_replication::{Catalog, TableDefinition};
 
 use super::builds::Builds;
@@ -97,7 +98,7 @@ impl StateDatabase {
         let mut rows =
             ItemTables::open(self, &transaction, &mut writer.edits, after.catalog.gate())?;
         let dropped = before.iter().filter(|table| after.catalog.by_id(&table.id).is_none());
-        let dropped: BTreeSet<_> = dropped.map(|table| table_bytes(&table.id)).collect();
+        let dropped: BTreeSet<_> = dropped.map(|table| table_bytes(&table.id)).collect_few();
         dropped.iter().try_for_each(|table| rows.remove_all(*table))?;
         collected += sweeps.tombstones.advance(&mut rows, after.catalog.horizon(), written)?;
         drop(rows);
@@ -136,7 +137,7 @@ fn write_items(
     let collection_of = |table: &Arc<TableDefinition>| {
         (table_bytes(&table.id), (catalog.horizon_in(&table.id), table.collects_tombstones()))
     };
-    let tables: BTreeMap<_, _> = catalog.iter().map(collection_of).collect();
+    let tables: BTreeMap<_, _> = catalog.iter().map(collection_of).collect_few();
     let mut items = layer.iter(&ByteRange::all(), u64::MAX).peekable();
     let mut written = 0;
     let mut collected = 0;

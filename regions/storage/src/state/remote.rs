@@ -14,6 +14,7 @@ use core::ops::ControlFlow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tombolo_causality::CollectFew as _;
 use tombolo_protocol::encode_void_write;
 use tombolo_replication::Catalog;
 
@@ -117,7 +118,7 @@ impl RemoteState {
         catalog: &Catalog,
     ) -> Result<u64, StorageError> {
         let tables: BTreeMap<_, _> =
-            catalog.iter().map(|table| (table_bytes(&table.id), table)).collect();
+            catalog.iter().map(|table| (table_bytes(&table.id), table)).collect_few();
         let has_lists = self.latest.earliest_deadline().is_some()
             || self.latest.first_key(&KeySection::Sizes.all())?.is_some()
             || self.latest.first_key(&KeySection::Contested.all())?.is_some()

@@ -3,10 +3,12 @@
 //! Each layer and the state list the keys of items that had several live writes. Entries may be stale, so the
 //! view checks each item.
 
+use core::iter::once;
 use core::ops::Bound;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::index::Direction;
 use tombolo_replication::{ItemKey, TableDefinition};
@@ -39,8 +41,8 @@ impl View {
     ) -> Result<impl Iterator<Item = Result<ContestedItem, StorageError>> + use<'_>, StorageError>
     {
         let tables: BTreeMap<_, _> = match table {
-            Some(table) => [(table_bytes(&table.id), Arc::clone(table))].into(),
-            None => self.catalog.iter().map(|t| (table_bytes(&t.id), Arc::clone(t))).collect(),
+            Some(table) => once((table_bytes(&table.id), Arc::clone(table))).collect_few(),
+            None => self.catalog.iter().map(|t| (table_bytes(&t.id), Arc::clone(t))).collect_few(),
         };
         let start = match (from, table) {
             (Some(item), _) => Bound::Included(item_bytes(item).into_boxed_slice()),

@@ -4,6 +4,7 @@
 use core::ops::Range;
 use std::collections::BTreeMap;
 
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::ItemHead;
 use tombolo_replication::{ItemKey, TableId};
 
@@ -99,7 +100,7 @@ impl View {
         bytes_max: usize,
     ) -> Result<DeadlinePage, StorageError> {
         let is_incomplete = range.start.at_ms <= self.catalog.expiry_times().expired_ms;
-        let tables = tables.iter().map(|table| (table_bytes(table), *table)).collect();
+        let tables = tables.iter().map(|table| (table_bytes(table), *table)).collect_few();
         let mut found = Candidates { tables, range, entries: BTreeMap::new(), bytes: 0, bytes_max };
         self.offer_deadlines(&mut found)?;
 

@@ -6,7 +6,7 @@ use actix_web::http::header::HeaderValue;
 use serde_json::{Map, Value};
 use tombolo_actors::{MemberAnswer, MembershipReport};
 use tombolo_bodies::members::{MemberBody, MembersBody, RemovedMemberBody, TransferBody};
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::state_transfer::TransferProgress;
 use tombolo_replication::{MemberAddress, MemberCommand};
 use tombolo_settings::PeerAddress;
@@ -36,7 +36,7 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
             RemovedMemberBody {
                 region: removed.region.to_string(),
                 unconfirmed_by: names(&unconfirmed),
-                last: ends.map(|(replica, seq)| (replica.to_string(), seq)).collect(),
+                last: ends.map(|(replica, seq)| (replica.to_string(), seq)).collect_few(),
                 behind: names(&convergence.behind),
             }
         });

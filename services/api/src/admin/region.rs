@@ -12,7 +12,7 @@ use tombolo_bodies::region::{
     CertificateBody, DeficitBody, DeficitsBody, ExceptionBody, FeedBody, HealthBody, JwksBody,
     RegionBody, ResourcesBody, SecurityBody,
 };
-use tombolo_causality::VersionVector;
+use tombolo_causality::{CollectFew as _, VersionVector};
 use tombolo_replication::access::Grants;
 use tombolo_settings::ListenerUrl;
 use tombolo_storage::View;
@@ -60,7 +60,7 @@ pub(crate) fn exceptions(view: &View) -> Vec<ExceptionBody> {
 
 /// Converts a vector to an object of replica to sequence, without zeros.
 pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
-    vector.iter().map(|(replica, seq)| (replica.to_string(), seq)).collect()
+    vector.iter().map(|(replica, seq)| (replica.to_string(), seq)).collect_few()
 }
 
 /// Answers `GET /v1/region`.

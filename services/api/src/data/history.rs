@@ -12,6 +12,7 @@ use tombolo_actors::{Fold, Folded};
 use tombolo_bodies::conflicts::{
     HistoryBody, HistoryWriteBody, ReplacedWriteBody, ResolutionBody, StoredTextBody,
 };
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{ItemState, Outcome};
 use tombolo_protocol::encode_version;
 use tombolo_replication::request::{Bounds, Item};
@@ -105,7 +106,7 @@ fn history_json(
         totals: totals(state),
         floor: bounds.as_ref().map(|it| it.floor),
         shares: bounds.map(|bounds| {
-            bounds.shares.iter().map(|(region, share)| (region.to_string(), *share)).collect()
+            bounds.shares.iter().map(|(region, share)| (region.to_string(), *share)).collect_few()
         }),
         conflicts: records.iter().map(|record| conflict_body(table, key, record)).collect(),
         replaced: replaced.collect(),
@@ -163,5 +164,5 @@ fn replaced(state: &ItemState, records: &[ConflictRecord]) -> Vec<(ConflictId, R
 /// Returns a counter's totals as strings, because they may be too large for a JSON client.
 fn totals(state: &ItemState) -> Option<BTreeMap<String, String>> {
     let shares = state.shares()?.into_iter();
-    Some(shares.map(|(replica, share)| (replica.to_string(), share.to_string())).collect())
+    Some(shares.map(|(replica, share)| (replica.to_string(), share.to_string())).collect_few())
 }

@@ -11,7 +11,7 @@ use tombolo_actors::{
     ConfirmationScope, Guarantees, RequestError, SubmitError, TableError, find_table,
 };
 use tombolo_bodies::tables::{FieldsBody, IndexBody, TableBody, TablesBody};
-use tombolo_causality::{RegionId, Session};
+use tombolo_causality::{CollectFew as _, RegionId, Session};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
@@ -57,7 +57,7 @@ fn table_body(table: &TableDefinition, regions: &[&str]) -> TableBody {
         conflict_retention_s: schema.conflict_retention_s,
         keep_history: schema.keep_history,
         bytes_max: schema.bytes_max,
-        indexes: indexes.collect(),
+        indexes: indexes.collect_few(),
         consistency: table.shape.consistency.name().to_owned(),
     }
 }

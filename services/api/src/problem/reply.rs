@@ -7,7 +7,7 @@ use actix_web::http::ConnectionType;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
 use tombolo_actors::{MemberError, TokenError};
 use tombolo_bodies::problem::ProblemBody;
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::request::{ErrorCode, Failure};
 
 use super::codes::{ProblemEntry, Retry};
@@ -59,7 +59,7 @@ impl Problem {
                 it.causes
                     .iter()
                     .map(|(region, cause)| (region.to_string(), cause.clone()))
-                    .collect()
+                    .collect_few()
             }),
             shares: cause.shares(),
             differences: comparison.map(|found| found.differences.clone()),
@@ -115,7 +115,7 @@ impl Problem {
     /// Returns the shares that a refused decrement has found.
     pub(crate) fn shares(&self) -> Option<BTreeMap<String, i64>> {
         let shares = self.failure()?.shares?.into_iter();
-        Some(shares.map(|(region, share)| (region.to_string(), share)).collect())
+        Some(shares.map(|(region, share)| (region.to_string(), share)).collect_few())
     }
 
     /// Returns the region's own description, if the problem comes from there.

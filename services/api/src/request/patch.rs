@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{DataType, JsonText, Operation, Patch, PatchError};
 use tombolo_replication::request::ErrorCode;
 
@@ -50,7 +51,7 @@ pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, P
     {
         return wrong(name);
     }
-    let patch = members.iter().map(|(name, operand)| (name.as_str(), operand.get())).collect();
+    let patch = members.iter().map(|(name, operand)| (name.as_str(), operand.get())).collect_few();
     operation(&patch, data_type)
 }
 

@@ -19,7 +19,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::net::TcpStream;
 use tokio::task::yield_now;
 use tombolo_actors::metrics::{IntCounter, metrics};
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_protocol::TunnelClient;
 use tombolo_replication::request::ErrorCode;
 use tombolo_replication::space::{Outside, Space};
@@ -219,7 +219,7 @@ impl Outsider {
         Problem::OutsideSpace {
             space: space.name,
             members: members.iter().map(|member| member.region.to_string()).collect(),
-            urls: urls.collect(),
+            urls: urls.collect_few(),
         }
     }
 }

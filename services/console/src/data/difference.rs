@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::value::RawValue;
+use tombolo_causality::CollectFew as _;
 
 use super::json::{Json, decoded, excerpt};
 use super::key;
@@ -89,7 +90,7 @@ fn members<'a>(left: &'a str, right: &'a str) -> Option<Vec<ComparedMember<'a>>>
         (b'{', b'{') => {
             let read = |side| serde_json::from_str::<BTreeMap<String, &RawValue>>(side).ok();
             let (left, right) = (read(left)?, read(right)?);
-            let names: BTreeSet<_> = left.keys().chain(right.keys()).collect();
+            let names: BTreeSet<&String> = left.keys().chain(right.keys()).collect_few();
             let pair = |name: &String| (name.clone(), text(left.get(name)), text(right.get(name)));
             Some(names.into_iter().map(pair).collect())
         }

@@ -3,7 +3,7 @@
 //! The first member founds it once every member is reachable and has the same catalog. Only an operator can
 //! exempt a member, by declaring it lost.
 
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 
 use super::RaftParticipant;
 use super::reconfiguration::MAJORITY_VOTERS_MIN;
@@ -83,7 +83,7 @@ impl RaftParticipant {
             group: GroupId { term, founder: self.own.id },
             index: 1,
             term,
-            seats: seats.collect(),
+            seats: seats.collect_few(),
             frontier: self.facts.catalog.clone(),
             changes: 0,
             recent: Vec::new(),

@@ -3,7 +3,7 @@
 use core::mem::take;
 use std::collections::BTreeSet;
 
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 
 use super::RaftParticipant;
 use crate::group::RaftGroup;
@@ -50,7 +50,7 @@ impl RaftParticipant {
         let leader = self.leadership().map(|it| it.leader);
         let met = self.facts.connected.iter().chain(self.peers.keys()).copied();
         let all = met.filter(|it| self.knows(*it)).chain(self.participants()).chain(leader);
-        all.filter(|region| *region != self.own.region).collect()
+        all.filter(|region| *region != self.own.region).collect_few()
     }
 
     fn report(&self) -> NodeReport {

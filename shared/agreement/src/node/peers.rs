@@ -1,6 +1,6 @@
 //! A node tracks which peers are reachable, and by which route.
 
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 
 use super::RaftParticipant;
 use crate::packet::{NodeReport, PacketOrigin};
@@ -95,7 +95,7 @@ impl RaftParticipant {
 
     /// Drops obsolete loss declarations, and notes when all members have reported.
     pub(super) fn review_peers(&mut self) {
-        self.lost = self.lost.iter().copied().filter(|it| self.participates(*it)).collect();
+        self.lost = self.lost.iter().copied().filter(|it| self.participates(*it)).collect_few();
         let has_reported = |region| {
             region == self.own.region
                 || self.peers.get(&region).is_some_and(|peer| peer.report.is_some())

@@ -2,6 +2,7 @@
 //!
 //! Each field's default means "as in version 3".
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -76,11 +77,12 @@ impl AlterableV4 {
     }
 
     fn with(&self, fields: &Fields) -> Result<Arc<Schema>, DecodeError> {
-        let indexes = self.indexes.iter().map(|(name, fields)| {
+        let mut indexes = BTreeMap::new();
+        for (name, fields) in &self.indexes {
             let fields = fields.iter().map(|field| Pointer::parse(field).ok());
-            Some((name.clone(), IndexDefinition { fields: fields.collect::<Option<_>>()? }))
-        });
-        let indexes = indexes.collect::<Option<_>>().ok_or(MALFORMED)?;
+            let fields = fields.collect::<Option<_>>().ok_or(MALFORMED)?;
+            indexes.insert(name.clone(), IndexDefinition { fields });
+        }
         let function = self.function.as_deref().map(decode_function_name).transpose()?;
         let fields = fields.clone();
         let ttl_ms = self.ttl_ms;

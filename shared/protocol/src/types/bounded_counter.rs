@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use tombolo_causality::ReplicaId;
+use tombolo_causality::{CollectFew as _, ReplicaId};
 use tombolo_datatypes::{
     Account, BoundedCounterDelta, BoundedCounterState, CounterId, CounterState, Demand, Stock,
 };
@@ -113,12 +113,13 @@ impl Format for BoundedCounterState {
         });
         let stocks = collect_exact(stocks)?;
         ascending(ROW, stocks.iter().map(|stock| stock.id))?;
-        let stocks = stocks.into_iter().map(|stock| (stock.id, stock)).collect();
+        let stocks = stocks.into_iter().map(|stock| (stock.id, stock)).collect_few();
         Ok(Self { claims: decode_live(claims, replicas, id)?, stocks })
     }
 
     fn check_row(&self) -> Result<(), FormatViolation> {
-        let claimed: BTreeSet<_> = self.claims.all().map(|claim| &claim.value).collect();
+        let claimed: BTreeSet<&CounterId> =
+            self.claims.all().map(|claim| &claim.value).collect_few();
         require(ROW, claimed.into_iter().eq(self.stocks.keys()))?;
         self.stocks.values().try_for_each(|stock| {
             let mut sums = stock.accounts.values().flat_map(|account| account.posted.values());
@@ -158,5 +159,5 @@ fn decode_map<T, W>(
     let entries = wire.into_iter().map(|(index, it)| Ok((replicas.get(index)?, value(it)?)));
     let entries = collect_exact::<_, DecodeError>(entries)?;
     ascending("replicas of a bounded counter", entries.iter().map(|(replica, _)| *replica))?;
-    Ok(entries.into_iter().collect())
+    Ok(entries.into_iter().collect_few())
 }

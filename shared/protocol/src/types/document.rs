@@ -1,8 +1,7 @@
 //! A document's delta lists the touched cells, and its row lists all cells. Both are in ascending order.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{
     CellDelta, Crdt, DocumentDelta, DocumentState, FieldKind, FieldWrite, JsonText, Live, Path,
     Step,
@@ -91,7 +90,7 @@ impl Format for DocumentState {
         });
         let touched: Vec<_> = touched.collect::<Result<_, DecodeError>>()?;
         ascending(CELLS, touched.iter().map(|(path, _)| path))?;
-        Ok(DocumentDelta { touched: BTreeMap::from_iter(touched), exists })
+        Ok(DocumentDelta { touched: touched.into_iter().collect_few(), exists })
     }
 
     fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{
     Attachment, Blob, CellDelta, CellMap, Checkpoint, Crdt, Path, RevisionBody, RevisionId,
     RevisionWrite, RevisionsDelta, RevisionsState,
@@ -98,7 +99,7 @@ impl Format for RevisionsState {
         let touched: Vec<_> = touched.collect::<Result<_, DecodeError>>()?;
         ascending(CELLS, touched.iter().map(|(path, _)| path))?;
         let root = root.map(|root| decode_root(root, source)).transpose()?;
-        Ok(RevisionsDelta { touched: BTreeMap::from_iter(touched), root })
+        Ok(RevisionsDelta { touched: touched.into_iter().collect_few(), root })
     }
 
     fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {

@@ -1,8 +1,7 @@
 //! A set's delta lists the touched elements, and its row lists all elements. Both are in ascending order.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{ElementDelta, Live, Path, Presence, SetDelta, SetState};
 
 use super::{Format, RowOrigin, decode_element};
@@ -72,7 +71,7 @@ impl Format for SetState {
         });
         let touched: Vec<_> = touched.collect::<Result<_, DecodeError>>()?;
         ascending("elements of a set", touched.iter().map(|(element, _)| element))?;
-        Ok(SetDelta { touched: BTreeMap::from_iter(touched), exists })
+        Ok(SetDelta { touched: touched.into_iter().collect_few(), exists })
     }
 
     fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {

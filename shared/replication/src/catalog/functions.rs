@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tombolo_causality::CollectFew as _;
+
 use super::{Catalog, is_later};
 use crate::{Function, FunctionName, Streams, TableDefinition, TableName};
 
@@ -67,5 +69,5 @@ pub(super) fn joined(
             (None, theirs) => theirs.filter(|it| !super::has(seen, it.installed_by)),
         }
     });
-    winners.map(|function| (function.name.clone(), Arc::clone(function))).collect()
+    winners.map(|function| (function.name.clone(), Arc::clone(function))).collect_few()
 }

@@ -14,7 +14,7 @@
 use core::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_causality::{Dot, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, VersionVector};
 use tombolo_datatypes::{
     DecidedWrite, Delta, Element, ItemLimits, ItemState, Outcome, Restoration,
 };
@@ -138,7 +138,7 @@ fn keeps_all(
     let Some(losses) = state.losses() else { return false };
     let settled_bytes: usize = marks.iter().map(|mark| WRITE_BYTES + mark.value_bytes).sum();
     let bytes = WRITE_BYTES * losses.count() + losses.value_bytes() + settled_bytes;
-    let settled: BTreeSet<_> = marks.iter().map(|mark| mark.written.dot).collect();
+    let settled: BTreeSet<_> = marks.iter().map(|mark| mark.written.dot).collect_few();
     let dismissed = marks.iter().filter(|mark| mark.settled.outcome == Outcome::Dismissed);
     let mut changes = losses.changes().chain(dismissed.map(|mark| &mark.written.dot));
     bytes <= limits.conflict_bytes_max
@@ -219,7 +219,7 @@ fn prune_covered(
         .iter()
         .filter(is_left)
         .map(|restoration| (restoration.element, restoration.by))
-        .collect();
+        .collect_few();
     let mut covered: Vec<_> =
         marks.iter().filter(|mark| mark.settled.outcome == Outcome::Covered).collect();
     // A covering write is newer than the write that it covers, so it is pruned first.

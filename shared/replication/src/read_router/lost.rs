@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, RegionId, ReplicaId, VersionVector};
 
 use super::{ReadCandidate, ReadRouter};
 use crate::Membership;
@@ -43,7 +43,7 @@ impl RoutingContext<'_> {
             let last_seq = self.last_seq(&replica);
             (seq > last_seq && self.has_ended(&replica)).then_some((replica, last_seq))
         });
-        lost.collect()
+        lost.collect_few()
     }
 
     /// Returns the current replica of `region`, if it is reachable.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{Dot, ReplicaId};
+use tombolo_causality::{CollectFew as _, Dot, ReplicaId};
 
 use super::{ReadRouter, RoutingContext};
 use crate::Catalog;
@@ -17,7 +17,7 @@ impl ReadRouter {
             let last_seq = context.last_seq_before_stranded(replica, catalog)?;
             (seq > last_seq).then_some((replica, last_seq))
         });
-        let stranded: BTreeMap<_, _> = stranded.collect();
+        let stranded: BTreeMap<_, _> = stranded.collect_few();
         self.waive(stranded)
     }
 }

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tombolo_agreement::{PACKET_BYTES_MAX, Packet, REGIONS_MAX, Status};
-use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, HandshakeRefusal, Protocols, Purpose, Welcome};
 use tombolo_replication::{Gate, StreamPosition};
 use tombolo_settings::{PeerAddress, Settings};
@@ -74,7 +74,7 @@ impl Transport {
             status,
             inputs,
             connections: Mutex::new(AgreementConnections {
-                witnesses: witnesses.collect(),
+                witnesses: witnesses.collect_few(),
                 ..AgreementConnections::default()
             }),
         }
@@ -93,11 +93,11 @@ impl Transport {
         let other = witness.filter(|(name, _)| *name != self.own.region);
         let endpoint = other
             .map(|(name, address)| (*name, self.links.endpoint(address.host(), address.port())));
-        self.connections().witnesses = endpoint.into_iter().collect();
+        self.connections().witnesses = endpoint.into_iter().collect_few();
     }
 
     pub(super) fn connected(&self) -> BTreeSet<RegionId> {
-        self.connections().outboxes.keys().map(|(peer, _)| *peer).collect()
+        self.connections().outboxes.keys().map(|(peer, _)| *peer).collect_few()
     }
 
     /// Returns each witness with its protocol, if it has been heard.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, sleep_until};
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_protocol::ProbeReply;
 use tombolo_replication::leader::ReignStep;
 use tombolo_replication::{LeaderFollower, Reconfiguration, Takeover, majority, successor};
@@ -73,7 +73,7 @@ impl Homes {
     /// Returns this region, and the peers that have found the suspect unfit for `after_ms`.
     fn suspects(&self, replies: &[ProbeReply], after_ms: u64) -> BTreeSet<RegionId> {
         let agreeing = replies.iter().filter(|reply| reply.silence_ms >= after_ms);
-        agreeing.map(|reply| reply.replica.region).chain([self.replicas.own.region]).collect()
+        agreeing.map(|reply| reply.replica.region).chain([self.replicas.own.region]).collect_few()
     }
 
     /// Takes the lead of the agreement from a leader that a majority finds unfit. Raft keeps such a leader,

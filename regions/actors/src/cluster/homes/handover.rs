@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::leader::ReignStep;
 use tombolo_replication::{Reconfiguration, TableDefinition, Takeover, majority};
 
@@ -26,7 +26,7 @@ impl Homes {
         let handed_over = timeout(self.tables.catalog_order.wait, async {
             // A peer that catches up refuses the probe, and so inherits nothing.
             let replies = replicas.poll(None, ROUND).await;
-            let heirs = replies.iter().map(|reply| reply.replica.region).collect();
+            let heirs = replies.iter().map(|reply| reply.replica.region).collect_few();
             tokio::select! {
                 biased;
                 () = self.until_relieved(&heirs, forwarded) => {}

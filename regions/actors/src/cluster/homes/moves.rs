@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tokio::time::Instant;
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::leader::{ReignStep, WriteRefusal};
 use tombolo_replication::{Reconfiguration, TableDefinition, Takeover};
 
@@ -133,7 +133,7 @@ impl Homes {
         self.propose(transitions.iter().map(step).collect()).await?;
         let tables = self.wait_for_takeovers(&tables, to).await?;
         // Wait for the reachable regions, so that the operator sees the new home in each of them.
-        let changes: BTreeSet<_> = tables.iter().map(|table| table.last_changed_by()).collect();
+        let changes: BTreeSet<_> = tables.iter().map(|table| table.last_changed_by()).collect_few();
         let is_known = |_: &_| {
             let missing = |change| catalog_order.missing(change, ConfirmationScope::Everywhere);
             changes.iter().flat_map(missing).all(|region| !replicas.is_fit(region)).then_some(())

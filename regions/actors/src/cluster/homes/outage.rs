@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tombolo_causality::{RegionId, ReplicaId};
+use tombolo_causality::{CollectFew as _, RegionId, ReplicaId};
 use tombolo_replication::{LeaderFollower, TableDefinition};
 
 use super::Homes;
@@ -79,6 +79,6 @@ impl Homes {
             replicas.is_blocked(*region)
                 || !replicas.is_usable(*region) && (!has_relay || status.silent.contains(region))
         };
-        regions().filter(is_lost).collect()
+        regions().filter(is_lost).collect_few()
     }
 }

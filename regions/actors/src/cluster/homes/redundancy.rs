@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::Reconfiguration;
 use tombolo_replication::leader::ReignStep;
 
@@ -36,7 +36,7 @@ impl Homes {
                 let after_ms =
                     self.failover_after_ms(watched.settings).filter(|ms| agreeable_ms >= *ms)?;
                 let lost = lost_ms.iter().filter(|(_, lost_ms)| **lost_ms >= after_ms);
-                let lost: BTreeSet<_> = lost.map(|(region, _)| *region).collect();
+                let lost: BTreeSet<_> = lost.map(|(region, _)| *region).collect_few();
                 let change = watched.table.reign.deposal(&lost, watched.settings.acks, &members)?;
                 Some(watched.step(change))
             };
@@ -46,12 +46,13 @@ impl Homes {
         let peers = regions.filter(|region| *region != replicas.own.region);
         let lost =
             peers.filter(|it| !replicas.is_usable(*it) || replicas.impairment(*it).is_some());
-        let lost_ms: BTreeMap<_, _> = lost.map(|peer| (peer, replicas.unfit_ms(peer))).collect();
+        let lost_ms: BTreeMap<_, _> =
+            lost.map(|peer| (peer, replicas.unfit_ms(peer))).collect_few();
         if lost_ms.is_empty() || deposals(&lost_ms).is_empty() {
             return Vec::new();
         }
         let agreed = join_all(lost_ms.into_keys().map(|follower| self.agreed_loss(follower))).await;
-        deposals(&agreed.into_iter().collect())
+        deposals(&agreed.into_iter().collect_few())
     }
 
     /// Returns the time for which all fit regions have found `follower` unfit. One that reaches it relays

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep};
-use tombolo_causality::{Dot, RegionId, ReplicaId};
+use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId};
 use tombolo_protocol::Probe;
 use tombolo_replication::leader::ReignStep;
 use tombolo_replication::{Cut, Membership, Opening, Reconfiguration, Reign, ReignEnd, Takeover};
@@ -105,7 +105,8 @@ impl Homes {
     async fn gather(&self, fence: Dot, tables: &[WatchedTable]) -> TakeoverAnswers {
         let replicas = &self.replicas;
         let links = self.replicas.links.all();
-        let whole = (!replicas.has_amnesia()).then_some(replicas.own.region).into_iter().collect();
+        let whole =
+            (!replicas.has_amnesia()).then_some(replicas.own.region).into_iter().collect_few();
         let mut answers = TakeoverAnswers { replicas: BTreeSet::from([replicas.own]), whole };
         let reigns = || tables.iter().map(|watched| &watched.table.reign);
         let is_deposed = |peer| reigns().all(|reign| reign.deposed.contains(&peer));

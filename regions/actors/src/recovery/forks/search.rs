@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use tokio::time::timeout;
-use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::Purpose;
 use tombolo_replication::fork::{CommonPoint, SearchStep};
 use tombolo_replication::{Member, RunningHash, StreamPosition};
@@ -146,7 +146,8 @@ pub(super) async fn find(
     let common = |reports: IncarnationReports| {
         reports.fork_point.or(reports.longest_match.map(|(_, seq)| seq)).unwrap_or_default()
     };
-    let common = reports.into_iter().map(|(replica, reports)| (replica, common(reports))).collect();
+    let common =
+        reports.into_iter().map(|(replica, reports)| (replica, common(reports))).collect_few();
     Ok(Fork { from, common, known })
 }
 

@@ -6,6 +6,7 @@ use core::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::redis::stream::StreamId;
 use tombolo_redis_executor::Unit;
 use tombolo_resp::Reply;
@@ -140,7 +141,7 @@ impl KnownEntries {
             Some((id, entry["fields"][1].as_str()?.parse::<u64>().ok()?))
         };
         let shown: Vec<_> = value.as_array().into_iter().flatten().filter_map(parse).collect();
-        let numbers: BTreeSet<_> = shown.iter().map(|(_, number)| number).collect();
+        let numbers: BTreeSet<&u64> = shown.iter().map(|(_, number)| number).collect_few();
         if !shown.is_sorted() || numbers.len() < shown.len() {
             return fail(Invariant::I12, "is out of order, or has a number twice".to_owned());
         }

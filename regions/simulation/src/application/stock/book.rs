@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::Operation;
 use tombolo_replication::request::{ErrorCode, Failure, RequestOutcome};
 
@@ -131,7 +132,7 @@ impl Book {
         let floor = |entry: &StockCall| {
             if let StockOutcome::Done(floor) = entry.reply { floor } else { None }
         };
-        self.of(key).filter_map(floor).collect()
+        self.of(key).filter_map(floor).collect_few()
     }
 
     /// Returns the stock that was created above `floor`.

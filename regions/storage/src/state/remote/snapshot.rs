@@ -136,9 +136,13 @@ impl RemoteSnapshot {
     }
 
     pub(crate) fn checkpoint(&self) -> Result<StateCheckpoint, StorageError> {
-        let values =
+        let entries =
             self.entries(KeySection::Meta.all(), |name, value| Ok((name.to_vec(), value.to_vec())));
-        let values: BTreeMap<_, _> = values.collect::<Result<_, _>>()?;
+        let mut values = BTreeMap::new();
+        for entry in entries {
+            let (name, value) = entry?;
+            values.insert(name, value);
+        }
         StateCheckpoint::read(|name| Ok(values.get(name.as_bytes()).cloned()))
     }
 

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use tombolo_causality::CollectFew as _;
 use tombolo_console::AlarmSummary;
 
 use super::log::{ClusterEvent, EventKind, EventSeverity};
@@ -25,7 +26,7 @@ pub(crate) struct AlarmRecorder {
 
 impl AlarmRecorder {
     pub(crate) fn update(&mut self, alarms: Vec<AlarmSummary>) -> Vec<ClusterEvent> {
-        let ids = alarms.iter().map(|alarm| (alarm.id.clone(), alarm.is_critical)).collect();
+        let ids = alarms.iter().map(|alarm| (alarm.id.clone(), alarm.is_critical)).collect_few();
         let before = core::mem::replace(&mut self.seen, ids);
         let mut events = Vec::new();
         self.raised.retain(|id, alarm| {

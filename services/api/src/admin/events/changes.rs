@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use tokio::time::sleep;
 use tombolo_actors::{LinkState, Region};
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::Catalog;
 
 use super::log::EventSeverity::{Critical, Info, Warning};
@@ -60,9 +60,11 @@ impl ClusterSample {
         let links = region.links().into_iter();
         let members = region.members();
         Self {
-            links: links.map(|it| (it.peer, (it.state, it.reason.unwrap_or_default()))).collect(),
-            members: members.listed().iter().map(|member| member.region).collect(),
-            joining: members.joining().iter().map(|member| member.region).collect(),
+            links: links
+                .map(|it| (it.peer, (it.state, it.reason.unwrap_or_default())))
+                .collect_few(),
+            members: members.listed().iter().map(|member| member.region).collect_few(),
+            joining: members.joining().iter().map(|member| member.region).collect_few(),
             leader: region.agreement().leader,
         }
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use tokio::time::Instant;
 use tombolo_actors::{Impairment, LinkState, Region};
 use tombolo_bodies::capacity::{CapacityResourceBody, HeldCollectionBody};
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 
 use super::region::{GROW_WHILE_HELD, JOURNAL};
 
@@ -44,7 +44,7 @@ impl Absences {
         let grace = GRACE.min(region.settings().items.removals_forgotten_every);
         let lengths =
             self.0.iter().map(|(peer, (noticed, before))| (*peer, now - *noticed + *before));
-        lengths.filter(|(_, length)| *length >= grace).collect()
+        lengths.filter(|(_, length)| *length >= grace).collect_few()
     }
 }
 

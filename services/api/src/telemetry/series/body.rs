@@ -4,14 +4,15 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use tombolo_bodies::series::{LinkSeriesBody, RouteSeriesBody, SeriesBody};
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 
 use super::sampler::{Endpoint, Point};
 
 pub(super) fn series_body(interval: Duration, points: &[Point]) -> SeriesBody {
-    let routes: BTreeSet<_> = points.iter().flat_map(|point| point.routes.keys()).collect();
-    let peers: BTreeSet<_> =
-        points.iter().flat_map(|point| &point.links).map(|(peer, _)| peer).collect();
+    let routes: BTreeSet<&Endpoint> =
+        points.iter().flat_map(|point| point.routes.keys()).collect_few();
+    let peers: BTreeSet<&RegionId> =
+        points.iter().flat_map(|point| &point.links).map(|(peer, _)| peer).collect_few();
     SeriesBody {
         interval_s: interval.as_secs(),
         times: points.iter().map(|point| point.time_s).collect(),

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use percent_encoding::percent_decode_str;
+use tombolo_causality::CollectFew as _;
 
 const PREFIX: &str = "OTEL_";
 
@@ -26,7 +27,7 @@ impl Environment {
     /// An empty variable counts as unset.
     pub(super) fn new(variables: impl Iterator<Item = (String, String)>) -> Self {
         let set = variables.filter(|(name, value)| name.starts_with(PREFIX) && !value.is_empty());
-        Self { unread: set.collect(), warnings: BTreeMap::new() }
+        Self { unread: set.collect_few(), warnings: BTreeMap::new() }
     }
 
     pub(super) fn peek(&self, name: &str) -> Option<&str> {

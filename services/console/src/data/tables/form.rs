@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use tombolo_bodies::tables::StrategyBody;
+use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
@@ -36,7 +37,8 @@ pub(super) struct TableForm(BTreeMap<&'static str, String>);
 impl TableForm {
     pub(super) fn submitted(cx: &Context) -> Self {
         let names = OTHERS.into_iter().chain(DEFINITION).chain(LEADER_FOLLOWER).chain(QUORUM);
-        Self(names.filter_map(|name| Some((name, cx.filled(name)?.trim().to_owned()))).collect())
+        let filled = names.filter_map(|name| Some((name, cx.filled(name)?.trim().to_owned())));
+        Self(filled.collect_few())
     }
 
     /// The form of `table`. Settings whose defaults follow the strategy stay empty.
@@ -67,7 +69,7 @@ impl TableForm {
                 ("ordered", ordered.to_string()),
             ],
         };
-        Ok(Self(fields.into_iter().chain([("table", table.name.clone())]).collect()))
+        Ok(Self(fields.into_iter().chain([("table", table.name.clone())]).collect_few()))
     }
 
     pub(super) fn get(&self, name: &str) -> &str {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::RegionId;
+use tombolo_causality::{CollectFew as _, RegionId};
 
 use crate::{CounterState, ItemState, Stock};
 
@@ -23,7 +23,7 @@ impl Bounds {
         let shares = stock.shares_by_region().into_iter();
         Self {
             floor: stock.floor,
-            shares: shares.map(|(region, share)| (region, clamped(share))).collect(),
+            shares: shares.map(|(region, share)| (region, clamped(share))).collect_few(),
         }
     }
 }

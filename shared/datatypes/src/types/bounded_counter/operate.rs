@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::ReplicaId;
+use tombolo_causality::{CollectFew as _, ReplicaId};
 
 use super::stock::sums;
 use super::{BoundedCounterDelta, BoundedCounterState, CounterId, Stock};
@@ -46,9 +46,12 @@ impl Transfer {
             own -= amount;
             amounts.extend([(author, -amount), (*receiver, amount)]);
         }
-        let sums = sums(amounts.into_iter()).into_iter();
-        let amounts = sums.map(|(holder, sum)| Some((holder, i64::try_from(sum).ok()?)));
-        amounts.collect::<Option<_>>().unwrap_or_default()
+        let mut posted = BTreeMap::new();
+        for (holder, sum) in sums(amounts.into_iter()) {
+            let Ok(sum) = i64::try_from(sum) else { return BTreeMap::new() };
+            posted.insert(holder, sum);
+        }
+        posted
     }
 }
 
@@ -115,6 +118,6 @@ fn adjustment(
         Err(OperationError::CounterOverflow { by })
     } else {
         let amounts = (by != 0).then_some((author, by));
-        Ok(BoundedCounterDelta::Posted(stock.id, amounts.into_iter().collect()))
+        Ok(BoundedCounterDelta::Posted(stock.id, amounts.into_iter().collect_few()))
     }
 }

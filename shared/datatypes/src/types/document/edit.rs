@@ -9,6 +9,8 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use tombolo_causality::CollectFew as _;
+
 use super::operate::named;
 use crate::json::{members, object, parts, string};
 use crate::types::counter::parse_integer;
@@ -48,7 +50,7 @@ pub(super) struct Members<'a> {
 impl<'a> Edits<'a> {
     /// Parses an object of operations.
     pub(super) fn parse(patch: &'a str) -> Result<Self, PatchError> {
-        let mut operations: BTreeMap<_, _> = operand_members("patch", patch)?.collect();
+        let mut operations: BTreeMap<_, _> = operand_members("patch", patch)?.collect_few();
         let merge = operations.remove("merge").unwrap_or("{}");
         let merge = operand_members("merge", merge).map(|_| merge)?;
         let mut by_pointer = Vec::new();
@@ -118,7 +120,7 @@ impl<'a> Members<'a> {
     pub(super) fn expand(self) -> Result<BTreeMap<Cow<'a, str>, FieldEdit<'a>>, PatchError> {
         let merged = self.merge.and_then(members).into_iter().flatten();
         let mut edits: BTreeMap<_, _> =
-            merged.map(|(name, value)| (name, FieldEdit::merge(value))).collect();
+            merged.map(|(name, value)| (name, FieldEdit::merge(value))).collect_few();
         for (rest, operation @ (pointer, edit)) in self.by_pointer {
             let overlap = || PatchError::Overlap.at(pointer);
             if let Some((name, rest)) = rest.split_once('/') {
@@ -196,7 +198,7 @@ impl<'a> FieldEdit<'a> {
                 let changes = before.is_some() || creates;
                 let before = before.into_iter().flatten();
                 let mut all: BTreeMap<_, _> =
-                    before.map(|(name, it)| (name, it.to_owned())).collect();
+                    before.map(|(name, it)| (name, it.to_owned())).collect_few();
                 for (name, edit) in edits.expand()? {
                     let after =
                         edit.apply_to(all.remove(&name).as_deref(), &|| path().member(&name))?;

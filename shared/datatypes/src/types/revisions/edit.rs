@@ -7,6 +7,8 @@ use core::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tombolo_causality::CollectFew as _;
+
 use super::{
     Attachment, Revise, Revision, RevisionBody, RevisionError, RevisionId, RevisionsState,
 };
@@ -54,7 +56,7 @@ impl RevisionBody {
     /// Returns the same content for a child, with each attachment as a stub.
     pub fn to_draft(&self) -> RevisionDraft {
         let stub = |name: &String| (name.clone(), DraftAttachment::Stub { digest: None });
-        let attachments = self.attachments.keys().map(stub).collect();
+        let attachments = self.attachments.keys().map(stub).collect_few();
         RevisionDraft { is_deleted: self.is_deleted, json: self.json.clone(), attachments }
     }
 }
@@ -122,7 +124,8 @@ impl RevisionsState {
         let base = LazyCell::new(|| ancestors.iter().find_map(|id| self.body(id)));
         let by_digest = LazyCell::new(|| {
             let all = self.index.bodies().flat_map(|revision| revision.body.attachments.values());
-            all.map(|attachment| (&attachment.digest, attachment)).collect::<BTreeMap<_, _>>()
+            all.map(|attachment| (&attachment.digest, attachment))
+                .collect_few::<BTreeMap<&String, &Attachment>>()
         });
         let find = |name: &str, digest: Option<String>| {
             if let Some(inherited) = base.and_then(|body| body.attachments.get(name))
@@ -133,7 +136,8 @@ impl RevisionsState {
             let other = *by_digest.get(&digest?)?;
             Some(Attachment { revpos: revpos(0), ..other.clone() })
         };
-        let attachments = attachments.into_iter().map(|(name, sent)| {
+        let mut resolved = BTreeMap::new();
+        for (name, sent) in attachments {
             let attachment = match sent {
                 DraftAttachment::Inline(inline) => {
                     Attachment { revpos: revpos(inline.revpos), ..inline }
@@ -141,10 +145,9 @@ impl RevisionsState {
                 DraftAttachment::Stub { digest } => find(&name, digest)
                     .ok_or_else(|| RevisionError::MissingStub { name: shortened(&name) })?,
             };
-            Ok((name, attachment))
-        });
-        let attachments = attachments.collect::<Result<_, RevisionError>>()?;
-        Ok(Arc::new(RevisionBody { is_deleted, json, attachments }))
+            resolved.insert(name, attachment);
+        }
+        Ok(Arc::new(RevisionBody { is_deleted, json, attachments: resolved }))
     }
 }
 

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use tombolo_causality::CollectFew as _;
+
 use super::{Blob, RevisionWrite, RevisionsState};
 use crate::{Delta, DeltaBody};
 
@@ -15,7 +17,7 @@ impl RevisionsState {
         let kept = writes
             .filter(|write| matches!(write, RevisionWrite::Body(id, _) if self.body(id).is_some()));
         let mut needed: BTreeSet<_> =
-            kept.flat_map(RevisionWrite::blobs).map(|blob| *blob.hash()).collect();
+            kept.flat_map(RevisionWrite::blobs).map(|blob| *blob.hash()).collect_few();
         for write in delta.touched.values_mut().filter_map(|touch| touch.content.as_mut()) {
             *write = write.map_blobs(|blob| {
                 let is_missing = needed.remove(blob.hash()) && blob.bytes().is_none();

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_causality::ReplicaId;
+use tombolo_causality::{CollectFew as _, ReplicaId};
 
 use super::operate::check_json_size;
 use super::revision::ATTACHMENT_BYTES;
@@ -166,13 +166,13 @@ impl<'a> Writer<'a> {
             let touch = CellDelta { replaced, content };
             (touch != CellDelta::default()).then_some((path, touch))
         });
-        Ok(RevisionsDelta { touched: touched.collect(), root: Some(None) })
+        Ok(RevisionsDelta { touched: touched.collect_few(), root: Some(None) })
     }
 
     /// Removes the links that lie too deep below every leaf.
     fn cut(&mut self) {
         let tree = self.after.clone();
-        let mut depths: BTreeMap<_, _> = tree.leaves().map(|leaf| (&leaf.id, 1)).collect();
+        let mut depths: BTreeMap<_, _> = tree.leaves().map(|leaf| (&leaf.id, 1)).collect_few();
         for (parent, child) in tree.index.links() {
             if let Some(&depth) = depths.get(child)
                 && depth < RevisionsState::DEPTH_MAX
@@ -190,7 +190,7 @@ impl<'a> Writer<'a> {
     /// Writes a tombstone for each blob of a removed body that no new body holds.
     fn release_blobs(&mut self) {
         let held = self.writes.values().flatten().flat_map(RevisionWrite::blobs);
-        let mut held: BTreeSet<_> = held.map(|blob| *blob.hash()).collect();
+        let mut held: BTreeSet<_> = held.map(|blob| *blob.hash()).collect_few();
         let removed = self.writes.keys().filter_map(|path| self.before.cells.get(path));
         let blobs = removed.flat_map(Live::all).flat_map(|entry| entry.value.blobs());
         let released: Vec<_> = blobs.filter(|blob| held.insert(*blob.hash())).cloned().collect();
