@@ -1,5 +1,6 @@
 //! Runs every check on this repository.
 
+mod checks;
 mod dependencies;
 mod documents;
 mod sources;

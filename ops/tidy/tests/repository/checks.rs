@@ -1,0 +1,96 @@
+//! Checks that each step of `ops/check` belongs to one tier, and that the rotation reaches every share.
+
+#![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
+
+use std::process::{Command, Output};
+
+use tombolo_tidy::Tree;
+
+/// A heading of `ops/check --help`, with the steps below it.
+struct Tier {
+    heading: String,
+    steps: Vec<String>,
+}
+
+fn check(arguments: &[&str]) -> Output {
+    // Cargo runs a test in the folder of its crate.
+    Command::new("../check").args(arguments).output().unwrap()
+}
+
+fn printed(arguments: &[&str]) -> String {
+    let output = check(arguments);
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Lists the steps that `ops/check` would run with these arguments.
+fn steps(arguments: &[&str]) -> Vec<String> {
+    printed(&[&["--list"], arguments].concat()).lines().map(str::to_owned).collect()
+}
+
+fn tiers_of_the_help() -> Vec<Tier> {
+    let help = printed(&["--help"]);
+    let sections = help.split("\n\n").filter_map(|section| section.split_once(":\n"));
+    let name = |line: &str| line.split_whitespace().next().unwrap().to_owned();
+    sections
+        .map(|(heading, lines)| Tier {
+            heading: heading.to_owned(),
+            steps: lines.lines().map(name).collect(),
+        })
+        .collect()
+}
+
+fn share_count() -> usize {
+    tiers_of_the_help().iter().filter(|tier| tier.heading.contains("rotation")).count()
+}
+
+#[test]
+fn the_full_check_runs_each_step_once() {
+    let tree = Tree::of_this_repository().unwrap();
+    let lines = tree.text("ops/checks/steps").unwrap().lines();
+    let functions = lines.filter_map(|line| line.strip_prefix("step_")?.strip_suffix("() {"));
+    let mut defined: Vec<_> = functions.map(|name| name.replace('_', "-")).collect();
+    defined.sort();
+    let mut full = steps(&["full"]);
+    full.sort();
+    assert_eq!(full, defined, "give each step one place in ops/checks/tiers");
+}
+
+#[test]
+fn each_step_belongs_to_the_tier_that_the_help_names() {
+    let tiers = tiers_of_the_help();
+    for tier in &tiers {
+        if let Some(arguments) = tier.heading.strip_prefix("Steps of ops/check") {
+            let arguments: Vec<_> = arguments.split_whitespace().collect();
+            assert_eq!(steps(&arguments), tier.steps, "{}", tier.heading);
+        }
+    }
+    let described: Vec<_> = tiers.into_iter().flat_map(|tier| tier.steps).collect();
+    assert_eq!(steps(&["full"]), described);
+}
+
+#[test]
+fn the_rotation_begins_again_after_its_last_share() {
+    let shares = share_count();
+    for number in 1..=shares {
+        let first_round = steps(&["rotation", &number.to_string()]);
+        assert_eq!(steps(&["rotation", &(number + shares).to_string()]), first_round);
+    }
+}
+
+#[test]
+fn the_committed_number_picks_the_share() {
+    let tree = Tree::of_this_repository().unwrap();
+    let number = tree.text("ops/checks/rotation").unwrap().trim();
+    assert_eq!(steps(&["rotation"]), steps(&["rotation", number]));
+}
+
+#[test]
+fn a_rotation_without_a_valid_number_runs_nothing() {
+    for number in ["0", "-1", "01", "two", "", "1 2", "99999999999999999999"] {
+        let output = check(&["--list", "rotation", number]);
+        assert_eq!(output.status.code(), Some(2), "{number:?}");
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(error.contains("the rotation needs one number from 1"), "{error}");
+    }
+}
