@@ -1,4 +1,4 @@
-//! These tests run a few worlds as `tombolo simulate` does. `ops/check full` runs many more.
+//! These tests run a few worlds as `tombolo simulate` does. `ops/check worlds` runs many more.
 
 use tombolo_simulation::{
     FaultKind, Mutant, PathKind, Scenario, WorldPlan, direct, known_seeds, run, shrink,
