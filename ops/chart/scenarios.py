@@ -8,19 +8,20 @@ from typing import Any
 
 from upgrade import postgres
 from upgrade.assertions import Failure, expect, until
-from upgrade.releases import LAST_RELEASE
 
 from .control_plane import CORE, call, create_secret, evict, pods, run, spawn
 from .kubelet import Kubelet, Pod
 from .release import CHART, Release
 
+# The release with the oldest chart that must upgrade.
+OLD_RELEASE = "d92bdb83"
 BACKUPS = "/var/lib/tombolo/backups"
 BUCKET = {"s3Url": "s3://bucket/prefix", "s3Endpoint": "http://127.0.0.1:8333"}
 
 
 def old_chart() -> pathlib.Path:
     archive = pathlib.Path("old.tgz").resolve()
-    run("git", "-C", CHART.parents[2], "archive", "--prefix=tombolo/", "-o", archive, f"{LAST_RELEASE}:ops/deploy/helm")
+    run("git", "-C", CHART.parents[2], "archive", "--prefix=tombolo/", "-o", archive, f"{OLD_RELEASE}:ops/deploy/helm")
     return archive
 
 
