@@ -35,7 +35,7 @@ const OTHERS: [(&str, &str, &str); 16] = [
     (
         "Pub/sub",
         "pubsub",
-        "`NUMSUB` and `SHARDNUMSUB` [count all connected regions](redis-pubsub.md#counting-subscribers). The other subcommands see this region.",
+        "`NUMSUB` and `SHARDNUMSUB` [count all connected regions](redis-server.md#counting-subscribers). The other subcommands see this region.",
     ),
     (
         "Connection",
