@@ -109,7 +109,7 @@ error_codes! {
         remedy: "Use `https`. Revoke an access token that the request carried: it crossed the network unencrypted."
     Unauthenticated("unauthenticated", 401, NotApplied, Final, "A valid token is needed")
         meaning: "The [access token](tokens.md) or [JWT](jwt.md) is missing, invalid, expired or revoked."
-        remedy: "Send a valid one as `Authorization: Bearer`. Without any, see [locked out](../operating/locked-out.md)."
+        remedy: "Send a valid one as `Authorization: Bearer`. Without any, see [locked out](../operating/security.md#recover-a-lost-token)."
     Forbidden("forbidden", 403, NotApplied, Final, "The token does not allow this")
         meaning: "The access token lacks the scope, the table or the key."
         remedy: "Use an access token that has what `detail` names."
