@@ -106,7 +106,7 @@ fn the_first_matching_line_of_a_passfile_has_the_password() {
 
 #[test]
 fn the_manual_names_every_parameter_and_variable() {
-    let page = include_str!("../../../../docs/reference/database-url.md");
+    let page = include_str!("../../../../docs/reference/postgres.md");
     for &(name, variable, _) in parameters::PARAMETERS {
         for word in variable.into_iter().chain([name]) {
             assert!(page.contains(&format!("`{word}`")), "{word}");

@@ -305,10 +305,10 @@ error_codes! {
         remedy: "Compare it with `tombolo spaces`."
     BadSpace("bad_space", 400, NotApplied, Final, "Invalid space")
         meaning: "The name or the body is malformed, or the call would change `default`."
-        remedy: "See [the fields](spaces.md#create-or-change-a-space)."
+        remedy: "See [the fields](space-settings.md#create-or-change-a-space)."
     SpaceConflict("space_conflict", 409, NotApplied, Final, "A space needs another step first")
         meaning: "The change would leave a space without its data, names a region that is still leaving, or removes a member that a space needs."
-        remedy: "Take the step that `detail` names. See [the rules](spaces.md#rules)."
+        remedy: "Take the step that `detail` names. See [the rules](space-settings.md#rules)."
     TooManySpaces("too_many_spaces", 422, NotApplied, Final, "Too many spaces")
         meaning: "The cluster has its maximum of spaces, or the region's memory bound allows no more."
         remedy: "Drop a space, or do what `detail` names."
@@ -360,7 +360,7 @@ error_codes! {
         meaning: "The backup could not be written."
         remedy: "Correct the cause in `detail`, and retry."
     OutsideSpace("outside_space", 421, NotApplied, Final, "The region is outside the space")
-        meaning: "The space refuses requests through [other regions](outsiders.md) than its members."
+        meaning: "The space refuses requests through [other regions](space-settings.md#outsiders) than its members."
         remedy: "Send the request to a region in `members`; `urls` has their addresses."
     ForeignHost("foreign_host", 403, NotApplied, Final, "Host not allowed")
         meaning: "The `Host` header does not name the admin listener."
