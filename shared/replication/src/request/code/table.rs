@@ -366,7 +366,7 @@ error_codes! {
         meaning: "The `Host` header does not name the admin listener."
         remedy: "Use its address, or add the name to `admin.hosts_allowed`."
     ForeignOrigin("foreign_origin", 403, NotApplied, Final, "Origin not allowed")
-        meaning: "A web page sent the request, and its [origin is not allowed](http.md#pages-of-other-sites-cors)."
+        meaning: "A web page sent the request, and its [origin is not allowed](connections.md#pages-of-other-sites-cors)."
         remedy: "Add the origin to `http.cors_allow_origins`. At the admin listener, use the console or the command line, or add the console's name to `admin.hosts_allowed`."
 
     ["The region's state"]
