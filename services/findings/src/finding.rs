@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use tombolo_bodies::spaces::DEFAULT_SPACE;
 
 use crate::cause::AlarmSubject;
+use crate::check::Check;
 use crate::command::ShellCommand;
 use crate::format;
 use crate::impact::TableImpact;
@@ -14,8 +15,8 @@ use crate::impact::TableImpact;
 pub struct Finding {
     /// How bad it is.
     pub severity: Severity,
-    /// The check's name in the manual. Scripts may rely on it.
-    pub check: &'static str,
+    /// The check that found it.
+    pub check: Check,
     /// The spaces that it concerns.
     pub spaces: Vec<String>,
     /// The facts, in words that stand alone. It has no capital and no full stop.
@@ -89,7 +90,7 @@ impl Finding {
     /// Returns a finding without details for the console.
     pub fn new(
         severity: Severity,
-        check: &'static str,
+        check: Check,
         problem: String,
         advice: impl Into<String>,
     ) -> Self {
@@ -113,12 +114,12 @@ impl Finding {
     }
 
     /// Returns an error.
-    pub fn error(check: &'static str, problem: String, advice: impl Into<String>) -> Self {
+    pub fn error(check: Check, problem: String, advice: impl Into<String>) -> Self {
         Self::new(Severity::Error, check, problem, advice)
     }
 
     /// Returns a warning.
-    pub fn warning(check: &'static str, problem: String, advice: impl Into<String>) -> Self {
+    pub fn warning(check: Check, problem: String, advice: impl Into<String>) -> Self {
         Self::new(Severity::Warning, check, problem, advice)
     }
 

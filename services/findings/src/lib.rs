@@ -13,6 +13,7 @@
 mod alarms;
 mod capacity;
 mod cause;
+mod check;
 pub mod command;
 mod figures;
 mod finding;
@@ -29,6 +30,7 @@ pub use alarms::capacity::low_space;
 pub use alarms::regions::{quarantined, removed};
 pub use alarms::security::{RENEW, expiring, unprotected};
 pub use cause::by_cause;
+pub use check::Check;
 pub use figures::{CapacityFigures, LinkFigures};
 pub use finding::{Finding, Remedy, RemedyAction, Severity};
 pub use impact::pause::PauseImpact;

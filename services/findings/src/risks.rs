@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use tombolo_bodies::tables::TableBody;
 
+use crate::check::Check;
 use crate::finding::Finding;
 use crate::format;
 use crate::status::{ClusterStatus, RegionReport};
@@ -41,7 +42,7 @@ fn missing_reports(status: &ClusterStatus) -> Vec<Finding> {
             && status.reaches(name)
         {
             risks.push(Finding::warning(
-                "reachability",
+                Check::Reachability,
                 format!("{name} is connected, but sent no report: {reason}"),
                 format!("Run `tombolo doctor` with the --url of {name}, or upgrade it."),
             ));
@@ -59,7 +60,7 @@ fn missing_capacity(report: &RegionReport) -> Option<Finding> {
     }
     let name = &report.name;
     Some(Finding::warning(
-        "capacity",
+        Check::Capacity,
         format!("the capacity of {name} is unknown, except for its disk and its memory"),
         format!("Run `tombolo doctor` with the --url of {name}."),
     ))
@@ -82,7 +83,7 @@ fn settings(status: &ClusterStatus) -> Vec<Finding> {
         let advice = "Give it one value in all regions, and restart those that change.";
         Some(Finding {
             id: format!("setting-{key}"),
-            ..Finding::warning("settings", problem, advice)
+            ..Finding::warning(Check::Settings, problem, advice)
         })
     });
     risks.collect()

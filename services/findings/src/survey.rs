@@ -7,6 +7,7 @@ use tombolo_bodies::tables::TableBody;
 
 pub use self::copies::unused_section;
 use self::merge::MergedFindings;
+use crate::check::Check;
 use crate::finding::Finding;
 use crate::status::ClusterStatus;
 use crate::{alarms, format, risks};
@@ -68,7 +69,7 @@ fn unexamined(status: &ClusterStatus, name: &str, reason: &str) -> Option<Findin
         id: "unexamined".into(),
         title: "The findings are unknown".into(),
         ..Finding::warning(
-            "spaces",
+            Check::Spaces,
             format!("it could not be examined: {reason}"),
             format!(
                 "Run `tombolo doctor` against one of its regions ({}), with a token that may monitor it.",
@@ -85,7 +86,7 @@ fn missing_backups(default: &ClusterStatus, space: &ClusterStatus) -> Option<Fin
             && space.reports.iter().all(|report| report.setting(key) == Some(off))
     })?;
     Some(Finding::warning(
-        "backups",
+        Check::Backups,
         format!("{lack}, and the backups of default do not include it"),
         format!(
             "Set {key} under [spaces.NAME] in one of its regions; see docs/reference/space-settings.md."

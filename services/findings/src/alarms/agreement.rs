@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use tombolo_bodies::members::AgreementBody;
 
 use crate::cause::AlarmSubject;
+use crate::check::Check;
 use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::format;
 use crate::status::ClusterStatus;
@@ -34,7 +35,7 @@ fn of_missing_leader(status: &ClusterStatus, agreement: &AgreementBody) -> Findi
         Finding {
             remedies: vec![Remedy { action: RemedyAction::Promote, command }],
             ..Finding::error(
-                "agreement",
+                Check::Agreement,
                 format!("{problem}; there is no majority without {}", format::list(&silent)),
                 format!(
                     "Bring the voters back. Only if they are down, and not merely cut off, promote {}.",
@@ -44,7 +45,7 @@ fn of_missing_leader(status: &ClusterStatus, agreement: &AgreementBody) -> Findi
         }
     } else {
         let advice = "A majority of the voters is reachable, so wait for the election.";
-        Finding::error("agreement", problem.to_owned(), advice)
+        Finding::error(Check::Agreement, problem.to_owned(), advice)
     };
     Finding {
         id: "agreement".into(),
@@ -64,7 +65,7 @@ fn of_witness(witness: &str) -> Finding {
         title: format!("The witness {witness} is unreachable"),
         effect: "No effect, as long as a majority of the voters is reachable.".into(),
         ..Finding::error(
-            "reachability",
+            Check::Reachability,
             format!("the witness {witness} does not answer"),
             "Check that it runs, and that firewalls admit its replication port, before another \
              voter fails.",
@@ -86,7 +87,7 @@ fn of_releases(status: &ClusterStatus, agreement: &AgreementBody) -> Option<Find
                  release get 503."
             .into(),
         ..Finding::warning(
-            "versions",
+            Check::Versions,
             problem,
             "Upgrade the remaining regions, one at a time; see docs/operating/upgrade.md.",
         )

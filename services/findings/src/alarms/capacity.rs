@@ -15,6 +15,7 @@ use tombolo_bodies::region::FeedBody;
 
 use crate::capacity::{DISK, MEMORY, of_disk};
 use crate::cause::AlarmSubject;
+use crate::check::Check;
 use crate::figures::CapacityFigures;
 use crate::finding::{Finding, Remedy, RemedyAction, Severity};
 use crate::format;
@@ -63,9 +64,9 @@ fn of_resource(name: &str, resource: &CapacityResourceBody) -> Option<Finding> {
         CapacityLevel::Critical => Severity::Error,
     };
     let check = match resource.name.as_str() {
-        DISK => "space",
-        MEMORY => "memory",
-        _ => "capacity",
+        DISK => Check::Space,
+        MEMORY => Check::Memory,
+        _ => Check::Capacity,
     };
     let CapacityResourceBody { description, remedy, .. } = resource;
     let percent = resource.percent();
@@ -123,7 +124,7 @@ fn of_refusals(name: &str, refusals: &RefusalsBody) -> Option<Finding> {
         effect: "Those requests get 429, 503 or 507.".into(),
         ..Finding::new(
             severity,
-            "capacity",
+            Check::Capacity,
             problem,
             "Relieve the resource that is near its limit, or send less load. Each code has its \
              remedy in docs/alerts/refusing-requests.md.",
@@ -190,7 +191,7 @@ fn of_absence(
             .into(),
         remedies: removable.map(remove).collect(),
         ..Finding::warning(
-            "capacity",
+            Check::Capacity,
             problem,
             format!(
                 "The growth ends with the return of {absent}. If a member stays away, `tombolo \
@@ -226,7 +227,7 @@ fn of_feed(name: &str, feed: &FeedBody) -> Option<Finding> {
         effect: format!(
             "A reader that pauses for over {reach} gets 410, and must copy its table again."
         ),
-        ..Finding::warning("feed", problem, advice)
+        ..Finding::warning(Check::Feed, problem, advice)
     })
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::check::Check;
 use crate::finding::Finding;
 use crate::format;
 use crate::status::ClusterStatus;
@@ -37,7 +38,7 @@ fn of_clock(suspects: &[String], problem: &str) -> Finding {
         effect: "Reads and writes work, but an older write can win over a newer concurrent one."
             .into(),
         ..Finding::error(
-            "clocks",
+            Check::Clocks,
             problem.to_owned(),
             "Synchronize the machines' clocks with NTP. No region needs a restart; see \
              docs/operating/wrong-clock.md.",

@@ -11,6 +11,7 @@ use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
 use crate::cause::AlarmSubject;
+use crate::check::Check;
 use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::format;
 use crate::impact;
@@ -66,7 +67,7 @@ fn of_lost_home(status: &ClusterStatus, home: &str, tables: &[TableBody]) -> Opt
         title: format!("Tables have lost their home {home}"),
         remedies,
         ..Finding::error(
-            "tables",
+            Check::Tables,
             format!("writes to {} fail, because the home {home} is unreachable", names(&homed)),
             format!("{risk} If {home} stays down, fail its tables over."),
         )
@@ -111,7 +112,7 @@ fn of_lost_followers(
         title: "Tables have lost followers that they need".into(),
         remedies: remedies.collect(),
         ..Finding::error(
-            "tables",
+            Check::Tables,
             format!("writes to {} fail, because they wait for {absent}", names(&blocked)),
             format!(
                 "To write with fewer copies until the return of {absent}, force a failover of each \
@@ -144,7 +145,7 @@ fn of_copies(tables: &[TableBody], members: usize) -> Option<Finding> {
         title: format!("Writes to {names} have fewer copies than usual"),
         effect: "Writes continue, but the loss of another disk can lose acknowledged ones.".into(),
         ..Finding::warning(
-            "tables",
+            Check::Tables,
             problem,
             "Bring those regions back. Writes wait for them again once they have caught up.",
         )

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tombolo_bodies::region::{DeficitBody, DeficitsBody};
 use tombolo_bodies::resolvers::ResolverFailureBody;
 
+use crate::check::Check;
 use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::format;
 use crate::status::ClusterStatus;
@@ -54,7 +55,7 @@ fn of_deficits(status: &ClusterStatus, DeficitsBody { count, items }: &DeficitsB
         effect: "More was sold than there was.".into(),
         remedies: items.iter().take(NAMED).map(remedy).collect(),
         ..Finding::error(
-            "items",
+            Check::Items,
             problem,
             "Stop any second process of a region. Cancel or supply the surplus sales, then \
              increment each counter by what it lacks.",
@@ -83,7 +84,7 @@ fn of_failures(status: &ClusterStatus, failures: &[&ResolverFailureBody]) -> Fin
             command: status.command(&["resolvers", "install"]).arg(function).arg("FILE"),
         }],
         ..Finding::warning(
-            "items",
+            Check::Items,
             problem,
             "Write the items to replace their siblings, or correct the function and install it again.",
         )

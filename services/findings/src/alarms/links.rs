@@ -7,6 +7,7 @@ use tombolo_bodies::links::{LinkBody, LinkState};
 use tombolo_bodies::tables::TableBody;
 
 use crate::cause::AlarmSubject;
+use crate::check::Check;
 use crate::figures::LinkFigures;
 use crate::finding::{Finding, Remedy, RemedyAction, Severity};
 use crate::format;
@@ -53,7 +54,7 @@ fn of_isolation(status: &ClusterStatus) -> Option<Finding> {
         since: links.iter().map(|link| link.since.clone()).max(),
         waiting: links.iter().map(|link| waiting(status, own, link)).collect::<Vec<_>>().join("\n"),
         ..Finding::error(
-            "reachability",
+            Check::Reachability,
             format!("{own} cannot reach {}", reasons.join("; nor ")),
             format!("Check the network of {own}, and that the other regions run."),
         )
@@ -113,7 +114,7 @@ fn describe(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
         LinkState::NeedsSnapshot => Finding {
             title: format!("{} needs a snapshot from {from}", with_city(status, peer)),
             ..Finding::warning(
-                "replication",
+                Check::Replication,
                 format!("{peer} needs changes that have left the journal of {from}"),
                 "It copies a snapshot once it is connected; see docs/alerts/peer-needs-snapshot.md.",
             )
@@ -126,7 +127,11 @@ fn describe(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
             );
             Finding {
                 title: format!("{} is lagging behind {peer}", with_city(status, from)),
-                ..Finding::warning("replication", format!("{from} is {lag} behind {peer}"), advice)
+                ..Finding::warning(
+                    Check::Replication,
+                    format!("{from} is {lag} behind {peer}"),
+                    advice,
+                )
             }
         }
     };
@@ -152,7 +157,7 @@ fn of_pause(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
             command: status.command_at(at, &["links", "resume"]).arg(other),
         }],
         ..Finding::warning(
-            "replication",
+            Check::Replication,
             format!("{at} has paused its link to {other}"),
             "Resume the link, so that the pending changes are replicated.",
         )
@@ -176,7 +181,7 @@ fn of_loss(status: &ClusterStatus, link: &LinkBody) -> Finding {
         "Check that {peer} runs, and that firewalls admit its replication port. On its machine, \
          read its log and run the doctor with --config. It then catches up by itself."
     );
-    Finding { title, ..Finding::error("reachability", problem, advice) }
+    Finding { title, ..Finding::error(Check::Reachability, problem, advice) }
 }
 
 /// The alarm for a link that is down in one direction or in both. Only the dialling end knows the cause.
@@ -214,7 +219,7 @@ fn of_cut(status: &ClusterStatus, from: &str, link: &LinkBody) -> Finding {
     );
     Finding {
         title: format!("{from} cannot reach {}", with_city(status, peer)),
-        ..Finding::error("reachability", problem, advice)
+        ..Finding::error(Check::Reachability, problem, advice)
     }
 }
 
@@ -269,7 +274,7 @@ fn of_breakers(from: &str, link: &LinkBody) -> Option<Finding> {
         since: Some(breaker.since.clone()),
         effect: format!("Requests in {from} that need {peer} may get 503. Replication continues."),
         ..Finding::warning(
-            "reachability",
+            Check::Reachability,
             format!("the {open}: {reason}"),
             format!("Check the load and the log of {peer}. The breaker closes by itself."),
         )

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use tombolo_bodies::region::RedisContestBody;
 
+use crate::check::Check;
 use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::format;
 use crate::status::ClusterStatus;
@@ -38,7 +39,7 @@ fn of_contest(status: &ClusterStatus, contest: &RedisContestBody) -> Finding {
         effect: "Each region decides pops and locks by itself.".into(),
         remedies: vec![Remedy { action: RemedyAction::Alter { table: table.clone() }, command }],
         ..Finding::warning(
-            "redis",
+            Check::Redis,
             problem,
             "If that is harmless, add the key to redis.contests_ignored. Otherwise give the database a home near \
              its workers.",

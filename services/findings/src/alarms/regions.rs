@@ -6,6 +6,7 @@ use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
 use crate::cause::AlarmSubject;
+use crate::check::Check;
 use crate::finding::Finding;
 use crate::format;
 use crate::status::ClusterStatus;
@@ -52,7 +53,7 @@ fn stopping_writes(name: &str, region: &RegionBody) -> Vec<Finding> {
             waiting: "The other regions hold their changes until space is free.".into(),
             effect: format!("Writes in {name} fail with 507. Reads work, but grow stale."),
             ..Finding::error(
-                "space",
+                Check::Space,
                 format!("the disk of {name} is full, so it refuses writes"),
                 "Enlarge the disk, or delete files outside the data directory. Writes then resume; \
                  see docs/operating/full-disk.md.",
@@ -68,7 +69,7 @@ fn stopping_writes(name: &str, region: &RegionBody) -> Vec<Finding> {
                 "Writes in {name} hang or fail. Its tables with automatic failover move."
             ),
             ..Finding::error(
-                "region",
+                Check::Region,
                 format!("{name} has a disk that does not respond"),
                 "Check the disk or its volume; see docs/alerts/slow-disk.md. Move its other tables \
                  with an unplanned failover.",
@@ -88,7 +89,7 @@ pub fn removed(name: &str) -> Finding {
         title: format!("{name} is not a member of the cluster"),
         effect: format!("{name} accepts no writes."),
         ..Finding::error(
-            "region",
+            Check::Region,
             format!("{name} was removed from its cluster, and takes no writes"),
             "Send its clients to a member. `tombolo export-unshipped` on its directory saves its \
              unshipped writes. To use it again, add it with an empty directory; see \
@@ -103,7 +104,7 @@ fn out_of_descriptors(name: &str) -> Finding {
         title: format!("{name} cannot open files"),
         effect: format!("Writes and new connections in {name} may fail."),
         ..Finding::error(
-            "region",
+            Check::Region,
             format!("{name} has no file descriptors left"),
             "Raise its limit of open files; see docs/reference/connections.md.",
         )
@@ -117,7 +118,7 @@ fn catching_up(name: &str) -> Finding {
         title: format!("{name} is catching up"),
         effect: format!("Requests for items in {name} get 503."),
         ..Finding::error(
-            "region",
+            Check::Region,
             format!("{name} is copying a snapshot, and serves no items"),
             "Keep its links up, and wait until its /readyz answers 200.",
         )
@@ -132,7 +133,7 @@ pub fn quarantined(name: &str, changes: usize) -> Option<Finding> {
         title: format!("{name} has quarantined {counted}"),
         effect: format!("Reads in {name} miss those writes. Later changes are applied."),
         ..Finding::warning(
-            "region",
+            Check::Region,
             format!("{name} has set aside {counted} that it could not apply"),
             "Read the reasons under `exceptions` in its answer to GET /v1/region; see \
              docs/alerts/changes-set-aside.md.",

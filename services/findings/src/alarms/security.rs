@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tombolo_bodies::region::{CertificateBody, JwksBody};
 
+use crate::check::Check;
 use crate::finding::Finding;
 use crate::format;
 use crate::status::RegionReport;
@@ -42,14 +43,14 @@ fn stale_keys(name: &str, jwks: &JwksBody) -> Option<Finding> {
         let problem = format!("{name} has no keys of the identity provider (jwt.jwks): {cause}");
         Finding {
             effect: "Every JWT gets 503. Access tokens work.".into(),
-            ..Finding::error("security", problem, advice)
+            ..Finding::error(Check::Security, problem, advice)
         }
     } else {
         let age = format::period(Duration::from_secs(jwks.age_s));
         let problem = format!("{name} uses stale keys, read from jwt.jwks {age} ago: {cause}");
         Finding {
             effect: "JWTs of new keys get 503, and those of withdrawn keys still work.".into(),
-            ..Finding::warning("security", problem, advice)
+            ..Finding::warning(Check::Security, problem, advice)
         }
     };
     Some(Finding {
@@ -67,7 +68,7 @@ pub fn unprotected<T: Borrow<str>>(name: &str, listeners: &[T]) -> Option<Findin
         title: format!("{name} has {}", format::counted(count, "unprotected listener")),
         effect: "Requests work, but others on the network may read or change data.".into(),
         ..Finding::warning(
-            "security",
+            Check::Security,
             format!("{name} listens beyond loopback without protection: {}", format::list(listeners)),
             "Turn on TLS and tokens, or listen on loopback only; see docs/operating/turn-on-tls.md.",
         )
@@ -94,12 +95,16 @@ pub fn expiring(name: &str, certificates: &[CertificateBody]) -> Option<Finding>
     let alarm = if first.days_left < 0.0 {
         Finding {
             title: format!("The {subject} has expired"),
-            ..Finding::error("certificates", format!("a {subject} expired {time} ago"), advice)
+            ..Finding::error(Check::Certificates, format!("a {subject} expired {time} ago"), advice)
         }
     } else {
         Finding {
             title: format!("The {subject} expires in {time}"),
-            ..Finding::warning("certificates", format!("a {subject} expires in {time}"), advice)
+            ..Finding::warning(
+                Check::Certificates,
+                format!("a {subject} expires in {time}"),
+                advice,
+            )
         }
     };
     Some(Finding {

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use crate::check::Check;
 use crate::finding::Finding;
 use crate::format;
 use crate::status::{ClusterStatus, RegionReport};
@@ -18,7 +19,7 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
         let problem = overdue(&report.name, region.backup_age(), region.uptime(), allowed);
         let advice = "Its scheduled backups fail or take too long. Its log has the cause; see \
                       docs/alerts/backup-failed.md.";
-        risks.extend(problem.map(|problem| Finding::warning("backups", problem, advice)));
+        risks.extend(problem.map(|problem| Finding::warning(Check::Backups, problem, advice)));
     }
     // A region without a report may be the one that takes the backups.
     if status.reports.iter().all(|report| report.missing.is_none() && interval_s(report) == Some(0))
@@ -28,7 +29,7 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
         let subject = format!("the {}", status.noun());
         let problem = overdue(&subject, age, uptime, OVERDUE);
         let advice = "Set backup.interval_s in a region; see docs/operating/scheduled-backups.md.";
-        risks.extend(problem.map(|problem| Finding::warning("backups", problem, advice)));
+        risks.extend(problem.map(|problem| Finding::warning(Check::Backups, problem, advice)));
     }
     risks
 }

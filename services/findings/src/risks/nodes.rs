@@ -2,12 +2,13 @@
 
 use tombolo_bodies::region::RegionBody;
 
+use crate::check::Check;
 use crate::finding::Finding;
 
 pub(super) fn check(region: &str, described: &RegionBody) -> Vec<Finding> {
     let mut findings = Vec::new();
     let [holder, others @ ..] = described.database_nodes() else { return findings };
-    let mut warn = |problem, remedy| findings.push(Finding::warning("nodes", problem, remedy));
+    let mut warn = |problem, remedy| findings.push(Finding::warning(Check::Nodes, problem, remedy));
     if others.is_empty() {
         warn(
             format!("{region} has only the node {}, so none can take over", holder.name),

@@ -7,6 +7,7 @@
 use tombolo_bodies::links::LinkBody;
 use tombolo_bodies::tables::{StrategyBody, TableBody};
 
+use crate::check::Check;
 use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::status::ClusterStatus;
 
@@ -21,7 +22,7 @@ pub(super) fn check(status: &ClusterStatus, tables: &[TableBody]) -> Vec<Finding
     let members = status.reports.len();
     if members == 1 && !tables.is_empty() {
         return vec![Finding::warning(
-            "tables",
+            Check::Tables,
             format!("{} holds the only copy of all tables", status.own),
             format!("Add a region; see {}.", page_on_additions(status)),
         )];
@@ -41,7 +42,7 @@ fn page_on_additions(status: &ClusterStatus) -> &'static str {
 fn check_table(status: &ClusterStatus, table: &TableBody, voters: usize) -> Option<Finding> {
     let name = &table.name;
     let risk = |effect: &str, advice: &str| {
-        Finding::warning("tables", format!("table {name} {effect}"), advice)
+        Finding::warning(Check::Tables, format!("table {name} {effect}"), advice)
     };
     let altering = |risk: Finding, option: &str, value: &str| {
         let command = status.command(&["tables", "alter"]).arg(name).option(option, value);

@@ -3,6 +3,7 @@
 use tombolo_bodies::spaces::{CopyBody, SpaceBody};
 
 use crate::cause::AlarmSubject;
+use crate::check::Check;
 use crate::finding::{Finding, Remedy, RemedyAction};
 use crate::format;
 use crate::status::ClusterStatus;
@@ -30,7 +31,7 @@ fn of_outage(status: &ClusterStatus, space: &SpaceBody) -> Option<Finding> {
         title: "No copy answers".into(),
         effect: "Its requests fail.".into(),
         ..Finding::error(
-            "spaces",
+            Check::Spaces,
             format!(
                 "no copy answers, so it could not be examined; it lies in {}",
                 format::list(&regions)
@@ -51,7 +52,7 @@ fn of_failure(status: &ClusterStatus, space: &SpaceBody, region: &str) -> Option
         title: format!("The {noun} in {region} has failed"),
         effect: format!("The space goes without {region}, whose other spaces go on."),
         ..Finding::error(
-            "spaces",
+            Check::Spaces,
             format!("the {noun} in {region} has failed: {cause}"),
             format!(
                 "Read the log of {region}, and remove the cause. It tries again by itself; see docs/alerts/space-down.md."
@@ -80,7 +81,7 @@ fn of_change(CopyBody { region, state }: &CopyBody) -> Option<Finding> {
         id: format!("{state}-{region}"),
         title: format!("The copy in {region} is still {state}"),
         ..Finding::warning(
-            "spaces",
+            Check::Spaces,
             format!("{region} {fact}"),
             format!("This ends by itself while {region} runs and is connected. {advice}"),
         )
@@ -102,7 +103,7 @@ pub(super) fn missing_witness(status: &ClusterStatus, space: &SpaceBody) -> Opti
     Some(Finding {
         remedies: Vec::from_iter(remedy),
         ..Finding::warning(
-            "agreement",
+            Check::Agreement,
             "two regions without a witness cannot fail over by themselves if one is lost".into(),
             "Make a third region of the cluster the witness. It holds no keys or values.",
         )
@@ -122,7 +123,7 @@ pub(super) fn unused_sections(status: &ClusterStatus) -> Vec<Finding> {
 /// Returns the finding for a `region` whose settings name a `space` that does not exist.
 pub fn unused_section(region: &str, space: &str) -> Finding {
     Finding::warning(
-        "settings",
+        Check::Settings,
         format!("{region} has the section [spaces.{space}], but no space has that name"),
         "Create the space, or correct or delete the section. `tombolo spaces` lists the names.",
     )

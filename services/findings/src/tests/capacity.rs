@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{NAMES, changed, findings, healthy, lose};
-use crate::{Finding, Severity};
+use crate::{Check, Finding, Severity};
 
 fn journal(level: &str, used: u64, full_in_s: Option<u64>) -> Value {
     json!({
@@ -33,7 +33,7 @@ fn a_resource_has_the_level_that_its_region_gives_it() {
 
     let warning =
         only(with_capacity(&json!({"resources": [journal("warning", 6_400, Some(10_800))]})));
-    assert_eq!((warning.severity, warning.check), (Severity::Warning, "capacity"));
+    assert_eq!((warning.severity, warning.check), (Severity::Warning, Check::Capacity));
     assert_eq!(
         warning.problem,
         "b uses 80% of its limit for the journal: 6.4 kB of 8.0 kB; at this rate it is full in 3 hours"
@@ -64,7 +64,7 @@ fn an_alarm_names_the_largest_items() {
 fn a_missing_capacity_is_a_warning_unless_the_release_has_none() {
     let of_release = |version: &str| {
         let mut found = with_region(&json!({"version": version}));
-        found.retain(|finding| finding.check == "capacity");
+        found.retain(|finding| finding.check == Check::Capacity);
         found
     };
     assert!(of_release("0.3.0").is_empty());
@@ -82,7 +82,7 @@ fn the_disk_keeps_its_check_and_is_named_once() {
         let resources = json!({"disk_free_bytes": 0, "disk_total_bytes": 9});
         let region = json!({"storage_full": storage_full, "resources": resources});
         let found = only(findings(changed(&[("/1", &capacity), ("/1/region", &region)]), &[]));
-        assert_eq!((found.severity, found.check), (Severity::Error, "space"));
+        assert_eq!((found.severity, found.check), (Severity::Error, Check::Space));
     }
 }
 
@@ -124,7 +124,7 @@ fn waiting_for_c(mut cluster: Value) -> Finding {
         cluster["regions"][index]["capacity"] =
             json!({"resources": [journal("ok", 1, None)], "held": held});
     }
-    only(findings(cluster, &[]).into_iter().filter(|it| it.check == "capacity").collect())
+    only(findings(cluster, &[]).into_iter().filter(|it| it.check == Check::Capacity).collect())
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn a_feed_is_named_if_its_bytes_end_it_before_half_of_its_retention() {
     };
     assert!(after(432, false).is_empty());
     assert!(after(43_200, true).is_empty());
-    assert_eq!(only(after(0, true)).check, "feed");
+    assert_eq!(only(after(0, true)).check, Check::Feed);
     let short = only(after(432, true));
     assert_eq!(
         short.problem,

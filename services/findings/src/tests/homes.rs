@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tombolo_bodies::tables::TableBody;
 
 use super::{NAMES, findings, healthy, lose};
-use crate::{Severity, by_cause};
+use crate::{Check, Severity, by_cause};
 
 fn table(name: &str, home: &str, acks: &str) -> TableBody {
     let followers = (acks == "semi_sync").then_some(1);
@@ -32,7 +32,7 @@ fn a_dead_home_is_an_error_whose_only_remedy_is_a_failover() {
     let tables = [table("t", "c", "async")];
     let found = findings(without(&NAMES, &["c"]), &tables);
     let checks: Vec<_> = found.iter().map(|it| (it.severity, it.check)).collect();
-    assert_eq!(checks, [(Severity::Error, "reachability"), (Severity::Error, "tables")]);
+    assert_eq!(checks, [(Severity::Error, Check::Reachability), (Severity::Error, Check::Tables)]);
     assert_eq!(found[1].problem, "writes to t fail, because the home c is unreachable");
     let command = "`tombolo failover t --to a --unplanned --admin-url http://a:2`.";
     assert!(found[1].remedy().ends_with(command));

@@ -3,6 +3,8 @@
 //! The rules are those of [`tombolo_findings`], which the console shows too. Only the checks that need a stopped
 //! region's machine are here. Nothing here changes anything.
 
+#[cfg(test)]
+mod page_tests;
 mod running;
 mod stopped;
 mod stored_copies;
@@ -55,14 +57,14 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Doctor) -> Result<(),
         (None, [only]) => format!("{subject}, and the space {only}"),
         (None, several) => format!("{subject}, and the spaces {}", list(several)),
     };
-    findings.sort_by_key(|finding| (finding.severity, finding.check));
+    findings.sort_by_key(|finding| (finding.severity, finding.check.name()));
     if cx.printer.format == OutputFormat::Json {
         let findings: Vec<_> = findings.iter().map(to_json).collect();
         cx.printer.line(&json!({"examined": subject, "findings": findings}).to_string())?;
     } else {
         for finding in &findings {
             let Finding { severity, check, problem, .. } = finding;
-            let heading = format!("{} ({check}): {}", severity.name(), plain(problem));
+            let heading = format!("{} ({}): {}", severity.name(), check.name(), plain(problem));
             cx.printer.line(&format!("{heading}\n  {}\n", plain(&finding.remedy())))?;
         }
         let verdict = if findings.is_empty() { ": nothing is wrong" } else { "" };
@@ -81,7 +83,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Doctor) -> Result<(),
 fn to_json(finding: &Finding) -> Value {
     json!({
         "severity": finding.severity.name(),
-        "check": finding.check,
+        "check": finding.check.name(),
         "spaces": finding.spaces,
         "problem": finding.problem,
         "remedy": finding.remedy(),

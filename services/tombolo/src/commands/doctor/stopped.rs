@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use tombolo_actors::{DirectoryReport, StartError, inspect_directory};
 use tombolo_bodies::region::CertificateBody;
-use tombolo_findings::{Finding, RENEW, expiring, low_space, quarantined, removed, unprotected};
+use tombolo_findings::{
+    Check, Finding, RENEW, expiring, low_space, quarantined, removed, unprotected,
+};
 use tombolo_postgres::NodeDatabase;
 use tombolo_settings::Settings;
 use tombolo_settings::{MemberSettings, PeerAddress};
@@ -33,7 +35,7 @@ pub(super) fn examine_region(
         Err(error) => {
             let remedy =
                 "Correct that: the region would not start. See docs/reference/settings.md.";
-            let findings = vec![Finding::error("settings", with_causes(&error), remedy)];
+            let findings = vec![Finding::error(Check::Settings, with_causes(&error), remedy)];
             return Ok(Examination::new(subject, findings));
         }
     };
@@ -51,12 +53,12 @@ pub(super) fn examine_region(
         findings.extend(database(&settings, directory));
         if directory.join("identity").exists() {
             findings.push(Finding::error(
-                "directory",
+                Check::Directory,
                 format!("{} holds a region, but storage.url is set", directory.display()),
                 "Give the node an empty directory. A backup moves the region into the database.",
             ));
         }
-        let is_usable = findings.iter().all(|finding| finding.check != "database");
+        let is_usable = findings.iter().all(|finding| finding.check != Check::Database);
         let mut whole =
             Examination::new(format!("{subject} and the connection to {url}"), findings);
         if is_usable {
@@ -78,14 +80,14 @@ pub(super) fn examine_region(
 pub(super) fn database(settings: &Settings, directory: &Path) -> Option<Finding> {
     let error = NodeDatabase::check(settings, directory).err()?;
     Some(Finding::error(
-        "database",
+        Check::Database,
         with_causes(&error),
         "Check [storage] and the database; see docs/operating/postgres.md.",
     ))
 }
 
 fn certificates(settings: &Settings) -> Option<Finding> {
-    let unusable = |error, remedy| Finding::error("certificates", with_causes(&error), remedy);
+    let unusable = |error, remedy| Finding::error(Check::Certificates, with_causes(&error), remedy);
     let tls = match Tls::load(settings) {
         Ok(tls) => tls,
         Err(error) => {
@@ -111,7 +113,7 @@ fn certificates(settings: &Settings) -> Option<Finding> {
 fn reachability(MemberSettings { name, replication }: &MemberSettings) -> Option<Finding> {
     let error = dial(replication).err()?;
     Some(Finding::warning(
-        "reachability",
+        Check::Reachability,
         format!("this machine cannot reach {name} at {replication}: {error}"),
         format!(
             "If {name} runs, check its address, and that firewalls admit its replication port."
@@ -139,7 +141,7 @@ pub(super) fn examine_directory(
     let mut findings = Vec::from_iter(low_space(&name, free, total));
     findings.extend(foreign_file(directory).map_err(unreadable)?.map(|file| {
         Finding::warning(
-            "directory",
+            Check::Directory,
             format!("{} has another owner than its directory", file.display()),
             "Give all files to the region's user, with `chown -R`.",
         )
@@ -151,7 +153,7 @@ pub(super) fn examine_directory(
         Ok(Ok(Some(report))) => findings.extend(contents(&report)),
         Ok(Ok(None)) if settings.is_some() => subject.push_str(" (it holds no items)"),
         Ok(Ok(None)) => findings.push(Finding::error(
-            "directory",
+            Check::Directory,
             format!("{name} holds no region's data"),
             "Name the directory that region.data_dir names. Examine a region in a database with --config.",
         )),
@@ -164,7 +166,7 @@ pub(super) fn examine_directory(
         }
         Ok(Err(error)) => findings.push(unusable(directory, &error)),
         Err(error @ DiskOpenError::Locked { .. }) => findings.push(Finding::warning(
-            "directory",
+            Check::Directory,
             format!("{error}, so its files were not read"),
             "Stop the region first, or examine it while it runs, with --url.",
         )),
@@ -205,7 +207,7 @@ fn contents(
 ) -> Vec<Finding> {
     let pause = |peer| {
         Finding::warning(
-            "replication",
+            Check::Replication,
             format!("{region} has paused its link to {peer}"),
             format!("After its start, run `tombolo links resume {peer}` against {region}."),
         )
@@ -229,5 +231,5 @@ fn unusable(directory: &Path, error: &StartError) -> Finding {
     };
     let file = storage.and_then(StorageError::file_name).map(|name| directory.join(name));
     let file = file.as_deref().unwrap_or(directory).display();
-    Finding::error("directory", format!("{file}: {}", with_causes(error)), remedy)
+    Finding::error(Check::Directory, format!("{file}: {}", with_causes(error)), remedy)
 }

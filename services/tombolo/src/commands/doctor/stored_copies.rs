@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use tombolo_causality::RegionId;
-use tombolo_findings::{Finding, unused_section};
+use tombolo_findings::{Check, Finding, unused_section};
 use tombolo_replication::space::{CopyState, Space};
 use tombolo_settings::{Settings, SpaceIdentity};
 use tombolo_storage::with_causes;
@@ -34,7 +34,7 @@ pub(super) fn examine(
         Err(_) if unlisted.is_empty() => return Ok(()),
         Err(error) => {
             whole.findings.push(Finding::warning(
-                "spaces",
+                Check::Spaces,
                 format!("the spaces in {} could not be examined: {}", folder.display(), with_causes(&error)),
                 "Keep that folder, because it may hold the only copy of a space. --data-dir examines each directory in it.",
             ));
@@ -57,7 +57,7 @@ pub(super) fn examine(
             .extend(findings.into_iter().map(|finding| finding.in_space(space.name.as_str())));
     }
     whole.findings.extend(unlisted.iter().map(|place| Finding::warning(
-        "spaces",
+        Check::Spaces,
         format!("{} belongs to no space that the region lists", place.display()),
         "After a restore, the list may be old. Start the region, and delete the directory only if no space has that id.",
     )));
@@ -80,7 +80,7 @@ fn examine_copy(
     }
     if !place.exists() {
         let missing = Finding::error(
-            "directory",
+            Check::Directory,
             format!("{} is missing", place.display()),
             "At its start the region copies the space from another member. Without one, see docs/operating/back-up-spaces.md.",
         );
@@ -88,7 +88,7 @@ fn examine_copy(
     }
     let mut findings = stopped::examine_directory(place, settings.as_ref())?.findings;
     // The copies share the disk of `default`.
-    findings.retain(|finding| finding.check != "space");
+    findings.retain(|finding| finding.check != Check::Space);
     Ok(findings)
 }
 
@@ -99,7 +99,7 @@ fn unerased(region: RegionId, state: CopyState, place: &Path) -> Finding {
         "Start the region, which then erases it."
     };
     Finding::warning(
-        "spaces",
+        Check::Spaces,
         format!("{region} has not erased its copy in {}", place.display()),
         advice,
     )
