@@ -40,7 +40,7 @@ pub(super) fn text(
     let mut page = format!(
         "# Strategies, measured\n\n\
          This page shows what each [strategy](strategies.md) and [read level](read-levels.md) costs, and which\n\
-         failures it survives. [Choose a strategy](../concepts/strategies.md) helps you to pick one.\n\n\
+         failures it survives. [Replication strategies](../concepts/strategies.md) helps you to pick one.\n\n\
          ## Conclusions\n\n\
          {conclusions}\n\
          ![Write latency, read latency and the effect of three failures, by configuration]({})\n\n\

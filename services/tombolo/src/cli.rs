@@ -4,6 +4,7 @@ mod access;
 mod backups;
 mod changes;
 mod client_args;
+mod demo;
 mod forks;
 mod import;
 mod items;
@@ -26,9 +27,8 @@ use std::{fs, io};
 
 use anyhow::Context as _;
 use clap::error::ErrorKind;
-use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{Args, CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
-use tombolo_causality::RegionId;
 use tombolo_server::PageRegion;
 
 pub(crate) use self::access::{
@@ -37,6 +37,7 @@ pub(crate) use self::access::{
 pub(crate) use self::backups::{Backup, BackupsArgs, Restore};
 pub(crate) use self::changes::Changes;
 pub(crate) use self::client_args::{ClientArgs, DEFAULT_URL, OutputFormat};
+pub(crate) use self::demo::{Demo, DemoLatency, TourArgs};
 pub(crate) use self::forks::RecoverFork;
 pub(crate) use self::import::Import;
 pub(crate) use self::items::{
@@ -202,57 +203,6 @@ pub(crate) struct HealthArgs {
     pub(crate) timeout_ms: u32,
 }
 
-/// The arguments of `tombolo demo`.
-#[derive(Debug, Args)]
-pub(crate) struct Demo {
-    /// The regions to run: 1 to 9 of the names that --list shows.
-    #[arg(
-        long,
-        value_delimiter = ',',
-        default_value = "us-east,eu-west,ap-southeast",
-        value_name = "A,B,C"
-    )]
-    pub(crate) regions: Vec<RegionId>,
-    /// The first region listens on PORT+1 (API), PORT+2 (admin), PORT+3 (replication) and PORT+4 (Redis).
-    /// Each further region adds 10.
-    #[arg(long, default_value_t = 7400, value_name = "PORT")]
-    pub(crate) base_port: u16,
-    /// The directory for each region's data and its settings file, REGION.toml, which you can edit.
-    #[arg(long, default_value = "tombolo-data", value_name = "DIR")]
-    pub(crate) data_dir: PathBuf,
-    /// The latency of the links between regions.
-    #[arg(long, value_enum, default_value_t = DemoLatency::Real)]
-    pub(crate) wan: DemoLatency,
-    /// Restart a region when its process exits.
-    #[arg(long)]
-    pub(crate) restart: bool,
-    /// Use TLS and tokens. Prints the file of the CA as ca=FILE, and a new token as token=TOKEN.
-    #[arg(long)]
-    pub(crate) secure: bool,
-    /// Keep the regions in this database, which needs no standby.
-    #[arg(long, value_name = "URL")]
-    pub(crate) postgres: Option<String>,
-    /// The nodes of each region, from 1 to 9. Each further node adds 100 to its region's ports.
-    #[arg(long, default_value_t = 1, value_name = "N", requires = "postgres", value_parser = clap::value_parser!(u16).range(1..=9))]
-    pub(crate) nodes: u16,
-    /// The regions of --space. The default is the last two. Its Redis port follows each one's own.
-    #[arg(long, value_delimiter = ',', value_name = "A,B")]
-    pub(crate) space_regions: Vec<RegionId>,
-    /// List the available regions and exit.
-    #[arg(long)]
-    pub(crate) list: bool,
-}
-
-/// The latency between the regions of a demo.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum DemoLatency {
-    /// Add the latency measured between the real locations.
-    Real,
-    /// Add no latency.
-    None,
-}
-
 pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
     let mut out = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "tombolo", &mut out);
@@ -273,6 +223,8 @@ pub(crate) fn exit_with_usage_error(reason: &anyhow::Error) -> ! {
 
 #[cfg(test)]
 mod tests {
+    use tombolo_causality::RegionId;
+
     use super::*;
 
     #[test]
@@ -411,6 +363,15 @@ mod tests {
         assert_eq!(refused(&["watch", "--interval-ms", "100"]), None);
         let too_often = refused(&["watch", "--interval-ms", "99"]);
         assert_eq!(too_often, Some(ErrorKind::ValueValidation));
+    }
+
+    #[test]
+    fn the_tour_takes_no_option_that_changes_its_cluster() {
+        assert_eq!(refused(&["demo", "--tour", "--pause", "--base-port=8000"]), None);
+        assert_eq!(refused(&["demo", "--pause"]), Some(ErrorKind::MissingRequiredArgument));
+        for option in ["--regions=us-east", "--data-dir=d", "--wan=none", "--secure"] {
+            assert_eq!(refused(&["demo", "--tour", option]), Some(ErrorKind::ArgumentConflict));
+        }
     }
 
     #[test]

@@ -10,6 +10,7 @@ mod security;
 mod settings_file;
 mod space;
 pub(crate) mod test_cluster;
+mod tour;
 mod walkthrough;
 
 use std::fs;
@@ -33,6 +34,9 @@ pub(crate) fn run(arguments: &Demo, space: Option<SpaceName>) -> anyhow::Result<
         return list();
     }
     let mut plan = DemoPlan::new(arguments).unwrap_or_else(|error| exit_with_usage_error(&error));
+    if arguments.tour.is_wanted {
+        return tour::run(arguments);
+    }
     plan.space =
         DemoSpace::new(arguments, space).unwrap_or_else(|error| exit_with_usage_error(&error));
     logging::detach()?;

@@ -102,7 +102,7 @@ pub(crate) fn with_spinner<T>(message: &'static str, work: impl FnOnce() -> T) -
 /// Quotes `path` as one shell word.
 pub(crate) fn quoted(path: impl AsRef<Path>) -> String {
     let path = path.as_ref().to_string_lossy();
-    if path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+    if path.chars().all(|c| c.is_alphanumeric() || "/._-@".contains(c)) {
         return path.into_owned();
     }
     format!("'{}'", path.replace('\'', r"'\''"))

@@ -147,6 +147,10 @@ impl<'a> DemoProcesses<'a> {
         if let Some(text) = walkthrough::of_space(self.plan) {
             print_note(&text);
         }
+        let program = walkthrough::program();
+        print_note(&format!(
+            "`{program} demo --tour` shows the replication strategies in a minute"
+        ));
         print_status("ready");
     }
 

@@ -18,7 +18,8 @@ use tokio::sync::{mpsc, oneshot};
 use tombolo_server::{Signals, logging, open_files};
 use tombolo_storage::with_causes;
 
-use self::cluster::TestCluster;
+pub(super) use self::cluster::TestCluster;
+pub(super) use self::options::ClusterOptions;
 
 pub(crate) fn run() -> anyhow::Result<()> {
     open_files::raise_limit();

@@ -7,7 +7,7 @@ use crate::output::quoted;
 /// The text, or `None` if the demo has too few regions for a majority to survive the loss of one.
 pub(super) fn text(regions: &[DemoRegion], pids: &[Option<u32>]) -> Option<String> {
     let ([survivor, home, _, ..], [_, Some(pid), ..]) = (regions, pids) else { return None };
-    let program = quoted(std::env::args_os().next()?.to_str()?);
+    let program = program();
     let url = url_option(survivor);
     let survivor = survivor.name;
     let home = home.name;
@@ -25,7 +25,7 @@ pub(super) fn of_space(plan: &DemoPlan) -> Option<String> {
     let is_member = |region: &&DemoRegion| space.regions.contains(&region.name);
     let member = plan.regions.iter().find(is_member)?;
     let entry = plan.regions.iter().find(|region| !is_member(region)).unwrap_or(member);
-    let program = quoted(std::env::args_os().next()?.to_str()?);
+    let program = program();
     let name = space.name;
     let url = url_option(entry);
     Some(format!(
@@ -40,8 +40,13 @@ pub(super) fn of_space(plan: &DemoPlan) -> Option<String> {
     ))
 }
 
+/// Returns the shell word by which this program was started. It may not be on the `PATH`.
+pub(super) fn program() -> String {
+    quoted(std::env::args_os().next().unwrap_or_else(|| "tombolo".into()))
+}
+
 /// Without a scheme, the commands also work in a secure demo.
-fn url_option(region: &DemoRegion) -> String {
+pub(super) fn url_option(region: &DemoRegion) -> String {
     let url = region.api.to_string();
     if url == DEFAULT_URL { String::new() } else { format!(" --url {url}") }
 }

@@ -70,6 +70,7 @@ mod table_idempotency;
 mod threads;
 mod tls;
 mod tokens;
+mod tour;
 mod traces;
 mod values;
 mod verify;

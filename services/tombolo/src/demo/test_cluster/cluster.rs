@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -19,7 +19,7 @@ use super::issuer::Issuer;
 use super::options::ClusterOptions;
 use super::ports::ReservedPorts;
 use super::process::RegionProcess;
-use crate::demo::plan::DemoPlan;
+use crate::demo::plan::{DemoPlan, DemoRegion};
 use crate::demo::security;
 
 /// The time for regions to start and to connect.
@@ -44,7 +44,7 @@ enum ClusterCommand {
 type Link = (RegionId, RegionId);
 
 /// It has no `Debug`, because it holds a secret.
-pub(super) struct TestCluster {
+pub(in crate::demo) struct TestCluster {
     /// This field is dropped first, so no region writes while the folder is deleted.
     processes: Vec<RegionProcess>,
     plan: DemoPlan,
@@ -60,7 +60,7 @@ pub(super) struct TestCluster {
 }
 
 impl TestCluster {
-    pub(super) async fn start(options: &ClusterOptions) -> anyhow::Result<Self> {
+    pub(in crate::demo) async fn start(options: &ClusterOptions) -> anyhow::Result<Self> {
         let mut cluster = Self::prepare(options)?;
         for process in &mut cluster.processes {
             process.spawn()?;
@@ -77,7 +77,12 @@ impl TestCluster {
             tempfile::Builder::new().prefix("tombolo-test-").permissions(private).tempdir();
         let folder = folder.context("cannot create a temporary directory")?;
         let mut demo = options.demo(folder.path())?;
-        let ports = ReservedPorts::within(options.ports.as_deref(), demo.regions.len())?;
+        let count = demo.regions.len();
+        let ports =
+            match options.preferred_base_port.and_then(|base| ReservedPorts::at(base, count)) {
+                Some(ports) => ports,
+                None => ReservedPorts::within(options.ports.as_deref(), count)?,
+            };
         demo.base_port = ports.base;
         let plan = DemoPlan::new(&demo)?;
         let addresses: Vec<_> = plan.regions.iter().map(|region| region.replication).collect();
@@ -122,6 +127,20 @@ impl TestCluster {
             _folder: folder,
             _ports: ports,
         })
+    }
+
+    pub(in crate::demo) fn regions(&self) -> &[DemoRegion] {
+        &self.plan.regions
+    }
+
+    /// Returns the cluster's temporary directory.
+    pub(in crate::demo) fn directory(&self) -> &Path {
+        self.plan.data_dir()
+    }
+
+    /// Waits until all running regions have the same changes and data.
+    pub(in crate::demo) async fn converge(&mut self, timeout: Duration) -> anyhow::Result<()> {
+        self.wait_until(Condition::Converged, timeout).await
     }
 
     pub(super) fn describe(&self) -> Value {
@@ -174,7 +193,7 @@ impl TestCluster {
                 self.wait_until(Condition::Linked, START_TIMEOUT).await?;
             }
             ClusterCommand::Converged { timeout_ms } => {
-                self.wait_until(Condition::Converged, Duration::from_millis(timeout_ms)).await?;
+                self.converge(Duration::from_millis(timeout_ms)).await?;
             }
             ClusterCommand::PutSpaces(goals) => self.put_spaces(goals).await?,
             ClusterCommand::SignJwt(claims) => {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use tombolo_settings::Settings;
 use toml::{Table, Value};
 
-use crate::cli::{Demo, DemoLatency};
+use crate::cli::{Demo, DemoLatency, TourArgs};
 
 /// The starts of the settings that a test cannot choose. Some would let it write outside its directory.
 const RESERVED: [&str; 9] = [
@@ -24,7 +24,7 @@ const RESERVED: [&str; 9] = [
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct ClusterOptions {
+pub(in crate::demo) struct ClusterOptions {
     regions: Option<Vec<String>>,
     /// The bodies of `PUT /v1/spaces/NAME`.
     pub(super) spaces: serde_json::Map<String, serde_json::Value>,
@@ -35,9 +35,21 @@ pub(super) struct ClusterOptions {
     settings: String,
     /// A range, as `FIRST-LAST`.
     pub(super) ports: Option<String>,
+    /// The base port to try before that range.
+    #[serde(skip)]
+    pub(super) preferred_base_port: Option<u16>,
 }
 
 impl ClusterOptions {
+    /// Returns the options of a cluster like the default demo, at `base_port` if its ports are free.
+    pub(in crate::demo) fn like_demo(base_port: u16) -> Self {
+        Self {
+            wan: Some(DemoLatency::Real),
+            preferred_base_port: Some(base_port),
+            ..Self::default()
+        }
+    }
+
     /// Returns the arguments of the demo in `folder`. The caller sets its base port.
     pub(super) fn demo(&self, folder: &Path) -> anyhow::Result<Demo> {
         let usual = ["us-east", "eu-west", "ap-southeast"].map(str::to_owned);
@@ -45,6 +57,7 @@ impl ClusterOptions {
         let parse =
             |name: &String| name.parse().with_context(|| format!("invalid region {name:?}"));
         let demo = Demo {
+            tour: TourArgs::default(),
             regions: names.iter().map(parse).collect::<anyhow::Result<_>>()?,
             base_port: 0,
             data_dir: folder.to_owned(),

@@ -33,6 +33,13 @@ impl ReservedPorts {
         })
     }
 
+    /// Reserves the ports of a demo with this `base` port, if they are all free.
+    pub(super) fn at(base: u16, regions: usize) -> Option<Self> {
+        let bases: Vec<_> =
+            (base..=u16::MAX - REGION_PORTS).step_by(REGION_PORTS.into()).take(regions).collect();
+        (bases.len() == regions).then(|| Self::claim(&bases))?
+    }
+
     fn claim(bases: &[u16]) -> Option<Self> {
         let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok();
         let claims = bases.iter().copied().map(bind).collect::<Option<_>>()?;

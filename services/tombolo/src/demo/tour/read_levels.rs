@@ -1,0 +1,121 @@
+//! The chapter on read levels: what each one answers on both sides of a cut.
+
+use super::SummaryRow;
+use super::runner::Runner;
+use super::step::City::{Dublin, Singapore, Virginia};
+use super::step::Expected::{self, EventualOutput, Output, Refusal};
+
+const STALE: Expected = Refusal(&["stale_replica"]);
+const NEW_VALUE: Expected = Output("… 2");
+
+#[derive(Debug)]
+struct ReadLevel {
+    term: &'static str,
+    setting: &'static str,
+    /// The other options of the read.
+    options: &'static str,
+    explanation: &'static str,
+    in_dublin: Expected,
+    in_singapore: Expected,
+    in_a_cut: &'static str,
+}
+
+const LEVELS: [ReadLevel; 7] = [
+    ReadLevel {
+        term: "eventual",
+        setting: "--consistency eventual",
+        options: "",
+        explanation: "An eventual read takes the local copy, so Singapore answers with the old value. This is the\n\
+            default, except in leaderless tables.",
+        in_dublin: EventualOutput("… 2"),
+        in_singapore: Output("… 1"),
+        in_a_cut: "answers, maybe with stale data",
+    },
+    ReadLevel {
+        term: "read-your-writes",
+        setting: "--consistency read_your_writes",
+        options: "--session @writer",
+        explanation: "Read-your-writes shows a session its own writes in any region, or refuses.",
+        in_dublin: NEW_VALUE,
+        in_singapore: STALE,
+        in_a_cut: "refuses if it lacks the session's writes",
+    },
+    ReadLevel {
+        term: "monotonic reads",
+        setting: "--consistency monotonic_reads",
+        options: "--session @reader",
+        explanation: "Monotonic reads never go back in time. After this reader has seen 2, no region shows it 1.",
+        in_dublin: NEW_VALUE,
+        in_singapore: STALE,
+        in_a_cut: "refuses if it lacks what the session read",
+    },
+    ReadLevel {
+        term: "session",
+        setting: "--consistency session",
+        options: "--session @writer",
+        explanation: "The level session gives both of these guarantees. It works with every strategy.",
+        in_dublin: NEW_VALUE,
+        in_singapore: STALE,
+        in_a_cut: "refuses in both of these cases",
+    },
+    ReadLevel {
+        term: "bounded staleness",
+        setting: "--max-staleness-ms 1000",
+        options: "",
+        explanation: "Bounded staleness accepts a copy that is at most so old. A multi-leader table needs recent word\n\
+            from every region for that, so there both sides would refuse.",
+        in_dublin: NEW_VALUE,
+        in_singapore: STALE,
+        in_a_cut: "refuses once the bound has passed",
+    },
+    ReadLevel {
+        term: "quorum read",
+        setting: "--consistency quorum",
+        options: "",
+        explanation: "A quorum read asks a majority, and sees every write that a majority has acknowledged.",
+        in_dublin: NEW_VALUE,
+        in_singapore: Refusal(&["quorum_unavailable"]),
+        in_a_cut: "only the majority answers",
+    },
+    ReadLevel {
+        term: "linearizable read",
+        setting: "--consistency strong",
+        options: "",
+        explanation: "A strong read is linearizable: the leader answers it. Only leader-follower tables offer it.",
+        in_dublin: NEW_VALUE,
+        in_singapore: Refusal(&["home_unavailable"]),
+        in_a_cut: "only the majority answers, by its leader",
+    },
+];
+
+/// Needs Singapore cut off, and the tables of the chapters before. Reconnects Singapore at its end.
+pub(super) async fn show(runner: &mut Runner) -> anyhow::Result<Vec<SummaryRow>> {
+    runner.transcript.chapter("Read levels").await?;
+    runner.transcript.say(
+        "Singapore is still cut off, and its copy of the item a is 1. Virginia writes 2 in a session,\n\
+         which the file `writer` keeps. Then Dublin and Singapore read the item at each level.",
+    )?;
+    runner.show(&Virginia.runs("put semi_sync a 2 --session @writer")).await?;
+
+    let mut rows = Vec::new();
+    for level in LEVELS {
+        let ReadLevel { term, setting, options, in_a_cut, .. } = level;
+        runner.transcript.say(level.explanation)?;
+        let read = format!("get semi_sync a {setting} {options}");
+        runner.show(&Dublin.runs(&read).expecting(level.in_dublin)).await?;
+        runner.show(&Singapore.runs(&read).expecting(level.in_singapore)).await?;
+        rows.push(SummaryRow::new(term, setting, in_a_cut));
+    }
+
+    runner.transcript.say(
+        "A session is refused only if it has been on the other side. A user who stays in Singapore goes on\n\
+         writing and reading a multi-leader table.",
+    )?;
+    runner.show(&Singapore.runs("put multi b 3 --session @local")).await?;
+    let read = Singapore.runs("get multi b --consistency session --session @local");
+    runner.show(&read.expecting(Output("… 3"))).await?;
+
+    runner.transcript.say("Reconnect Singapore. It catches up by itself.")?;
+    runner.reconnect(Singapore).await?;
+    Ok(rows)
+}

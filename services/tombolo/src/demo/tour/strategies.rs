@@ -1,0 +1,227 @@
+//! The chapters on the strategies: what a write costs, and who can write when a region is cut off.
+
+use super::SummaryRow;
+use super::runner::Runner;
+use super::step::City::{self, Dublin, Singapore, Virginia};
+use super::step::Expected::{self, EventualOutput, Output, Refusal, Success};
+
+/// The write was not applied, because it could not reach the leader or a quorum.
+const NO_LEADER: Expected = Refusal(&["home_unavailable"]);
+const NO_QUORUM: Expected = Refusal(&["quorum_unavailable"]);
+/// The leader has applied the write, but too few followers have confirmed it.
+const UNCONFIRMED: Expected = Refusal(&["write_concern_unmet"]);
+/// A leader that is cut off gives the second code if it already knows that it no longer leads.
+const UNCONFIRMED_OR_NO_LEADER: Expected = Refusal(&["write_concern_unmet", "home_unavailable"]);
+
+#[derive(Debug)]
+struct Strategy {
+    term: &'static str,
+    table: &'static str,
+    /// The options of `tables define`.
+    setting: &'static str,
+    explanation: &'static str,
+    /// When Singapore, a follower, is cut off.
+    follower_cut: Cut,
+    /// When Virginia, the leader, is cut off.
+    leader_cut: Cut,
+    in_a_cut: &'static str,
+}
+
+/// What becomes of a write on each side of a cut.
+#[derive(Debug)]
+struct Cut {
+    explanation: &'static str,
+    in_majority: Expected,
+    in_minority: Expected,
+}
+
+const MULTI_LEADER: Strategy = Strategy {
+    term: "multi-leader",
+    table: "multi",
+    setting: "",
+    explanation: "Multi-leader (active-active) is the default. Each region answers once a write is on its own disk.\n\
+        It also checks conditions only against its own copy, so two regions can spend the same money.",
+    follower_cut: Cut {
+        explanation: "Multi-leader: both sides write. Chapter 4 shows how such writes merge.",
+        in_majority: Success,
+        in_minority: Success,
+    },
+    leader_cut: Cut {
+        explanation: "Multi-leader has no single leader to lose, so both sides write.",
+        in_majority: Success,
+        in_minority: Success,
+    },
+    in_a_cut: "both sides write",
+};
+
+const ASYNCHRONOUS: Strategy = Strategy {
+    term: "leader-follower, async",
+    table: "async",
+    setting: "--home us-east --acks async",
+    explanation: "Leader-follower: one region, the table's home, is the leader. The others forward their writes to it.\n\
+        So no writes conflict, and compare-and-set (--if-match) and transactions hold in all regions.\n\
+        With asynchronous replication, the leader waits for no follower.",
+    follower_cut: Cut {
+        explanation: "Leader-follower, async: only the leader's side writes.",
+        in_majority: Success,
+        in_minority: NO_LEADER,
+    },
+    leader_cut: Cut {
+        explanation: "The async table keeps its leader, which may have acknowledged writes that nobody else has.\n\
+            The majority cannot write until the links return or an operator runs `failover`.",
+        in_majority: NO_LEADER,
+        in_minority: Success,
+    },
+    in_a_cut: "the leader's side writes; manual failover",
+};
+
+const SEMI_SYNCHRONOUS: Strategy = Strategy {
+    term: "leader-follower, semi_sync",
+    table: "semi_sync",
+    setting: "--home us-east --acks semi_sync",
+    explanation: "With semi-synchronous replication, the leader waits for its fastest follower, here Dublin.",
+    follower_cut: Cut {
+        explanation: "Leader-follower, semi_sync: the leader's side writes, because it still has a follower.",
+        in_majority: Success,
+        in_minority: NO_LEADER,
+    },
+    leader_cut: Cut {
+        explanation: "The new leader of semi_sync writes. The old one can get no write confirmed, so there is no split brain.",
+        in_majority: Success,
+        in_minority: UNCONFIRMED_OR_NO_LEADER,
+    },
+    in_a_cut: "the majority writes",
+};
+
+const SYNCHRONOUS: Strategy = Strategy {
+    term: "leader-follower, sync",
+    table: "sync",
+    setting: "--home us-east --acks sync",
+    explanation: "With synchronous replication, the leader waits for all followers.",
+    follower_cut: Cut {
+        explanation: "Leader-follower, sync: nobody gets a write confirmed. The leader's unconfirmed write may still count.",
+        in_majority: UNCONFIRMED,
+        in_minority: NO_LEADER,
+    },
+    leader_cut: Cut {
+        explanation: "The sync table has failed over too, and does not wait for its old leader.",
+        in_majority: Success,
+        in_minority: UNCONFIRMED_OR_NO_LEADER,
+    },
+    in_a_cut: "a lost follower stops all writes",
+};
+
+const LEADERLESS: Strategy = Strategy {
+    term: "leaderless, W=2 R=2",
+    table: "quorum",
+    setting: "--preset balanced",
+    explanation: "Leaderless: any region writes to W regions and reads from R. With W + R > N, a read misses no\n\
+        acknowledged write. A write reads first, so it takes two round trips. Writes can still conflict.",
+    follower_cut: Cut {
+        explanation: "Leaderless: only the majority writes.",
+        in_majority: Success,
+        in_minority: NO_QUORUM,
+    },
+    leader_cut: Cut {
+        explanation: "Leaderless needs no failover. Again only the majority writes.",
+        in_majority: Success,
+        in_minority: NO_QUORUM,
+    },
+    in_a_cut: "the majority writes",
+};
+
+pub(super) async fn show_latencies(runner: &mut Runner) -> anyhow::Result<Vec<SummaryRow>> {
+    runner.transcript.chapter("Three strategies, and what a write costs").await?;
+    runner.transcript.say(
+        "Each table chooses a strategy. A round trip from Virginia takes 71 ms to Dublin, and 236 ms to\n\
+         Singapore. Each time below is the median of three such writes over HTTP.",
+    )?;
+    let mut rows = Vec::new();
+    for strategy in [MULTI_LEADER, ASYNCHRONOUS, SEMI_SYNCHRONOUS, SYNCHRONOUS, LEADERLESS] {
+        let Strategy { term, table, setting, explanation, in_a_cut, .. } = strategy;
+        runner.transcript.say(explanation)?;
+        let define = format!("tables define {table} --type register {setting}");
+        runner.show(&Virginia.runs(define)).await?;
+        runner.show(&Virginia.runs(format!("put {table} a 1"))).await?;
+        let near_ms = runner.time_write(Virginia, table).await?;
+        runner.show(&Singapore.runs(format!("put {table} b 1"))).await?;
+        let far_ms = runner.time_write(Singapore, table).await?;
+        rows.push(SummaryRow {
+            term,
+            setting: if setting.is_empty() { "the default" } else { setting },
+            write_ms: format!("{near_ms:3.0}, {far_ms:3.0}"),
+            in_a_cut,
+        });
+    }
+    Ok(rows)
+}
+
+/// Leaves Singapore cut off.
+pub(super) async fn cut_off_a_follower(runner: &mut Runner) -> anyhow::Result<SummaryRow> {
+    runner.transcript.chapter("Who can write when a region is cut off").await?;
+    runner.transcript.say(
+        "Cut Singapore off from both others. (If only one link fails, changes take the way through the\n\
+         third region. Only a follower that cannot reach its leader then refuses writes.)",
+    )?;
+    runner.converge().await?;
+    runner.cut_off(Singapore).await?;
+
+    runner.transcript.say(
+        "Virginia opens its circuit breakers for Singapore, as it does for a peer that is silent for a\n\
+         second. It then sends no more requests there, and tests the link in the background.",
+    )?;
+    let open = EventualOutput("…ap-southeast  replication  open…");
+    runner.show(&Virginia.runs("links breakers").expecting(open)).await?;
+
+    for strategy in [MULTI_LEADER, ASYNCHRONOUS, SEMI_SYNCHRONOUS, SYNCHRONOUS, LEADERLESS] {
+        write_on_both_sides(runner, strategy.table, &strategy.follower_cut, Virginia, Singapore)
+            .await?;
+    }
+    Ok(SummaryRow::new("circuit breaker", "always on", "opens, and stops requests to that region"))
+}
+
+/// Leaves Virginia cut off.
+pub(super) async fn cut_off_the_leader(runner: &mut Runner) -> anyhow::Result<SummaryRow> {
+    runner.transcript.chapter("Automatic failover").await?;
+    runner.transcript.say("Write to the semi_sync table, and cut off its leader, Virginia.")?;
+    runner.show(&Virginia.runs("put semi_sync balance 100")).await?;
+    runner.cut_off(Virginia).await?;
+
+    runner.transcript.say(
+        "Dublin and Singapore are a majority, and agree on a new leader. It has every acknowledged write.\n\
+         Without further options, the command `failover` only shows the leader.",
+    )?;
+    let moved = EventualOutput("…semi_sync  eu-west…serving…");
+    runner.show(&Dublin.runs("failover semi_sync").expecting(moved)).await?;
+    let read = Dublin.runs("get semi_sync balance --consistency strong");
+    runner.show(&read.expecting(Output("… 100"))).await?;
+
+    for strategy in [SEMI_SYNCHRONOUS, SYNCHRONOUS, ASYNCHRONOUS, MULTI_LEADER, LEADERLESS] {
+        write_on_both_sides(runner, strategy.table, &strategy.leader_cut, Dublin, Virginia).await?;
+    }
+    Ok(SummaryRow::new(
+        "automatic failover",
+        "--acks semi_sync, or sync",
+        "a new leader has all acknowledged writes",
+    ))
+}
+
+async fn write_on_both_sides(
+    runner: &Runner,
+    table: &str,
+    cut: &Cut,
+    majority: City,
+    minority: City,
+) -> anyhow::Result<()> {
+    runner.transcript.say(cut.explanation)?;
+    for (city, key, expected) in
+        [(majority, "a", cut.in_majority), (minority, "b", cut.in_minority)]
+    {
+        // A write would wait five seconds for its confirmation.
+        let timeout = if matches!(expected, Success) { "" } else { "--timeout-ms 1000" };
+        runner
+            .show(&city.runs(format!("put {table} {key} 2 {timeout}")).expecting(expected))
+            .await?;
+    }
+    Ok(())
+}
