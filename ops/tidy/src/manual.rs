@@ -6,8 +6,9 @@ const CONTENTS: &str = "docs/SUMMARY.md";
 
 /// The folders of the pages that people read from top to bottom.
 const FOR_READING: [&str; 5] = ["start/", "concepts/", "build/", "use-with/", "operating/"];
-/// The words of such a page, with its code. More belongs into the reference.
+/// The words of such a page, with its code.
 const WORDS_MAX: usize = 1_500;
+const TOO_LONG: &str = "a rule that no reader needs belongs in a test or a comment";
 
 /// The notes for contributors are no part of the book.
 const DESIGN: &str = "design/";
@@ -43,7 +44,7 @@ pub fn the_manual_is_a_book(tree: &Tree) -> Vec<Finding> {
         }
         let words = text.split_whitespace().count();
         if words > WORDS_MAX && FOR_READING.iter().any(|folder| page.starts_with(folder)) {
-            let remedy = format!("has {words} words; move its rare corners to the reference");
+            let remedy = format!("has {words} words, and may have {WORDS_MAX}; {TOO_LONG}");
             findings.push(Finding::of(path, remedy));
         }
     }
@@ -94,7 +95,7 @@ mod tests {
         assert_eq!(
             found,
             [
-                "docs/build/a.md: has 1501 words; move its rare corners to the reference",
+                &format!("docs/build/a.md: has 1501 words, and may have 1500; {TOO_LONG}"),
                 "docs/reference/c.md: add the page to docs/SUMMARY.md"
             ]
         );
