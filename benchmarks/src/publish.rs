@@ -204,7 +204,7 @@ mod tests {
             });
             let source: String = own.filter_map(|file| fs::read_to_string(file).ok()).collect();
             // The names of regions are defined elsewhere.
-            let words = names.split([' ', ',', ':', ';']).filter(|word| !word.contains('-'));
+            let words = names.split([' ', ',', ':', ';', '=']).filter(|word| !word.contains('-'));
             for word in words.filter(|word| word.starts_with(char::is_alphabetic)) {
                 assert!(source.contains(word), "{benchmark}: {word}");
             }
@@ -212,14 +212,14 @@ mod tests {
     }
 
     #[test]
-    fn the_readme_repeats_only_figures_of_the_benchmarks_page() {
-        let figures = |page| {
-            let marked = published(page);
-            let words = marked.split_whitespace().map(str::to_owned);
+    fn the_readme_repeats_only_figures_of_the_benchmarks_pages() {
+        let figures = |text: &str| {
+            let words = text.split_whitespace().map(|word| word.trim_end_matches('.').to_owned());
             words.filter(|word| word.starts_with(|c: char| c.is_ascii_digit())).collect::<Vec<_>>()
         };
-        let headline = figures("README.md");
-        let all = figures("benchmarks/README.md");
+        let headline = figures(&published("README.md"));
+        let strategies = read("docs/reference/strategies-measured.md").unwrap();
+        let all = figures(&(published("benchmarks/README.md") + &strategies));
         assert!(headline.len() > 6, "{headline:?}");
         for figure in headline {
             assert!(all.contains(&figure), "{figure}");

@@ -100,7 +100,7 @@ fn unreadable_because(error: &CliError) -> Option<String> {
     }
 }
 
-/// Every region has all data, so the region matters only to a directory that keeps its name.
+/// Every region of a space has all its data, so the region matters only to a directory that keeps its name.
 fn owner(arguments: &Restore, cluster: &str, region: &str) -> String {
     if arguments.table.is_some() || arguments.foreign {
         format!("cluster {cluster:?}")
