@@ -369,7 +369,7 @@ mod tests {
     fn the_tour_takes_no_option_that_changes_its_cluster() {
         assert_eq!(refused(&["demo", "--tour", "--pause", "--base-port=8000"]), None);
         assert_eq!(refused(&["demo", "--pause"]), Some(ErrorKind::MissingRequiredArgument));
-        for option in ["--regions=us-east", "--data-dir=d", "--wan=none", "--secure"] {
+        for option in ["--regions=us-east", "--data-dir=d", "--wan=none", "--nodes=2"] {
             assert_eq!(refused(&["demo", "--tour", option]), Some(ErrorKind::ArgumentConflict));
         }
     }

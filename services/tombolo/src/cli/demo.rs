@@ -50,18 +50,15 @@ pub(crate) struct Demo {
 
 /// The arguments of `tombolo demo --tour`.
 #[derive(Debug, Default, Args)]
+#[group(conflicts_with_all = [
+    "regions", "data_dir", "wan", "restart", "secure", "postgres", "nodes", "space_regions", "list"
+])]
 pub(crate) struct TourArgs {
     /// Show the replication strategies, conflict rules, read levels and a failover, and exit.
     ///
     /// It takes about a minute, on three regions with temporary data. It prints each command with its result, and
     /// exits with 1 if a result is wrong. If the ports of --base-port are in use, it takes free ones.
-    #[arg(
-        id = "tour",
-        long = "tour",
-        conflicts_with_all = [
-            "regions", "data_dir", "wan", "restart", "secure", "postgres", "space_regions", "list"
-        ]
-    )]
+    #[arg(id = "tour", long = "tour")]
     pub(crate) is_wanted: bool,
     /// Wait for Enter between the chapters of the tour.
     #[arg(long, requires = "tour")]

@@ -14,6 +14,7 @@ mod transcript;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use tokio::signal::unix::{SignalKind, signal};
 use tombolo_server::{Signals, open_files};
 
 use self::runner::Runner;
@@ -34,14 +35,14 @@ struct SummaryRow {
     term: &'static str,
     setting: &'static str,
     /// The latency of a write in Virginia and in Singapore. Only a strategy has one.
-    write_ms: String,
+    write_latencies: String,
     /// What happens when a region is cut off.
     in_a_cut: &'static str,
 }
 
 impl SummaryRow {
     fn new(term: &'static str, setting: &'static str, in_a_cut: &'static str) -> Self {
-        Self { term, setting, write_ms: String::new(), in_a_cut }
+        Self { term, setting, write_latencies: String::new(), in_a_cut }
     }
 }
 
@@ -50,10 +51,12 @@ pub(super) fn run(arguments: &Demo) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let mut signals = Signals::catch().context("cannot install signal handlers")?;
+        let mut hangup = signal(SignalKind::hangup()).context("cannot install signal handlers")?;
         // Dropping the tour kills its regions and deletes their data.
         tokio::select! {
             biased;
             () = signals.next() => bail!("the tour was interrupted"),
+            _ = hangup.recv() => bail!("the tour's terminal was closed"),
             ended = Box::pin(tour(arguments)) => ended,
         }
     })
@@ -76,7 +79,7 @@ async fn tour(arguments: &Demo) -> anyhow::Result<()> {
 fn introduce(runner: &Runner, wanted_base_port: u16) -> anyhow::Result<()> {
     let transcript = &runner.transcript;
     transcript
-        .say("Three regions run on this machine, with the real latency between their cities:")?;
+        .say("Three regions run on this machine, and the links between them add their cities' real latency:")?;
     let mut grid = Grid::new(["CITY", "REGION", "API", "CONSOLE"]);
     for city in City::ALL {
         let region = runner.region(city);
@@ -102,12 +105,12 @@ async fn summarize(transcript: &mut Transcript, rows: Vec<SummaryRow>) -> anyhow
     transcript.chapter("Summary").await?;
     transcript.say(
         "Every result was right. A table chooses one strategy and one conflict rule, and a read chooses\n\
-         its level. WRITE MS is in Virginia, the leader, and in Singapore. The manual goes on in\n\
-         docs/concepts/strategies.md.",
+         its level. WRITE MS is in Virginia, the leader, and in Singapore. The last column holds for three\n\
+         regions. The manual goes on in docs/concepts/strategies.md, also with what a lost disk costs.",
     )?;
     let mut grid = Grid::new(["TERM", "SETTING", "WRITE MS", "WHEN A REGION IS CUT OFF"]);
-    for SummaryRow { term, setting, write_ms, in_a_cut } in rows {
-        grid.row([term.to_owned(), setting.to_owned(), write_ms, in_a_cut.to_owned()]);
+    for SummaryRow { term, setting, write_latencies, in_a_cut } in rows {
+        grid.row([term.to_owned(), setting.to_owned(), write_latencies, in_a_cut.to_owned()]);
     }
     transcript.table(&mut grid)
 }

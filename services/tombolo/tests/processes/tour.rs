@@ -76,7 +76,10 @@ fn it_runs_each_command_of_the_page_on_strategies() {
     assert!(!commands.is_empty());
     for command in commands {
         let (arguments, _) = command.split_once('`').unwrap();
-        assert!(out.contains(arguments), "the tour lacks `tombolo{arguments}`:\n{out}");
+        assert!(
+            out.contains(&format!("{arguments} --url ")),
+            "the tour lacks `tombolo{arguments}`:\n{out}"
+        );
     }
 
     let (_, summary) = out.rsplit_once("\n\n").unwrap();

@@ -6,8 +6,7 @@ use super::step::City::{Dublin, Singapore, Virginia};
 use super::step::Expected::Output;
 
 /// The source of the custom resolver.
-const LONGEST: &str =
-    "const resolve = writes => writes.map(w => w.value).sort((a, b) => b.length - a.length)[0]";
+const JOIN: &str = r#"const resolve = writes => writes.map(w => w.value).join(" or ")"#;
 
 #[derive(Debug)]
 struct ConflictRule {
@@ -84,7 +83,9 @@ const RULES: [ConflictRule; 8] = [
         setting: "--type document",
         command: "patch",
         writes: [r#"--merge {"city":"Lisbon"}"#, r#"--merge {"name":"Alice"}"#],
-        explanation: "A document merges field by field. If both sides set one field, the last write wins it.",
+        explanation: "A document merges field by field. If both sides set one field, the last write wins it, and the other\n\
+                    is kept as a conflict. A field can also be a counter or a set. The quantities of a cart need\n\
+            --fields '{\"/lines/*/qty\":{\"type\":\"counter\"}}'.",
         merged: r#"… {"city":"Lisbon","name":"Alice"}"#,
         in_a_cut: "edits of different fields both hold",
     },
@@ -101,11 +102,11 @@ const RULES: [ConflictRule; 8] = [
     ConflictRule {
         term: "your function decides",
         table: "custom",
-        setting: "--type register --resolver custom --function longest",
+        setting: "--type register --resolver custom --function join",
         command: "put",
         writes: TWO_CITIES,
-        explanation: "A custom resolver is your own JavaScript function. This one picks the longer text.",
-        merged: r#"… "Lisbon""#,
+        explanation: "A custom resolver is your own JavaScript function. This one joins both texts.",
+        merged: r#"… "Lisbon or Oslo""#,
         in_a_cut: "the function merges both",
     },
 ];
@@ -116,7 +117,7 @@ pub(super) async fn show(runner: &mut Runner) -> anyhow::Result<Vec<SummaryRow>>
         "Without a single leader, two regions can write one item at once. The table's type and resolver\n\
          decide what all regions then show. Define a multi-leader table for each rule.",
     )?;
-    runner.show(&Virginia.runs("resolvers install longest -").with_input(LONGEST)).await?;
+    runner.show(&Virginia.runs("resolvers install join -").with_input(JOIN)).await?;
     for ConflictRule { table, setting, .. } in RULES {
         runner.show(&Virginia.runs(format!("tables define {table} {setting}"))).await?;
     }
@@ -138,8 +139,8 @@ pub(super) async fn show(runner: &mut Runner) -> anyhow::Result<Vec<SummaryRow>>
     for ConflictRule { term, table, setting, explanation, merged, in_a_cut, .. } in RULES {
         runner.transcript.say(explanation)?;
         runner.show(&Dublin.runs(format!("get {table} alice")).expecting(Output(merged))).await?;
-        // The options that come last tell the rules apart.
-        let setting = setting.rfind("--").map_or(setting, |at| &setting[at..]);
+        // A resolver needs the type register, which would only widen the table.
+        let setting = setting.strip_prefix("--type register ").unwrap_or(setting);
         rows.push(SummaryRow::new(term, setting, in_a_cut));
     }
 

@@ -5,11 +5,11 @@ use super::runner::Runner;
 use super::step::City::{Dublin, Singapore, Virginia};
 use super::step::Expected::{self, EventualOutput, Output, Refusal};
 
-const STALE: Expected = Refusal(&["stale_replica"]);
-const NEW_VALUE: Expected = Output("… 2");
+const STALE: Expected = Refusal("stale_replica");
+const NEW_VALUE: Expected = Output("… 3");
 
 #[derive(Debug)]
-struct ReadLevel {
+struct Level {
     term: &'static str,
     setting: &'static str,
     /// The other options of the read.
@@ -20,18 +20,18 @@ struct ReadLevel {
     in_a_cut: &'static str,
 }
 
-const LEVELS: [ReadLevel; 7] = [
-    ReadLevel {
+const LEVELS: [Level; 7] = [
+    Level {
         term: "eventual",
         setting: "--consistency eventual",
         options: "",
         explanation: "An eventual read takes the local copy, so Singapore answers with the old value. This is the\n\
             default, except in leaderless tables.",
-        in_dublin: EventualOutput("… 2"),
+        in_dublin: EventualOutput("… 3"),
         in_singapore: Output("… 1"),
         in_a_cut: "answers, maybe with stale data",
     },
-    ReadLevel {
+    Level {
         term: "read-your-writes",
         setting: "--consistency read_your_writes",
         options: "--session @writer",
@@ -40,50 +40,53 @@ const LEVELS: [ReadLevel; 7] = [
         in_singapore: STALE,
         in_a_cut: "refuses if it lacks the session's writes",
     },
-    ReadLevel {
+    Level {
         term: "monotonic reads",
         setting: "--consistency monotonic_reads",
         options: "--session @reader",
-        explanation: "Monotonic reads never go back in time. After this reader has seen 2, no region shows it 1.",
+        explanation: "Monotonic reads never go back in time. After this reader has seen 3, no region shows it 1.",
         in_dublin: NEW_VALUE,
         in_singapore: STALE,
         in_a_cut: "refuses if it lacks what the session read",
     },
-    ReadLevel {
+    Level {
         term: "session",
         setting: "--consistency session",
         options: "--session @writer",
-        explanation: "The level session gives both of these guarantees. It works with every strategy.",
+        explanation: "The level session gives both of these guarantees, with every strategy. A session gives up a write only\n\
+            if that was lost with a disk or in a failover, and a header of the answer then says so.",
         in_dublin: NEW_VALUE,
         in_singapore: STALE,
         in_a_cut: "refuses in both of these cases",
     },
-    ReadLevel {
+    Level {
         term: "bounded staleness",
         setting: "--max-staleness-ms 1000",
         options: "",
-        explanation: "Bounded staleness accepts a copy that is at most so old. A multi-leader table needs recent word\n\
-            from every region for that, so there both sides would refuse.",
+        explanation: "Bounded staleness accepts a copy that is at most so old. This table compares with its leader.\n\
+            A multi-leader table compares with every region, so there both sides would refuse.",
         in_dublin: NEW_VALUE,
         in_singapore: STALE,
         in_a_cut: "refuses once the bound has passed",
     },
-    ReadLevel {
+    Level {
         term: "quorum read",
         setting: "--consistency quorum",
         options: "",
         explanation: "A quorum read asks a majority, and sees every write that a majority has acknowledged.",
         in_dublin: NEW_VALUE,
-        in_singapore: Refusal(&["quorum_unavailable"]),
+        in_singapore: Refusal("quorum_unavailable"),
         in_a_cut: "only the majority answers",
     },
-    ReadLevel {
+    Level {
         term: "linearizable read",
         setting: "--consistency strong",
         options: "",
-        explanation: "A strong read is linearizable: the leader answers it. Only leader-follower tables offer it.",
+        explanation: "A strong read is linearizable: it sees every acknowledged write. The leader answers it, once a majority\n\
+            has confirmed that it still leads. Only leader-follower tables offer it, and an async one can lose\n\
+            writes in a failover.",
         in_dublin: NEW_VALUE,
-        in_singapore: Refusal(&["home_unavailable"]),
+        in_singapore: Refusal("home_unavailable"),
         in_a_cut: "only the majority answers, by its leader",
     },
 ];
@@ -92,14 +95,14 @@ const LEVELS: [ReadLevel; 7] = [
 pub(super) async fn show(runner: &mut Runner) -> anyhow::Result<Vec<SummaryRow>> {
     runner.transcript.chapter("Read levels").await?;
     runner.transcript.say(
-        "Singapore is still cut off, and its copy of the item a is 1. Virginia writes 2 in a session,\n\
-         which the file `writer` keeps. Then Dublin and Singapore read the item at each level.",
+        "Singapore is still cut off, and its copy of the item a is 1. Virginia writes 3 in a session. A session\n\
+         is a token that a client sends with each request; here the file `writer` keeps it.",
     )?;
-    runner.show(&Virginia.runs("put semi_sync a 2 --session @writer")).await?;
+    runner.show(&Virginia.runs("put semi_sync a 3 --session @writer")).await?;
 
     let mut rows = Vec::new();
     for level in LEVELS {
-        let ReadLevel { term, setting, options, in_a_cut, .. } = level;
+        let Level { term, setting, options, in_a_cut, .. } = level;
         runner.transcript.say(level.explanation)?;
         let read = format!("get semi_sync a {setting} {options}");
         runner.show(&Dublin.runs(&read).expecting(level.in_dublin)).await?;

@@ -30,36 +30,23 @@ impl Runner {
         &self.cluster.regions()[city as usize]
     }
 
-    /// Runs and prints `step`. It repeats the command until the result is right, or wrong for good, or the
-    /// time is up.
+    /// Runs `step`, and prints it with its result.
     pub(super) async fn show(&self, step: &Step) -> anyhow::Result<()> {
-        let url = walkthrough::url_option(self.region(step.city));
-        let command_line = step.command_line(&walkthrough::program()) + &url;
-        Transcript::command(&step.city.to_string(), &command_line)?;
-
+        Transcript::command(&step.city.to_string(), &self.command_line(step))?;
         let began = Instant::now();
-        let mut is_repeated = false;
-        let (result, verdict) = loop {
-            let result = self.execute(step).await.context("cannot run a command of the tour")?;
-            let verdict = step.expected.judge(&result);
-            if verdict != Verdict::NotYet || began.elapsed() >= TIMEOUT {
-                break (result, verdict);
-            }
-            is_repeated = true;
-            tokio::time::sleep(RETRY_INTERVAL).await;
-        };
-
+        let (result, runs) = self.execute_until_decided(step).await?;
         Transcript::result(&result.text)?;
-        if is_repeated {
-            Transcript::result(&format!("[repeated for {:.1} s]", began.elapsed().as_secs_f64()))?;
+        if runs > 1 {
+            let seconds = began.elapsed().as_secs_f64();
+            Transcript::result(&format!("[the tour repeated this command for {seconds:.1} s]"))?;
         }
-        ensure!(
-            verdict == Verdict::Right,
-            "wrong result: `{command_line}` should {}, but it printed: {}",
-            step.expected,
-            result.text.trim_end()
-        );
-        Ok(())
+        self.check(step, &result)
+    }
+
+    /// Runs `step` without printing it.
+    pub(super) async fn run(&self, step: &Step) -> anyhow::Result<()> {
+        let (result, _) = self.execute_until_decided(step).await?;
+        self.check(step, &result)
     }
 
     /// Prints and returns the milliseconds that a write to `table` takes in `city`.
@@ -70,16 +57,26 @@ impl Runner {
         Ok(time_ms)
     }
 
+    /// Pauses the link between `city` and `peer`.
+    pub(super) async fn cut(&self, city: City, peer: City) -> anyhow::Result<()> {
+        self.show(&city.runs(format!("links pause {}", self.region(peer).name))).await
+    }
+
     /// Pauses both links of `city`.
     pub(super) async fn cut_off(&self, city: City) -> anyhow::Result<()> {
-        self.change_links(city, "pause").await
+        for peer in city.peers() {
+            self.cut(city, peer).await?;
+        }
+        Ok(())
     }
 
     /// Resumes both links of `city`, and waits until all regions have the same data.
     pub(super) async fn reconnect(&mut self, city: City) -> anyhow::Result<()> {
-        self.change_links(city, "resume").await?;
+        for peer in city.peers() {
+            self.show(&city.runs(format!("links resume {}", self.region(peer).name))).await?;
+        }
         self.converge().await?;
-        Transcript::result("[all regions now have the same data]")
+        Transcript::result("[the tour waited until all regions had the same data]")
     }
 
     /// Waits until all regions have the same data.
@@ -87,11 +84,35 @@ impl Runner {
         self.cluster.converge(TIMEOUT).await.context("the regions did not converge")
     }
 
-    async fn change_links(&self, city: City, verb: &str) -> anyhow::Result<()> {
-        for peer in City::ALL.into_iter().filter(|peer| *peer != city) {
-            self.show(&city.runs(format!("links {verb} {}", self.region(peer).name))).await?;
-        }
+    fn command_line(&self, step: &Step) -> String {
+        let url = walkthrough::url_option(self.region(step.city));
+        step.command_line(&walkthrough::program()) + &url
+    }
+
+    fn check(&self, step: &Step, result: &StepResult) -> anyhow::Result<()> {
+        ensure!(
+            step.expected.judge(result) == Verdict::Right,
+            "wrong result: `{}` should {}, but it printed: {}",
+            self.command_line(step),
+            step.expected,
+            result.text.trim_end()
+        );
         Ok(())
+    }
+
+    /// Repeats the command until its result is right, or wrong for good, or the time is up. Returns the last
+    /// result, and the number of runs.
+    async fn execute_until_decided(&self, step: &Step) -> anyhow::Result<(StepResult, u32)> {
+        let deadline = Instant::now() + TIMEOUT;
+        let mut runs = 1;
+        loop {
+            let result = self.execute(step).await.context("cannot run a command of the tour")?;
+            if step.expected.judge(&result) != Verdict::NotYet || Instant::now() >= deadline {
+                return Ok((result, runs));
+            }
+            runs += 1;
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
     }
 
     async fn execute(&self, step: &Step) -> anyhow::Result<StepResult> {

@@ -2,6 +2,8 @@
 
 use core::fmt;
 
+use tombolo_replication::request::ErrorCode;
+
 use crate::output::quoted;
 
 /// The cities of the demo's regions, in the order of those regions.
@@ -14,6 +16,10 @@ pub(super) enum City {
 
 impl City {
     pub(super) const ALL: [Self; 3] = [Self::Virginia, Self::Dublin, Self::Singapore];
+
+    pub(super) fn peers(self) -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().filter(move |peer| *peer != self)
+    }
 
     /// Returns a step that asks this city's region, and must succeed. Spaces separate the `arguments`.
     pub(super) fn runs(self, arguments: impl Into<String>) -> Step {
@@ -66,8 +72,8 @@ pub(super) enum Expected {
     Output(&'static str),
     /// The output comes to fit this pattern, once the regions have noticed an earlier step.
     EventualOutput(&'static str),
-    /// The command fails with one of these error codes.
-    Refusal(&'static [&'static str]),
+    /// The command fails with this error code.
+    Refusal(&'static str),
 }
 
 /// How a command has ended.
@@ -76,6 +82,19 @@ pub(super) struct StepResult {
     pub(super) is_success: bool,
     /// Standard output, followed by standard error.
     pub(super) text: String,
+}
+
+impl StepResult {
+    /// Returns the error code with which a refused command ends its message.
+    fn code(&self) -> Option<&str> {
+        let (_, code) = self.text.trim_end().strip_suffix(')')?.rsplit_once('(')?;
+        (!self.is_success).then_some(code)
+    }
+
+    /// Returns true if the region could not serve the request for now, as can happen on a busy machine.
+    fn is_temporary_failure(&self) -> bool {
+        self.code().is_some_and(|code| matches!(ErrorCode::named(code).status(), 503 | 504))
+    }
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -87,21 +106,17 @@ pub(super) enum Verdict {
 }
 
 impl Expected {
-    /// A region may refuse a request for a moment, as on a busy machine. But it must never give a wrong answer.
     pub(super) fn judge(self, result: &StepResult) -> Verdict {
-        let text = result.text.trim_end();
         let is_right = match self {
             Self::Success => result.is_success,
             Self::Output(pattern) | Self::EventualOutput(pattern) => {
-                result.is_success && fits(text, pattern)
+                result.is_success && fits(result.text.trim_end(), pattern)
             }
-            Self::Refusal(codes) => {
-                !result.is_success && codes.iter().any(|code| text.ends_with(&format!("({code})")))
-            }
+            Self::Refusal(code) => result.code() == Some(code),
         };
         if is_right {
             Verdict::Right
-        } else if !result.is_success || matches!(self, Self::EventualOutput(_)) {
+        } else if result.is_temporary_failure() || matches!(self, Self::EventualOutput(_)) {
             Verdict::NotYet
         } else {
             Verdict::Wrong
@@ -116,7 +131,7 @@ impl fmt::Display for Expected {
             Self::Output(pattern) | Self::EventualOutput(pattern) => {
                 write!(formatter, "print {pattern}")
             }
-            Self::Refusal(codes) => write!(formatter, "fail with {}", codes.join(" or ")),
+            Self::Refusal(code) => write!(formatter, "fail with {code}"),
         }
     }
 }
@@ -141,22 +156,23 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_answer_is_final_and_a_refusal_is_not() {
+    fn a_wrong_answer_is_final_and_a_temporary_failure_is_not() {
         let two = Expected::Output("KEY… 2");
         assert_eq!(two.judge(&printed("KEY  VALUE\nk    2")), Verdict::Right);
         for wrong in ["KEY  VALUE\nk    12", "KEY  VALUE\nk    21", "k 2"] {
             assert_eq!(two.judge(&printed(wrong)), Verdict::Wrong, "{wrong}");
         }
         assert_eq!(two.judge(&refused("stale_replica")), Verdict::NotYet);
-        assert_eq!(Expected::Success.judge(&refused("overloaded")), Verdict::NotYet);
+        assert_eq!(Expected::Success.judge(&refused("write_concern_unmet")), Verdict::NotYet);
+        assert_eq!(Expected::Success.judge(&refused("no_such_table")), Verdict::Wrong);
         assert_eq!(Expected::EventualOutput("…open").judge(&printed("closed")), Verdict::NotYet);
     }
 
     #[test]
     fn a_command_that_must_be_refused_is_wrong_if_it_succeeds() {
-        let refusal = Expected::Refusal(&["home_unavailable"]);
+        let refusal = Expected::Refusal("home_unavailable");
         assert_eq!(refusal.judge(&refused("home_unavailable")), Verdict::Right);
-        assert_eq!(refusal.judge(&refused("no_such_table")), Verdict::NotYet);
+        assert_eq!(refusal.judge(&refused("stale_replica")), Verdict::NotYet);
         assert_eq!(refusal.judge(&printed("(home_unavailable)")), Verdict::Wrong);
     }
 

@@ -6,12 +6,10 @@ use super::step::City::{self, Dublin, Singapore, Virginia};
 use super::step::Expected::{self, EventualOutput, Output, Refusal, Success};
 
 /// The write was not applied, because it could not reach the leader or a quorum.
-const NO_LEADER: Expected = Refusal(&["home_unavailable"]);
-const NO_QUORUM: Expected = Refusal(&["quorum_unavailable"]);
+const NO_LEADER: Expected = Refusal("home_unavailable");
+const NO_QUORUM: Expected = Refusal("quorum_unavailable");
 /// The leader has applied the write, but too few followers have confirmed it.
-const UNCONFIRMED: Expected = Refusal(&["write_concern_unmet"]);
-/// A leader that is cut off gives the second code if it already knows that it no longer leads.
-const UNCONFIRMED_OR_NO_LEADER: Expected = Refusal(&["write_concern_unmet", "home_unavailable"]);
+const UNCONFIRMED: Expected = Refusal("write_concern_unmet");
 
 #[derive(Debug)]
 struct Strategy {
@@ -39,8 +37,9 @@ const MULTI_LEADER: Strategy = Strategy {
     term: "multi-leader",
     table: "multi",
     setting: "",
-    explanation: "Multi-leader (active-active) is the default. Each region answers once a write is on its own disk.\n\
-        It also checks conditions only against its own copy, so two regions can spend the same money.",
+    explanation: "Multi-leader (active-active) is the default. Each region answers once a write is on its own disk,\n\
+        or with -w 2 (?w=2 in REST) on two disks. It checks conditions only against its own copy, so two\n\
+        regions can spend the same money.",
     follower_cut: Cut {
         explanation: "Multi-leader: both sides write. Chapter 4 shows how such writes merge.",
         in_majority: Success,
@@ -58,17 +57,17 @@ const ASYNCHRONOUS: Strategy = Strategy {
     term: "leader-follower, async",
     table: "async",
     setting: "--home us-east --acks async",
-    explanation: "Leader-follower: one region, the table's home, is the leader. The others forward their writes to it.\n\
-        So no writes conflict, and compare-and-set (--if-match) and transactions hold in all regions.\n\
-        With asynchronous replication, the leader waits for no follower.",
+    explanation: "Leader-follower: one region, the table's home, is the leader. The others forward their writes to it,\n\
+        and it puts them in one order. With asynchronous replication, it waits for no follower.",
     follower_cut: Cut {
-        explanation: "Leader-follower, async: only the leader's side writes.",
+        explanation: "Leader-follower, async: only the leader's side writes. A write that fails with home_unavailable or\n\
+        quorum_unavailable has no effect.",
         in_majority: Success,
         in_minority: NO_LEADER,
     },
     leader_cut: Cut {
-        explanation: "The async table keeps its leader, which may have acknowledged writes that nobody else has.\n\
-            The majority cannot write until the links return or an operator runs `failover`.",
+        explanation: "The async table keeps its leader, which acknowledges writes that nobody else has. The majority cannot\n\
+        write until the links return. If an operator fails over before that, such writes can conflict.",
         in_majority: NO_LEADER,
         in_minority: Success,
     },
@@ -86,9 +85,9 @@ const SEMI_SYNCHRONOUS: Strategy = Strategy {
         in_minority: NO_LEADER,
     },
     leader_cut: Cut {
-        explanation: "The new leader of semi_sync writes. The old one can get no write confirmed, so there is no split brain.",
+        explanation: "The new leader of semi_sync writes. The old one can get no write confirmed.",
         in_majority: Success,
-        in_minority: UNCONFIRMED_OR_NO_LEADER,
+        in_minority: UNCONFIRMED,
     },
     in_a_cut: "the majority writes",
 };
@@ -99,24 +98,26 @@ const SYNCHRONOUS: Strategy = Strategy {
     setting: "--home us-east --acks sync",
     explanation: "With synchronous replication, the leader waits for all followers.",
     follower_cut: Cut {
-        explanation: "Leader-follower, sync: nobody gets a write confirmed. The leader's unconfirmed write may still count.",
+        explanation: "Leader-follower, sync: nobody gets a write confirmed. The leader has applied this one, so it will\n\
+        count, unless a failover undoes it. So retry it until it is confirmed, with an --idempotency-key.",
         in_majority: UNCONFIRMED,
         in_minority: NO_LEADER,
     },
     leader_cut: Cut {
-        explanation: "The sync table has failed over too, and does not wait for its old leader.",
+        explanation: "The sync table has failed over too. Its old leader is deposed: until it returns, writes do not wait for it.",
         in_majority: Success,
-        in_minority: UNCONFIRMED_OR_NO_LEADER,
+        in_minority: UNCONFIRMED,
     },
-    in_a_cut: "a lost follower stops all writes",
+    in_a_cut: "one lost follower fails every write",
 };
 
 const LEADERLESS: Strategy = Strategy {
     term: "leaderless, W=2 R=2",
     table: "quorum",
     setting: "--preset balanced",
-    explanation: "Leaderless: any region writes to W regions and reads from R. With W + R > N, a read misses no\n\
-        acknowledged write. A write reads first, so it takes two round trips. Writes can still conflict.",
+    explanation: "Leaderless (quorum): any region writes to W of the N regions, and reads from R. With W + R > N, a read\n\
+        misses no acknowledged write. A write first reads the earlier ones, so it takes two round trips.\n\
+        Concurrent writes can still conflict.",
     follower_cut: Cut {
         explanation: "Leaderless: only the majority writes.",
         in_majority: Success,
@@ -149,26 +150,41 @@ pub(super) async fn show_latencies(runner: &mut Runner) -> anyhow::Result<Vec<Su
         rows.push(SummaryRow {
             term,
             setting: if setting.is_empty() { "the default" } else { setting },
-            write_ms: format!("{near_ms:3.0}, {far_ms:3.0}"),
+            write_latencies: format!("{near_ms:3.0}, {far_ms:3.0}"),
             in_a_cut,
         });
     }
+
+    runner.transcript.say(
+        "With a leader, conditions hold in all regions: --if-absent, compare-and-set with --if-match, and\n\
+         transactions. A balance or a lock needs that. Here only one of two customers gets the seat.",
+    )?;
+    let take_seat =
+        |name| format!("put semi_sync seat --string {name} --if-absent --idempotency-key {name}");
+    runner.show(&Dublin.runs(take_seat("ann"))).await?;
+    runner.show(&Singapore.runs(take_seat("bob")).expecting(Refusal("version_mismatch"))).await?;
     Ok(rows)
 }
 
 /// Leaves Singapore cut off.
 pub(super) async fn cut_off_a_follower(runner: &mut Runner) -> anyhow::Result<SummaryRow> {
     runner.transcript.chapter("Who can write when a region is cut off").await?;
+    restore_leader(runner).await?;
     runner.transcript.say(
-        "Cut Singapore off from both others. (If only one link fails, changes take the way through the\n\
-         third region. Only a follower that cannot reach its leader then refuses writes.)",
+        "First cut only the link between Singapore and Virginia. Replication takes a detour through Dublin.\n\
+         Forwarding to the leader does not, so Singapore's clients must send such requests to another region.",
     )?;
-    runner.converge().await?;
-    runner.cut_off(Singapore).await?;
+    runner.cut(Singapore, Virginia).await?;
+    runner.show(&Singapore.runs("put semi_sync b 2").expecting(NO_LEADER)).await?;
+    runner.show(&Singapore.runs("put multi c 1")).await?;
+    runner.show(&Virginia.runs("get multi c").expecting(EventualOutput("… 1"))).await?;
+
+    runner.transcript.say("Now cut Singapore off from Dublin too.")?;
+    runner.cut(Singapore, Dublin).await?;
 
     runner.transcript.say(
-        "Virginia opens its circuit breakers for Singapore, as it does for a peer that is silent for a\n\
-         second. It then sends no more requests there, and tests the link in the background.",
+        "Virginia has opened its circuit breakers for Singapore, as it does for a peer that is silent for a\n\
+        second. An open breaker lets no request through to that peer.",
     )?;
     let open = EventualOutput("…ap-southeast  replication  open…");
     runner.show(&Virginia.runs("links breakers").expecting(open)).await?;
@@ -180,18 +196,18 @@ pub(super) async fn cut_off_a_follower(runner: &mut Runner) -> anyhow::Result<Su
     Ok(SummaryRow::new("circuit breaker", "always on", "opens, and stops requests to that region"))
 }
 
-/// Leaves Virginia cut off.
 pub(super) async fn cut_off_the_leader(runner: &mut Runner) -> anyhow::Result<SummaryRow> {
     runner.transcript.chapter("Automatic failover").await?;
+    restore_leader(runner).await?;
     runner.transcript.say("Write to the semi_sync table, and cut off its leader, Virginia.")?;
     runner.show(&Virginia.runs("put semi_sync balance 100")).await?;
     runner.cut_off(Virginia).await?;
 
     runner.transcript.say(
-        "Dublin and Singapore are a majority, and agree on a new leader. It has every acknowledged write.\n\
-         Without further options, the command `failover` only shows the leader.",
+        "Dublin and Singapore are a majority, and agree on a new leader by themselves. It has every\n\
+        acknowledged write. The next command only shows the leader.",
     )?;
-    let moved = EventualOutput("…semi_sync  eu-west…serving…");
+    let moved = EventualOutput("…semi_sync  eu-west…serving  us-east…");
     runner.show(&Dublin.runs("failover semi_sync").expecting(moved)).await?;
     let read = Dublin.runs("get semi_sync balance --consistency strong");
     runner.show(&read.expecting(Output("… 100"))).await?;
@@ -199,11 +215,40 @@ pub(super) async fn cut_off_the_leader(runner: &mut Runner) -> anyhow::Result<Su
     for strategy in [SEMI_SYNCHRONOUS, SYNCHRONOUS, ASYNCHRONOUS, MULTI_LEADER, LEADERLESS] {
         write_on_both_sides(runner, strategy.table, &strategy.leader_cut, Dublin, Virginia).await?;
     }
+    reconnect_the_old_leader(runner).await?;
     Ok(SummaryRow::new(
         "automatic failover",
         "--acks semi_sync, or sync",
         "a new leader has all acknowledged writes",
     ))
+}
+
+async fn reconnect_the_old_leader(runner: &mut Runner) -> anyhow::Result<()> {
+    runner.transcript.say(
+        "Virginia's eventual reads still show its unconfirmed write to semi_sync. A strong read never does.",
+    )?;
+    runner.show(&Virginia.runs("get semi_sync b").expecting(Output("… 2"))).await?;
+    let strong = Virginia.runs("get semi_sync b --consistency strong");
+    runner.show(&strong.expecting(NO_LEADER)).await?;
+
+    runner.transcript.say(
+        "Reconnect Virginia. It becomes a follower, and undoes that write. The write is listed as stranded\n\
+         and void, so that an operator can still see and restore it.",
+    )?;
+    runner.reconnect(Virginia).await?;
+    runner.show(&Virginia.runs("get semi_sync b").expecting(EventualOutput("… 1"))).await?;
+    let listed = EventualOutput("…semi_sync  eu-west…\nb …void…");
+    runner.show(&Dublin.runs("failover semi_sync").expecting(listed)).await
+}
+
+/// Makes sure that Virginia leads, and that all regions have the same data. If the machine has stalled for some
+/// seconds, the tables have already failed over.
+async fn restore_leader(runner: &mut Runner) -> anyhow::Result<()> {
+    for Strategy { table, .. } in [SEMI_SYNCHRONOUS, SYNCHRONOUS] {
+        let move_back = Virginia.runs(format!("failover {table} --to us-east"));
+        runner.run(&move_back.expecting(EventualOutput("…us-east…serving  - …"))).await?;
+    }
+    runner.converge().await
 }
 
 async fn write_on_both_sides(
