@@ -99,7 +99,7 @@ data_types! { $
     Flag(FlagState),
     /// A JSON object, merged field by field.
     Document(DocumentState),
-    /// An integer that never goes below its floor.
+    /// An integer that refuses to go below its floor.
     BoundedCounter(BoundedCounterState),
     /// A JSON object with attachments, and the tree of its revisions.
     Revisions(RevisionsState),

@@ -1,4 +1,4 @@
-//! A bounded counter is an integer that never goes below its floor, whatever regions do concurrently.
+//! A bounded counter is an integer that concurrent writes cannot take below its floor. Only a fault can.
 //!
 //! The amount above the floor is divided into shares, and a replica subtracts only from its own: "Extending
 //! Eventually Consistent Cloud Databases for Enforcing Numeric Invariants" (Balegas et al., 2015).
