@@ -13,8 +13,9 @@ pub(crate) mod test_cluster;
 mod tour;
 mod walkthrough;
 
-use std::fs;
-use std::io::Write as _;
+use std::io::{self, Write as _};
+use std::process::Command;
+use std::{env, fs};
 
 use anyhow::{Context as _, bail};
 use tombolo_postgres::NodeDatabase;
@@ -85,6 +86,15 @@ fn list() -> anyhow::Result<()> {
             .context("cannot write to standard output")?;
     }
     Ok(())
+}
+
+/// Returns a command that runs this program without the variables whose names begin with `prefix`.
+fn this_program_without(prefix: &str) -> io::Result<Command> {
+    let kept =
+        env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(prefix.as_bytes()));
+    let mut command = Command::new(env::current_exe()?);
+    command.env_clear().envs(kept);
+    Ok(command)
 }
 
 /// Refuses an invalid list of regions.

@@ -25,7 +25,7 @@ use super::walkthrough;
 use crate::cli::Demo;
 use crate::output::Grid;
 
-/// How long the tour waits for a condition. A failover, the slowest, takes a few seconds.
+/// The longest wait for a condition. A failover, the slowest, takes a few seconds.
 const TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -36,7 +36,7 @@ struct SummaryRow {
     setting: &'static str,
     /// The latency of a write in Virginia and in Singapore. Only a strategy has one.
     write_latencies: String,
-    /// What happens when a region is cut off.
+    /// The behaviour while a region is cut off.
     in_a_cut: &'static str,
 }
 
@@ -91,7 +91,7 @@ fn introduce(runner: &Runner, wanted_base_port: u16) -> anyhow::Result<()> {
     let base_port = runner.region(City::Virginia).api.port() - 1;
     if base_port != wanted_base_port {
         transcript
-            .say(&format!("The ports from {wanted_base_port} are in use, so these are others."))?;
+            .say(&format!("A port of --base-port {wanted_base_port} is in use, so the tour uses --base-port {base_port}."))?;
     }
     transcript.say(&format!(
         "Each prompt names the region that a command asks, and each result is checked. The data is temporary.\n\
@@ -105,8 +105,8 @@ async fn summarize(transcript: &mut Transcript, rows: Vec<SummaryRow>) -> anyhow
     transcript.chapter("Summary").await?;
     transcript.say(
         "Every result was right. A table chooses one strategy and one conflict rule, and a read chooses\n\
-         its level. WRITE MS is in Virginia, the leader, and in Singapore. The last column holds for three\n\
-         regions. The manual goes on in docs/concepts/strategies.md, also with what a lost disk costs.",
+         its level. WRITE MS gives the write latency in Virginia, the leader, and then in Singapore. The last\n\
+         column assumes three regions. The page docs/concepts/strategies.md also covers lost disks.",
     )?;
     let mut grid = Grid::new(["TERM", "SETTING", "WRITE MS", "WHEN A REGION IS CUT OFF"]);
     for SummaryRow { term, setting, write_latencies, in_a_cut } in rows {

@@ -107,14 +107,17 @@ fn it_fails_at_a_wrong_result() {
 }
 
 #[test]
-fn it_avoids_ports_in_use_and_cleans_up_when_it_is_interrupted() {
+fn it_avoids_ports_in_use_and_cleans_up_after_a_signal() {
     let port = base_port(3);
     let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, port + 11)).unwrap();
-    let mut tour = RunningTour::start(port, &[]);
-    let mut lines = tour.lines.by_ref().map(Result::unwrap);
-    assert!(lines.any(|line| line.starts_with(&format!("The ports from {port} are in use"))));
+    for (signal, cause) in [(Signal::INT, "was interrupted"), (Signal::HUP, "terminal was closed")]
+    {
+        let mut tour = RunningTour::start(port, &[]);
+        let mut lines = tour.lines.by_ref().map(Result::unwrap);
+        assert!(lines.any(|line| line.contains(&format!("--base-port {port} is in use"))));
 
-    kill_process(Pid::from_child(&tour.child), Signal::INT).unwrap();
-    let errors = tour.finish().expect(1).errors;
-    assert!(errors.contains("the tour was interrupted"), "{errors}");
+        kill_process(Pid::from_child(&tour.child), signal).unwrap();
+        let errors = tour.finish().expect(1).errors;
+        assert!(errors.contains(cause), "{errors}");
+    }
 }

@@ -1,10 +1,10 @@
 //! The process of one region of a test cluster. Its output goes to a log beside its settings file.
 
 use std::fs::{self, File};
+use std::io;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Instant;
-use std::{env, io};
 
 use anyhow::{Context as _, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
@@ -13,6 +13,7 @@ use tombolo_server::logging::print_note;
 use super::convergence::POLL_INTERVAL;
 use crate::demo::plan::DemoRegion;
 use crate::demo::regions::STOP_TIMEOUT;
+use crate::demo::this_program_without;
 
 /// Dropping it kills the process, waits for its end, and prints the errors of its log.
 #[derive(Debug)]
@@ -35,13 +36,9 @@ impl RegionProcess {
 
     pub(super) fn spawn(&mut self) -> anyhow::Result<()> {
         // The caller's variables may name a real data directory or database.
-        let environment =
-            env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TOMBOLO__"));
-        let child = Command::new(env::current_exe()?)
+        let child = this_program_without("TOMBOLO__")?
             .args(["serve", "--end-with-parent", "--config"])
             .arg(&self.settings_file)
-            .env_clear()
-            .envs(environment)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(File::options().create(true).append(true).open(&self.log_file)?)

@@ -84,7 +84,7 @@ const RULES: [ConflictRule; 8] = [
         command: "patch",
         writes: [r#"--merge {"city":"Lisbon"}"#, r#"--merge {"name":"Alice"}"#],
         explanation: "A document merges field by field. If both sides set one field, the last write wins it, and the other\n\
-                    is kept as a conflict. A field can also be a counter or a set. The quantities of a cart need\n\
+            is kept as a conflict. A field can also be a counter or a set. The quantities of a cart need\n\
             --fields '{\"/lines/*/qty\":{\"type\":\"counter\"}}'.",
         merged: r#"… {"city":"Lisbon","name":"Alice"}"#,
         in_a_cut: "edits of different fields both hold",

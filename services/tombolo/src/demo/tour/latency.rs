@@ -11,7 +11,7 @@ use super::{RETRY_INTERVAL, TIMEOUT};
 const SAMPLES: usize = 3;
 
 /// Returns the median time of a write to the register table `table`, through the API listener at `address`.
-/// A write that fails is repeated, and does not count.
+/// A write that gets 503 or 504 is repeated, and does not count.
 pub(super) async fn of_write(address: SocketAddr, table: &str) -> anyhow::Result<Duration> {
     let agent: Agent =
         Agent::config_builder().proxy(None).timeout_global(Some(TIMEOUT)).build().into();
@@ -26,7 +26,9 @@ pub(super) async fn of_write(address: SocketAddr, table: &str) -> anyhow::Result
         };
         match tokio::task::spawn_blocking(write).await? {
             Ok(time) => samples.push(time),
-            Err(_) if Instant::now() < deadline => tokio::time::sleep(RETRY_INTERVAL).await,
+            Err(ureq::Error::StatusCode(503 | 504)) if Instant::now() < deadline => {
+                tokio::time::sleep(RETRY_INTERVAL).await;
+            }
             Err(error) => return Err(error).with_context(|| format!("cannot write to {url}")),
         }
     }

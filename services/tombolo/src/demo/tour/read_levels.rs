@@ -1,11 +1,13 @@
 //! The chapter on read levels: what each one answers on both sides of a cut.
 
+use tombolo_replication::request::ErrorCode;
+
 use super::SummaryRow;
 use super::runner::Runner;
 use super::step::City::{Dublin, Singapore, Virginia};
 use super::step::Expected::{self, EventualOutput, Output, Refusal};
 
-const STALE: Expected = Refusal("stale_replica");
+const STALE: Expected = Refusal(ErrorCode::StaleReplica);
 const NEW_VALUE: Expected = Output("… 3");
 
 #[derive(Debug)]
@@ -63,8 +65,8 @@ const LEVELS: [Level; 7] = [
         term: "bounded staleness",
         setting: "--max-staleness-ms 1000",
         options: "",
-        explanation: "Bounded staleness accepts a copy that is at most so old. This table compares with its leader.\n\
-            A multi-leader table compares with every region, so there both sides would refuse.",
+        explanation: "Bounded staleness accepts a copy that lags by at most the given time. This table measures the lag\n\
+            behind its leader. A multi-leader table measures it behind every region, so both sides would refuse.",
         in_dublin: NEW_VALUE,
         in_singapore: STALE,
         in_a_cut: "refuses once the bound has passed",
@@ -75,7 +77,7 @@ const LEVELS: [Level; 7] = [
         options: "",
         explanation: "A quorum read asks a majority, and sees every write that a majority has acknowledged.",
         in_dublin: NEW_VALUE,
-        in_singapore: Refusal("quorum_unavailable"),
+        in_singapore: Refusal(ErrorCode::QuorumUnavailable),
         in_a_cut: "only the majority answers",
     },
     Level {
@@ -86,7 +88,7 @@ const LEVELS: [Level; 7] = [
             has confirmed that it still leads. Only leader-follower tables offer it, and an async one can lose\n\
             writes in a failover.",
         in_dublin: NEW_VALUE,
-        in_singapore: Refusal("home_unavailable"),
+        in_singapore: Refusal(ErrorCode::HomeUnavailable),
         in_a_cut: "only the majority answers, by its leader",
     },
 ];

@@ -1,6 +1,5 @@
 //! Runs the tour's steps against its cluster, prints them, and fails at the first wrong result.
 
-use std::env;
 use std::process::Stdio;
 use std::time::Instant;
 
@@ -13,7 +12,7 @@ use super::transcript::Transcript;
 use super::{RETRY_INTERVAL, TIMEOUT, latency};
 use crate::demo::plan::DemoRegion;
 use crate::demo::test_cluster::TestCluster;
-use crate::demo::walkthrough;
+use crate::demo::{this_program_without, walkthrough};
 
 /// It has no `Debug`, because its cluster has none.
 pub(super) struct Runner {
@@ -117,13 +116,9 @@ impl Runner {
 
     async fn execute(&self, step: &Step) -> anyhow::Result<StepResult> {
         // The caller's variables may name a real cluster.
-        let environment =
-            env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TOMBOLO_"));
-        let mut child = Command::new(env::current_exe()?)
+        let mut child = Command::from(this_program_without("TOMBOLO_")?)
             .args(step.arguments())
             .arg(format!("--url={}", self.region(step.city).api))
-            .env_clear()
-            .envs(environment)
             // The commands keep their sessions in files.
             .current_dir(self.cluster.directory())
             .stdin(Stdio::piped())

@@ -73,10 +73,10 @@ pub(super) enum Expected {
     /// The output comes to fit this pattern, once the regions have noticed an earlier step.
     EventualOutput(&'static str),
     /// The command fails with this error code.
-    Refusal(&'static str),
+    Refusal(ErrorCode),
 }
 
-/// How a command has ended.
+/// The exit status and the output of a command.
 #[derive(Debug)]
 pub(super) struct StepResult {
     pub(super) is_success: bool,
@@ -86,14 +86,14 @@ pub(super) struct StepResult {
 
 impl StepResult {
     /// Returns the error code with which a refused command ends its message.
-    fn code(&self) -> Option<&str> {
+    fn code(&self) -> Option<ErrorCode> {
         let (_, code) = self.text.trim_end().strip_suffix(')')?.rsplit_once('(')?;
-        (!self.is_success).then_some(code)
+        (!self.is_success).then(|| ErrorCode::named(code))
     }
 
     /// Returns true if the region could not serve the request for now, as can happen on a busy machine.
     fn is_temporary_failure(&self) -> bool {
-        self.code().is_some_and(|code| matches!(ErrorCode::named(code).status(), 503 | 504))
+        self.code().is_some_and(|code| matches!(code.status(), 503 | 504))
     }
 }
 
@@ -131,7 +131,7 @@ impl fmt::Display for Expected {
             Self::Output(pattern) | Self::EventualOutput(pattern) => {
                 write!(formatter, "print {pattern}")
             }
-            Self::Refusal(code) => write!(formatter, "fail with {code}"),
+            Self::Refusal(code) => write!(formatter, "fail with {}", code.name()),
         }
     }
 }
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_command_that_must_be_refused_is_wrong_if_it_succeeds() {
-        let refusal = Expected::Refusal("home_unavailable");
+        let refusal = Expected::Refusal(ErrorCode::HomeUnavailable);
         assert_eq!(refusal.judge(&refused("home_unavailable")), Verdict::Right);
         assert_eq!(refusal.judge(&refused("stale_replica")), Verdict::NotYet);
         assert_eq!(refusal.judge(&printed("(home_unavailable)")), Verdict::Wrong);

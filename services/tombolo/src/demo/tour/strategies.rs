@@ -1,4 +1,6 @@
-//! The chapters on the strategies: what a write costs, and who can write when a region is cut off.
+//! The chapters on the strategies: their write latency, and their writes during a partition.
+
+use tombolo_replication::request::ErrorCode;
 
 use super::SummaryRow;
 use super::runner::Runner;
@@ -6,10 +8,10 @@ use super::step::City::{self, Dublin, Singapore, Virginia};
 use super::step::Expected::{self, EventualOutput, Output, Refusal, Success};
 
 /// The write was not applied, because it could not reach the leader or a quorum.
-const NO_LEADER: Expected = Refusal("home_unavailable");
-const NO_QUORUM: Expected = Refusal("quorum_unavailable");
+const NO_LEADER: Expected = Refusal(ErrorCode::HomeUnavailable);
+const NO_QUORUM: Expected = Refusal(ErrorCode::QuorumUnavailable);
 /// The leader has applied the write, but too few followers have confirmed it.
-const UNCONFIRMED: Expected = Refusal("write_concern_unmet");
+const UNCONFIRMED: Expected = Refusal(ErrorCode::WriteConcernUnmet);
 
 #[derive(Debug)]
 struct Strategy {
@@ -18,14 +20,14 @@ struct Strategy {
     /// The options of `tables define`.
     setting: &'static str,
     explanation: &'static str,
-    /// When Singapore, a follower, is cut off.
+    /// The results while Singapore, a follower, is cut off.
     follower_cut: Cut,
-    /// When Virginia, the leader, is cut off.
+    /// The results while Virginia, the leader, is cut off.
     leader_cut: Cut,
     in_a_cut: &'static str,
 }
 
-/// What becomes of a write on each side of a cut.
+/// The expected result of a write on each side of a cut.
 #[derive(Debug)]
 struct Cut {
     explanation: &'static str,
@@ -132,7 +134,7 @@ const LEADERLESS: Strategy = Strategy {
 };
 
 pub(super) async fn show_latencies(runner: &mut Runner) -> anyhow::Result<Vec<SummaryRow>> {
-    runner.transcript.chapter("Three strategies, and what a write costs").await?;
+    runner.transcript.chapter("Three strategies and their write latency").await?;
     runner.transcript.say(
         "Each table chooses a strategy. A round trip from Virginia takes 71 ms to Dublin, and 236 ms to\n\
          Singapore. Each time below is the median of three such writes over HTTP.",
@@ -162,13 +164,15 @@ pub(super) async fn show_latencies(runner: &mut Runner) -> anyhow::Result<Vec<Su
     let take_seat =
         |name| format!("put semi_sync seat --string {name} --if-absent --idempotency-key {name}");
     runner.show(&Dublin.runs(take_seat("ann"))).await?;
-    runner.show(&Singapore.runs(take_seat("bob")).expecting(Refusal("version_mismatch"))).await?;
+    runner
+        .show(&Singapore.runs(take_seat("bob")).expecting(Refusal(ErrorCode::VersionMismatch)))
+        .await?;
     Ok(rows)
 }
 
 /// Leaves Singapore cut off.
 pub(super) async fn cut_off_a_follower(runner: &mut Runner) -> anyhow::Result<SummaryRow> {
-    runner.transcript.chapter("Who can write when a region is cut off").await?;
+    runner.transcript.chapter("Writes during a network partition").await?;
     restore_leader(runner).await?;
     runner.transcript.say(
         "First cut only the link between Singapore and Virginia. Replication takes a detour through Dublin.\n\

@@ -10,7 +10,7 @@ use crate::output::Grid;
 
 #[derive(Debug)]
 pub(super) struct Transcript {
-    /// Whether each chapter but the first waits for Enter.
+    /// Each chapter but the first waits for Enter if this is true.
     pauses: bool,
     has_styles: bool,
     chapters: usize,
@@ -43,7 +43,7 @@ impl Transcript {
         print(&format!("  {prompt}$ {command_line}"))
     }
 
-    /// Prints what a command has printed, or a remark on it.
+    /// Prints a command's output, or a remark on it.
     pub(super) fn result(text: &str) -> anyhow::Result<()> {
         text.lines().try_for_each(|line| print(&format!("    {line}")))
     }
