@@ -2,7 +2,8 @@
 //!
 //! It decides and stages client commands and remote changes as they arrive. When the mailbox is empty or the
 //! group is full, it makes them durable together: group commit without a timer. During the sync the mailbox
-//! fills, so a stalled disk leads to 503 answers.
+//! fills, so a stalled disk leads to 503 answers. The [scheduler](tombolo_replication::scheduler) holds the messages
+//! that cannot run at once.
 
 mod announcements;
 mod answer;
@@ -12,17 +13,16 @@ pub(crate) mod conflict_expiry;
 mod continuation;
 mod deliveries;
 mod drafts;
-mod fetching;
 mod group_commit;
 mod importing;
 pub(crate) mod intake;
 pub(crate) mod journal;
 mod large_join;
 mod layers;
+mod loads;
 pub(crate) mod materializer;
 mod messages;
 mod open_delivery;
-mod parking;
 mod prefetch;
 mod prepared;
 mod procedures;
@@ -32,34 +32,34 @@ mod remote_changes;
 mod repair;
 mod requests;
 pub(crate) mod retention;
+mod scheduled;
+mod scheduling;
 #[cfg(test)]
 mod tests;
 mod transfer;
-mod turns;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
-use tombolo_datatypes::{ItemState, Work};
+use tombolo_datatypes::ItemState;
 use tombolo_memory::{HeldItemsLimits, MemoryBudget};
 use tombolo_protocol::{EncodedItems, seal_with};
 use tombolo_replication::leader::{Leader, TurnLimits, WriteRefusal};
+use tombolo_replication::scheduler::{self, Scheduler};
 use tombolo_replication::{Change, ItemKey};
 use tombolo_storage::database::DatabaseError;
 use tombolo_storage::journal::JournalPosition;
-use tombolo_storage::{
-    DiskSpace, Overlay, SPACE_RETRY_INTERVAL, SealedLayer, StorageError, with_causes,
-};
+use tombolo_storage::{DiskSpace, Overlay, SealedLayer, StorageError, with_causes};
 
 pub(crate) use self::answer::AnsweredItems;
 pub use self::answer::WriteAnswer;
 pub(crate) use self::batches::{AnsweredSlice, AnsweredSubBatch, SliceOutcome, SubmitSlice};
+pub(crate) use self::commands::Submit;
 pub(crate) use self::drafts::{CheckWritable, DraftChange, DraftedChange};
-use self::fetching::FetchQueue;
-use self::group_commit::PendingGroup;
 pub(crate) use self::group_commit::ReleaseSegments;
+use self::group_commit::{OpenGroup, PendingGroup};
 pub(crate) use self::importing::ImportError;
 use self::journal::LeaderJournal;
 pub(crate) use self::large_join::join_beside;
@@ -67,18 +67,17 @@ pub(crate) use self::layers::{ResizeOverlay, SealForPins, SealForReplay};
 use self::materializer::{CloseState, MaterializerActor};
 pub(crate) use self::messages::{
     ApplyDelivery, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision,
-    ProposeHorizon, RejectedChange, StopLeader, Submit, TableDecision,
+    ProposeHorizon, RejectedChange, StopLeader, TableDecision,
 };
 pub(crate) use self::open_delivery::OpenDelivery;
-use self::parking::ParkedMessages;
 pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
 pub use self::procedures::{LeaderTable, Procedure, ProcedureWrite, ViewMark};
 pub(crate) use self::pruning::Prune;
 pub(crate) use self::repair::RepairItems;
 pub(crate) use self::requests::Recall;
+pub(crate) use self::scheduled::ReservedMemory;
+use self::scheduled::Waiting;
 pub(crate) use self::transfer::{RunTransferStep, TransferStep};
-pub(crate) use self::turns::Ticket;
-use self::turns::Turns;
 use crate::error::SubmitError;
 use crate::host::clock::instant;
 use crate::host::supervisor::Supervisor;
@@ -153,18 +152,11 @@ pub(crate) struct LeaderActor {
     observer_slot: ObserverSlot,
     disk_space: Arc<DiskSpace>,
     started: Instant,
-    fetch_queue: FetchQueue,
-    parked: ParkedMessages,
-    turns: Turns,
-    group_waiters: Waiters,
-    group_work: Work,
-    /// The time that the open group's batches took to decide.
-    group_batch_time: Duration,
+    scheduler: Scheduler<Box<dyn Waiting>>,
+    group: OpenGroup,
     /// The closed group that waits for the disk.
     pending_group: Option<PendingGroup>,
-    /// Senders of changes wait here while the overlay or the disk is full.
-    capacity_waiters: Vec<Box<dyn FnOnce()>>,
-    flush_scheduled: bool,
+    is_flush_scheduled: bool,
     stopping: Option<oneshot::Sender<()>>,
     is_failed: bool,
     /// True during a state transfer.
@@ -224,15 +216,14 @@ impl LeaderActor {
             observer_slot: parts.observer_slot,
             disk_space: parts.disk_space,
             started: instant(),
-            fetch_queue: FetchQueue::default(),
-            parked: ParkedMessages::default(),
-            turns: Turns::default(),
-            group_waiters: Vec::new(),
-            group_work: Work::NONE,
-            group_batch_time: Duration::ZERO,
+            scheduler: Scheduler::new(scheduler::Limits {
+                waiting_max: parts.limits.mailbox_commands,
+                group_changes: parts.limits.group_changes,
+                turns: parts.limits.turns,
+            }),
+            group: OpenGroup::default(),
             pending_group: None,
-            capacity_waiters: Vec::new(),
-            flush_scheduled: false,
+            is_flush_scheduled: false,
             stopping: None,
             is_failed: false,
             is_catching_up: parts.is_catching_up,
@@ -272,10 +263,15 @@ impl LeaderActor {
         }
     }
 
+    /// Returns true if every message is refused without a read.
+    fn is_ending(&self) -> bool {
+        self.is_failed || self.stopping.is_some()
+    }
+
     /// Runs the callback once everything decided so far is durable.
     fn when_durable(&mut self, notify: impl FnOnce(Result<(), SubmitError>) + 'static) {
         if self.overlay.staged_records() > 0 {
-            self.group_waiters.push(CommitWaiter::Other(Box::new(notify)));
+            self.group.waiters.push(CommitWaiter::Other(Box::new(notify)));
         } else if let Some(pending_group) = &mut self.pending_group {
             pending_group.waiters.push(CommitWaiter::Other(Box::new(notify)));
         } else {
@@ -325,9 +321,9 @@ impl LeaderActor {
         waiter: CommitWaiter,
     ) {
         // Register the waiter first, because staging may close the group at once.
-        self.group_waiters.push(waiter);
+        self.group.waiters.push(waiter);
         #[cfg(feature = "planted-bugs")]
-        crate::planted::acknowledge_early(&mut self.group_waiters, |it| {
+        crate::planted::acknowledge_early(&mut self.group.waiters, |it| {
             it.notify(Ok(instant()), &self.metrics);
         });
         let last = self.overlay.staged_seq(&change.dot.replica);
@@ -359,35 +355,11 @@ impl LeaderActor {
         let members = self.membership.members();
         let regions = members.listed().iter().map(|member| member.region);
         let peers: Vec<_> = regions.filter(|region| *region != change.replica.region).collect();
-        self.group_waiters.push(CommitWaiter::Other(Box::new(move |result| {
+        self.group.waiters.push(CommitWaiter::Other(Box::new(move |result| {
             if result.is_ok() {
                 observer.authored(Authored { change, written_in, durable: instant() }, &peers);
             }
         })));
-    }
-
-    /// Runs the callback once the overlay and the disk have space for more changes.
-    fn when_capacity_available(
-        &mut self,
-        notify: impl FnOnce() + 'static,
-        ctx: &mut Context<Self>,
-    ) {
-        self.capacity_waiters.push(Box::new(notify));
-        self.wake_capacity_waiters(ctx);
-        if !self.capacity_waiters.is_empty() {
-            // The next changes are delayed, so flush the staged ones without them.
-            self.schedule_flush(ctx);
-        }
-    }
-
-    fn wake_capacity_waiters(&mut self, ctx: &mut Context<Self>) {
-        if self.capacity_waiters.is_empty() || self.overlay.is_full_for_peers() {
-            // A full overlay is checked again when the next layer is installed.
-        } else if self.disk_space.is_short() {
-            ctx.run_later(SPACE_RETRY_INTERVAL, Self::wake_capacity_waiters);
-        } else {
-            self.capacity_waiters.drain(..).for_each(|notify| notify());
-        }
     }
 
     /// Continues a graceful stop once the leader is idle: materializes the overlay, then closes the state.
@@ -420,7 +392,7 @@ impl LeaderActor {
         }
         self.supervisor.fail("write path");
         let pending_group = self.pending_group.take().map(|pending_group| pending_group.waiters);
-        let waiting = pending_group.into_iter().flatten().chain(self.group_waiters.drain(..));
+        let waiting = pending_group.into_iter().flatten().chain(self.group.waiters.drain(..));
         waiting.for_each(|waiter| waiter.notify(Err(SubmitError::Unknown), &self.metrics));
         // Wake a caller that waits for the stop.
         self.stopping = None;

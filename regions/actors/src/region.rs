@@ -50,7 +50,8 @@ use crate::cluster::tables::TableAnswer;
 use crate::error::{SubmitError, TableError};
 use crate::host::{clock, node};
 use crate::leader::{
-    AnsweredSlice, LeaderActor, Recall, StopLeader, Submit, SubmitSlice, Ticket, WriteAnswer,
+    AnsweredSlice, LeaderActor, Recall, ReservedMemory, StopLeader, Submit, SubmitSlice,
+    WriteAnswer,
 };
 use crate::peers::pubsub::PubSub;
 use crate::recovery::backups::{CompletedBackup, RecordedBy, RegionBackupError};
@@ -182,13 +183,13 @@ impl Region {
         &self,
         command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
-        self.submit_with(command, Ticket::default())
+        self.submit_with(command, ReservedMemory::default())
     }
 
     pub(crate) fn submit_with(
         &self,
         command: WriteCommand,
-        ticket: Ticket,
+        memory: ReservedMemory,
     ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
         let command = WriteCommand { clock_ms: self.clock_ms(), ..command };
         let items = command.items.iter().map(|entry| &entry.item);
@@ -198,7 +199,7 @@ impl Region {
             prefetched,
             enqueued,
             reply,
-            ticket,
+            memory,
             prepared: None,
         });
         async move { enqueued?.await.unwrap_or(Err(SubmitError::Unknown)) }
@@ -208,7 +209,7 @@ impl Region {
     pub(crate) async fn submit_slice(
         &self,
         mut batch: SlicedBatch,
-        ticket: Ticket,
+        memory: ReservedMemory,
     ) -> Result<AnsweredSlice, SubmitError> {
         let clock_ms = self.clock_ms();
         for entries in &mut batch.tables {
@@ -221,7 +222,7 @@ impl Region {
             prefetched,
             enqueued,
             reply,
-            ticket,
+            memory,
             prepared: None,
         });
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))

@@ -46,8 +46,8 @@ pub use log::{
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
 pub use overlay::{
     AtomicTransitions, ChangeNote, ChangedItems, CommitGroup, GroupTransitions, ItemLookup, Load,
-    LoadError, Loaded, Needed, Overlay, PinnedBytes, ResizeCause, ResizedKey, RetiredLayer,
-    Transition, TransitionListener, TransitionSlot,
+    LoadError, Loaded, Needed, Overlay, ResizeCause, ResizedKey, RetiredLayer, Transition,
+    TransitionListener, TransitionSlot,
 };
 pub use records::amnesia::Amnesia;
 pub use records::identity::Identity;

@@ -31,6 +31,7 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{JournalFrameBuilder, RegionPosition};
 use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerLimits};
+use tombolo_replication::scheduler::Backlog;
 use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
 pub use self::changed_items::ChangedItems;
@@ -38,7 +39,6 @@ use self::indexing::StaleHints;
 pub use self::load::{Load, LoadError, Loaded};
 use self::lookups::FoundItems;
 pub use self::lookups::{ItemLookup, Needed};
-pub use self::pins::PinnedBytes;
 use self::pins::Pins;
 use self::readers::Readers;
 pub(crate) use self::recordings::Recording;
@@ -335,9 +335,17 @@ impl Overlay {
         self.is_overdue_by(|bytes| bytes)
     }
 
-    /// Returns true if the peers' changes should wait. A backlog thus leaves room for the clients' writes.
-    pub fn is_full_for_peers(&self) -> bool {
-        self.is_overdue_by(|bytes| bytes / 2)
+    /// Returns the lag of the state file behind the layers.
+    pub fn backlog(&self) -> Backlog {
+        if self.has_room_for_bulk() {
+            Backlog::None
+        } else if self.is_full() {
+            Backlog::Full
+        } else if self.is_overdue_by(|bytes| bytes / 2) {
+            Backlog::High
+        } else {
+            Backlog::Low
+        }
     }
 
     /// Returns true if the active layer cannot be sealed, and exceeds a sealing size by its `excess`.

@@ -46,6 +46,7 @@ pub mod reconciler;
 mod reign;
 pub mod request;
 pub mod retention;
+pub mod scheduler;
 mod schema;
 pub mod shipper;
 pub mod space;

@@ -232,9 +232,9 @@ impl<P: Procedure> WriteMessage for ProcedureMessage<'_, P> {
             principal: call.context.principal.clone(),
             commit_point: home_table.map(|table| call.region.commit_point(table)),
         };
-        let ticket = call.context.memory.ticket();
+        let memory = call.context.memory.reserved();
         let (output, last_write) =
-            call.region.run_procedure((self.create)(), scope, ticket).await?;
+            call.region.run_procedure((self.create)(), scope, memory).await?;
         if let Some(write) = &last_write {
             write.record_in(&mut call.context.session);
         }

@@ -7,7 +7,7 @@ use tombolo_memory::{Account, MemoryBudget, Meter, NoMemory, Purpose, Reservatio
 
 use super::{Client, ClientContext};
 use crate::error::RequestError;
-use crate::leader::Ticket;
+use crate::leader::ReservedMemory;
 
 /// A forwarded request is held as the body, the operations and the message.
 const FORWARDED_COPIES: usize = 3;
@@ -27,9 +27,9 @@ impl ClientMemory {
         }
     }
 
-    /// Returns the ticket of a message to the leader. It keeps the reservations if the client hangs up.
-    pub(super) fn ticket(&self) -> Ticket {
-        Ticket::holding(self.account.clone(), [self.request.clone(), self.result.clone()])
+    /// Returns the reservations for a message to the leader, which keeps them if the client hangs up.
+    pub(super) fn reserved(&self) -> ReservedMemory {
+        ReservedMemory::new(self.account.clone(), [self.request.clone(), self.result.clone()])
     }
 
     /// Returns the size of both reservations.

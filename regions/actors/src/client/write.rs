@@ -180,7 +180,7 @@ impl<'a> ClientCall<'a> {
         command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, RequestError>> {
         let items: PerItem<_> = command.items.iter().map(|entry| entry.item.clone()).collect();
-        let submitted = self.region.submit_with(command, self.context.memory.ticket());
+        let submitted = self.region.submit_with(command, self.context.memory.reserved());
         async move {
             match submitted.await {
                 Ok(answer) => {

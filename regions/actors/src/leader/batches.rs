@@ -15,11 +15,12 @@ use tombolo_replication::leader::{
     BatchEntries, Effect, Preparer, SlicedBatch, SubBatch, WriteRefusal,
 };
 use tombolo_replication::request::ErrorCode;
+use tombolo_replication::scheduler::{Sender, Ticket};
 use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError};
 
-use super::fetching::{Items, ReadsItems, Requests};
 use super::prepared::PreparedWrite;
-use super::turns::{Pace, TakesTurns, Ticket};
+use super::scheduled::{Items, Requests, ReservedMemory, Scheduled};
+use super::scheduling::Paced;
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
@@ -34,7 +35,7 @@ pub(crate) struct SubmitSlice {
     /// The time at which the message entered the mailbox.
     pub(crate) enqueued: Instant,
     pub(crate) reply: oneshot::Sender<Result<AnsweredSlice, SubmitError>>,
-    pub(crate) ticket: Ticket,
+    pub(crate) memory: ReservedMemory,
     pub(crate) prepared: Option<Box<PreparedWrite>>,
 }
 
@@ -71,19 +72,11 @@ enum Admitted {
     Answered(SliceOutcome),
 }
 
-impl Handler<SubmitSlice> for LeaderActor {
-    type Result = ();
-
-    fn handle(&mut self, submit: SubmitSlice, ctx: &mut Self::Context) {
-        if self.is_fetch_queue_full() {
-            send_reply(submit.reply, Err(SubmitError::Overloaded));
-        } else if let Some(submit) = self.unless_fetching(submit, ctx) {
-            self.submit_slice(submit, ctx);
-        }
+impl Scheduled for SubmitSlice {
+    fn sender(&self) -> Sender {
+        Sender::Client
     }
-}
 
-impl ReadsItems for SubmitSlice {
     fn items(&self) -> Items<'_> {
         Box::new(self.batch.next_items().map(|item| (&item.table, &item.key)))
     }
@@ -93,7 +86,7 @@ impl ReadsItems for SubmitSlice {
     }
 
     fn look_up(&mut self, overlay: &mut Overlay) -> Result<ItemLookup, StorageError> {
-        let needed = if self.batch.is_sliced() && !self.is_prepared() {
+        let needed = if self.batch.is_sliced() && self.prepared.is_none() {
             Needed::First(1)
         } else {
             Needed::All
@@ -105,99 +98,93 @@ impl ReadsItems for SubmitSlice {
         Ok(lookup)
     }
 
-    fn is_prepared(&self) -> bool {
-        self.prepared.is_some()
-    }
-
-    fn client_ticket(&mut self) -> Option<&mut Ticket> {
-        Some(&mut self.ticket)
-    }
-
-    fn refuse(self: Box<Self>, error: SubmitError) {
-        send_reply(self.reply, Err(error));
-    }
-
-    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
-        leader.submit_slice(*self, ctx);
-    }
-}
-
-impl TakesTurns for SubmitSlice {
-    fn ticket(&mut self) -> &mut Ticket {
-        &mut self.ticket
-    }
-
     fn release_states(&mut self) {
         self.batch.release_states();
     }
-}
 
-impl LeaderActor {
-    fn submit_slice(&mut self, mut submit: SubmitSlice, ctx: &mut Context<Self>) {
-        let has_home =
-            submit.batch.tables.iter().any(|entries| entries.command().commit_point.is_some());
-        if !has_home && !submit.ticket.has_waited() {
-            return self.decide_slice(submit, ctx);
-        }
-        self.decide_as_home(|leader, clock_ms| {
-            for entries in &mut submit.batch.tables {
-                entries.set_clock(clock_ms);
-            }
-            leader.decide_slice(submit, ctx);
-        });
+    fn memory(&mut self) -> Option<&mut ReservedMemory> {
+        Some(&mut self.memory)
     }
 
-    fn decide_slice(&mut self, mut submit: SubmitSlice, ctx: &mut Context<Self>) {
-        let dequeued = instant();
-        let work = match self.admit_slice(&mut submit) {
-            Ok(Admitted::Planned(work)) => work,
-            Ok(Admitted::Answered(outcome)) => {
-                return self.answer_slice(submit, outcome, dequeued, ctx);
+    fn refuse(self, error: SubmitError) {
+        send_reply(self.reply, Err(error));
+    }
+
+    fn run(mut self, ticket: Ticket, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        let has_home =
+            self.batch.tables.iter().any(|entries| entries.command().commit_point.is_some());
+        if !has_home && !ticket.has_waited() {
+            return self.decide(ticket, leader, ctx);
+        }
+        leader.decide_as_home(|leader, clock_ms| {
+            for entries in &mut self.batch.tables {
+                entries.set_clock(clock_ms);
             }
-            Err(error) => return self.decline(error, submit.reply),
+            self.decide(ticket, leader, ctx);
+        });
+    }
+}
+
+impl SubmitSlice {
+    fn decide(
+        mut self,
+        mut ticket: Ticket,
+        leader: &mut LeaderActor,
+        ctx: &mut Context<LeaderActor>,
+    ) {
+        let dequeued = instant();
+        let work = match self.admit(leader) {
+            Ok(Admitted::Planned(work)) => work,
+            Ok(Admitted::Answered(outcome)) => return self.answer(outcome, dequeued, leader, ctx),
+            Err(error) => return leader.decline(error, self.reply),
         };
-        let first = submit.batch.tables.iter().take_while(|entries| entries.is_done()).count();
-        if submit.prepared.is_some() {
-            let entries = &mut submit.batch.tables[first];
+        let first = self.batch.tables.iter().take_while(|entries| entries.is_done()).count();
+        if self.prepared.is_some() {
+            let entries = &mut self.batch.tables[first];
             let clock_ms = entries.command().clock_ms;
-            if let Some(prepared) =
-                self.if_current(submit.prepared.take(), &entries.slice_states(), clock_ms, ctx)
-            {
-                let Some(sub_batch) = self.finish_sub_batch(entries, *prepared, ctx) else {
-                    return self.restart(submit, ctx);
+            if let Some(prepared) = leader.if_current(
+                self.prepared.take(),
+                &entries.slice_states(),
+                clock_ms,
+                &mut ticket,
+            ) {
+                let Some(sub_batch) = finish_sub_batch(entries, *prepared, leader, ctx) else {
+                    return leader.start(ticket, self, ctx);
                 };
                 let answered = vec![(first, sub_batch)];
-                return self.answer_slice(submit, SliceOutcome::Decided(answered), dequeued, ctx);
+                return self.answer(SliceOutcome::Decided(answered), dequeued, leader, ctx);
             }
         }
-        match self.pace(submit, work, ctx) {
-            Pace::Decide(mut submit) => {
-                let answered = self.decide_sub_batches(&mut submit.batch, ctx);
-                self.answer_slice(submit, SliceOutcome::Decided(answered), dequeued, ctx);
+        match leader.pace(&mut ticket, self, work) {
+            Paced::Decide(mut submit) => {
+                let answered = submit.decide_sub_batches(leader, ctx);
+                submit.answer(SliceOutcome::Decided(answered), dequeued, leader, ctx);
             }
-            Pace::Prepare(submit) => self.prepare(submit, ctx, move |submit, preparer| {
-                let prepare =
-                    |preparer: Preparer| preparer.sub_batch(&mut submit.batch.tables[first]);
-                submit.prepared = Some(PreparedWrite::new(preparer, prepare));
-            }),
-            Pace::Wait => {}
+            Paced::Prepare(submit) => {
+                leader.prepare(ticket, submit, ctx, move |submit, preparer| {
+                    let prepare =
+                        |preparer: Preparer| preparer.sub_batch(&mut submit.batch.tables[first]);
+                    submit.prepared = Some(PreparedWrite::new(preparer, prepare));
+                });
+            }
+            Paced::Held => {}
         }
     }
 
     /// Plans the slice, unless a table refuses it or records answer it.
-    fn admit_slice(&mut self, submit: &mut SubmitSlice) -> Result<Admitted, SubmitError> {
-        self.check_admission()?;
-        let SubmitSlice { batch, prefetched, .. } = submit;
+    fn admit(&mut self, leader: &mut LeaderActor) -> Result<Admitted, SubmitError> {
+        leader.check_admission()?;
+        let Self { batch, prefetched, .. } = self;
         let mut records = Vec::new();
         for (place, entries) in batch.tables.iter().enumerate() {
-            match self.admit_table(entries) {
+            match admit_table(entries, leader) {
                 Ok(record) => records.extend(record.map(|record| (place, record))),
-                Err(error) if self.is_failed => return Err(error),
+                Err(error) if leader.is_failed => return Err(error),
                 Err(error) => return Ok(Admitted::Answered(SliceOutcome::Refused(place, error))),
             }
         }
         if !records.is_empty() {
-            self.metrics.repeated.inc_by(records.len() as u64);
+            leader.metrics.repeated.inc_by(records.len() as u64);
             // A record is likely to answer the next slice too, so few items are worth reading ahead.
             batch.keep_first(1);
             let repeated = records.into_iter().map(|(place, record)| {
@@ -208,57 +195,39 @@ impl LeaderActor {
             });
             return Ok(Admitted::Answered(SliceOutcome::Decided(repeated.collect())));
         }
-        let planned = self.machine.plan_slice(batch, self.limits.turns, |item| {
-            self.overlay.latest_with(item, prefetched)
+        let planned = leader.machine.plan_slice(batch, leader.limits.turns, |item| {
+            leader.overlay.latest_with(item, prefetched)
         });
-        let work = planned.map_err(|error| self.unreadable(&error))?;
-        Ok(match batch.tables.iter().position(|entries| self.lacks_confirmations(entries)) {
-            Some(place) => {
-                Admitted::Answered(SliceOutcome::Refused(place, SubmitError::TooManyUnconfirmed))
-            }
-            None => Admitted::Planned(work),
-        })
-    }
-
-    /// Checks that this region decides for the table. Returns the record of its next sub-batch, if there is one.
-    fn admit_table(
-        &mut self,
-        entries: &BatchEntries,
-    ) -> Result<Option<Arc<LedgerRecord>>, SubmitError> {
-        let Some(id) = entries.table() else { return Ok(None) };
-        let commit_point = entries.command().commit_point;
-        let table = self.machine.catalog().by_id(&id).ok_or(WriteRefusal::NoSuchTable)?;
-        if self.machine.is_fenced_from(table, commit_point) {
-            return Err(SubmitError::NotHome);
-        }
-        if let Some(point) = commit_point {
-            self.overlay.commit_tentative(&id, point).map_err(|error| self.unreadable(&error))?;
-        }
-        Ok(self.repeated(entries.next_identity())?.map(|(record, _)| record))
-    }
-
-    /// True if the table, or an item of the slice, is full of tentative writes.
-    fn lacks_confirmations(&self, entries: &BatchEntries) -> bool {
-        entries.table().zip(entries.command().commit_point).is_some_and(|(table, point)| {
-            self.overlay.is_full_of_tentative(&table)
-                || entries.slice_states().iter().flatten().any(|state| point.is_full(state))
-        })
+        let work = planned.map_err(|error| leader.unreadable(&error))?;
+        Ok(
+            match batch
+                .tables
+                .iter()
+                .position(|entries| lacks_confirmations(entries, &leader.overlay))
+            {
+                Some(place) => Admitted::Answered(SliceOutcome::Refused(
+                    place,
+                    SubmitError::TooManyUnconfirmed,
+                )),
+                None => Admitted::Planned(work),
+            },
+        )
     }
 
     fn decide_sub_batches(
         &mut self,
-        batch: &mut SlicedBatch,
-        ctx: &mut Context<Self>,
+        leader: &mut LeaderActor,
+        ctx: &mut Context<LeaderActor>,
     ) -> Vec<(usize, AnsweredSubBatch)> {
         let mut answered = Vec::new();
-        for (place, entries) in batch.tables.iter_mut().enumerate() {
-            while entries.has_slice() && !self.is_failed {
-                let sub_batch = self.with_deletions(ctx, |machine, deletions| {
+        for (place, entries) in self.batch.tables.iter_mut().enumerate() {
+            while entries.has_slice() && !leader.is_failed {
+                let sub_batch = leader.with_deletions(ctx, |machine, deletions| {
                     machine.decide_sub_batch(wall_ms(), entries, deletions)
                 });
                 let is_written = matches!(sub_batch, Ok(SubBatch::Written(_)));
-                answered.push((place, self.stage_sub_batch(entries, sub_batch, None, ctx)));
-                if is_written && entries.has_slice() && self.needs_admission(entries) {
+                answered.push((place, stage_sub_batch(entries, sub_batch, None, leader, ctx)));
+                if is_written && entries.has_slice() && needs_admission(entries, leader) {
                     break;
                 }
             }
@@ -266,81 +235,106 @@ impl LeaderActor {
         answered
     }
 
-    /// True if the next sub-batch may have a record, or the ledger refuses it. The next slice then answers it.
-    fn needs_admission(&mut self, entries: &BatchEntries) -> bool {
-        entries.next_identity().is_some_and(|request| {
-            self.overlay.missing_with(core::iter::empty(), request.keys()).is_some()
-                || !matches!(self.repeated(Some(request)), Ok(None))
-        })
-    }
-
-    /// Stages what was prepared. Returns `None` if that only deletes expired items, and so answers no entry.
-    fn finish_sub_batch(
-        &mut self,
-        entries: &mut BatchEntries,
-        PreparedWrite { preparation, encoded }: PreparedWrite,
-        ctx: &mut Context<Self>,
-    ) -> Option<AnsweredSubBatch> {
-        let sub_batch = if preparation.deletes_expired() {
-            Err(self.stage_deletions(entries.command(), preparation, ctx).err()?)
-        } else {
-            self.machine.finish_sub_batch(wall_ms(), entries, preparation)
-        };
-        Some(self.stage_sub_batch(entries, sub_batch, encoded, ctx))
-    }
-
-    fn stage_sub_batch(
-        &mut self,
-        entries: &mut BatchEntries,
-        sub_batch: Result<SubBatch, WriteRefusal>,
-        encoded: Option<EncodedItems>,
-        ctx: &mut Context<Self>,
-    ) -> AnsweredSubBatch {
-        let (dot, items) = match sub_batch {
-            _ if self.is_failed => return AnsweredSubBatch::Undecided(SubmitError::Unknown),
-            Ok(SubBatch::Unwritten(items)) => (None, items),
-            Ok(SubBatch::Written(decided)) => {
-                (Some(decided.change.dot), self.stage_ahead(*decided, encoded, ctx))
-            }
-            Err(refusal) => {
-                entries.abandon();
-                return AnsweredSubBatch::Undecided(refusal.into());
-            }
-        };
-        let unmet = items.iter().filter(
-            |item| matches!(&item.effect, Effect::Refused(failure) if failure.code == ErrorCode::VersionMismatch),
-        );
-        self.metrics.conditions_unmet.inc_by(unmet.count() as u64);
-        let items = AnsweredItems::Decided(items);
-        match dot {
-            Some(dot) => AnsweredSubBatch::Written(WriteAnswer { dot, items, times: None }),
-            None => AnsweredSubBatch::Unwritten(items),
-        }
-    }
-
     /// Replies once all that the slice has read and written is durable.
-    fn answer_slice(
-        &mut self,
-        submit: SubmitSlice,
+    fn answer(
+        self,
         mut outcome: SliceOutcome,
         dequeued: Instant,
-        ctx: &mut Context<Self>,
+        leader: &mut LeaderActor,
+        ctx: &mut Context<LeaderActor>,
     ) {
-        let SubmitSlice { mut batch, enqueued, reply, .. } = submit;
-        if self.is_failed {
+        let Self { mut batch, enqueued, reply, .. } = self;
+        if leader.is_failed {
             return send_reply(reply, Err(SubmitError::Unknown));
         }
         batch.end_slice();
         let staged = instant();
-        let metrics = Arc::clone(&self.metrics);
-        self.when_durable(move |result| {
+        let metrics = Arc::clone(&leader.metrics);
+        leader.when_durable(move |result| {
             if let (Ok(()), Some(answer)) = (&result, outcome.last_write()) {
                 let times = WriteTimes { enqueued, dequeued, staged, durable: instant() };
                 metrics.observe(answer.times.insert(times));
             }
             send_reply(reply, result.map(|()| AnsweredSlice { batch, outcome }));
         });
-        self.flush_if_slow(staged - dequeued, ctx);
+        leader.flush_if_slow(staged - dequeued, ctx);
+    }
+}
+
+/// Checks that this region decides for the table. Returns the record of its next sub-batch, if there is one.
+fn admit_table(
+    entries: &BatchEntries,
+    leader: &mut LeaderActor,
+) -> Result<Option<Arc<LedgerRecord>>, SubmitError> {
+    let Some(id) = entries.table() else { return Ok(None) };
+    let commit_point = entries.command().commit_point;
+    let table = leader.machine.catalog().by_id(&id).ok_or(WriteRefusal::NoSuchTable)?;
+    if leader.machine.is_fenced_from(table, commit_point) {
+        return Err(SubmitError::NotHome);
+    }
+    if let Some(point) = commit_point {
+        leader.overlay.commit_tentative(&id, point).map_err(|error| leader.unreadable(&error))?;
+    }
+    Ok(leader.repeated(entries.next_identity())?.map(|(record, _)| record))
+}
+
+/// True if the table, or an item of the slice, is full of tentative writes.
+fn lacks_confirmations(entries: &BatchEntries, overlay: &Overlay) -> bool {
+    entries.table().zip(entries.command().commit_point).is_some_and(|(table, point)| {
+        overlay.is_full_of_tentative(&table)
+            || entries.slice_states().iter().flatten().any(|state| point.is_full(state))
+    })
+}
+
+/// True if the next sub-batch may have a record, or the ledger refuses it. The next slice then answers it.
+fn needs_admission(entries: &BatchEntries, leader: &mut LeaderActor) -> bool {
+    entries.next_identity().is_some_and(|request| {
+        leader.overlay.missing_with(core::iter::empty(), request.keys()).is_some()
+            || !matches!(leader.repeated(Some(request)), Ok(None))
+    })
+}
+
+/// Stages what was prepared. Returns `None` if that only deletes expired items, and so answers no entry.
+fn finish_sub_batch(
+    entries: &mut BatchEntries,
+    PreparedWrite { preparation, encoded }: PreparedWrite,
+    leader: &mut LeaderActor,
+    ctx: &mut Context<LeaderActor>,
+) -> Option<AnsweredSubBatch> {
+    let sub_batch = if preparation.deletes_expired() {
+        Err(leader.stage_deletions(entries.command(), preparation, ctx).err()?)
+    } else {
+        leader.machine.finish_sub_batch(wall_ms(), entries, preparation)
+    };
+    Some(stage_sub_batch(entries, sub_batch, encoded, leader, ctx))
+}
+
+fn stage_sub_batch(
+    entries: &mut BatchEntries,
+    sub_batch: Result<SubBatch, WriteRefusal>,
+    encoded: Option<EncodedItems>,
+    leader: &mut LeaderActor,
+    ctx: &mut Context<LeaderActor>,
+) -> AnsweredSubBatch {
+    let (dot, items) = match sub_batch {
+        _ if leader.is_failed => return AnsweredSubBatch::Undecided(SubmitError::Unknown),
+        Ok(SubBatch::Unwritten(items)) => (None, items),
+        Ok(SubBatch::Written(decided)) => {
+            (Some(decided.change.dot), leader.stage_ahead(*decided, encoded, ctx))
+        }
+        Err(refusal) => {
+            entries.abandon();
+            return AnsweredSubBatch::Undecided(refusal.into());
+        }
+    };
+    let unmet = items.iter().filter(
+            |item| matches!(&item.effect, Effect::Refused(failure) if failure.code == ErrorCode::VersionMismatch),
+        );
+    leader.metrics.conditions_unmet.inc_by(unmet.count() as u64);
+    let items = AnsweredItems::Decided(items);
+    match dot {
+        Some(dot) => AnsweredSubBatch::Written(WriteAnswer { dot, items, times: None }),
+        None => AnsweredSubBatch::Unwritten(items),
     }
 }
 

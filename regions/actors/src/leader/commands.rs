@@ -7,15 +7,14 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::EncodedItems;
-use tombolo_replication::leader::{
-    Decided, DecidedItem, Leader, PerItem, Preparer, WriteCommand, WriteRefusal,
-};
+use tombolo_replication::leader::{Decided, DecidedItem, Leader, PerItem, Preparer, WriteCommand};
+use tombolo_replication::scheduler::{Sender, Ticket};
 use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError, with_causes};
 
-use super::fetching::{Items, ReadsItems, Requests};
 use super::prepared::{PreparedWrite, free_elsewhere};
-use super::turns::{Pace, TakesTurns, Ticket};
-use super::{AnsweredItems, CommitWaiter, LeaderActor, Submit, WriteAnswer, send_reply};
+use super::scheduled::{Items, Requests, ReservedMemory, Scheduled};
+use super::scheduling::Paced;
+use super::{AnsweredItems, CommitWaiter, LeaderActor, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
 use crate::status::metrics::WriteTimes;
@@ -23,7 +22,24 @@ use crate::status::metrics::WriteTimes;
 /// The current state of each item of a command.
 pub(super) type States = PerItem<Option<Arc<ItemState>>>;
 
-impl ReadsItems for Submit {
+/// A client's command. The reply comes when it is durable.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct Submit {
+    pub(crate) command: WriteCommand,
+    pub(crate) prefetched: Prefetched,
+    /// The time at which the command entered the mailbox.
+    pub(crate) enqueued: Instant,
+    pub(crate) reply: oneshot::Sender<Result<WriteAnswer, SubmitError>>,
+    pub(crate) memory: ReservedMemory,
+    pub(crate) prepared: Option<Box<PreparedWrite>>,
+}
+
+impl Scheduled for Submit {
+    fn sender(&self) -> Sender {
+        Sender::Client
+    }
+
     fn items(&self) -> Items<'_> {
         Box::new(self.command.items.iter().map(|it| (&it.item.table, &it.item.key)))
     }
@@ -37,131 +53,123 @@ impl ReadsItems for Submit {
         overlay.look_up_items(&mut items, Needed::All, &self.prefetched)
     }
 
-    fn is_prepared(&self) -> bool {
-        self.prepared.is_some()
+    fn memory(&mut self) -> Option<&mut ReservedMemory> {
+        Some(&mut self.memory)
     }
 
-    fn client_ticket(&mut self) -> Option<&mut Ticket> {
-        Some(&mut self.ticket)
-    }
-
-    fn refuse(self: Box<Self>, error: SubmitError) {
+    fn refuse(self, error: SubmitError) {
         send_reply(self.reply, Err(error));
     }
 
-    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
-        leader.submit(*self, ctx);
-    }
-}
-
-impl TakesTurns for Submit {
-    fn ticket(&mut self) -> &mut Ticket {
-        &mut self.ticket
-    }
-}
-
-impl LeaderActor {
-    pub(super) fn submit(&mut self, mut submit: Submit, ctx: &mut Context<Self>) {
-        if submit.command.commit_point.is_none() && !submit.ticket.has_waited() {
-            return self.decide_command(submit, ctx);
+    fn run(mut self, ticket: Ticket, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        if self.command.commit_point.is_none() && !ticket.has_waited() {
+            return self.admit(ticket, leader, ctx);
         }
-        self.decide_as_home(|leader, clock_ms| {
-            submit.command.clock_ms = clock_ms;
-            leader.decide_command(submit, ctx);
+        leader.decide_as_home(|leader, clock_ms| {
+            self.command.clock_ms = clock_ms;
+            self.admit(ticket, leader, ctx);
         });
     }
+}
 
-    fn decide_command(&mut self, submit: Submit, ctx: &mut Context<Self>) {
+impl Submit {
+    /// Reads the command's items, and decides it unless it is refused or repeated.
+    fn admit(self, ticket: Ticket, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
         let dequeued = instant();
-        let command = &submit.command;
-        let mut states = match self.admit(command, &submit.prefetched) {
+        let command = &self.command;
+        let mut states = match leader.admit(command, &self.prefetched) {
             Ok(states) => states,
-            Err(error) => return self.decline(error, submit.reply),
+            Err(error) => return leader.decline(error, self.reply),
         };
         let claimed = command.only_item().filter(|_| command.claim > 0);
         if let (Some(claimed), [Some(state)]) = (claimed, states.as_mut_slice()) {
-            match self.machine.rewrite_claim(wall_ms(), (&claimed.item, state), command.claim) {
+            match leader.machine.rewrite_claim(wall_ms(), (&claimed.item, state), command.claim) {
                 Ok(None) => {}
                 Ok(Some((change, after))) => {
                     *state = Arc::new(after);
                     let staged = [(claimed.item.clone(), Arc::clone(state))];
                     // The command's own answer waits for this change.
-                    self.stage(change, staged, ctx, CommitWaiter::Other(Box::new(drop)));
-                    if self.is_failed {
-                        return send_reply(submit.reply, Err(SubmitError::Unknown));
+                    leader.stage(change, staged, ctx, CommitWaiter::Other(Box::new(drop)));
+                    if leader.is_failed {
+                        return send_reply(self.reply, Err(SubmitError::Unknown));
                     }
                 }
-                Err(refusal) => return self.refuse(refusal, submit.reply),
+                Err(refusal) => return leader.refuse(refusal, self.reply),
             }
         }
-        match self.repeated(command.request) {
+        match leader.repeated(command.request) {
             Ok(None) => {}
             Ok(Some((record, lookup))) => {
-                self.metrics.repeated.inc();
+                leader.metrics.repeated.inc();
                 let record = match (claimed, states.as_slice()) {
                     (Some(_), [Some(state)]) => {
-                        self.machine.winning_attempt(record, &lookup, state)
+                        leader.machine.winning_attempt(record, &lookup, state)
                     }
                     _ => record,
                 };
-                let Submit { command, reply, .. } = submit;
+                let Self { command, reply, .. } = self;
                 let items = command.items.into_iter().map(|it| it.item).collect();
                 let repeated = WriteAnswer::repeated(items, record);
                 // The original change may not be durable yet, so wait for it.
-                return self
+                return leader
                     .when_durable(move |result| send_reply(reply, result.map(|()| repeated)));
             }
-            Err(error) => return self.decline(error, submit.reply),
+            Err(error) => return leader.decline(error, self.reply),
         }
-        match self.check_unconfirmed(command, &states) {
-            Ok(()) => self.decide_new(submit, states, dequeued, ctx),
-            Err(error) => self.decline(error, submit.reply),
+        match leader.check_unconfirmed(command, &states) {
+            Ok(()) => self.decide(ticket, states, dequeued, leader, ctx),
+            Err(error) => leader.decline(error, self.reply),
         }
     }
 
-    /// Decides a command that is admitted and no repetition, once it is its turn.
-    fn decide_new(
-        &mut self,
-        mut submit: Submit,
+    /// Decides the command and stages its change, once it is its turn.
+    fn decide(
+        mut self,
+        mut ticket: Ticket,
         mut states: States,
         dequeued: Instant,
-        ctx: &mut Context<Self>,
+        leader: &mut LeaderActor,
+        ctx: &mut Context<LeaderActor>,
     ) {
-        let prepared =
-            self.if_current(submit.prepared.take(), &states, submit.command.clock_ms, ctx);
+        let clock_ms = self.command.clock_ms;
+        let prepared = leader.if_current(self.prepared.take(), &states, clock_ms, &mut ticket);
         let (decided, encoded) = match prepared {
             Some(prepared) if prepared.preparation.deletes_expired() => {
-                return match self.stage_deletions(&submit.command, prepared.preparation, ctx) {
-                    Ok(()) => self.restart(submit, ctx),
-                    Err(refusal) => self.refuse(refusal, submit.reply),
+                return match leader.stage_deletions(&self.command, prepared.preparation, ctx) {
+                    Ok(()) => leader.start(ticket, self, ctx),
+                    Err(refusal) => leader.refuse(refusal, self.reply),
                 };
             }
             Some(prepared) => {
-                let decided = self.machine.finish(wall_ms(), &submit.command, prepared.preparation);
-                free_elsewhere(submit.command);
+                let decided = leader.machine.finish(wall_ms(), &self.command, prepared.preparation);
+                free_elsewhere(self.command);
                 (decided, prepared.encoded)
             }
             None => {
-                let work = self.machine.work(&submit.command, &states);
-                submit = match self.pace(submit, work, ctx) {
-                    Pace::Decide(submit) => submit,
-                    Pace::Prepare(submit) => return self.prepare_command(submit, states, ctx),
-                    Pace::Wait => return,
+                let work = leader.machine.work(&self.command, &states);
+                self = match leader.pace(&mut ticket, self, work) {
+                    Paced::Decide(submit) => submit,
+                    Paced::Prepare(submit) => return submit.prepare(ticket, states, leader, ctx),
+                    Paced::Held => return,
                 };
-                if let Err(refusal) = self.delete_expired(&submit.command, &mut states, ctx) {
-                    return self.refuse(refusal, submit.reply);
+                // The command's own answer waits for the deletions of its expired items.
+                let deleted = leader.with_deletions(ctx, |machine, deletions| {
+                    machine.delete_expired(wall_ms(), &self.command, &mut states, deletions)
+                });
+                if let Err(refusal) = deleted {
+                    return leader.refuse(refusal, self.reply);
                 }
-                if self.is_failed {
-                    return send_reply(submit.reply, Err(SubmitError::Unknown));
+                if leader.is_failed {
+                    return send_reply(self.reply, Err(SubmitError::Unknown));
                 }
                 let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
-                (self.machine.decide(wall_ms(), submit.command, &states), None)
+                (leader.machine.decide(wall_ms(), self.command, &states), None)
             }
         };
-        let Submit { enqueued, reply, .. } = submit;
+        let Self { enqueued, reply, .. } = self;
         let decided = match decided {
             Ok(decided) => decided,
-            Err(refusal) => return self.refuse(refusal, reply),
+            Err(refusal) => return leader.refuse(refusal, reply),
         };
         let states = decided.states();
         let now = instant();
@@ -170,34 +178,25 @@ impl LeaderActor {
             items: AnsweredItems::Decided(decided.items),
             times: Some(WriteTimes { enqueued, dequeued, staged: now, durable: now }),
         };
-        self.stage_encoded(
-            decided.change,
-            encoded,
-            states,
-            ctx,
-            CommitWaiter::Command(reply, answer),
-        );
+        let waiter = CommitWaiter::Command(reply, answer);
+        leader.stage_encoded(decided.change, encoded, states, ctx, waiter);
     }
 
-    fn prepare_command(&mut self, submit: Submit, states: States, ctx: &mut Context<Self>) {
-        self.prepare(submit, ctx, move |submit, preparer| {
+    fn prepare(
+        self,
+        ticket: Ticket,
+        states: States,
+        leader: &mut LeaderActor,
+        ctx: &mut Context<LeaderActor>,
+    ) {
+        leader.prepare(ticket, self, ctx, move |submit, preparer| {
             let prepare = |preparer: Preparer| preparer.command(submit.command.clone(), &states);
             submit.prepared = Some(PreparedWrite::new(preparer, prepare));
         });
     }
+}
 
-    /// Stages the deletions of the expired items that `command` writes. The command's own answer waits for them.
-    fn delete_expired(
-        &mut self,
-        command: &WriteCommand,
-        states: &mut [Option<Arc<ItemState>>],
-        ctx: &mut Context<Self>,
-    ) -> Result<(), WriteRefusal> {
-        self.with_deletions(ctx, |machine, deletions| {
-            machine.delete_expired(wall_ms(), command, states, deletions)
-        })
-    }
-
+impl LeaderActor {
     /// Runs `decide`, and stages the deletions of expired items that it adds.
     pub(super) fn with_deletions<T>(
         &mut self,
@@ -234,7 +233,8 @@ impl LeaderActor {
         decided.items
     }
 
-    /// Returns the states of the command's items, if this region may decide it now.
+    /// Returns the states of the command's items, if this region may decide it now. It first commits the writes up
+    /// to the command's commit point.
     pub(super) fn admit(
         &mut self,
         command: &WriteCommand,
@@ -244,7 +244,14 @@ impl LeaderActor {
         if self.machine.is_fenced(command) {
             return Err(SubmitError::NotHome);
         }
-        self.states_for(command, prefetched).map_err(|error| self.unreadable(&error))
+        if let Some(point) = command.commit_point {
+            let committed =
+                command.tables().try_for_each(|table| self.overlay.commit_tentative(&table, point));
+            committed.map_err(|error| self.unreadable(&error))?;
+        }
+        let states =
+            command.items.iter().map(|entry| self.overlay.latest_with(&entry.item, prefetched));
+        states.collect::<Result<_, _>>().map_err(|error| self.unreadable(&error))
     }
 
     /// Fails if clients' writes are refused now.
@@ -293,17 +300,5 @@ impl LeaderActor {
             }
             _ => send_reply(reply, Err(error)),
         }
-    }
-
-    /// Commits the writes up to the command's commit point, and returns the states of its items.
-    fn states_for(
-        &mut self,
-        command: &WriteCommand,
-        prefetched: &Prefetched,
-    ) -> Result<States, StorageError> {
-        if let Some(point) = command.commit_point {
-            command.tables().try_for_each(|table| self.overlay.commit_tentative(&table, point))?;
-        }
-        command.items.iter().map(|it| self.overlay.latest_with(&it.item, prefetched)).collect()
     }
 }

@@ -43,5 +43,6 @@ impl Handler<Resume> for LeaderActor {
 
     fn handle(&mut self, Resume(continuation): Resume, ctx: &mut Self::Context) {
         continuation(self, ctx);
+        self.poll_scheduler(ctx);
     }
 }

@@ -1,7 +1,7 @@
 //! A delivery may bring a peer's backlog of seconds, and clients must not wait for it.
 //!
 //! So the leader applies it in *chunks* of small work, and the rest goes through the mailbox again. A larger change is a
-//! chunk of its own, and [takes turns](super::turns) as a client's write does. Without clients, chunks share a sync.
+//! chunk of its own, and takes turns as a client's write does. Without clients, chunks share a sync.
 
 use std::vec;
 
@@ -10,13 +10,14 @@ use tokio::sync::oneshot;
 use tombolo_datatypes::Work;
 use tombolo_replication::intake::DeliveredChange;
 use tombolo_replication::leader::JoinedChange;
+use tombolo_replication::scheduler::{Ticket, Wait};
 use tombolo_replication::{Body, ItemKey};
 use tombolo_storage::{ItemLookup, Needed, Overlay, Prefetched, StorageError};
 
 use super::commands::States;
-use super::fetching::{Items, ReadsItems};
 use super::prepared::free_elsewhere;
-use super::turns::{Pace, TakesTurns, Ticket};
+use super::scheduled::{Items, Scheduled};
+use super::scheduling::Paced;
 use super::{ApplyDelivery, LeaderActor, RejectedChange, send_reply};
 
 /// The unapplied rest of a delivery.
@@ -26,14 +27,7 @@ struct RemainingDelivery {
     chunk_len: usize,
     prefetched: Prefetched,
     reply: oneshot::Sender<Result<(), Box<RejectedChange>>>,
-    ticket: Ticket,
     joined: Option<JoinedChange>,
-}
-
-impl RemainingDelivery {
-    fn chunk(&self) -> &[DeliveredChange] {
-        &self.changes.as_slice()[..self.chunk_len]
-    }
 }
 
 fn is_horizon(delivered: &DeliveredChange) -> bool {
@@ -64,15 +58,13 @@ impl Handler<ApplyDelivery> for LeaderActor {
         ctx: &mut Self::Context,
     ) {
         let changes = delivery.take().into_iter();
-        let ticket = Ticket::default();
-        self.begin_chunk(
-            RemainingDelivery { changes, chunk_len: 0, prefetched, reply, ticket, joined: None },
-            ctx,
-        );
+        let delivery = RemainingDelivery { changes, chunk_len: 0, prefetched, reply, joined: None };
+        delivery.begin_chunk(self, ctx);
+        self.poll_scheduler(ctx);
     }
 }
 
-impl ReadsItems for RemainingDelivery {
+impl Scheduled for RemainingDelivery {
     fn items(&self) -> Items<'_> {
         let deltas = self.chunk().iter().flat_map(|delivered| delivered.sealed.change.deltas());
         Box::new(deltas.map(|item| (&item.table, &item.key)))
@@ -93,118 +85,91 @@ impl ReadsItems for RemainingDelivery {
         Ok(lookup)
     }
 
-    fn is_prepared(&self) -> bool {
-        self.joined.is_some()
-    }
-
-    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
-        leader.continue_delivery(*self, ctx);
-    }
-}
-
-impl TakesTurns for RemainingDelivery {
-    fn ticket(&mut self) -> &mut Ticket {
-        &mut self.ticket
-    }
-}
-
-impl LeaderActor {
-    fn begin_chunk(&mut self, mut delivery: RemainingDelivery, ctx: &mut Context<Self>) {
-        delivery.chunk_len = chunk_len(delivery.changes.as_slice(), self.limits.turns.small);
-        delivery.ticket = Ticket::default();
-        let Some(wait) = self.wait_for_evictions(delivery.chunk(), ctx) else {
-            return self.fetch_chunk(delivery, ctx);
-        };
-        self.schedule_flush(ctx);
-        Self::spawn_then(ctx, wait, |leader, _, ctx| leader.fetch_chunk(delivery, ctx));
-    }
-
-    fn fetch_chunk(&mut self, delivery: RemainingDelivery, ctx: &mut Context<Self>) {
-        match self.unless_fetching(delivery, ctx) {
-            Some(delivery) => self.continue_delivery(delivery, ctx),
-            None => self.schedule_flush(ctx),
-        }
-    }
-
-    fn continue_delivery(&mut self, delivery: RemainingDelivery, ctx: &mut Context<Self>) {
-        if self.is_failed || self.stopping.is_some() {
+    fn run(self, ticket: Ticket, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        if leader.is_ending() {
             // Dropping the reply channel tells the intake that the leader has stopped.
-        } else if self.turns.reserves_horizon() && delivery.chunk().iter().any(is_horizon) {
-            self.turns.block(delivery);
-            self.schedule_flush(ctx);
-        } else if let Err(error) = self.pace_chunk(delivery, ctx) {
-            self.fail(&error);
+        } else if leader.scheduler.delays_horizons() && self.chunk().iter().any(is_horizon) {
+            leader.scheduler.hold(ticket, Box::new(self), Wait::Preparation);
+        } else if let Err(error) = self.pace_chunk(ticket, leader, ctx) {
+            leader.fail(&error);
         }
+    }
+}
+
+impl RemainingDelivery {
+    fn chunk(&self) -> &[DeliveredChange] {
+        &self.changes.as_slice()[..self.chunk_len]
+    }
+
+    fn begin_chunk(mut self, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        self.chunk_len = chunk_len(self.changes.as_slice(), leader.limits.turns.small);
+        let ticket = Ticket::new(self.sender());
+        let Some(wait) = leader.wait_for_evictions(self.chunk(), ctx) else {
+            return leader.start(ticket, self, ctx);
+        };
+        leader.schedule_flush(ctx);
+        LeaderActor::spawn_then(ctx, wait, move |leader, _, ctx| leader.start(ticket, self, ctx));
     }
 
     fn pace_chunk(
-        &mut self,
-        mut delivery: RemainingDelivery,
-        ctx: &mut Context<Self>,
+        mut self,
+        mut ticket: Ticket,
+        leader: &mut LeaderActor,
+        ctx: &mut Context<LeaderActor>,
     ) -> Result<(), StorageError> {
-        if let Some(joined) = &delivery.joined {
-            if joined.is_current(&self.machine, &self.chunk_states(&delivery)?) {
-                self.spend(self.limits.turns.slice, ctx);
-                self.apply_chunk(delivery, ctx);
+        if let Some(joined) = &self.joined {
+            if joined.is_current(&leader.machine, &self.chunk_states(&leader.overlay)?) {
+                leader.begin_staging(&mut ticket);
+                self.apply_chunk(leader, ctx);
                 return Ok(());
             }
-            self.metrics.preparations_outdated.inc();
-            free_elsewhere(delivery.joined.take());
+            leader.metrics.preparations_outdated.inc();
+            free_elsewhere(self.joined.take());
         }
-        let work = self.chunk_work(&delivery)?;
-        match self.pace(delivery, work, ctx) {
-            Pace::Decide(delivery) => {
-                self.apply_chunk(delivery, ctx);
-                return Ok(());
-            }
-            Pace::Prepare(delivery) => {
-                let states = self.chunk_states(&delivery)?;
-                self.prepare(delivery, ctx, move |delivery, preparer| {
+        let work = self.chunk_work(leader)?;
+        match leader.pace(&mut ticket, self, work) {
+            Paced::Decide(delivery) => delivery.apply_chunk(leader, ctx),
+            Paced::Prepare(delivery) => {
+                let states = delivery.chunk_states(&leader.overlay)?;
+                leader.prepare(ticket, delivery, ctx, move |delivery, preparer| {
                     delivery.joined = preparer.remote(&delivery.chunk()[0].sealed.change, &states);
                 });
+                // This chunk is delayed, so the earlier ones are committed without it.
+                leader.schedule_flush(ctx);
             }
-            Pace::Wait => {}
+            Paced::Held => {}
         }
-        // This chunk is delayed, so the earlier ones are committed without it.
-        self.schedule_flush(ctx);
         Ok(())
     }
 
-    fn chunk_work(&self, delivery: &RemainingDelivery) -> Result<Work, StorageError> {
-        let work: Work = delivery.chunk().iter().map(|delivered| delivered.sealed.work()).sum();
-        Ok(match delivery.chunk() {
+    fn chunk_work(&self, leader: &LeaderActor) -> Result<Work, StorageError> {
+        let work: Work = self.chunk().iter().map(|delivered| delivered.sealed.work()).sum();
+        Ok(match self.chunk() {
             [only] if clears_leaves(only) => {
-                work + self
-                    .chunk_states(delivery)?
-                    .iter()
-                    .flatten()
-                    .map(|state| state.removal_work())
-                    .sum()
+                let states = self.chunk_states(&leader.overlay)?;
+                work + states.iter().flatten().map(|state| state.removal_work()).sum()
             }
             // Only a change of items can be prepared.
-            [only] if only.sealed.change.deltas().is_empty() => work.min(self.limits.turns.small),
+            [only] if only.sealed.change.deltas().is_empty() => work.min(leader.limits.turns.small),
             _ => work,
         })
     }
 
-    fn chunk_states(&self, delivery: &RemainingDelivery) -> Result<States, StorageError> {
-        let items =
-            delivery.items().map(|(table, key)| ItemKey { table: *table, key: key.clone() });
-        items.map(|item| self.overlay.latest_with(&item, &delivery.prefetched)).collect()
+    fn chunk_states(&self, overlay: &Overlay) -> Result<States, StorageError> {
+        let items = self.items().map(|(table, key)| ItemKey { table: *table, key: key.clone() });
+        items.map(|item| overlay.latest_with(&item, &self.prefetched)).collect()
     }
 
-    fn apply_chunk(&mut self, mut delivery: RemainingDelivery, ctx: &mut Context<Self>) {
-        let chunk = delivery.changes.by_ref().take(delivery.chunk_len);
-        if let Err(rejected) = self.apply(chunk, delivery.joined.take(), &delivery.prefetched, ctx)
-        {
-            return send_reply(delivery.reply, Err(rejected));
+    fn apply_chunk(mut self, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        let chunk = self.changes.by_ref().take(self.chunk_len);
+        if let Err(rejected) = leader.apply(chunk, self.joined.take(), &self.prefetched, ctx) {
+            return send_reply(self.reply, Err(rejected));
         }
-        if delivery.changes.len() == 0 {
-            self.schedule_flush(ctx);
-            return self.when_capacity_available(move || send_reply(delivery.reply, Ok(())), ctx);
+        if self.changes.len() == 0 {
+            leader.schedule_flush(ctx);
+            return leader.when_room_for_peers(move || send_reply(self.reply, Ok(())));
         }
-        let (capacity, has_capacity) = oneshot::channel();
-        self.when_capacity_available(move || send_reply(capacity, ()), ctx);
-        Self::spawn_then(ctx, has_capacity, |leader, _, ctx| leader.begin_chunk(delivery, ctx));
+        let has_room = leader.room_for_peers();
+        LeaderActor::spawn_then(ctx, has_room, |leader, _, ctx| self.begin_chunk(leader, ctx));
     }
 }

@@ -3,7 +3,9 @@
 //! Messages queue in the mailbox during a sync and form the next group. A separate journal thread would let
 //! the leader decide meanwhile, but its two extra wake-ups per group take longer than deciding does.
 
+use core::mem::take;
 use core::time::Duration;
+use std::time::Instant;
 
 use actix::prelude::*;
 use tokio::time::sleep;
@@ -15,6 +17,7 @@ use tombolo_storage::{CommitGroup, Exhausted, SPACE_RETRY_INTERVAL};
 use super::{LeaderActor, Waiters};
 use crate::host;
 use crate::host::clock::instant;
+use crate::status::metrics::RegionMetrics;
 
 /// A group closes once deciding its batches has taken as long as this many syncs. Otherwise it would gather all clients,
 /// and the workers and the leader would wait for each other in turn.
@@ -22,6 +25,33 @@ const SYNC_TIMES_PER_GROUP: u32 = 5;
 
 /// A group closes at this work. Layers are sealed only between groups, and cells take far more memory than their encoding.
 const GROUP_WORK: Work = TurnLimits::DEFAULT.slice;
+
+/// The group that new changes join.
+#[derive(Default)]
+pub(super) struct OpenGroup {
+    pub(super) waiters: Waiters,
+    pub(super) work: Work,
+    /// The time that its batches took to decide.
+    batch_time: Duration,
+    /// True if a turn has asked for a commit, and none is scheduled.
+    pub(super) awaits_end_of_turn: bool,
+    /// The start of the turn that the metric has yet to count.
+    turn_began: Option<Instant>,
+}
+
+impl OpenGroup {
+    pub(super) fn add_turn_work(&mut self, work: Work, now: Instant) {
+        self.turn_began.get_or_insert(now);
+        self.work += work;
+    }
+
+    /// Records the length of a turn. A commit ends one too.
+    pub(super) fn end_turn(&mut self, metrics: &RegionMetrics) {
+        if let Some(began) = self.turn_began.take() {
+            metrics.turn.observe((instant() - began).as_secs_f64());
+        }
+    }
+}
 
 /// A group that accepts no more changes, with its waiters.
 pub(super) struct PendingGroup {
@@ -41,13 +71,13 @@ impl LeaderActor {
         if self.group_is_full() {
             self.flush(ctx);
             self.yield_thread(ctx);
-        } else if self.turns.is_running() {
-            self.turns.is_flush_due = true;
-        } else if !self.flush_scheduled {
-            self.flush_scheduled = true;
+        } else if self.scheduler.is_in_turn() {
+            self.group.awaits_end_of_turn = true;
+        } else if !self.is_flush_scheduled {
+            self.is_flush_scheduled = true;
             // actix polls this future once it has emptied the mailbox.
             ctx.spawn(fut::ready(()).map(|(), actor: &mut Self, ctx| {
-                actor.flush_scheduled = false;
+                actor.is_flush_scheduled = false;
                 actor.flush(ctx);
             }));
         }
@@ -56,14 +86,14 @@ impl LeaderActor {
     pub(super) fn group_is_full(&self) -> bool {
         self.overlay.staged_records() >= self.limits.group_changes
             || self.overlay.staged_bytes() >= self.limits.group_bytes
-            || self.group_work >= GROUP_WORK
+            || self.group.work >= GROUP_WORK
     }
 
     /// Adds `time` to that of the group's batches and procedures. If they have taken too long, it commits the
     /// group and [yields](super::continuation).
     pub(super) fn flush_if_slow(&mut self, time: Duration, ctx: &mut Context<Self>) {
-        self.group_batch_time += time;
-        if self.group_batch_time > SYNC_TIMES_PER_GROUP * self.journal.last_sync {
+        self.group.batch_time += time;
+        if self.group.batch_time > SYNC_TIMES_PER_GROUP * self.journal.last_sync {
             self.flush(ctx);
             self.yield_thread(ctx);
         }
@@ -71,21 +101,19 @@ impl LeaderActor {
 
     /// Closes and commits the current group, unless the previous one still waits for the disk.
     pub(super) fn flush(&mut self, ctx: &mut Context<Self>) {
-        self.begin_fetch(ctx);
+        self.load_rows(ctx);
         if self.pending_group.is_some() || self.is_failed {
             return;
         }
-        self.observe_turn();
-        self.turns.is_flush_due = false;
-        self.group_work = Work::NONE;
-        self.group_batch_time = Duration::ZERO;
+        self.group.end_turn(&self.metrics);
+        self.group = OpenGroup { waiters: take(&mut self.group.waiters), ..OpenGroup::default() };
         self.overlay.set_uptime(instant() - self.started);
         match self.announce(ctx).and_then(|()| self.overlay.close_group(self.machine.catalog())) {
             Ok(None) => self.stop_if_done(ctx),
             Ok(Some(group)) => {
                 #[expect(clippy::cast_precision_loss, reason = "groups are small")]
                 self.metrics.group_changes.observe(group.changes as f64);
-                let waiters = core::mem::take(&mut self.group_waiters);
+                let waiters = take(&mut self.group.waiters);
                 self.commit_after_latency(PendingGroup { group, waiters }, ctx);
             }
             Err(error) => self.fail(&error),
@@ -116,7 +144,7 @@ impl LeaderActor {
                 self.begin_shortage(exhausted, ctx);
             }
             Err(error) => {
-                self.group_waiters.extend(closed.waiters);
+                self.group.waiters.extend(closed.waiters);
                 self.fail(&error);
             }
         }
@@ -128,7 +156,9 @@ impl LeaderActor {
         let publish = || self.overlay.publish(&closed.group, end);
         let sealed =
             self.redis_usage.record(closed.group.catalog(), &closed.group.resized, publish);
-        self.record_sizes();
+        self.metrics.largest_item_bytes.set(self.overlay.largest_item_bytes() as u64);
+        self.metrics.needs_collection.set(self.overlay.needs_collection().into());
+        self.metrics.tentative_bytes.set(self.overlay.tentative_bytes() as u64);
         if let writes @ 1.. = closed.group.void_writes {
             self.metrics.void_writes.inc_by(writes);
             tracing::warn!(
@@ -151,13 +181,6 @@ impl LeaderActor {
         if let Some(sealed) = sealed {
             self.materialize(sealed, ctx);
         }
-    }
-
-    /// Publishes the sizes that only the leader knows.
-    pub(super) fn record_sizes(&self) {
-        self.metrics.largest_item_bytes.set(self.overlay.largest_item_bytes() as u64);
-        self.metrics.needs_collection.set(self.overlay.needs_collection().into());
-        self.metrics.tentative_bytes.set(self.overlay.tentative_bytes() as u64);
     }
 
     /// Prepares the next segment on another thread, so that a rollover need not wait.

@@ -1,12 +1,14 @@
 //! A peer can send states faster than this region stores them.
 //!
-//! So the leader answers a step of a repair or a state transfer only once it is durable and there is capacity for
+//! So the leader answers a step of a repair or a state transfer only once it is durable and there is room for
 //! another. A full disk or overlay thus delays the sender instead of failing, as for shipped changes.
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
+use tombolo_replication::scheduler::Ticket;
 use tombolo_storage::{StateImportError, StateImporter};
 
+use super::scheduled::Scheduled;
 use super::{LeaderActor, send_reply};
 use crate::error::SubmitError;
 use crate::host::supervisor::spawn;
@@ -48,14 +50,22 @@ impl LeaderActor {
         Ok(())
     }
 
-    /// Handles `message` again, once the overlay and the disk have space.
-    pub(super) fn handle_with_capacity<M>(&mut self, message: M, ctx: &mut Context<Self>)
-    where
-        M: Message + Send + 'static,
-        Self: Handler<M, Result = ()> + Actor<Context = Context<Self>>,
-    {
-        let has_capacity = self.capacity(ctx);
-        Self::spawn_then(ctx, has_capacity, |leader, _, ctx| leader.handle(message, ctx));
+    pub(super) fn check_repairable(&self) -> Result<(), SubmitError> {
+        match self.admission_error() {
+            None | Some(SubmitError::StorageFull | SubmitError::Overloaded) => Ok(()),
+            Some(error) => Err(error),
+        }
+    }
+
+    /// Starts `message` again, once the layers and the disk have room.
+    pub(super) fn start_with_room(
+        &mut self,
+        message: impl Scheduled + Send,
+        ctx: &mut Context<Self>,
+    ) {
+        Self::spawn_then(ctx, self.room_for_peers(), |leader, _, ctx| {
+            leader.start(Ticket::new(message.sender()), message, ctx);
+        });
     }
 
     /// Commits what a step has staged, even if it then failed, and sends its result.
@@ -71,20 +81,14 @@ impl LeaderActor {
         let (notify, durable) = oneshot::channel();
         self.when_durable(move |committed| send_reply(notify, committed));
         self.schedule_flush(ctx);
-        let has_capacity = self.capacity(ctx);
+        let has_room = self.room_for_peers();
         spawn(async move {
             let ready = async {
                 durable.await.map_err(|_| SubmitError::Stopping)??;
-                has_capacity.await.map_err(|_| SubmitError::Stopping)?;
+                has_room.await.map_err(|_| SubmitError::Stopping)?;
                 result
             };
             send_reply(reply, ready.await);
         });
-    }
-
-    fn capacity(&mut self, ctx: &mut Context<Self>) -> oneshot::Receiver<()> {
-        let (wake, has_capacity) = oneshot::channel();
-        self.when_capacity_available(move || send_reply(wake, ()), ctx);
-        has_capacity
     }
 }

@@ -8,9 +8,10 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tombolo_replication::leader::JoinScope;
+use tombolo_replication::scheduler::Ticket;
 use tombolo_storage::{JoinedState, LargeJoin};
 
-use super::fetching::{Items, ReadsItems};
+use super::scheduled::{Items, Scheduled};
 use super::{ImportError, LeaderActor};
 use crate::error::SubmitError;
 use crate::host;
@@ -22,7 +23,7 @@ struct FinishJoin {
     reply: oneshot::Sender<Result<(), ImportError>>,
 }
 
-/// Runs `join`. Returns once its result is durable and the leader has capacity for more.
+/// Runs `join`. Returns once its result is durable and the leader has room for more.
 pub(crate) async fn join_beside(
     leader: &Addr<LeaderActor>,
     join: LargeJoin,
@@ -40,43 +41,27 @@ pub(crate) async fn join_beside(
     Ok(())
 }
 
-impl Handler<FinishJoin> for LeaderActor {
-    type Result = ();
-
-    fn handle(&mut self, message: FinishJoin, ctx: &mut Self::Context) {
-        if let Some(message) = self.unless_fetching(message, ctx) {
-            self.finish_join(message, ctx);
-        }
-    }
-}
-
-impl ReadsItems for FinishJoin {
+impl Scheduled for FinishJoin {
     fn items(&self) -> Items<'_> {
         Box::new(once((&self.joined.item.table, &self.joined.item.key)))
     }
 
-    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
-        leader.finish_join(*self, ctx);
-    }
-}
-
-impl LeaderActor {
-    fn finish_join(&mut self, message: FinishJoin, ctx: &mut Context<Self>) {
-        if self.disk_space.is_short() {
+    fn run(self, _: Ticket, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        if leader.disk_space.is_short() {
             // A repair must be durable together with its announcement.
-            return self.handle_with_capacity(message, ctx);
+            return leader.start_with_room(self, ctx);
         }
-        let FinishJoin { joined, reply } = message;
+        let Self { joined, reply } = self;
         let is_open = match joined.scope {
-            JoinScope::Applied => self.check_repairable(),
-            JoinScope::Ahead => self.check_running(),
+            JoinScope::Applied => leader.check_repairable(),
+            JoinScope::Ahead => leader.check_running(),
         };
         let staged = is_open
             .map_err(ImportError::from)
-            .and_then(|()| Ok(self.states().finish_join(joined)?));
+            .and_then(|()| Ok(leader.states().finish_join(joined)?));
         if staged.is_ok() {
-            self.metrics.states_joined.inc();
+            leader.metrics.states_joined.inc();
         }
-        self.reply_to_import(staged, reply, ctx);
+        leader.reply_to_import(staged, reply, ctx);
     }
 }

@@ -76,7 +76,7 @@ impl LeaderActor {
 
     /// Starts the next slice, if one is due. It must not delay a stop, or wait for a full disk.
     pub(super) fn continue_slices(&mut self, ctx: &mut Context<Self>) {
-        if self.stopping.is_some() || self.is_failed || self.overlay.is_materializing() {
+        if self.is_ending() || self.overlay.is_materializing() {
             // The next installation calls this again.
         } else if self.disk_space.is_short() {
             ctx.run_later(SPACE_RETRY_INTERVAL, Self::continue_slices);
@@ -102,10 +102,10 @@ impl LeaderActor {
         if let Some(next) = self.overlay.next_layer() {
             self.materialize(next, ctx);
         }
-        self.resume_parked(ctx);
+        self.scheduler.handle_layer_stored();
+        // A layer for the waiting messages goes before the next slice.
+        self.poll_scheduler(ctx);
         self.continue_slices(ctx);
-        self.resume_turns(ctx);
-        self.wake_capacity_waiters(ctx);
         self.published.send_modify(|published| *published += 1);
         self.stop_if_done(ctx);
     }

@@ -1,33 +1,18 @@
 //! The leader actor handles these messages.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_protocol::RefusalCode;
-use tombolo_replication::leader::{ExpiredConflicts, MemberDecision, TableCommand, WriteCommand};
+use tombolo_replication::leader::{ExpiredConflicts, MemberDecision, TableCommand};
 use tombolo_replication::{Change, MemberCommand, Streams, TableName};
 use tombolo_storage::Prefetched;
 
-use super::prepared::PreparedWrite;
-use super::{CommitWaiter, LeaderActor, OpenDelivery, Ticket, WriteAnswer};
+use super::{CommitWaiter, LeaderActor, OpenDelivery};
 use crate::error::SubmitError;
 use crate::host::clock::wall_ms;
-
-/// A client's command. The reply comes when it is durable.
-#[derive(Debug, Message)]
-#[rtype(result = "()")]
-pub(crate) struct Submit {
-    pub(crate) command: WriteCommand,
-    pub(crate) prefetched: Prefetched,
-    /// The time at which the command entered the mailbox.
-    pub(crate) enqueued: Instant,
-    pub(crate) reply: oneshot::Sender<Result<WriteAnswer, SubmitError>>,
-    pub(crate) ticket: Ticket,
-    pub(crate) prepared: Option<Box<PreparedWrite>>,
-}
 
 /// Applies remote changes, given in causal order. The reply comes once they are staged and the leader has
 /// capacity for more, or at once if one is rejected.
@@ -111,18 +96,6 @@ pub(crate) struct StopLeader {
     pub(crate) done: oneshot::Sender<()>,
 }
 
-impl Handler<Submit> for LeaderActor {
-    type Result = ();
-
-    fn handle(&mut self, submit: Submit, ctx: &mut Self::Context) {
-        if self.is_fetch_queue_full() {
-            super::send_reply(submit.reply, Err(SubmitError::Overloaded));
-        } else if let Some(submit) = self.unless_fetching(submit, ctx) {
-            self.submit(submit, ctx);
-        }
-    }
-}
-
 impl Handler<DecideTable> for LeaderActor {
     type Result = ();
 
@@ -185,7 +158,7 @@ impl Handler<ProposeHorizon> for LeaderActor {
         ProposeHorizon { horizon, due_ms }: ProposeHorizon,
         ctx: &mut Self::Context,
     ) {
-        if self.admission_error().is_some() || self.turns.reserves_horizon() {
+        if self.admission_error().is_some() || self.scheduler.delays_horizons() {
             // The next round proposes it again.
             return;
         }
@@ -234,9 +207,7 @@ impl Handler<StopLeader> for LeaderActor {
             return ctx.stop();
         }
         self.stopping = Some(done);
-        self.resume_fetched(ctx);
-        self.resume_parked(ctx);
-        while self.resume_next(ctx) {}
+        self.poll_scheduler(ctx);
         self.flush(ctx);
     }
 }

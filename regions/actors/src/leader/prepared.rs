@@ -8,10 +8,11 @@ use actix::prelude::*;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::EncodedItems;
 use tombolo_replication::leader::{Preparation, Preparer, WriteCommand, WriteRefusal};
+use tombolo_replication::scheduler::Ticket;
 
 use super::LeaderActor;
 use crate::host;
-use crate::host::clock::wall_ms;
+use crate::host::clock::{instant, wall_ms};
 
 #[derive(Debug)]
 pub(crate) struct PreparedWrite {
@@ -44,7 +45,7 @@ impl LeaderActor {
         prepared: Option<Box<PreparedWrite>>,
         states: &[Option<Arc<ItemState>>],
         clock_ms: u64,
-        ctx: &mut Context<Self>,
+        ticket: &mut Ticket,
     ) -> Option<Box<PreparedWrite>> {
         let prepared = prepared?;
         if !prepared.preparation.is_current(&self.machine, states, clock_ms) {
@@ -52,8 +53,14 @@ impl LeaderActor {
             free_elsewhere(prepared);
             return None;
         }
-        self.spend(self.limits.turns.slice, ctx);
+        self.begin_staging(ticket);
         Some(prepared)
+    }
+
+    /// Counts the work of staging a prepared change.
+    pub(super) fn begin_staging(&mut self, ticket: &mut Ticket) {
+        self.scheduler.stage_prepared(ticket);
+        self.group.add_turn_work(self.limits.turns.slice, instant());
     }
 
     /// Stages the prepared deletions of the expired items that `command` writes.

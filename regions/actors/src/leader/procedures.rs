@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use tombolo_datatypes::{ItemState, Operation, Work};
 use tombolo_replication::access::{Principal, Scope};
 use tombolo_replication::leader::{ItemCommand, PerItem, Preparer, WriteCommand, WriteRefusal};
+use tombolo_replication::scheduler::{Sender, Ticket};
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 use tombolo_storage::{
@@ -20,9 +21,9 @@ use tombolo_storage::{
 };
 
 use super::commands::States;
-use super::fetching::{self, ReadsItems};
 use super::prepared::{PreparedWrite, free_elsewhere};
-use super::turns::{Pace, TakesTurns, Ticket};
+use super::scheduled::{Items, ReservedMemory, Scheduled};
+use super::scheduling::Paced;
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
 use crate::error::{RequestError, SubmitError};
 use crate::host::clock::{instant, wall_ms};
@@ -89,7 +90,7 @@ pub(crate) struct RunProcedure<P: Procedure> {
     pub(crate) prefetched: Prefetched,
     pub(crate) enqueued: Instant,
     pub(crate) reply: oneshot::Sender<Result<Finished<P::Output>, SubmitError>>,
-    pub(crate) ticket: Ticket,
+    pub(crate) memory: ReservedMemory,
     pub(crate) prepared: Option<Box<PreparedWrite>>,
 }
 
@@ -107,20 +108,12 @@ pub struct LeaderTable<'a> {
     last: Option<WriteAnswer>,
 }
 
-impl<P: Procedure> Handler<RunProcedure<P>> for LeaderActor {
-    type Result = ();
-
-    fn handle(&mut self, run: RunProcedure<P>, ctx: &mut Self::Context) {
-        if self.is_fetch_queue_full() {
-            send_reply(run.reply, Err(SubmitError::Overloaded));
-        } else if let Some(run) = self.unless_fetching(run, ctx) {
-            self.run_procedure(run, ctx);
-        }
+impl<P: Procedure> Scheduled for RunProcedure<P> {
+    fn sender(&self) -> Sender {
+        Sender::Client
     }
-}
 
-impl<P: Procedure> ReadsItems for RunProcedure<P> {
-    fn items(&self) -> fetching::Items<'_> {
+    fn items(&self) -> Items<'_> {
         Box::new(self.procedure.keys().iter().map(|key| (&self.scope.table.id, key)))
     }
 
@@ -134,26 +127,21 @@ impl<P: Procedure> ReadsItems for RunProcedure<P> {
         Ok(lookup)
     }
 
-    fn is_prepared(&self) -> bool {
-        self.prepared.is_some()
+    fn memory(&mut self) -> Option<&mut ReservedMemory> {
+        Some(&mut self.memory)
     }
 
-    fn client_ticket(&mut self) -> Option<&mut Ticket> {
-        Some(&mut self.ticket)
-    }
-
-    fn refuse(self: Box<Self>, error: SubmitError) {
+    fn refuse(self, error: SubmitError) {
         send_reply(self.reply, Err(error));
     }
 
-    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
-        leader.run_procedure(*self, ctx);
-    }
-}
-
-impl<P: Procedure> TakesTurns for RunProcedure<P> {
-    fn ticket(&mut self) -> &mut Ticket {
-        &mut self.ticket
+    fn run(self, ticket: Ticket, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        if self.scope.commit_point.is_none() && !ticket.has_waited() {
+            return self.decide(ticket, leader, ctx);
+        }
+        leader.decide_as_home(|leader, clock_ms| {
+            Self { clock_ms, ..self }.decide(ticket, leader, ctx);
+        });
     }
 }
 
@@ -168,86 +156,70 @@ impl ProcedureScope {
     }
 }
 
-impl LeaderActor {
-    fn run_procedure<P: Procedure>(&mut self, run: RunProcedure<P>, ctx: &mut Context<Self>) {
-        if run.scope.commit_point.is_none() && !run.ticket.has_waited() {
-            return self.decide_procedure(run, ctx);
-        }
-        self.decide_as_home(|leader, clock_ms| {
-            leader.decide_procedure(RunProcedure { clock_ms, ..run }, ctx);
-        });
-    }
-
-    fn decide_procedure<P: Procedure>(
-        &mut self,
-        mut run: RunProcedure<P>,
-        ctx: &mut Context<Self>,
+impl<P: Procedure> RunProcedure<P> {
+    fn decide(
+        mut self,
+        mut ticket: Ticket,
+        leader: &mut LeaderActor,
+        ctx: &mut Context<LeaderActor>,
     ) {
-        let states = match self.admit_procedure(&run) {
+        let states = match self.admit(leader) {
             Ok(states) => states,
-            Err(error) => return self.decline(error, run.reply),
+            Err(error) => return leader.decline(error, self.reply),
         };
-        run.prepared = self.if_current(run.prepared.take(), &states, run.clock_ms, ctx);
-        if run.prepared.is_some() {
-            return self.execute_procedure(run, ctx);
+        self.prepared =
+            leader.if_current(self.prepared.take(), &states, self.clock_ms, &mut ticket);
+        if self.prepared.is_some() {
+            return self.execute(leader, ctx);
         }
         let drafted =
-            zip(run.procedure.drafted_writes(), &states).map(|((_, operation), state)| {
-                self.machine.operation_work(&run.scope.table.id, operation, state.as_deref())
+            zip(self.procedure.drafted_writes(), &states).map(|((_, operation), state)| {
+                leader.machine.operation_work(&self.scope.table.id, operation, state.as_deref())
             });
         // Only drafted writes can be prepared.
-        let work = run.procedure.work().min(self.limits.turns.turn).max(drafted.sum());
-        match self.pace(run, work, ctx) {
-            Pace::Decide(run) => self.execute_procedure(run, ctx),
-            Pace::Prepare(run) => self.prepare(run, ctx, move |run, preparer| {
+        let work = self.procedure.work().min(leader.limits.turns.turn).max(drafted.sum());
+        match leader.pace(&mut ticket, self, work) {
+            Paced::Decide(run) => run.execute(leader, ctx),
+            Paced::Prepare(run) => leader.prepare(ticket, run, ctx, move |run, preparer| {
                 let command =
                     run.scope.command(run.procedure.drafted_writes().to_vec(), run.clock_ms);
                 let prepare = |preparer: Preparer| preparer.command(command, &states);
                 run.prepared = Some(PreparedWrite::new(preparer, prepare));
             }),
-            Pace::Wait => {}
+            Paced::Held => {}
         }
     }
 
     /// Checks that this region decides for the table, and has room for writes to the procedure's keys. Returns the
     /// states of its drafted writes.
-    fn admit_procedure<P: Procedure>(
-        &mut self,
-        run: &RunProcedure<P>,
-    ) -> Result<States, SubmitError> {
-        let RunProcedure { procedure, scope, clock_ms, prefetched, .. } = run;
+    fn admit(&self, leader: &mut LeaderActor) -> Result<States, SubmitError> {
+        let Self { procedure, scope, clock_ms, prefetched, .. } = self;
         let table =
-            self.machine.catalog().by_id(&scope.table.id).ok_or(WriteRefusal::NoSuchTable)?;
-        if self.machine.is_fenced_from(table, scope.commit_point) {
+            leader.machine.catalog().by_id(&scope.table.id).ok_or(WriteRefusal::NoSuchTable)?;
+        if leader.machine.is_fenced_from(table, scope.commit_point) {
             return Err(SubmitError::NotHome);
         }
         let checked = procedure.keys().iter().filter(|_| scope.commit_point.is_some());
         let checks =
             scope.command(checked.map(|key| (key.clone(), Operation::Check)).collect(), *clock_ms);
-        let states = self.admit(&checks, prefetched)?;
-        self.check_unconfirmed(&checks, &states)?;
+        let states = leader.admit(&checks, prefetched)?;
+        leader.check_unconfirmed(&checks, &states)?;
         let drafted = procedure.drafted_writes().iter().map(|(key, _)| {
-            self.overlay
+            leader
+                .overlay
                 .latest_with(&ItemKey { table: scope.table.id, key: key.clone() }, prefetched)
         });
-        drafted.collect::<Result<_, _>>().map_err(|error| self.unreadable(&error))
+        drafted.collect::<Result<_, _>>().map_err(|error| leader.unreadable(&error))
     }
 
-    fn execute_procedure<P: Procedure>(&mut self, run: RunProcedure<P>, ctx: &mut Context<Self>) {
-        let RunProcedure {
-            mut procedure,
-            scope,
-            clock_ms,
-            mut prefetched,
-            enqueued,
-            reply,
-            prepared,
-            ..
-        } = run;
+    fn execute(self, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        let Self {
+            mut procedure, scope, clock_ms, mut prefetched, enqueued, reply, prepared, ..
+        } = self;
         procedure.prepare(&mut prefetched);
         let dequeued = instant();
         let mut table = LeaderTable {
-            leader: self,
+            leader,
             ctx,
             scope,
             clock_ms,
@@ -262,17 +234,17 @@ impl LeaderActor {
             free_elsewhere(unused);
         }
         let staged = instant();
-        let metrics = Arc::clone(&self.metrics);
-        if self.is_failed {
+        let metrics = Arc::clone(&leader.metrics);
+        if leader.is_failed {
             return send_reply(reply, Err(SubmitError::Unknown));
         }
-        self.when_durable(move |result| {
+        leader.when_durable(move |result| {
             if result.is_ok() && last.is_some() {
                 metrics.observe(&WriteTimes { enqueued, dequeued, staged, durable: instant() });
             }
             send_reply(reply, result.map(|()| (output, last)));
         });
-        self.flush_if_slow(staged - dequeued, ctx);
+        leader.flush_if_slow(staged - dequeued, ctx);
     }
 }
 
@@ -297,7 +269,8 @@ impl LeaderTable<'_> {
 
     /// True if a procedure that has this item among its keys would now wait for room. One that has not should give way.
     pub fn delays_writes_to(&self, state: &ItemState) -> bool {
-        self.leader.delays_large_writes() && self.leader.overlay.needs_pin(state)
+        self.leader.scheduler.delays_large_writes(&self.leader.pressure())
+            && self.leader.overlay.needs_pin(state)
     }
 
     /// Returns the latest state of one of the [needed keys](Procedure::needed_keys).
@@ -351,10 +324,10 @@ impl LeaderTable<'_> {
         self.leader.check_unconfirmed(&command, &states).or(Err(SubmitError::Overloaded))?;
         if let Some(work_max) = work_max {
             let work = self.work + self.leader.machine.work(&command, &states);
-            let is_reserved = |entry: &ItemCommand| {
-                self.leader.turns.is_reserved(&entry.item.table, &entry.item.key)
+            let is_being_prepared = |entry: &ItemCommand| {
+                self.leader.scheduler.is_being_prepared(&entry.item.table, &entry.item.key)
             };
-            if work > work_max || command.items.iter().any(is_reserved) {
+            if work > work_max || command.items.iter().any(is_being_prepared) {
                 return Ok(ProcedureWrite::GaveWay);
             }
             self.work = work;

@@ -130,7 +130,7 @@ impl LeaderActor {
         let Some(observer) = self.observer_slot.get() else { return };
         let change = change.dot;
         let taken = instant();
-        self.group_waiters.push(CommitWaiter::Other(Box::new(move |result| {
+        self.group.waiters.push(CommitWaiter::Other(Box::new(move |result| {
             if result.is_ok() {
                 observer.applied(Applied { change, written_in, taken, durable: instant() });
             }

@@ -6,8 +6,9 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_replication::idempotency::{LedgerLookup, LedgerRecord, RequestIdentity};
 use tombolo_replication::leader::WriteRefusal;
+use tombolo_replication::scheduler::{Sender, Ticket};
 
-use super::fetching::{Items, ReadsItems, Requests};
+use super::scheduled::{Requests, Scheduled};
 use super::{LeaderActor, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::instant;
@@ -21,50 +22,39 @@ pub(crate) struct Recall {
     pub(crate) reply: oneshot::Sender<Result<Option<Arc<LedgerRecord>>, SubmitError>>,
 }
 
-impl Handler<Recall> for LeaderActor {
-    type Result = ();
-
-    fn handle(&mut self, recall: Recall, ctx: &mut Self::Context) {
-        if self.is_fetch_queue_full() {
-            send_reply(recall.reply, Err(SubmitError::Overloaded));
-        } else if let Some(recall) = self.unless_fetching(recall, ctx) {
-            self.recall(recall);
-        }
-    }
-}
-
-impl ReadsItems for Recall {
-    fn items(&self) -> Items<'_> {
-        Box::new(core::iter::empty())
+impl Scheduled for Recall {
+    fn sender(&self) -> Sender {
+        Sender::Client
     }
 
     fn requests(&self) -> Requests<'_> {
         Box::new(core::iter::once(self.request))
     }
 
-    fn resume(self: Box<Self>, leader: &mut LeaderActor, _: &mut Context<LeaderActor>) {
-        leader.recall(*self);
+    fn refuse(self, error: SubmitError) {
+        send_reply(self.reply, Err(error));
     }
-}
 
-impl LeaderActor {
-    fn recall(&mut self, Recall { request, reply }: Recall) {
+    fn run(self, _: Ticket, leader: &mut LeaderActor, _: &mut Context<LeaderActor>) {
+        let Self { request, reply } = self;
         // A lookup writes nothing, so it needs no free space.
-        if self.is_failed || self.stopping.is_some() {
+        if leader.is_ending() {
             return send_reply(reply, Err(SubmitError::Stopping));
         }
-        match self.repeated(Some(request)) {
+        match leader.repeated(Some(request)) {
             // The ledger's capacity is checked when the request is decided.
             Ok(None) | Err(SubmitError::Refused(WriteRefusal::TooManyIdempotencyKeys { .. })) => {
                 send_reply(reply, Ok(None));
             }
             Ok(Some((record, _))) => {
-                self.when_durable(move |result| send_reply(reply, result.map(|()| Some(record))));
+                leader.when_durable(move |result| send_reply(reply, result.map(|()| Some(record))));
             }
-            Err(error) => self.decline(error, reply),
+            Err(error) => leader.decline(error, reply),
         }
     }
+}
 
+impl LeaderActor {
     /// Returns the record of a request that was already executed, with the lookup that found it.
     pub(super) fn repeated(
         &mut self,
@@ -88,13 +78,6 @@ impl LeaderActor {
             self.metrics.repeated_from_state.inc();
         }
         Ok(Some((record, lookup)))
-    }
-
-    /// False if `request` is known to be no repetition.
-    pub(super) fn may_have_record(&mut self, request: &RequestIdentity) -> bool {
-        // After an error the handler reads the record again, and reports that.
-        let Ok(lookup) = self.overlay.look_up(request) else { return true };
-        matches!(self.machine.repeated(request, &lookup), Ok(Some(_)))
     }
 
     /// Advances the ledger's clock, and has it stored from time to time.

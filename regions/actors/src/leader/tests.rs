@@ -81,8 +81,8 @@ fn submission(
 ) -> (Submit, oneshot::Receiver<Result<WriteAnswer, SubmitError>>) {
     let (reply, answer) = oneshot::channel();
     let prefetched = Prefetched::default();
-    let ticket = Ticket::default();
-    (Submit { command, prefetched, enqueued: instant(), reply, ticket, prepared: None }, answer)
+    let memory = ReservedMemory::default();
+    (Submit { command, prefetched, enqueued: instant(), reply, memory, prepared: None }, answer)
 }
 
 /// Repairs a missing item with the state of `model`. Its announcement is then due.
@@ -105,7 +105,7 @@ async fn an_announcement_joins_its_repair_before_a_write_takes_several_dots() {
     lone.in_leader(move |leader, ctx| {
         repair(leader, &model);
         leader.when_durable(move |_| send_reply(report, announced.get()));
-        leader.submit(submit, ctx);
+        leader.handle(submit, ctx);
     })
     .await;
     assert_eq!(answer.await.unwrap().unwrap().dot.seq, before + 4);
@@ -140,7 +140,7 @@ fn propose_horizons(leader: &mut LeaderActor, item: ItemKey, ctx: &mut Context<L
         // A horizon is new only after a write.
         let other = ItemKey { table: item.table, key: Key::new("other").unwrap() };
         let (write, _) = submission(ItemCommand::new(other, Operation::Put(1.into())).into());
-        leader.submit(write, ctx);
+        leader.handle(write, ctx);
         let horizon = leader.machine.applied().clone();
         Handler::handle(leader, ProposeHorizon { horizon, due_ms: None }, ctx);
         LeaderActor::spawn_then(ctx, async {}, |leader, (), ctx| {
@@ -156,12 +156,12 @@ async fn horizons_outdate_only_the_first_preparation() {
     let put = Operation::Put(JsonText::string(&"v".repeat(700_000)));
     let (submit, answer) = submission(ItemCommand::new(item.clone(), put).into());
     lone.in_leader(|leader, ctx| {
-        leader.submit(submit, ctx);
+        leader.handle(submit, ctx);
         propose_horizons(leader, item, ctx);
     })
     .await;
     answer.await.unwrap().unwrap();
     assert_eq!(lone.region.metrics().preparations_outdated.get(), 1);
-    assert!(!lone.in_leader(|leader, _| leader.turns.reserves_horizon()).await);
+    assert!(!lone.in_leader(|leader, _| leader.scheduler.delays_horizons()).await);
     lone.region.stop().await;
 }

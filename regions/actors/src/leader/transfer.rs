@@ -3,10 +3,11 @@
 use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_replication::Streams;
+use tombolo_replication::scheduler::Ticket;
 use tombolo_replication::state_transfer::{CausalBound, Donor, PartContent, StateHead};
 use tombolo_storage::{LargeJoin, StateImportError};
 
-use super::fetching::{Items, ReadsItems};
+use super::scheduled::{Items, Scheduled};
 use super::{ImportError, LeaderActor};
 
 #[derive(Debug, Message)]
@@ -38,17 +39,7 @@ pub(crate) enum TransferStep {
     End,
 }
 
-impl Handler<RunTransferStep> for LeaderActor {
-    type Result = ();
-
-    fn handle(&mut self, message: RunTransferStep, ctx: &mut Self::Context) {
-        if let Some(message) = self.unless_fetching(message, ctx) {
-            self.run_step(message, ctx);
-        }
-    }
-}
-
-impl ReadsItems for RunTransferStep {
+impl Scheduled for RunTransferStep {
     fn items(&self) -> Items<'_> {
         match &self.step {
             TransferStep::JoinPart { content: PartContent::Items { table, items, .. }, .. } => {
@@ -58,44 +49,40 @@ impl ReadsItems for RunTransferStep {
         }
     }
 
-    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
-        leader.run_step(*self, ctx);
+    fn run(self, _: Ticket, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        let Self { mut step, reply } = self;
+        let dropped = step.drop_unlisted(leader);
+        if matches!(dropped, Ok(true)) {
+            leader.schedule_flush(ctx);
+            return leader.start_with_room(Self { step, reply }, ctx);
+        }
+        let result = dropped.and_then(|_| step.perform(leader));
+        leader.reply_to_import(result, reply, ctx);
     }
 }
 
-impl LeaderActor {
-    fn run_step(&mut self, message: RunTransferStep, ctx: &mut Context<Self>) {
-        let RunTransferStep { mut step, reply } = message;
-        let dropped = self.drop_unlisted(&mut step);
-        if matches!(dropped, Ok(true)) {
-            self.schedule_flush(ctx);
-            return self.handle_with_capacity(RunTransferStep { step, reply }, ctx);
-        }
-        let result = dropped.and_then(|_| self.step(step));
-        self.reply_to_import(result, reply, ctx);
-    }
-
+impl TransferStep {
     /// Drops some of the items that the donor has removed, before a part is joined. Returns true if more
     /// remain.
-    fn drop_unlisted(&mut self, step: &mut TransferStep) -> Result<bool, ImportError> {
-        self.check_running()?;
-        let TransferStep::JoinPart { content, donor } = step else { return Ok(false) };
-        Ok(self.states().prune_unlisted(content, donor).map_err(StateImportError::from)?)
+    fn drop_unlisted(&mut self, leader: &mut LeaderActor) -> Result<bool, ImportError> {
+        leader.check_running()?;
+        let Self::JoinPart { content, donor } = self else { return Ok(false) };
+        Ok(leader.states().prune_unlisted(content, donor).map_err(StateImportError::from)?)
     }
 
-    fn step(&mut self, step: TransferStep) -> Result<StepResult, ImportError> {
+    fn perform(self, leader: &mut LeaderActor) -> Result<StepResult, ImportError> {
         let mut result = StepResult::default();
-        match step {
-            TransferStep::Begin => self.is_catching_up = true,
-            TransferStep::End => self.is_catching_up = false,
-            TransferStep::JoinPart { content, donor } => {
-                let imported = self.states().import(content, &donor)?;
-                self.metrics.states_joined.inc_by(imported.changed);
+        match self {
+            Self::Begin => leader.is_catching_up = true,
+            Self::End => leader.is_catching_up = false,
+            Self::JoinPart { content, donor } => {
+                let imported = leader.states().import(content, &donor)?;
+                leader.metrics.states_joined.inc_by(imported.changed);
                 result.large = imported.large;
             }
-            TransferStep::Adopt(head) => result.adopted = self.states().adopt(&head)?,
-            TransferStep::GiveUp(seen) => {
-                result.adopted = self.states().skip_lost_changes(&seen)?;
+            Self::Adopt(head) => result.adopted = leader.states().adopt(&head)?,
+            Self::GiveUp(seen) => {
+                result.adopted = leader.states().skip_lost_changes(&seen)?;
             }
         }
         Ok(result)

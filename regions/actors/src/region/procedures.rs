@@ -10,7 +10,9 @@ use tombolo_storage::View;
 
 use super::Region;
 use crate::error::SubmitError;
-use crate::leader::{AwaitDurable, Finished, Procedure, ProcedureScope, RunProcedure, Ticket};
+use crate::leader::{
+    AwaitDurable, Finished, Procedure, ProcedureScope, ReservedMemory, RunProcedure,
+};
 use crate::peers::forwarding::ForwardHandler;
 
 impl Region {
@@ -59,7 +61,7 @@ impl Region {
         &self,
         procedure: P,
         scope: ProcedureScope,
-        ticket: Ticket,
+        memory: ReservedMemory,
     ) -> Result<Finished<P::Output>, SubmitError> {
         let prefetched =
             self.prefetch_items(&mut procedure.keys().iter().map(|key| (&scope.table.id, key)));
@@ -71,7 +73,7 @@ impl Region {
             prefetched,
             enqueued,
             reply,
-            ticket,
+            memory,
             prepared: None,
         });
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))

@@ -7,10 +7,10 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use tombolo_datatypes::ItemState;
+use tombolo_replication::scheduler::PinnedBytes;
 use tombolo_replication::{ItemKey, Key, TableId};
 
 use super::Overlay;
-use super::pins::PinnedBytes;
 use crate::collections::Found;
 use crate::keys::hasher::KeyHasher;
 use crate::keys::item_bytes::{ItemBytes, item_bytes, stored_key};
@@ -43,11 +43,11 @@ pub struct ItemLookup {
     /// The number of items that it covers, if it has stopped early.
     pub stopped_after: Option<usize>,
     /// True if it has met a large item.
-    pub has_large: bool,
+    pub(super) has_large: bool,
     /// True if it has met an item that a layer pins.
     pub(super) has_pinned: bool,
     /// The large items that no layer has.
-    pub unpinned: PinnedBytes,
+    pub(super) unpinned: PinnedBytes,
     /// The stored keys that are left to a load.
     pub(super) unloaded: BTreeSet<ItemBytes>,
     /// True if the message needs all its items at once.
@@ -55,16 +55,6 @@ pub struct ItemLookup {
 }
 
 impl ItemLookup {
-    /// Returns true if some item is not in memory.
-    pub fn needs_load(&self) -> bool {
-        !self.unloaded.is_empty()
-    }
-
-    /// Returns true if both lack the same item.
-    pub fn overlaps(&self, other: &Self) -> bool {
-        !self.unloaded.is_disjoint(&other.unloaded)
-    }
-
     fn add_large(&mut self, bytes: usize) {
         self.has_large = true;
         self.unpinned = self.unpinned.and(PinnedBytes::of(bytes));

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_datatypes::{Footprint, ItemState};
+use tombolo_replication::scheduler::{LargeItems, PinnedBytes};
 
 use super::Overlay;
 use crate::collections::{Found, ItemPin};
@@ -15,21 +16,12 @@ use crate::{ItemLookup, Prefetched};
 
 /// An item is pinned from the memory of this many pages on. Writes to a smaller one never wait for pins to end.
 const PINNED_PAGES: usize = 64;
-/// Other pins may take this part of the cache beside an item that fills it alone.
-const BESIDE_LARGEST_DIVISOR: usize = 8;
 /// The cost of a copied leaf without its value: its place in the copied nodes, and a share of the rewritten page.
 const COPIED_LEAF_BYTES: usize = 160;
 /// A new value takes about this many times its size in the journal.
 const MEMORY_PER_JOURNAL_BYTE: usize = 3;
 /// Measuring takes time for each copied leaf, so it waits until the journal has grown by this much for each.
 const JOURNAL_BYTES_PER_MEASURED_LEAF: usize = 2;
-
-/// The memory of several large items.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct PinnedBytes {
-    total: usize,
-    largest: usize,
-}
 
 /// The large items of all layers.
 #[derive(Debug, Default)]
@@ -53,34 +45,6 @@ struct PinnedItem {
     measure_at: usize,
     /// True once it shares no leaf with `base`. Only an undo could share some again, and is then overcharged.
     is_copied: bool,
-}
-
-impl PinnedBytes {
-    pub(super) fn of(bytes: usize) -> Self {
-        Self { total: bytes, largest: bytes }
-    }
-
-    /// Adds other items.
-    #[must_use]
-    pub fn and(self, other: Self) -> Self {
-        Self { total: self.total + other.total, largest: self.largest.max(other.largest) }
-    }
-
-    /// Returns true if there is no item.
-    pub fn is_empty(self) -> bool {
-        self.total == 0
-    }
-
-    fn resize(&mut self, before: usize, after: usize) {
-        self.total = self.total - before + after;
-        self.largest = self.largest.max(after);
-    }
-
-    /// One item alone never overflows, because no seal could make it fit.
-    fn overflows(self, cache_bytes: usize) -> bool {
-        self.total > cache_bytes
-            && self.total.saturating_sub(self.largest) > cache_bytes / BESIDE_LARGEST_DIVISOR
-    }
 }
 
 impl Pins {
@@ -132,14 +96,19 @@ impl PinnedItem {
 }
 
 impl Overlay {
-    /// Returns true if the cache holds the layers' large items together with `more`, or if `more` would be alone.
-    pub fn has_room_to_pin(&self, more: PinnedBytes) -> bool {
-        self.pins.items.is_empty() || self.fits_cache(self.pins.of_all_layers.and(more))
+    /// Returns the memory of the layers' large items.
+    pub fn pinned_bytes(&self) -> PinnedBytes {
+        self.pins.of_all_layers
+    }
+
+    /// Returns the bound of the cache of large items.
+    pub fn cache_bytes_max(&self) -> usize {
+        self.options.collections_bytes_max
     }
 
     /// Returns true if the cache holds these items together.
-    pub fn fits_cache(&self, items: PinnedBytes) -> bool {
-        !items.overflows(self.options.collections_bytes_max)
+    pub(super) fn fits_cache(&self, items: PinnedBytes) -> bool {
+        items.fits(self.cache_bytes_max())
     }
 
     /// Returns the memory of the layers' large items that exceeds the cache and the largest of them.
@@ -149,7 +118,7 @@ impl Overlay {
     }
 
     /// Returns true if the layers' large items overflow the cache.
-    pub fn pins_overflow(&self) -> bool {
+    pub(crate) fn pins_overflow(&self) -> bool {
         !self.fits_cache(self.pins.of_all_layers)
     }
 
@@ -170,9 +139,14 @@ impl Overlay {
             && (shares(state) || shares(state.committed()))
     }
 
-    /// Returns true if the items of `lookup` are too small for a pin, even together.
-    pub fn is_below_pin_size(&self, lookup: &ItemLookup) -> bool {
-        !lookup.has_pinned && lookup.unpinned.total < PINNED_PAGES * self.options.page_bytes
+    /// Describes the large items of `lookup` for the scheduler, if it has met any.
+    pub fn large_items(&self, lookup: &ItemLookup) -> Option<LargeItems> {
+        lookup.has_large.then(|| LargeItems {
+            unloaded: lookup.unloaded.iter().map(|key| key.to_vec()).collect(),
+            unpinned: lookup.unpinned,
+            is_below_pin_size: !lookup.has_pinned
+                && lookup.unpinned.total < PINNED_PAGES * self.options.page_bytes,
+        })
     }
 
     /// Pins an item, and charges the active layer for its change. Call it before `state` enters that layer.

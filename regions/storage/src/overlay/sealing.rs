@@ -186,7 +186,7 @@ impl Overlay {
     /// Returns true if a large change may be staged. Its layer can then be sealed at once, so small writes keep room.
     ///
     /// One change may exceed the share of all layers. The next then waits until the state file has it.
-    pub fn has_room_for_bulk(&self) -> bool {
+    pub(super) fn has_room_for_bulk(&self) -> bool {
         let share = self.options.seal_bytes.saturating_mul(self.options.sealed_layers_max + 1);
         let sealed_bytes: usize = self.pending.iter().map(|sealed| sealed.layer.bytes()).sum();
         self.has_room() && sealed_bytes < share

@@ -115,7 +115,7 @@ fn peers_wait_while_clients_still_have_room() {
     for number in 0..1_000 {
         region.put(&item(k.table, &number.to_string()), 1);
         region.commit();
-        stages.push([region.overlay.is_full_for_peers(), region.overlay.is_full()]);
+        stages.push([region.overlay.backlog() >= Backlog::High, region.overlay.is_full()]);
     }
     stages.dedup();
     assert_eq!(stages, [[false, false], [true, false], [true, true]]);

@@ -199,9 +199,9 @@ impl PartMessage {
                 rest.keep_first(call.region.cache_step(rest.next_entries()));
                 cache_rooms = Box::pin(call.region.cache_rooms(rest.next_entries())).await;
             }
-            let ticket = call.context.memory.ticket();
+            let memory = call.context.memory.reserved();
             let AnsweredSlice { batch, outcome } =
-                match call.region.submit_slice(rest, ticket).await {
+                match call.region.submit_slice(rest, memory).await {
                     Ok(answered) => answered,
                     Err(error) if !has_begun => return Err(error.into()),
                     Err(error) => {

@@ -20,7 +20,7 @@ use crate::error::RequestError;
 use crate::host::clock::monotonic_ms;
 use crate::host::reads::in_background;
 use crate::host::watch;
-use crate::leader::{LeaderTable, Procedure, ProcedureScope, ProcedureWrite, Ticket};
+use crate::leader::{LeaderTable, Procedure, ProcedureScope, ProcedureWrite, ReservedMemory};
 use crate::region::Region;
 use crate::status::health::Impairment;
 use crate::status::redis_usage::RedisUsage;
@@ -137,7 +137,7 @@ impl Region {
         let commit_point = table.shape.strategy.home().map(|_| self.commit_point(&table));
         let scope = ProcedureScope { table: Arc::clone(&table), principal: None, commit_point };
         let eviction = EvictionProcedure::new(victims.clone());
-        let finished = self.run_procedure(eviction, scope, Ticket::default()).await;
+        let finished = self.run_procedure(eviction, scope, ReservedMemory::default()).await;
         match finished.map_err(RequestError::from).and_then(|(output, _)| output) {
             Ok(unreached) => queue.put_back(unreached),
             Err(error) => {

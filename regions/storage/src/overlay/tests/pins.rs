@@ -121,7 +121,7 @@ fn a_load_keeps_items_that_exceed_the_cache_together() {
     assert_eq!(loads(&store), 0);
     let mut items = sets.iter().map(|item| (&item.table, &item.key));
     let _loaded = store.overlay.begin_load(&mut items, &lookup).run().unwrap();
-    assert!(!look_up(&mut store, &sets, Needed::All).needs_load());
+    assert!(look_up(&mut store, &sets, Needed::All).unloaded.is_empty());
     assert_eq!(loads(&store), 3);
 }
 

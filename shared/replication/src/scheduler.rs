@@ -1,0 +1,296 @@
+//! The scheduler decides when the leader runs a message, and what the message waits for until then.
+//!
+//! One thread decides all writes. A push to a queue of a million jobs that is only on disk needs a load of seconds, and
+//! thirty batches take a second of work. A small write must wait for neither. So a message waits only for what it needs
+//! itself, and later messages pass it. A connection and the intake keep their order, because each awaits its reply.
+//!
+//! The leader asks two questions about each message. Nearly always, both answers are "now".
+//!
+//! ```text
+//! mailbox ─▶ start: are its items in memory, ─▶ pace: may it do its ─▶ decided and staged
+//!      ▲            and is there room?                work now?
+//!      │                   │ no                          │ no
+//!      └──── poll ◀─────── hold, with a Wait ◀───────────┘
+//! ```
+//!
+//! [`Wait`] lists all that a message can wait for, and [`Scheduler::poll`] gives the order in which the waiting messages
+//! go on. A message that has waited is asked both questions again, so it may wait several times.
+
+mod loads;
+mod pressure;
+mod queues;
+#[cfg(test)]
+mod tests;
+mod ticket;
+mod turns;
+
+use core::mem::replace;
+use core::time::Duration;
+use std::collections::VecDeque;
+
+use self::loads::Loads;
+pub use self::loads::{EndedLoad, LargeItems, LoadId, Needs, Start};
+pub use self::pressure::{Backlog, LeaderStatus, PinnedBytes, Pressure, WriteClass};
+use self::queues::Queues;
+pub use self::ticket::{Sender, Ticket};
+pub use self::turns::Pace;
+use self::turns::Turns;
+use crate::leader::TurnLimits;
+
+/// The time from [`Output::SetTimer`] to [`Scheduler::handle_timer`].
+pub const TIMER_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Clients' writes that wait for room are refused once no layer was stored and no load has ended for this time.
+const ROOM_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// The reason why a message waits. Each reason has its own queue, which is in the order of arrival unless it says otherwise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Wait {
+    /// Its rows are only in the region's database. The next load of rows reads them, for all messages that wait here.
+    Rows,
+    /// A blocking thread loads its large items.
+    OwnLoad(LoadId),
+    /// A running load reads its rows, or one of its large items.
+    SharedLoad(LoadId),
+    /// Its large items exceed their cache, and its load lacked the memory for them. Other requests must end first.
+    Memory(LoadId),
+    /// The cache of large items has no room for its items. Other loads must end, or a layer must be stored.
+    Cache,
+    /// The overlay's layers have no room for a write of this class. The state file must take a layer first.
+    Layers(WriteClass),
+    /// A blocking thread has prepared its change, and it needs a turn to stage that.
+    Staging,
+    /// Another message's change of the same item is being prepared. A write would outdate that preparation.
+    Preparation,
+    /// Its work exceeds a turn, and it needs a turn to begin its preparation. Less work goes first.
+    LongTurn,
+    /// Its work is more than small, and it needs a turn to do that. Less work goes first.
+    ShortTurn,
+}
+
+/// A message that waits, or has waited.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Held<M> {
+    /// Its progress so far.
+    pub ticket: Ticket,
+    /// The message.
+    pub message: M,
+}
+
+/// A step for the leader.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Output<M> {
+    /// Handle this message again, from [`Scheduler::start`].
+    Resume(Held<M>),
+    /// Answer this client that the region is overloaded.
+    Refuse(M, Overload),
+    /// Seal the active layer, so that its pins end once it is stored.
+    SealLayer,
+    /// Commit the open group once the mailbox is empty. Each commit calls [`Scheduler::begin_row_load`].
+    ScheduleCommit,
+    /// Call [`Scheduler::begin_row_load`] now, because enough messages wait for a full group.
+    LoadRows,
+    /// Call [`Scheduler::begin_turn`] after the messages that are in the mailbox now.
+    PostTurn,
+    /// The turn has ended.
+    EndTurn {
+        /// True if another turn follows, so that the commit can wait for it.
+        shares_commit: bool,
+    },
+    /// Call [`Scheduler::handle_timer`] after [`TIMER_INTERVAL`].
+    SetTimer,
+}
+
+/// The reason why a client's message may not wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overload {
+    /// [`Limits::waiting_max`] messages wait already.
+    TooManyWaiting,
+    /// It has waited for room, and storage has made no progress for too long.
+    Stalled,
+}
+
+/// The bounds of a scheduler.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// While this many messages wait, no further client's message may.
+    pub waiting_max: usize,
+    /// The changes of a full group.
+    pub group_changes: usize,
+    /// The amounts of work by which messages take turns.
+    pub turns: TurnLimits,
+}
+
+/// Holds the leader's waiting messages. It never looks into one.
+#[derive(Debug)]
+pub struct Scheduler<M> {
+    limits: Limits,
+    queues: Queues<M>,
+    loads: Loads,
+    turns: Turns,
+    outputs: VecDeque<Output<M>>,
+    arrivals: u64,
+    /// The time for which messages have waited for room without progress.
+    room_stall: Stall,
+    is_timer_set: bool,
+}
+
+/// Measures a wait by the timer, until it is replaced by a new one.
+#[derive(Debug, Default)]
+struct Stall {
+    since_ms: Option<u64>,
+    length: Duration,
+}
+
+impl Stall {
+    fn extend_to(&mut self, now_ms: u64) {
+        self.length = Duration::from_millis(now_ms - *self.since_ms.get_or_insert(now_ms));
+    }
+}
+
+impl<M> Scheduler<M> {
+    /// Creates a scheduler in which no message waits.
+    pub fn new(limits: Limits) -> Self {
+        Self {
+            limits,
+            queues: Queues::default(),
+            loads: Loads::default(),
+            turns: Turns::default(),
+            outputs: VecDeque::new(),
+            arrivals: 0,
+            room_stall: Stall::default(),
+            is_timer_set: false,
+        }
+    }
+
+    /// Keeps `message` until `wait` ends. It refuses a client's message that has not waited yet, if too many wait.
+    ///
+    /// Other senders have one message under way each, and slow down by themselves.
+    pub fn hold(&mut self, mut ticket: Ticket, message: M, wait: Wait) {
+        let has_begun = ticket.has_waited() || matches!(wait, Wait::OwnLoad(_) | Wait::Staging);
+        if ticket.is_from_client() && !has_begun && self.queues.len() >= self.limits.waiting_max {
+            return self.outputs.push_back(Output::Refuse(message, Overload::TooManyWaiting));
+        }
+        self.arrivals += 1;
+        ticket.begin_wait(wait, self.arrivals);
+        self.queues.push(wait, Held { ticket, message });
+        // The earlier changes of a peer are committed without this one.
+        if wait == Wait::Rows || !ticket.is_from_client() {
+            self.outputs.push_back(Output::ScheduleCommit);
+        }
+        match wait {
+            Wait::Rows => self.note_wait_for_rows(),
+            Wait::Cache => self.note_wait_for_cache(&ticket),
+            _ => {}
+        }
+    }
+
+    /// Returns the next step. The leader calls it after each message, until it returns `None`.
+    ///
+    /// Waiting messages go on in this order. The end of a load comes before all of them: [`Self::end_load`] returns
+    /// the load's own message, and then those that have shared it.
+    ///
+    /// 1. Messages that the leader would refuse now go at once, so that their senders get an answer.
+    /// 2. Messages that wait for the cache go one by one, until one has to go on waiting.
+    /// 3. Messages that wait for the layers go in their order of arrival, as far as their classes have room.
+    /// 4. A turn begins behind the mailbox, and so after all small writes that have arrived. In a turn, the prepared
+    ///    message goes first, then those that have waited for its preparation, then the long ones, and then the short
+    ///    ones. While a change is being prepared, only short ones go.
+    pub fn poll(&mut self, pressure: &Pressure) -> Option<Output<M>> {
+        if let Some(output) = self.outputs.pop_front() {
+            return Some(output);
+        }
+        if self.turns.is_running() {
+            return Some(self.continue_turn(pressure));
+        }
+        let next = self
+            .next_refused(pressure)
+            .or_else(|| self.next_for_cache())
+            .or_else(|| self.next_for_layers(pressure));
+        if let Some(held) = next {
+            return Some(Output::Resume(held));
+        }
+        if self.post_turn(pressure) {
+            return Some(Output::PostTurn);
+        }
+        let sets_timer = !self.queues.is_empty() && !replace(&mut self.is_timer_set, true);
+        sets_timer.then_some(Output::SetTimer)
+    }
+
+    /// Learns that the state file has made progress.
+    pub fn handle_layer_stored(&mut self) {
+        self.turns.stall = Stall::default();
+        self.note_progress();
+    }
+
+    /// Ends the waits that have become futile. `now_ms` is a monotonic time.
+    pub fn handle_timer(&mut self, now_ms: u64, pressure: &Pressure) {
+        self.is_timer_set = false;
+        if self.has_turn_due() && !pressure.has_room_for(WriteClass::Large) {
+            self.turns.stall.extend_to(now_ms);
+        }
+        if self.waiting_for_storage() == 0 {
+            self.room_stall = Stall::default();
+            return;
+        }
+        self.room_stall.extend_to(now_ms);
+        while self.room_stall.length >= ROOM_WAIT_MAX
+            && let Some(held) = self.next_client_without_room()
+        {
+            self.outputs.push_back(Output::Refuse(held.message, Overload::Stalled));
+        }
+    }
+
+    /// Returns the messages that wait for `wait`, in their order.
+    pub fn waiting_for(&self, wait: Wait) -> impl Iterator<Item = &M> + Clone {
+        self.queues.iter(wait).map(|held| &held.message)
+    }
+
+    /// Counts the messages that wait for the load of a large item, or as clients' writes for room.
+    pub fn waiting_for_storage(&self) -> usize {
+        let counts = self.queues.lengths().filter(|(wait, _)| match wait {
+            Wait::OwnLoad(_) | Wait::Memory(_) | Wait::Cache => true,
+            Wait::SharedLoad(id) => !self.loads.reads_rows(*id),
+            Wait::Layers(class) => *class != WriteClass::Remote,
+            Wait::Rows | Wait::Staging | Wait::Preparation | Wait::LongTurn | Wait::ShortTurn => {
+                false
+            }
+        });
+        counts.map(|(_, count)| count).sum()
+    }
+
+    fn note_progress(&mut self) {
+        self.room_stall = Stall::default();
+        self.loads.retry_cache_queue();
+    }
+
+    fn next_refused(&mut self, pressure: &Pressure) -> Option<Held<M>> {
+        match pressure.status {
+            LeaderStatus::Open => None,
+            LeaderStatus::RefusingWrites => self.next_client_without_room(),
+            // A peer would only send more. It learns of the end when the leader drops its message.
+            LeaderStatus::Ending => {
+                let mut waits = self.queues.lengths().map(|(wait, _)| wait);
+                let wait = waits.find(|wait| *wait != Wait::Layers(WriteClass::Remote));
+                drop(waits);
+                self.queues.pop(wait?)
+            }
+        }
+    }
+
+    fn next_client_without_room(&mut self) -> Option<Held<M>> {
+        let waits = [Wait::Cache, Wait::Layers(WriteClass::Large), Wait::Layers(WriteClass::Small)];
+        let held = waits.into_iter().find_map(|wait| self.queues.pop_client(wait))?;
+        self.loads.retry_cache_queue();
+        Some(held)
+    }
+
+    fn next_for_layers(&mut self, pressure: &Pressure) -> Option<Held<M>> {
+        let classes = WriteClass::ALL.into_iter().filter(|class| pressure.has_room_for(*class));
+        let firsts = classes
+            .map(Wait::Layers)
+            .filter_map(|wait| Some((self.queues.first(wait)?.arrival, wait)));
+        let (_, wait) = firsts.min()?;
+        self.queues.pop(wait)
+    }
+}

@@ -1,0 +1,70 @@
+//! A ticket accompanies one message through the scheduler, and records its progress.
+
+use tombolo_datatypes::Work;
+
+use super::Wait;
+
+/// The sender of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sender {
+    /// A client. Clients are many, so the scheduler may refuse one.
+    Client,
+    /// A task of the region, such as the intake. It is never refused.
+    Region,
+}
+
+/// The progress of one message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ticket {
+    sender: Sender,
+    /// The number of its first wait among all waits. It keeps that place in each later queue.
+    pub(super) arrival: Option<u64>,
+    /// The work by which it is sorted while it waits for a turn.
+    pub(super) work: Work,
+    /// The loads of rows that it has waited for.
+    pub(super) row_loads: u8,
+    pub(super) preparations: u8,
+    /// True from the end of its preparation until it stages the change, or has found it outdated.
+    pub(super) is_prepared: bool,
+    /// True once it has waited for a turn. It then passes the messages that still wait for one.
+    pub(super) has_turn: bool,
+}
+
+impl Ticket {
+    /// Returns the ticket of a new message.
+    pub fn new(sender: Sender) -> Self {
+        Self {
+            sender,
+            arrival: None,
+            work: Work::NONE,
+            row_loads: 0,
+            preparations: 0,
+            is_prepared: false,
+            has_turn: false,
+        }
+    }
+
+    /// True if the message has waited. The clock that its sender has read is then outdated.
+    pub fn has_waited(&self) -> bool {
+        self.arrival.is_some()
+    }
+
+    /// True if the message carries a prepared change.
+    pub fn is_prepared(&self) -> bool {
+        self.is_prepared
+    }
+
+    pub(super) fn is_from_client(&self) -> bool {
+        self.sender == Sender::Client
+    }
+
+    pub(super) fn begin_wait(&mut self, wait: Wait, arrival: u64) {
+        self.arrival.get_or_insert(arrival);
+        let is_sorted_by_work = matches!(wait, Wait::LongTurn | Wait::ShortTurn);
+        if !is_sorted_by_work {
+            self.work = Work::NONE;
+        }
+        self.is_prepared |= wait == Wait::Staging;
+        self.has_turn |= is_sorted_by_work || matches!(wait, Wait::Staging | Wait::Preparation);
+    }
+}
