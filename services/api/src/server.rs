@@ -18,6 +18,7 @@ mod outsider;
 pub(crate) mod paced;
 mod pipelining;
 mod redis;
+mod relay;
 mod space_gate;
 mod tunnel;
 mod unsent;
@@ -42,7 +43,7 @@ pub use self::file_budget::UNAUTHENTICATED_DIVISOR;
 use self::gate::Gate;
 use self::gates::Gates;
 use self::listener::server;
-use self::node::relay::{Relay, Relays};
+use self::node::{NodeRelay, Relays};
 pub use self::space_gate::{ServedRegion, SpaceGate};
 use self::tunnel::Tunnels;
 use crate::access::Access;
@@ -116,7 +117,7 @@ impl Servers {
     /// The gate of `default` opens only once, and never closes.
     pub fn gate(&self, settings: &Settings, nodes: Option<Arc<Nodes>>) -> SpaceGate {
         let relays = Arc::clone(&self.gates.relays);
-        let relay = nodes.map(|nodes| Relay { own: nodes.own(), nodes, relays });
+        let relay = nodes.map(|nodes| NodeRelay { own: nodes.own(), nodes, relays });
         let gate = Arc::new(Gate::new(settings, relay));
         self.gates.open(&gate);
         SpaceGate { gate, shared: self.shared.clone() }

@@ -15,7 +15,7 @@ use tombolo_settings::{Settings, SpaceIdentity};
 use tombolo_tls::Tls;
 
 use super::api::{Api, RequestHead};
-use super::node::relay::{RELAY, Relay, read_mark};
+use super::node::{NodeRelay, RELAY, read_mark};
 use super::redis;
 use crate::problem::Problem;
 use crate::request::sessions::SessionCodec;
@@ -28,7 +28,7 @@ pub(super) struct Gate {
     pub(super) api: ArcSwapOption<Api>,
     pub(super) sessions: SessionCodec,
     /// Only a node has one.
-    relay: Option<Relay>,
+    relay: Option<NodeRelay>,
     startup: Mutex<Startup>,
     has_tokens: bool,
 }
@@ -43,7 +43,7 @@ pub(super) struct Startup {
 }
 
 impl Gate {
-    pub(super) fn new(settings: &Settings, relay: Option<Relay>) -> Self {
+    pub(super) fn new(settings: &Settings, relay: Option<NodeRelay>) -> Self {
         Self {
             space: settings.space,
             api: ArcSwapOption::empty(),
@@ -115,7 +115,7 @@ impl Gate {
     }
 
     /// Returns the relay, or the reason why no other process answers in place of this one.
-    pub(super) fn relay(&self) -> Result<&Relay, Problem> {
+    pub(super) fn relay(&self) -> Result<&NodeRelay, Problem> {
         if let Some(space) = self.space
             && self.nodes().is_none_or(|nodes| nodes.holder().is_none())
             && let Some(cause) = self.startup().failure.clone()

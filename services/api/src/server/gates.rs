@@ -25,7 +25,7 @@ use super::api::RequestHead;
 use super::cors::Cors;
 use super::gate::Gate;
 use super::half_close;
-use super::node::relay::Relays;
+use super::node::Relays;
 use super::outsider::Outsider;
 use super::tunnel::Tunnels;
 use crate::admin::{agreement, region};

@@ -19,8 +19,7 @@ use tombolo_replication::space::{Outside, SpaceId};
 use tombolo_settings::{HostName, ListenerUrl, Settings};
 use tombolo_tls::Throttle;
 
-use super::node::DRAIN_TIMEOUT;
-use super::node::relay::Relays;
+use super::node::{DRAIN_TIMEOUT, Relays};
 use crate::http::connections::Connections;
 use crate::http::route::ListenerKind;
 

@@ -28,7 +28,7 @@ use crate::problem::Problem;
 use crate::request::forwarding::to_forward_reply;
 use crate::server::api::RequestHead;
 use crate::server::host_check;
-use crate::server::node::relay::RELAY;
+use crate::server::node::RELAY;
 
 impl Gates {
     /// Answers a request for the console of another space than `default`.

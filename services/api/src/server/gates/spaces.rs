@@ -24,7 +24,7 @@ use crate::request::query::Query;
 use crate::request::sessions::{self, SESSION, SessionCodec};
 use crate::server::api::RequestHead;
 use crate::server::gate::{Gate, failed_copy};
-use crate::server::node::relay::RELAY;
+use crate::server::node::RELAY;
 use crate::server::redis;
 
 /// The part that answers for a space.

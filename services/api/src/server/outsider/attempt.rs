@@ -20,7 +20,7 @@ use super::member::{Health, Member, Probed};
 use crate::http::upstream::{Socket, Upstream, Upstreams};
 use crate::server::api::RequestHead;
 use crate::server::node::DRAIN_TIMEOUT;
-use crate::server::node::exchange::Exchange;
+use crate::server::relay::Exchange;
 use crate::server::tunnel::headers::{Readiness, Status};
 
 /// The longest time for which an unused tunnel is kept.

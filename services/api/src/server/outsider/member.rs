@@ -18,7 +18,7 @@ use tombolo_tls::Accepted;
 use crate::http::route::ListenerKind;
 use crate::http::upstream::Socket;
 use crate::server::listener::set_options;
-use crate::server::node::exchange;
+use crate::server::relay;
 use crate::server::tunnel::Tunnels;
 use crate::server::tunnel::headers::{Readiness, Status, write_mark};
 
@@ -145,7 +145,7 @@ impl Member {
         let mut head = actix_http::RequestHead::default();
         head.headers.insert(header::HOST, HeaderValue::from_static("tunnel"));
         self.mark(&mut head, None)?;
-        let answer = exchange::ask(&mut socket, head).await?;
+        let answer = relay::ask(&mut socket, head).await?;
         let status = Status::read(&answer.headers);
         let mut status = status.ok_or_else(|| io::Error::other("it takes no tunnels"))?;
         // Nobody would check the credentials of this region's clients.

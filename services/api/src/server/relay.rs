@@ -33,7 +33,7 @@ thread_local! {
 }
 
 /// A response whose head has arrived.
-pub(in crate::server) struct Exchange {
+pub(super) struct Exchange {
     head: ResponseHead,
     codec: ClientCodec,
     receiver: AnswerReceiver,
@@ -65,7 +65,7 @@ type Reuse = (WriteHalf<Socket>, Rc<Upstreams>);
 
 impl Exchange {
     /// Sends a request. After an error the holder may have received it.
-    pub(in crate::server) async fn begin(
+    pub(super) async fn begin(
         Upstream { socket, holder, open }: Upstream,
         mut head: RequestHead,
         payload: &mut Payload,
@@ -95,12 +95,12 @@ impl Exchange {
         Ok(Self { head, codec, receiver, writer, is_sent })
     }
 
-    pub(in crate::server) fn headers(&self) -> &HeaderMap {
+    pub(super) fn headers(&self) -> &HeaderMap {
         &self.head.headers
     }
 
     /// Returns the response. Its body fails when `cancelled` ends.
-    pub(in crate::server) fn into_response(
+    pub(super) fn into_response(
         self,
         payload: &mut Payload,
         idle: Rc<Upstreams>,
@@ -181,23 +181,20 @@ impl ResponseBody {
     }
 }
 
-pub(in crate::server) fn content_length(headers: &HeaderMap) -> Option<u64> {
+pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
     let length = headers
         .get(header::CONTENT_LENGTH)
         .filter(|_| !headers.contains_key(header::TRANSFER_ENCODING));
     length?.to_str().ok()?.trim().parse().ok()
 }
 
-pub(in crate::server) fn is_websocket(method: &Method, headers: &HeaderMap) -> bool {
+pub(super) fn is_websocket(method: &Method, headers: &HeaderMap) -> bool {
     let upgrade = headers.get(header::UPGRADE);
     method.is_safe() && upgrade.is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }
 
 /// Makes an exchange in which neither side has a body.
-pub(in crate::server) async fn ask(
-    socket: &mut Socket,
-    head: RequestHead,
-) -> io::Result<ResponseHead> {
+pub(super) async fn ask(socket: &mut Socket, head: RequestHead) -> io::Result<ResponseHead> {
     let mut codec = ClientCodec::new(CONFIG.with(Clone::clone));
     let mut buffer = BytesMut::new();
     codec.encode(Message::Item((RequestHeadType::Owned(head), BodySize::None)), &mut buffer)?;
