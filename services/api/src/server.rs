@@ -19,6 +19,7 @@ pub(crate) mod paced;
 mod pipelining;
 mod redis;
 mod relay;
+mod shutdown;
 mod space_gate;
 mod tunnel;
 mod unsent;
@@ -43,7 +44,8 @@ pub use self::file_budget::UNAUTHENTICATED_DIVISOR;
 use self::gate::Gate;
 use self::gates::Gates;
 use self::listener::server;
-use self::node::{NodeRelay, Relays};
+use self::node::NodeRelay;
+use self::shutdown::Shutdown;
 pub use self::space_gate::{ServedRegion, SpaceGate};
 use self::tunnel::Tunnels;
 use crate::access::Access;
@@ -73,6 +75,9 @@ pub struct Servers {
     handles: [ServerHandle; 2],
     tasks: Mutex<Vec<JoinHandle<io::Result<()>>>>,
     gates: Arc<Gates>,
+    /// The connections of this node to holders, by listener.
+    dialled: [Arc<Connections>; 2],
+    shutdown: Shutdown,
     /// The task that ends the streams of copies that stop serving.
     watcher: JoinHandle<()>,
     shared: SharedParts,
@@ -87,8 +92,8 @@ impl Servers {
         let mut bound = settings.clone();
         bound.listen.api = listeners.api.local_addr()?;
         bound.listen.admin = listeners.admin.local_addr()?;
-        let tunnels =
-            Tunnels::new(process, bound, Relays::new(connections_max), budget.tunnels(settings));
+        let shutdown = Shutdown::default();
+        let tunnels = Tunnels::new(process, bound, shutdown.clone(), budget.tunnels(settings));
         let gates = Arc::new(Gates::new(&tunnels));
         let Listeners { api, admin, redis } = listeners;
         let shared = SharedParts {
@@ -109,15 +114,28 @@ impl Servers {
         let tasks = servers.map(|server| tokio::spawn(supervisor.essential("HTTP server", server)));
         let watcher = Arc::clone(&gates).end_streams_of_former_copies();
         let watcher = tokio::spawn(supervisor.essential("gate", watcher));
-        Ok(Self { handles, tasks: Mutex::new(tasks.into()), gates, watcher, shared, supervisor })
+        Ok(Self {
+            handles,
+            tasks: Mutex::new(tasks.into()),
+            gates,
+            dialled: connections_max.map(Connections::new),
+            shutdown,
+            watcher,
+            shared,
+            supervisor,
+        })
     }
 
     /// Opens the gate of the space that runs on `settings`. A space in a database has `nodes`.
     ///
     /// The gate of `default` opens only once, and never closes.
     pub fn gate(&self, settings: &Settings, nodes: Option<Arc<Nodes>>) -> SpaceGate {
-        let relays = Arc::clone(&self.gates.relays);
-        let relay = nodes.map(|nodes| NodeRelay { own: nodes.own(), nodes, relays });
+        let relay = nodes.map(|nodes| NodeRelay {
+            own: nodes.own(),
+            nodes,
+            dialled: self.dialled.clone(),
+            shutdown: self.shutdown.clone(),
+        });
         let gate = Arc::new(Gate::new(settings, relay));
         self.gates.open(&gate);
         SpaceGate { gate, shared: self.shared.clone() }
@@ -144,7 +162,7 @@ impl Servers {
     /// Stops accepting connections, ends all streams, finishes running requests and flushes their traces.
     pub async fn stop(&self) -> io::Result<()> {
         self.watcher.abort();
-        self.gates.relays.is_stopping.send_replace(true);
+        self.shutdown.begin();
         for api in self.gates.all().iter().filter_map(|gate| gate.api.load_full()) {
             api.end_streams();
         }
@@ -170,7 +188,7 @@ pub fn serve_witness(
 ) -> io::Result<Server> {
     let process = Process::new(settings, witness.tls().clone());
     let mut gates =
-        Gates::new(&Tunnels::new(&process, settings.clone(), Relays::new([0, 0]), [0, 0]));
+        Gates::new(&Tunnels::new(&process, settings.clone(), Shutdown::default(), [0, 0]));
     gates.witness = Some(witness);
     let connections = Connections::new(WITNESS_CONNECTIONS_MAX);
     server(

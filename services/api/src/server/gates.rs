@@ -25,7 +25,6 @@ use super::api::RequestHead;
 use super::cors::Cors;
 use super::gate::Gate;
 use super::half_close;
-use super::node::Relays;
 use super::outsider::Outsider;
 use super::tunnel::Tunnels;
 use crate::admin::{agreement, region};
@@ -41,7 +40,6 @@ use crate::telemetry::metrics::CONTENT_TYPE;
 #[derive(Debug)]
 pub(crate) struct Gates {
     pub(super) process: Process,
-    pub(super) relays: Arc<Relays>,
     pub(super) tunnels: Arc<Tunnels>,
     /// Set if the process is a witness, which has no gate.
     pub(super) witness: Option<Witness>,
@@ -56,12 +54,11 @@ pub(crate) struct Gates {
 
 impl Gates {
     pub(super) fn new(tunnels: &Arc<Tunnels>) -> Self {
-        let Tunnels { process, settings, relays, .. } = &**tunnels;
+        let Tunnels { process, settings, .. } = &**tunnels;
         let region = settings.region.name;
         Self {
             process: process.clone(),
             outsider: Outsider::new(tunnels),
-            relays: Arc::clone(relays),
             tunnels: Arc::clone(tunnels),
             witness: None,
             region,

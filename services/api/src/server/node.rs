@@ -16,8 +16,7 @@ use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::header::{HeaderName, HeaderValue};
 use tokio::net::TcpStream;
-use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::either::Either;
 use tombolo_actors::{Nodes, SubmitError};
 use tombolo_storage::NodeRecord;
@@ -27,6 +26,7 @@ use super::api::{Api, RequestHead};
 use super::listener::{HEAD_TIMEOUT, set_options};
 use super::redis;
 use super::relay::{Exchange, content_length};
+use super::shutdown::Shutdown;
 use crate::http::connections::{ClientConnection, Connections, Relayed};
 use crate::http::route::{ListenerKind, MatchedPath, Property, Route, Verb};
 use crate::http::upstream::{Socket, Upstream, Upstreams};
@@ -38,32 +38,17 @@ pub(super) static RELAY: HeaderName = HeaderName::from_static("tombolo-relay");
 
 /// The longest time for which an unused connection to the holder is kept.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The time for running requests when a node stops. The lease is not released before.
-pub(super) const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The largest body of a read that a follower answers. It keeps a copy for the holder.
 const LOCAL_BODY_BYTES_MAX: usize = 64 << 10;
 
-/// The state that all relays of a process share.
-#[derive(Debug)]
-pub(super) struct Relays {
-    /// The connections to API listeners and to admin listeners.
-    pub(super) connections: [Arc<Connections>; 2],
-    pub(super) is_stopping: watch::Sender<bool>,
-}
-
-/// The relay of one space.
+/// Answers for one space while this node lacks its lease.
 #[derive(Debug)]
 pub(super) struct NodeRelay {
     pub(super) nodes: Arc<Nodes>,
     pub(super) own: NodeRecord,
-    pub(super) relays: Arc<Relays>,
-}
-
-impl Relays {
-    pub(super) fn new(connections_max: [usize; 2]) -> Arc<Self> {
-        let connections = connections_max.map(Connections::new);
-        Arc::new(Self { connections, is_stopping: watch::Sender::new(false) })
-    }
+    /// The connections to the holders of all spaces, by listener.
+    pub(super) dialled: [Arc<Connections>; 2],
+    pub(super) shutdown: Shutdown,
 }
 
 impl NodeRelay {
@@ -95,17 +80,15 @@ impl NodeRelay {
 
     /// Relays the bytes of a Redis client.
     pub(super) async fn serve_redis(&self, tls: &Tls, stream: TcpStream) -> io::Result<()> {
-        let mut is_stopping = self.relays.is_stopping.subscribe();
         tokio::select! {
             ended = self.relay_redis(tls, stream) => ended,
-            _ = is_stopping.wait_for(|it| *it) => Ok(()),
+            () = self.shutdown.begun() => Ok(()),
         }
     }
 
     async fn relay_redis(&self, tls: &Tls, stream: TcpStream) -> io::Result<()> {
         let nodes = &self.nodes;
-        let [connections, _] = &self.relays.connections;
-        let open = connections.try_open();
+        let open = self.dialled[ListenerKind::Api as usize].try_open();
         let holder = match open {
             Some(_) => nodes.connect_to_holder(|node| node.redis.as_deref()).await,
             None => Err(io::Error::other("too many connections")),
@@ -166,15 +149,11 @@ impl NodeRelay {
         let nodes = Arc::clone(&self.nodes);
         let id = holder.id;
         let client = head.connection;
-        let mut is_stopping = self.relays.is_stopping.subscribe();
+        let shutdown = self.shutdown.clone();
         let mut cancelled = Box::pin(async move {
-            let stopped = async {
-                is_stopping.wait_for(|it| *it).await.ok();
-                sleep(DRAIN_TIMEOUT).await;
-            };
             tokio::select! {
                 () = nodes.deposed(id) => "it lost the lease",
-                () = stopped => "this node is stopping",
+                () = shutdown.timed_out() => "this node is stopping",
             }
         });
         let unreachable = |cause| Problem::HolderUnreachable { node: holder.name.clone(), cause };
@@ -184,8 +163,7 @@ impl NodeRelay {
         let upstream = if let Some(upstream) = idle.take(id) {
             upstream
         } else {
-            let connections =
-                &self.relays.connections[usize::from(client.listener == ListenerKind::Admin)];
+            let connections = &self.dialled[client.listener as usize];
             let open = connections.try_open().ok_or(SubmitError::Overloaded)?;
             let socket = tokio::select! {
                 socket = self.connect(&holder, client) => socket.map_err(unreachable)?,

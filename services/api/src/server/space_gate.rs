@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use tokio::time::{Instant, sleep};
 use tombolo_actors::{ForwardHandler, Region};
 
 use super::api::{Api, SharedParts};
 use super::gate::{Gate, Startup};
-use super::node::DRAIN_TIMEOUT;
+use super::shutdown::drain;
 use crate::mount::{Mount, SocketService};
 
 /// The gate of one local space. Dropping it closes the gate.
@@ -76,11 +75,8 @@ impl ServedRegion {
     /// Takes no more requests, waits briefly for running ones, and stops the region.
     pub async fn stop(self) {
         let api = Arc::clone(&self.api);
-        let deadline = Instant::now() + DRAIN_TIMEOUT;
         drop(self);
-        while Arc::strong_count(&api) > 1 && Instant::now() < deadline {
-            sleep(DRAIN_TIMEOUT / 100).await;
-        }
+        drain(|| Arc::strong_count(&api) > 1).await;
         api.cx().region.stop().await;
     }
 }

@@ -11,7 +11,6 @@ pub(super) mod inbound;
 
 use std::sync::Arc;
 
-use tokio::time::{Instant, sleep};
 use tombolo_actors::Process;
 use tombolo_causality::RegionId;
 use tombolo_protocol::TunnelKind;
@@ -19,7 +18,7 @@ use tombolo_replication::space::{Outside, SpaceId};
 use tombolo_settings::{HostName, ListenerUrl, Settings};
 use tombolo_tls::Throttle;
 
-use super::node::{DRAIN_TIMEOUT, Relays};
+use super::shutdown::{Shutdown, drain};
 use crate::http::connections::Connections;
 use crate::http::route::ListenerKind;
 
@@ -29,7 +28,7 @@ pub(super) struct Tunnels {
     pub(super) process: Process,
     /// The settings of `default`, with the listeners' real ports.
     pub(super) settings: Settings,
-    pub(super) relays: Arc<Relays>,
+    pub(super) shutdown: Shutdown,
     /// The tunnels to members, by listener.
     pub(super) dialled: [Arc<Connections>; 2],
     /// The tunnels from outsiders, by listener.
@@ -44,14 +43,14 @@ impl Tunnels {
     pub(super) fn new(
         process: &Process,
         settings: Settings,
-        relays: Arc<Relays>,
+        shutdown: Shutdown,
         tunnels_max: [usize; 2],
     ) -> Arc<Self> {
         process.port.relayed_tunnels().add_permits(tunnels_max.iter().sum());
         Arc::new(Self {
             process: process.clone(),
             settings,
-            relays,
+            shutdown,
             dialled: tunnels_max.map(Connections::new),
             accepted: tunnels_max.map(Connections::new),
             running: Connections::new(usize::MAX),
@@ -94,10 +93,7 @@ impl Tunnels {
 
     /// Waits briefly for the requests from outsiders. A worker that stops waits only for its own listener's.
     pub(super) async fn drain(&self) {
-        let deadline = Instant::now() + DRAIN_TIMEOUT;
-        while self.running.count() > 0 && Instant::now() < deadline {
-            sleep(DRAIN_TIMEOUT / 100).await;
-        }
+        drain(|| self.running.count() > 0).await;
     }
 }
 

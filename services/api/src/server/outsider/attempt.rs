@@ -12,14 +12,13 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use futures_util::future::LocalBoxFuture;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tombolo_protocol::TunnelClient;
 use tombolo_tls::HandshakeSide;
 
 use super::member::{Health, Member, Probed};
 use crate::http::upstream::{Socket, Upstream, Upstreams};
 use crate::server::api::RequestHead;
-use crate::server::node::DRAIN_TIMEOUT;
 use crate::server::relay::Exchange;
 use crate::server::tunnel::headers::{Readiness, Status};
 
@@ -150,22 +149,11 @@ fn cancelled(member: Arc<Member>, socket: &Socket) -> LocalBoxFuture<'static, &'
     };
     let distrusted = tls.distrusted(peer, tls.reloads());
     Box::pin(async move {
-        let stopped = async {
-            member
-                .tunnels
-                .relays
-                .is_stopping
-                .subscribe()
-                .wait_for(|is_stopping| *is_stopping)
-                .await
-                .ok();
-            sleep(DRAIN_TIMEOUT).await;
-        };
         tokio::select! {
             () = member.await_health(|health| health == Health::Silent) => SILENT,
             cause = member.tunnels.forbidden(member.space, member.region) => cause,
             _ = distrusted => "the settings of TLS no longer allow its tunnel",
-            () = stopped => "this region is stopping",
+            () = member.tunnels.shutdown.timed_out() => "this region is stopping",
         }
     })
 }

@@ -192,7 +192,7 @@ fn serving_api(gates: &Gates, id: SpaceId) -> Result<Arc<Api>, Readiness> {
             _ => unavailable("its copy is starting"),
         });
     };
-    if *gates.relays.is_stopping.borrow() {
+    if gates.tunnels.shutdown.has_begun() {
         return Err(unavailable("it is stopping"));
     }
     if space.outside == Outside::Refuse {
