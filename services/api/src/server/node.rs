@@ -25,7 +25,7 @@ use tombolo_tls::Tls;
 use super::api::{Api, RequestHead};
 use super::listener::{HEAD_TIMEOUT, set_options};
 use super::redis;
-use super::relay::{Exchange, content_length};
+use super::relay::{self, Cancelled, Mark, NextHop, Unanswered, content_length};
 use super::shutdown::Shutdown;
 use crate::http::connections::{ClientConnection, Connections, Relayed};
 use crate::http::route::{ListenerKind, MatchedPath, Property, Route, Verb};
@@ -33,7 +33,8 @@ use crate::http::upstream::{Socket, Upstream, Upstreams};
 use crate::problem::Problem;
 use crate::request::body::{self, BodyLimits};
 
-/// Its value has the holder's relay key; the sender's name, process id and bound address; and the client's address.
+/// The mark of a node. Its value has the holder's relay key; the sender's name, process id and bound address; and the
+/// client's address.
 pub(super) static RELAY: HeaderName = HeaderName::from_static("tombolo-relay");
 
 /// The longest time for which an unused connection to the holder is kept.
@@ -146,52 +147,42 @@ impl NodeRelay {
         payload: &mut Payload,
     ) -> Result<HttpResponse, Problem> {
         let holder = self.nodes.holder().ok_or(Problem::Takeover)?;
-        let nodes = Arc::clone(&self.nodes);
-        let id = holder.id;
         let client = head.connection;
-        let shutdown = self.shutdown.clone();
-        let mut cancelled = Box::pin(async move {
-            tokio::select! {
-                () = nodes.deposed(id) => "it lost the lease",
-                () = shutdown.timed_out() => "this node is stopping",
-            }
-        });
         let unreachable = |cause| Problem::HolderUnreachable { node: holder.name.clone(), cause };
-        // The holder must not close a connection just as a write is sent.
-        let lifetime = IDLE_TIMEOUT.min(self.nodes.settings().http.keep_alive / 2);
-        let idle = Rc::clone(client.upstreams.get_or_init(|| Upstreams::new(lifetime)));
-        let upstream = if let Some(upstream) = idle.take(id) {
+        let mut cancelled = self.cancelled(holder.id);
+        let lifetime = IDLE_TIMEOUT.min(relay::reuse_time(self.nodes.settings().http.keep_alive));
+        let pool = Rc::clone(client.upstreams.get_or_init(|| Upstreams::new(lifetime)));
+        let upstream = if let Some(upstream) = pool.take(holder.id) {
             upstream
         } else {
-            let connections = &self.dialled[client.listener as usize];
-            let open = connections.try_open().ok_or(SubmitError::Overloaded)?;
+            let dialled = &self.dialled[client.listener as usize];
+            let open = dialled.try_open().ok_or(SubmitError::Overloaded)?;
             let socket = tokio::select! {
                 socket = self.connect(&holder, client) => socket.map_err(unreachable)?,
                 cause = &mut cancelled => return Err(unreachable(cause.to_owned())),
             };
-            Upstream { socket, holder: id, open }
+            Upstream { socket, holder: holder.id, open }
         };
-        let mut sent = actix_http::RequestHead::default();
-        (sent.method, sent.uri, sent.headers) =
-            (head.method.clone(), head.sent_uri.clone(), head.headers.clone());
-        sent.headers.insert(RELAY.clone(), self.mark(&holder, client).map_err(unreachable)?);
-        let exchange = tokio::select! {
-            biased;
-            exchange = Exchange::begin(upstream, sent, payload) => exchange.map_err(|error| error.to_string()),
-            cause = &mut cancelled => Err(cause.to_owned()),
-        };
-        let is_read = || {
-            head.method.is_safe()
-                || matches!(
-                    Route::parse(head.uri.path(), client.listener),
-                    Some(Route::Reads | Route::Export)
-                )
-        };
-        match exchange {
-            Ok(exchange) => Ok(exchange.into_response(payload, idle, cancelled)),
-            Err(cause) if is_read() => Err(unreachable(cause)),
-            Err(cause) => Err(Problem::HolderUnanswered { node: holder.name.clone(), cause }),
+        let mark = self.mark(&holder, client).map_err(unreachable)?;
+        let next_hop = NextHop { upstream, pool, uri: head.sent_uri, mark, cancelled };
+        match relay::send(next_hop, head, payload).await {
+            Ok(exchange) => Ok(exchange.into_response(payload)),
+            Err(Unanswered(cause)) if is_read(head) => Err(unreachable(cause)),
+            Err(Unanswered(cause)) => {
+                Err(Problem::HolderUnanswered { node: holder.name.clone(), cause })
+            }
         }
+    }
+
+    fn cancelled(&self, holder: u64) -> Cancelled {
+        let nodes = Arc::clone(&self.nodes);
+        let shutdown = self.shutdown.clone();
+        Box::pin(async move {
+            tokio::select! {
+                () = nodes.deposed(holder) => "it lost the lease",
+                () = shutdown.timed_out() => "this node is stopping",
+            }
+        })
     }
 
     async fn connect(
@@ -216,11 +207,12 @@ impl NodeRelay {
         connected.await.map_err(|error: io::Error| format!("cannot connect to {address}: {error}"))
     }
 
-    fn mark(&self, holder: &NodeRecord, client: &ClientConnection) -> Result<HeaderValue, String> {
+    fn mark(&self, holder: &NodeRecord, client: &ClientConnection) -> Result<Mark, String> {
         let NodeRecord { name, pid, .. } = &self.own;
-        let from = client.from().map_or("-".to_owned(), |it| it.to_string());
+        let from = client.from().map_or("-".to_owned(), |address| address.to_string());
         let mark = format!("{} {name} {pid} {} {from}", holder.relay_key, client.own_host());
-        HeaderValue::try_from(mark).map_err(|error| error.to_string())
+        let value = HeaderValue::try_from(mark).map_err(|error| error.to_string())?;
+        Ok((RELAY.clone(), value))
     }
 }
 
@@ -236,6 +228,11 @@ fn is_local(path: Option<MatchedPath<'_>>, head: RequestHead<'_>, payload: &Payl
         }
         _ => false,
     }
+}
+
+fn is_read(head: RequestHead<'_>) -> bool {
+    let route = Route::parse(head.uri.path(), head.connection.listener);
+    head.method.is_safe() || matches!(route, Some(Route::Reads | Route::Export))
 }
 
 /// Reads the header of a relayed request, unless it is meant for another process than the one with `relay_key`.

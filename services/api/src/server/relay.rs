@@ -1,19 +1,34 @@
-//! An exchange sends one request to the holder, or through a tunnel, in HTTP/1.1, and streams its response back.
+//! The relay passes a client's HTTP request to another process, and streams the response back.
 //!
-//! Neither body is buffered. After a WebSocket's handshake it copies bytes in both directions.
+//! A load balancer may send a `PUT` to a [node](super::node) without the lease, or to an [outsider](super::outsider) of
+//! its space. Neither can decide it, so each acts as a reverse proxy. The request may be a large upload, a change feed
+//! or a WebSocket. So the relay buffers neither body, and has no deadline: the caller cancels the request once it
+//! expects no more from the other process.
+//!
+//! The client must learn whether a failed write may have been applied. The steps of a request tell that:
+//!
+//! | step | after a failure |
+//! |---|---|
+//! | the caller finds or opens a connection, and describes it in a [`NextHop`] | nothing was sent |
+//! | [`send`] writes the request, and waits for the response's head | [`Unanswered`]: the outcome is unknown |
+//! | [`Exchange::into_response`] streams the response's body | the client's response breaks off |
+//!
+//! The relay speaks HTTP/1.1, whatever the client does, and frames both messages anew. It keeps a connection for the
+//! next request only if both bodies have ended. It never chooses a process or repeats a request.
 
 use core::future::pending;
 use core::pin::pin;
+use core::time::Duration;
 use std::io;
 use std::rc::Rc;
 
 use actix_http::h1::{ClientCodec, ClientPayloadCodec, Message, MessageType};
-use actix_http::{ConnectionType, RequestHead, RequestHeadType, ResponseHead, ServiceConfig};
+use actix_http::{ConnectionType, RequestHeadType, ResponseHead, ServiceConfig};
 use actix_web::HttpResponse;
 use actix_web::body::{BodySize, BodyStream, BoxBody, SizedStream};
 use actix_web::dev::Payload;
-use actix_web::http::header::{self, HeaderMap, HeaderValue};
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
+use actix_web::http::{Method, StatusCode, Uri};
 use actix_web::web::{Buf as _, Bytes, BytesMut};
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{self, StreamExt as _};
@@ -21,9 +36,10 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, Writ
 use tokio::task::JoinSet;
 use tokio_util::codec::{Decoder, Encoder as _};
 
+use super::api::RequestHead;
+use super::half_close;
 use crate::http::connections::OpenConnection;
 use crate::http::upstream::{Socket, Upstream, Upstreams};
-use crate::server::half_close;
 
 const READ_BYTES: usize = 8 << 10;
 
@@ -32,91 +48,140 @@ thread_local! {
     static CONFIG: ServiceConfig = ServiceConfig::default();
 }
 
-/// A response whose head has arrived.
+/// The header that tells the receiver which process has relayed a request, and for which client.
+pub(super) type Mark = (HeaderName, HeaderValue);
+
+/// A future that ends with the reason why a request or its response must end.
+pub(super) type Cancelled = LocalBoxFuture<'static, &'static str>;
+
+/// The way to the process that gets a request. It holds all that differs between nodes and outsiders.
+pub(super) struct NextHop<'a> {
+    pub(super) upstream: Upstream,
+    /// The pool that keeps the connection afterwards.
+    pub(super) pool: Rc<Upstreams>,
+    /// The request's URI, as that process expects it.
+    pub(super) uri: &'a Uri,
+    /// It replaces any header of that name that the client has sent.
+    pub(super) mark: Mark,
+    pub(super) cancelled: Cancelled,
+}
+
+/// The reason why a request got no response. The other process may have applied it.
+pub(super) struct Unanswered(pub(super) String);
+
+impl From<io::Error> for Unanswered {
+    fn from(error: io::Error) -> Self {
+        Self(error.to_string())
+    }
+}
+
+/// A request whose response's head has arrived. Dropping it closes the connection.
 pub(super) struct Exchange {
     head: ResponseHead,
     codec: ClientCodec,
-    receiver: AnswerReceiver,
+    receiver: Receiver,
     writer: WriteHalf<Socket>,
-    /// False if the holder has answered before the request's end.
+    /// False if the response has come before the request's end.
     is_sent: bool,
+    cancelled: Cancelled,
 }
 
-struct AnswerReceiver {
+/// The reading half of a connection, with the parts that return it to its pool.
+struct Receiver {
     reader: ReadHalf<Socket>,
     buffer: BytesMut,
     holder: u64,
     open: OpenConnection,
+    pool: Rc<Upstreams>,
 }
 
 struct ResponseBody {
-    receiver: AnswerReceiver,
+    receiver: Receiver,
     codec: ClientPayloadCodec,
     /// The bytes that `Content-Length` still promises.
     left: Option<u64>,
-    reuse: Option<Reuse>,
-    cancelled: LocalBoxFuture<'static, &'static str>,
-    /// The task that sends a WebSocket's frames to the holder.
+    /// The writing half, if the connection can take another request.
+    reusable: Option<WriteHalf<Socket>>,
+    cancelled: Cancelled,
+    /// The task that passes on the frames of a WebSocket's client.
     sender: JoinSet<()>,
 }
 
-/// The other half of a connection that can take another request, and its place.
-type Reuse = (WriteHalf<Socket>, Rc<Upstreams>);
+/// Sends a client's request, and waits for the head of the response.
+pub(super) async fn send(
+    next_hop: NextHop<'_>,
+    head: RequestHead<'_>,
+    payload: &mut Payload,
+) -> Result<Exchange, Unanswered> {
+    let NextHop { upstream, pool, uri, mark, mut cancelled } = next_hop;
+    let mut request = marked_head(head.method, uri, head.headers.clone(), mark);
+    let size = prepare(&mut request, payload);
+    let (mut codec, encoded) = encode(request, size)?;
+    let Upstream { socket, holder, open } = upstream;
+    let (reader, mut writer) = split(socket);
+    let mut receiver = Receiver { reader, buffer: BytesMut::new(), holder, open, pool };
+    let mut is_sent = false;
+    let answered = async {
+        let mut response = pin!(receiver.next(&mut codec));
+        tokio::select! {
+            biased;
+            written = write_request(&mut writer, &encoded, size, payload) => {
+                is_sent = written.is_ok();
+                if !is_sent {
+                    // The other process may have refused the request already. Otherwise this makes it do so.
+                    writer.shutdown().await.ok();
+                }
+                response.await
+            }
+            head = &mut response => head,
+        }
+    };
+    let head = tokio::select! {
+        biased;
+        head = answered => head?,
+        cause = &mut cancelled => return Err(Unanswered(cause.to_owned())),
+    };
+    Ok(Exchange { head, codec, receiver, writer, is_sent, cancelled })
+}
+
+/// Sends a `GET /` of this process. Neither it nor its response has a body.
+pub(super) async fn ask(
+    socket: &mut Socket,
+    headers: HeaderMap,
+    mark: Mark,
+) -> io::Result<ResponseHead> {
+    let request = marked_head(&Method::GET, &Uri::default(), headers, mark);
+    let (mut codec, mut buffer) = encode(request, BodySize::None)?;
+    socket.write_all_buf(&mut buffer).await?;
+    socket.flush().await?;
+    receive(socket, &mut buffer, &mut codec).await
+}
+
+/// Returns the time for which an idle connection is safe to use, if the other process closes it after `keep_alive`.
+///
+/// A write that is sent just as the connection closes would have an unknown outcome.
+pub(super) fn reuse_time(keep_alive: Duration) -> Duration {
+    keep_alive / 2
+}
 
 impl Exchange {
-    /// Sends a request. After an error the holder may have received it.
-    pub(super) async fn begin(
-        Upstream { socket, holder, open }: Upstream,
-        mut head: RequestHead,
-        payload: &mut Payload,
-    ) -> io::Result<Self> {
-        let size = prepare(&mut head, payload);
-        let mut codec = ClientCodec::new(CONFIG.with(Clone::clone));
-        let (reader, mut writer) = split(socket);
-        let mut encoded = BytesMut::new();
-        codec.encode(Message::Item((RequestHeadType::Owned(head), size)), &mut encoded)?;
-        let mut receiver = AnswerReceiver { reader, buffer: BytesMut::new(), holder, open };
-        let mut is_sent = false;
-        let head = {
-            let mut response = pin!(receiver.next(&mut codec));
-            tokio::select! {
-                biased;
-                sent = send(&mut writer, &encoded, size, payload) => {
-                    is_sent = sent.is_ok();
-                    if !is_sent {
-                        // The holder may have refused the request already. Otherwise this makes it do so.
-                        writer.shutdown().await.ok();
-                    }
-                    response.await?
-                }
-                head = &mut response => head?,
-            }
-        };
-        Ok(Self { head, codec, receiver, writer, is_sent })
-    }
-
     pub(super) fn headers(&self) -> &HeaderMap {
         &self.head.headers
     }
 
-    /// Returns the response. Its body fails when `cancelled` ends.
-    pub(super) fn into_response(
-        self,
-        payload: &mut Payload,
-        idle: Rc<Upstreams>,
-        cancelled: LocalBoxFuture<'static, &'static str>,
-    ) -> HttpResponse {
-        let Self { mut head, codec, receiver, writer, is_sent } = self;
+    /// Returns the response for the client. After a WebSocket's handshake, it copies bytes in both directions.
+    pub(super) fn into_response(self, payload: &mut Payload) -> HttpResponse {
+        let Self { mut head, codec, receiver, writer, is_sent, cancelled } = self;
         let mut reply = HttpResponse::new(head.status);
         let left = content_length(&head.headers);
         let mut sender = JoinSet::new();
-        let mut reuse = None;
+        let mut reusable = None;
         if head.status == StatusCode::SWITCHING_PROTOCOLS {
             reply.head_mut().set_connection_type(ConnectionType::Upgrade);
             half_close::mark(&mut reply);
             sender.spawn_local(send_frames(writer, payload.take()));
         } else if is_sent && codec.keep_alive() {
-            reuse = Some((writer, idle));
+            reusable = Some(writer);
         }
         for name in
             [header::CONNECTION, header::CONTENT_LENGTH, header::TRANSFER_ENCODING, header::DATE]
@@ -125,11 +190,11 @@ impl Exchange {
         }
         *reply.headers_mut() = head.headers;
         let body = if codec.message_type() == MessageType::None {
-            receiver.finish(reuse);
+            receiver.finish(reusable);
             None
         } else {
             let codec = codec.into_payload_codec();
-            Some(Box::new(ResponseBody { receiver, codec, left, reuse, cancelled, sender }))
+            Some(Box::new(ResponseBody { receiver, codec, left, reusable, cancelled, sender }))
         };
         match (body, left) {
             (None, None) => reply,
@@ -144,15 +209,16 @@ impl Exchange {
     }
 }
 
-impl AnswerReceiver {
+impl Receiver {
     async fn next<D: Decoder<Error: ToString>>(&mut self, codec: &mut D) -> io::Result<D::Item> {
         receive(&mut self.reader, &mut self.buffer, codec).await
     }
 
-    fn finish(self, reuse: Option<Reuse>) {
-        let Self { reader, buffer, holder, open } = self;
-        if let Some((writer, idle)) = reuse.filter(|_| buffer.is_empty()) {
-            idle.keep(Upstream { socket: reader.unsplit(writer), holder, open });
+    /// Returns the connection to its pool if it is reusable, and closes it otherwise.
+    fn finish(self, reusable: Option<WriteHalf<Socket>>) {
+        let Self { reader, buffer, holder, open, pool } = self;
+        if let Some(writer) = reusable.filter(|_| buffer.is_empty()) {
+            pool.keep(Upstream { socket: reader.unsplit(writer), holder, open });
         }
     }
 }
@@ -171,7 +237,7 @@ impl ResponseBody {
                 Some((Ok(chunk), Some(self)))
             }
             Ok(last) => {
-                self.receiver.finish(self.reuse);
+                self.receiver.finish(self.reusable);
                 Some((Ok(last?), None))
             }
             // A WebSocket ends with its connection, and an error would discard its last frames.
@@ -193,16 +259,6 @@ pub(super) fn is_websocket(method: &Method, headers: &HeaderMap) -> bool {
     method.is_safe() && upgrade.is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }
 
-/// Makes an exchange in which neither side has a body.
-pub(super) async fn ask(socket: &mut Socket, head: RequestHead) -> io::Result<ResponseHead> {
-    let mut codec = ClientCodec::new(CONFIG.with(Clone::clone));
-    let mut buffer = BytesMut::new();
-    codec.encode(Message::Item((RequestHeadType::Owned(head), BodySize::None)), &mut buffer)?;
-    socket.write_all_buf(&mut buffer).await?;
-    socket.flush().await?;
-    receive(socket, &mut buffer, &mut codec).await
-}
-
 async fn receive<D: Decoder<Error: ToString>>(
     reader: &mut (impl AsyncRead + Unpin),
     buffer: &mut BytesMut,
@@ -221,8 +277,22 @@ async fn receive<D: Decoder<Error: ToString>>(
     }
 }
 
+fn marked_head(
+    method: &Method,
+    uri: &Uri,
+    headers: HeaderMap,
+    (name, value): Mark,
+) -> actix_http::RequestHead {
+    let mut head = actix_http::RequestHead::default();
+    head.method = method.clone();
+    head.uri = uri.clone();
+    head.headers = headers;
+    head.headers.insert(name, value);
+    head
+}
+
 /// Removes the headers that concern only the client's connection, and returns the size of the body.
-fn prepare(head: &mut RequestHead, payload: &Payload) -> BodySize {
+fn prepare(head: &mut actix_http::RequestHead, payload: &Payload) -> BodySize {
     head.headers.remove(header::EXPECT);
     // HTTP/1.1 needs this header, and a health check in HTTP/1.0 may lack it.
     if !head.headers.contains_key(header::HOST) {
@@ -239,8 +309,17 @@ fn prepare(head: &mut RequestHead, payload: &Payload) -> BodySize {
     }
 }
 
-/// Sends exactly the body that `head` announces. On success it leaves that payload empty.
-async fn send(
+/// Returns the codec that reads the response, and the bytes of `head`. The codec writes `Connection`, `Content-Length`
+/// and `Transfer-Encoding` itself.
+fn encode(head: actix_http::RequestHead, size: BodySize) -> io::Result<(ClientCodec, BytesMut)> {
+    let mut codec = ClientCodec::new(CONFIG.with(Clone::clone));
+    let mut encoded = BytesMut::new();
+    codec.encode(Message::Item((RequestHeadType::Owned(head), size)), &mut encoded)?;
+    Ok((codec, encoded))
+}
+
+/// Writes `head`, and exactly the body that it announces. On success it leaves that payload empty.
+async fn write_request(
     writer: &mut WriteHalf<Socket>,
     head: &[u8],
     size: BodySize,

@@ -1,4 +1,4 @@
-//! An attempt sends one request to one member, and tells how far it got.
+//! An attempt [relays](crate::server::relay) one request to one member, and tells how far it got.
 //!
 //! A tunnel carries one request at a time. Afterwards its worker keeps it for any client.
 
@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
-use futures_util::future::LocalBoxFuture;
 use tokio::time::timeout;
 use tombolo_protocol::TunnelClient;
 use tombolo_tls::HandshakeSide;
@@ -19,7 +18,7 @@ use tombolo_tls::HandshakeSide;
 use super::member::{Health, Member, Probed};
 use crate::http::upstream::{Socket, Upstream, Upstreams};
 use crate::server::api::RequestHead;
-use crate::server::relay::Exchange;
+use crate::server::relay::{self, Cancelled, NextHop, Unanswered};
 use crate::server::tunnel::headers::{Readiness, Status};
 
 /// The longest time for which an unused tunnel is kept.
@@ -55,27 +54,23 @@ pub(super) enum AttemptError {
 impl Attempt<'_> {
     pub(super) async fn run(&self, payload: &mut Payload) -> Result<HttpResponse, AttemptError> {
         let Self { member, head, client, .. } = *self;
-        let mut sent = actix_http::RequestHead::default();
-        sent.method = head.method.clone();
-        sent.uri = head.uri.clone();
-        sent.headers = head.headers.clone();
-        member.mark(&mut sent, Some(client.clone())).map_err(not_sent)?;
-        let (upstream, idle) = tokio::select! {
+        let mark = member.mark(Some(client.clone())).map_err(not_sent)?;
+        let (upstream, pool) = tokio::select! {
             biased;
             () = member.await_health(|health| health == Health::Silent) => return Err(not_sent(SILENT)),
             () = self.overtaken() => return Err(not_sent(SILENT)),
             tunnel = self.tunnel() => tunnel?,
         };
-        let mut cancelled = cancelled(Arc::clone(member), &upstream.socket);
+        let cancelled = cancelled(Arc::clone(member), &upstream.socket);
+        let next_hop = NextHop { upstream, pool, uri: head.uri, mark, cancelled };
         let exchange = tokio::select! {
             biased;
-            exchange = Exchange::begin(upstream, sent, payload) => exchange.map_err(|error| error.to_string()),
-            cause = &mut cancelled => Err(cause.to_owned()),
-            () = self.overtaken(), if self.can_repeat => Err(SILENT.to_owned()),
+            exchange = relay::send(next_hop, head, payload) => exchange,
+            () = self.overtaken(), if self.can_repeat => Err(Unanswered(SILENT.to_owned())),
         };
-        let exchange = exchange.map_err(AttemptError::Unanswered)?;
+        let exchange = exchange.map_err(|Unanswered(cause)| AttemptError::Unanswered(cause))?;
         match Status::read(exchange.headers()).map(|status| status.readiness) {
-            None => Ok(exchange.into_response(payload, idle, cancelled)),
+            None => Ok(exchange.into_response(payload)),
             Some(Readiness::Refusing) => Err(AttemptError::Refused),
             Some(readiness) => Err(AttemptError::Declined(readiness.text().to_owned())),
         }
@@ -89,7 +84,7 @@ impl Attempt<'_> {
         }
     }
 
-    /// Returns an idle or a new tunnel, and the place to keep it.
+    /// Returns an idle or a new tunnel, and the pool that keeps it afterwards.
     async fn tunnel(&self) -> Result<(Upstream, Rc<Upstreams>), AttemptError> {
         let member = self.member;
         if let Some(tunnel) = self.idle_tunnel() {
@@ -133,15 +128,13 @@ fn not_sent(cause: impl ToString) -> AttemptError {
 }
 
 fn idle_tunnels(status: &Status) -> Rc<Upstreams> {
-    // The member must not close a tunnel just as a write is sent.
-    let lifetime = IDLE_TIMEOUT.min(status.idle / 2);
+    let lifetime = IDLE_TIMEOUT.min(relay::reuse_time(status.idle));
     IDLE.with_borrow_mut(|all| {
         Rc::clone(all.entry(lifetime).or_insert_with(|| Upstreams::new(lifetime)))
     })
 }
 
-/// Returns a future that ends with the reason why a request or its response must end.
-fn cancelled(member: Arc<Member>, socket: &Socket) -> LocalBoxFuture<'static, &'static str> {
+fn cancelled(member: Arc<Member>, socket: &Socket) -> Cancelled {
     let tls = &member.tunnels.process.tls;
     let peer = match socket {
         Socket::Left(_) => None,

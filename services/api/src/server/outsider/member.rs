@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use actix_web::http::header::{self, HeaderValue};
+use actix_web::http::header::{self, HeaderMap, HeaderValue};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use tombolo_actors::TunnelEndpoint;
@@ -18,9 +18,9 @@ use tombolo_tls::Accepted;
 use crate::http::route::ListenerKind;
 use crate::http::upstream::Socket;
 use crate::server::listener::set_options;
-use crate::server::relay;
+use crate::server::relay::{self, Mark};
 use crate::server::tunnel::Tunnels;
-use crate::server::tunnel::headers::{Readiness, Status, write_mark};
+use crate::server::tunnel::headers::{Readiness, Status, encode_mark};
 
 /// The most tunnels to one member that are being opened at once.
 const TUNNEL_DIALS_MAX: usize = 64;
@@ -142,10 +142,9 @@ impl Member {
 
     pub(super) async fn probe(&self, mut socket: Socket) -> io::Result<Probed> {
         let began = Instant::now();
-        let mut head = actix_http::RequestHead::default();
-        head.headers.insert(header::HOST, HeaderValue::from_static("tunnel"));
-        self.mark(&mut head, None)?;
-        let answer = relay::ask(&mut socket, head).await?;
+        let mut headers = HeaderMap::new();
+        headers.insert(header::HOST, HeaderValue::from_static("tunnel"));
+        let answer = relay::ask(&mut socket, headers, self.mark(None)?).await?;
         let status = Status::read(&answer.headers);
         let mut status = status.ok_or_else(|| io::Error::other("it takes no tunnels"))?;
         // Nobody would check the credentials of this region's clients.
@@ -158,12 +157,8 @@ impl Member {
         Ok(Probed { socket, status, round_trip: began.elapsed() })
     }
 
-    /// Marks a request for this member. It replaces any mark that the client has sent.
-    pub(super) fn mark(
-        &self,
-        head: &mut actix_http::RequestHead,
-        client: Option<TunnelClient>,
-    ) -> io::Result<()> {
+    /// Returns the mark of a request for this member. A probe has no client.
+    pub(super) fn mark(&self, client: Option<TunnelClient>) -> io::Result<Mark> {
         let settings = &self.tunnels.settings;
         let mark = TunnelMark {
             cluster: settings.cluster.id.as_str().to_owned(),
@@ -172,7 +167,7 @@ impl Member {
             to: self.region,
             client,
         };
-        write_mark(&mut head.headers, &mark)
+        encode_mark(&mark)
     }
 }
 

@@ -10,6 +10,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use tombolo_protocol::TunnelMark;
 use tombolo_settings::ListenerUrl;
 
+use crate::server::relay::Mark;
+
 const TUNNEL: &str = "tombolo-tunnel";
 const URLS: [&str; 2] = ["tombolo-api-url", "tombolo-admin-url"];
 const IDLE_MS: &str = "tombolo-idle-ms";
@@ -81,13 +83,10 @@ impl Status {
     }
 }
 
-pub(in crate::server) fn write_mark(headers: &mut HeaderMap, mark: &TunnelMark) -> io::Result<()> {
+pub(in crate::server) fn encode_mark(mark: &TunnelMark) -> io::Result<Mark> {
     let text = URL_SAFE_NO_PAD.encode(mark.encode().map_err(io::Error::other)?);
-    headers.insert(
-        HeaderName::from_static(TUNNEL),
-        HeaderValue::try_from(text).map_err(io::Error::other)?,
-    );
-    Ok(())
+    let value = HeaderValue::try_from(text).map_err(io::Error::other)?;
+    Ok((HeaderName::from_static(TUNNEL), value))
 }
 
 pub(super) fn read_mark(headers: &HeaderMap) -> Option<TunnelMark> {
