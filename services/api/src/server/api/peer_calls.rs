@@ -1,6 +1,7 @@
 //! The console calls another region over their link, or else through one third region.
 //!
-//! The call carries the viewer's principal, which the target checks. A call that may have arrived is never
+//! A call is one message on the link, and not a stream of the [relay](crate::server::relay), which needs a direct
+//! connection. It carries the viewer's principal, which the target checks. A call that may have arrived is never
 //! sent again.
 
 use serde_json::Value;
