@@ -2,21 +2,27 @@
 //!
 //! So all protocols reserve memory from one [`MemoryBudget`] before they take it. A request has one [`Account`],
 //! which holds a [`Reservation`] for each [`Purpose`]. The budget only counts, and allocates nothing for its callers.
+//!
+//! Work of unknown size runs in [`retry()`]. A cache keeps within its share of the memory with a [`ByteLru`].
 
 mod admission;
 mod budget;
+mod byte_lru;
 mod held_items;
 mod meter;
 mod reservation;
+mod retry;
 #[cfg(test)]
 mod tests;
 
 use core::time::Duration;
 
 pub use self::budget::{MemoryBudget, Usage};
+pub use self::byte_lru::ByteLru;
 pub use self::held_items::{HeldItems, HeldItemsLimits, ItemsTooLarge};
 pub use self::meter::Meter;
 pub use self::reservation::{Account, NoMemory, Reservation};
+pub use self::retry::retry;
 
 /// Memory up to this size counts as part of its connection. Callers do not reserve it, so they take no lock.
 pub const SMALL_BYTES: usize = 32 << 10;

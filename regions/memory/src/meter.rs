@@ -1,11 +1,11 @@
 //! A page of items learns its size only while it is read, on a thread that must not wait for memory.
 //!
 //! So the reader asks a meter before each item. If the budget has no room, the attempt fails and frees what it has.
-//! Its caller then waits for the missing memory, and makes another attempt.
+//! [`Meter::retry`] then waits for the missing memory, and makes another attempt.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::{Account, NoMemory, Purpose, Reservation};
+use crate::{Account, NoMemory, Purpose, Reservation, retry};
 
 /// A meter grows in steps of this size. The first step needs no reservation.
 const STEP_BYTES: usize = 128 << 10;
@@ -49,6 +49,14 @@ impl Meter {
         state.fit(bytes)?;
         state.used_bytes += bytes;
         Ok(())
+    }
+
+    /// Repeats `attempt`, which reserves on this meter, until it has had enough memory. See [`retry()`].
+    pub async fn retry<T, E: From<NoMemory>>(
+        &self,
+        attempt: impl AsyncFn() -> Result<T, E>,
+    ) -> Result<T, E> {
+        retry(&mut (), async |()| self.make_room(0).await, async |()| attempt().await).await
     }
 
     /// Waits for the memory that the last attempt has lacked, and at least for `expected_bytes`.

@@ -1,5 +1,6 @@
 //! The budget is fair, bounded and free of circular waits.
 
+use core::cell::RefCell;
 use core::pin::Pin;
 use core::task::{Context, Waker};
 
@@ -116,6 +117,21 @@ async fn a_refused_attempt_holds_nothing_while_it_waits_for_the_next() {
     assert_eq!(room.await, Ok(true));
     assert_eq!(attempt(), Ok(()));
     assert_eq!(meter.make_room(0).await, Ok(false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_metered_attempt_runs_again_once_it_has_its_memory() {
+    let budget = MemoryBudget::new(4 << 20);
+    let other = take(&budget, Work, 2 << 20).unwrap();
+    let meter = budget.account().meter();
+    let reserved_at_starts = RefCell::new(Vec::new());
+    let attempts = waiting(meter.retry(async || {
+        reserved_at_starts.borrow_mut().push(meter.bytes());
+        meter.add(3 << 20)
+    }));
+    drop(other);
+    assert_eq!(attempts.await, Ok(()));
+    assert_eq!(reserved_at_starts.take(), [0, 3 << 20]);
 }
 
 #[test]
