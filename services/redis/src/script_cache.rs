@@ -3,8 +3,7 @@
 
 use std::sync::Mutex;
 
-use lru::LruCache;
-use tombolo_actors::memory::{MemoryBudget, Reservation};
+use tombolo_actors::memory::{ByteLru, MemoryBudget, Reservation};
 use tombolo_resp::Bytes;
 
 use crate::lock;
@@ -20,14 +19,14 @@ pub(crate) struct ScriptCache(Mutex<CachedSources>);
 
 #[derive(Debug)]
 struct CachedSources {
-    by_digest: LruCache<Vec<u8>, Bytes>,
+    by_digest: ByteLru<Vec<u8>, Bytes>,
     memory: Reservation,
 }
 
 impl ScriptCache {
     pub(crate) fn new(budget: &MemoryBudget) -> Self {
         Self(Mutex::new(CachedSources {
-            by_digest: LruCache::unbounded(),
+            by_digest: ByteLru::new(REDIS_SCRIPTS_BYTES_MAX),
             memory: budget.charge(0),
         }))
     }
@@ -36,16 +35,9 @@ impl ScriptCache {
     pub(crate) fn add(&self, source: &Bytes) -> String {
         let digest = tombolo_lua::sha1_hex(source);
         let CachedSources { by_digest, memory } = &mut *lock(&self.0);
-        let mut bytes = memory.bytes();
-        if by_digest.put(digest.clone().into(), source.clone()).is_none() {
-            bytes += SCRIPT_BYTES + source.len();
-        }
-        while bytes > REDIS_SCRIPTS_BYTES_MAX
-            && let Some((_, oldest)) = by_digest.pop_lru()
-        {
-            bytes -= SCRIPT_BYTES + oldest.len();
-        }
-        memory.set(bytes);
+        by_digest.insert(digest.clone().into(), source.clone(), SCRIPT_BYTES + source.len());
+        by_digest.evict();
+        memory.set(by_digest.bytes());
         digest
     }
 
@@ -54,7 +46,7 @@ impl ScriptCache {
     }
 
     pub(crate) fn count(&self) -> usize {
-        lock(&self.0).by_digest.len()
+        lock(&self.0).by_digest.count()
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -63,7 +55,7 @@ impl ScriptCache {
 
     pub(crate) fn clear(&self) {
         let mut cached = lock(&self.0);
-        cached.by_digest.clear();
+        cached.by_digest = ByteLru::new(REDIS_SCRIPTS_BYTES_MAX);
         cached.memory.set(0);
     }
 }

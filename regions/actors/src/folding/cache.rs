@@ -2,9 +2,9 @@
 //!
 //! A slot exists before its result. The reader that fills it holds its lock, and the others wait for that.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use lru::LruCache;
+use tombolo_memory::ByteLru;
 
 use super::fold::{FoldId, Folded};
 
@@ -17,66 +17,42 @@ const SLOT_BYTES: usize = 256;
 type Slot = Arc<tokio::sync::Mutex<Option<Folded>>>;
 
 #[derive(Debug)]
-pub(super) struct FoldCache(Mutex<FoldSlots>);
-
-#[derive(Debug)]
-struct FoldSlots {
-    /// Each slot with its size.
-    by_use: LruCache<FoldId, (Slot, usize)>,
-    bytes: usize,
-    bytes_max: usize,
-}
+pub(super) struct FoldCache(Mutex<ByteLru<FoldId, Slot>>);
 
 impl FoldCache {
     /// Creates a cache that stays within its share of the region's memory.
     pub(super) fn new(share_bytes: usize) -> Self {
-        let bytes_max = share_bytes.min(FOLD_CACHE_BYTES_MAX);
-        Self(Mutex::new(FoldSlots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
+        Self(Mutex::new(ByteLru::new(share_bytes.min(FOLD_CACHE_BYTES_MAX))))
     }
 
     pub(super) fn resize(&self, share_bytes: usize) {
-        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        slots.bytes_max = share_bytes.min(FOLD_CACHE_BYTES_MAX);
+        let mut slots = self.slots();
+        slots.set_bytes_max(share_bytes.min(FOLD_CACHE_BYTES_MAX));
         slots.evict();
     }
 
     /// Returns the slot of `id`, which is empty if it is new.
     pub(super) fn slot(&self, id: &FoldId) -> Slot {
-        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((slot, _)) = slots.by_use.get(id) {
-            return Arc::clone(slot);
-        }
-        let slot = Slot::default();
-        slots.by_use.put(id.clone(), (Arc::clone(&slot), 0));
-        slots.grow(id, SLOT_BYTES + size_of_val(id.writes.as_slice()));
+        let empty_bytes = SLOT_BYTES + size_of_val(id.writes.as_slice());
+        let mut slots = self.slots();
+        let slot = Arc::clone(slots.get_or_default(id, empty_bytes));
+        slots.evict();
         slot
     }
 
     /// Counts the result with which the slot of `id` is filled.
     pub(super) fn weigh(&self, id: &FoldId, folded: &Folded) {
-        let bytes = match folded {
+        let result_bytes = match folded {
             Ok(value) => value.as_ref().map_or(0, |value| value.as_str().len()),
             Err(error) => error.0.len(),
         };
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).grow(id, bytes);
-    }
-}
-
-impl FoldSlots {
-    fn grow(&mut self, id: &FoldId, added: usize) {
-        if let Some((_, bytes)) = self.by_use.get_mut(id) {
-            *bytes += added;
-            self.bytes += added;
-        }
-        self.evict();
+        let mut slots = self.slots();
+        slots.update_size(id, |bytes| bytes + result_bytes);
+        slots.evict();
     }
 
-    fn evict(&mut self) {
-        while self.bytes > self.bytes_max
-            && let Some((_, (_, bytes))) = self.by_use.pop_lru()
-        {
-            self.bytes -= bytes;
-        }
+    fn slots(&self) -> MutexGuard<'_, ByteLru<FoldId, Slot>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use lru::LruCache;
 use tokio::sync::OwnedMutexGuard;
+use tombolo_memory::ByteLru;
 use tombolo_replication::ItemKey;
 
 use super::Loaded;
@@ -18,15 +18,7 @@ const MEMORY_PER_BYTE: usize = 16;
 type Slot = Arc<tokio::sync::Mutex<Option<Loaded>>>;
 
 #[derive(Debug)]
-pub(crate) struct TextCache(Mutex<TextSlots>);
-
-#[derive(Debug)]
-struct TextSlots {
-    /// Each slot with its size.
-    by_use: LruCache<ItemKey, (Slot, usize)>,
-    bytes: usize,
-    bytes_max: usize,
-}
+pub(crate) struct TextCache(Mutex<ByteLru<ItemKey, Slot>>);
 
 /// The sole use of a text's place in the cache.
 #[derive(Debug)]
@@ -39,61 +31,40 @@ pub(crate) struct Turn<'a> {
 impl TextCache {
     /// Creates a cache that stays within its share of the region's memory.
     pub(super) fn new(share_bytes: usize) -> Self {
-        let bytes_max = share_bytes.min(TEXT_CACHE_BYTES_MAX);
-        Self(Mutex::new(TextSlots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
+        Self(Mutex::new(ByteLru::new(share_bytes.min(TEXT_CACHE_BYTES_MAX))))
     }
 
     pub(crate) fn resize(&self, share_bytes: usize) {
         let bytes_max = share_bytes.min(TEXT_CACHE_BYTES_MAX);
-        let before = core::mem::replace(&mut self.slots().bytes_max, bytes_max);
-        if bytes_max < before {
+        let mut slots = self.slots();
+        let has_shrunk = bytes_max < slots.bytes_max();
+        slots.set_bytes_max(bytes_max);
+        drop(slots);
+        if has_shrunk {
             self.evict_excess();
         }
     }
 
     /// Waits for the earlier users of `item`.
     pub(crate) async fn turn(&self, item: &ItemKey) -> Turn<'_> {
-        let slot = Arc::clone(&self.slots().by_use.get_or_insert(item.clone(), Default::default).0);
+        let slot = Arc::clone(self.slots().get_or_default(item, 0));
         Turn { cache: self, item: item.clone(), slot: slot.lock_owned().await }
     }
 
     /// Frees an idle document that exceeds the cache. The last one used stays otherwise.
     pub(crate) fn evict_excess(&self) {
-        let evicted = self.slots().evict();
+        let evicted = self.slots().evict_idle(is_idle);
         if !evicted.is_empty() {
             drop(crate::host::blocking(move || drop(evicted)));
         }
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.slots().bytes
+        self.slots().bytes()
     }
 
-    fn slots(&self) -> MutexGuard<'_, TextSlots> {
+    fn slots(&self) -> MutexGuard<'_, ByteLru<ItemKey, Slot>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl TextSlots {
-    /// Sets the size of a slot, and returns those that must go.
-    fn weigh(&mut self, item: &ItemKey, bytes: usize) -> Vec<Slot> {
-        if let Some((_, counted)) = self.by_use.get_mut(item) {
-            self.bytes = self.bytes + bytes - core::mem::replace(counted, bytes);
-        }
-        self.evict()
-    }
-
-    /// Takes out slots until the rest fit. A slot in use stays, because it orders edits.
-    fn evict(&mut self) -> Vec<Slot> {
-        let mut evicted = Vec::new();
-        while self.bytes > self.bytes_max {
-            let idle = self.by_use.iter().rev().find(|(_, (slot, _))| Arc::strong_count(slot) == 1);
-            let idle = idle.map(|(item, _)| item.clone());
-            let Some((slot, bytes)) = idle.and_then(|item| self.by_use.pop(&item)) else { break };
-            self.bytes -= bytes;
-            evicted.push(slot);
-        }
-        evicted
     }
 }
 
@@ -101,10 +72,18 @@ impl Drop for Turn<'_> {
     fn drop(&mut self) {
         let text = self.slot.as_ref().and_then(|loaded| loaded.state.text());
         let bytes = SLOT_BYTES + MEMORY_PER_BYTE * text.map_or(0, |text| text.updates.bytes());
-        let evicted = self.cache.slots().weigh(&self.item, bytes);
+        let mut slots = self.cache.slots();
+        slots.update_size(&self.item, |_| bytes);
+        let evicted = slots.evict_idle(is_idle);
         // Freeing a document takes long, so the cache is unlocked first.
+        drop(slots);
         drop(evicted);
     }
+}
+
+/// Returns true if only the cache holds `slot`. A slot in use must stay, because it orders edits.
+fn is_idle(slot: &Slot) -> bool {
+    Arc::strong_count(slot) == 1
 }
 
 #[cfg(test)]
@@ -132,6 +111,6 @@ mod tests {
         assert_eq!(tiny.bytes(), SLOT_BYTES);
         tiny.evict_excess();
         assert_eq!(tiny.bytes(), 0);
-        assert_eq!(TextCache::new(usize::MAX).slots().bytes_max, TEXT_CACHE_BYTES_MAX);
+        assert_eq!(TextCache::new(usize::MAX).slots().bytes_max(), TEXT_CACHE_BYTES_MAX);
     }
 }

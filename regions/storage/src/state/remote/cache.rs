@@ -6,7 +6,7 @@
 use core::ops::Range;
 use std::sync::Arc;
 
-use lru::LruCache;
+use tombolo_memory::ByteLru;
 
 use crate::keys::hasher::KeyHasher;
 use crate::keys::item_bytes::ItemBytes;
@@ -19,22 +19,18 @@ pub(super) type CachedRow = Arc<[u8]>;
 
 #[derive(Debug)]
 pub(super) struct RowCache {
-    rows: LruCache<ItemBytes, (Range<u64>, CachedRow), KeyHasher>,
+    rows: ByteLru<ItemBytes, (Range<u64>, CachedRow), KeyHasher>,
     /// The latest revision.
     pub(super) revision: u64,
-    bytes: usize,
-    pub(super) bytes_max: usize,
 }
 
 impl RowCache {
     pub(super) fn new(revision: u64, bytes_max: usize) -> Self {
-        // Clients choose the keys, so seed the hash randomly.
-        Self {
-            rows: LruCache::unbounded_with_hasher(KeyHasher::default()),
-            revision,
-            bytes: 0,
-            bytes_max,
-        }
+        Self { rows: ByteLru::new(bytes_max), revision }
+    }
+
+    pub(super) fn bytes_max(&self) -> usize {
+        self.rows.bytes_max()
     }
 
     pub(super) fn get(&mut self, key: &[u8], revision: u64) -> Option<CachedRow> {
@@ -47,14 +43,8 @@ impl RowCache {
     /// Keeps a row that was read at `revision`.
     pub(super) fn insert(&mut self, key: &[u8], row: CachedRow, revision: u64) {
         let revisions = revision..if revision == self.revision { u64::MAX } else { revision + 1 };
-        self.bytes += ENTRY_BYTES + key.len() + row.len();
-        let mut removed = self.rows.push(ItemBytes::from_slice(key), (revisions, row));
-        loop {
-            self.bytes -= removed.map_or(0, |(key, (_, row))| ENTRY_BYTES + key.len() + row.len());
-            if self.bytes <= self.bytes_max {
-                return;
-            }
-            removed = self.rows.pop_lru();
-        }
+        let bytes = ENTRY_BYTES + key.len() + row.len();
+        self.rows.insert(ItemBytes::from_slice(key), (revisions, row), bytes);
+        self.rows.evict();
     }
 }

@@ -117,7 +117,7 @@ impl RemoteSnapshot {
 
     /// Brings the rows of `keys` into the cache, as far as they fit.
     pub(crate) fn fetch(&self, keys: &[ItemBytes]) -> Result<(), DatabaseError> {
-        let mut budget_bytes = self.fetcher.cache().bytes_max / FETCHED_SHARE;
+        let mut budget_bytes = self.fetcher.cache().bytes_max() / FETCHED_SHARE;
         self.visit_rows(keys.iter().map(|key| &**key).collect(), &mut |key, row| {
             budget_bytes = budget_bytes.saturating_sub(ENTRY_BYTES + key.len() + row.len());
             self.fetcher.cache().insert(key, row, self.revision());

@@ -87,7 +87,7 @@ impl RemoteSnapshot {
         pin: Box<dyn DatabaseReader>,
         revision: u64,
     ) -> Result<Self, StorageError> {
-        let empty = RowCache::new(revision, self.fetcher.cache().bytes_max);
+        let empty = RowCache::new(revision, self.fetcher.cache().bytes_max());
         let outdated = core::mem::replace(&mut *self.fetcher.cache(), empty);
         // Free the rows outside the lock.
         drop(outdated);
