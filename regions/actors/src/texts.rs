@@ -17,7 +17,6 @@ use tombolo_resolvers::{TextDocument, TextEngine, TextError};
 
 use self::cache::TextCache;
 pub(crate) use self::cache::Turn;
-pub(crate) use self::memory::LoadMemory;
 use self::memory::check_bound;
 use crate::error::SubmitError;
 use crate::host::{self, clock};

@@ -17,7 +17,7 @@ use crate::error::{RequestError, SubmitError};
 use crate::folding::in_time;
 use crate::host::reads::read_item;
 use crate::status::text_status::TextWatch;
-use crate::texts::{LoadMemory, TextMetrics};
+use crate::texts::TextMetrics;
 
 impl Region {
     /// Hands the region its text engine, and starts compaction. Without one it only stores and ships updates.
@@ -43,14 +43,12 @@ impl Region {
         account: &Account,
     ) -> Result<JsonText, SubmitError> {
         let texts = &self.0.texts;
-        let read = async {
-            let mut memory = LoadMemory::new(account);
+        let meter = account.meter();
+        let read = async || {
             let mut turn = texts.cache.turn(item).await;
             let is_cached = turn.slot.as_ref().is_some_and(|cached| !cached.is_ahead_of(state));
-            if !is_cached && !memory.try_cover(texts, state).await? {
-                drop(turn);
-                memory.wait().await?;
-                turn = texts.cache.turn(item).await;
+            if !is_cached {
+                texts.reserve_load(state, &meter).await?;
             }
             if turn.slot.as_ref().is_some_and(|cached| cached.is_ahead_of(state)) {
                 // An older state is loaded apart, and delays no edit.
@@ -59,7 +57,7 @@ impl Region {
             }
             texts.value(&mut turn.slot, state).await
         };
-        in_time(read).await
+        in_time(meter.retry(read)).await
     }
 
     /// Replaces a text's updates by their merger. Returns false if there is nothing to merge.

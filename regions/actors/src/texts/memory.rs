@@ -4,18 +4,10 @@
 //! because those behind it may hold the memory. A text that exceeds the region's whole bound is never loaded.
 
 use tombolo_datatypes::ItemState;
-use tombolo_memory::{Account, Purpose, Reservation, SMALL_BYTES};
+use tombolo_memory::{Meter, SMALL_BYTES};
 
 use super::Texts;
 use crate::error::SubmitError;
-
-/// The memory in which one call loads a text.
-#[derive(Debug)]
-pub(crate) struct LoadMemory {
-    reservation: Reservation,
-    /// The size that has found no room.
-    lacking: usize,
-}
 
 impl Texts {
     /// Estimates the memory of a loaded text. A short one counts as nothing, and one beyond the bound fails.
@@ -27,6 +19,19 @@ impl Texts {
         check_bound(bytes, self.memory_bound)?;
         Ok(bytes)
     }
+
+    /// Reserves the memory to load `state`, without waiting. Call it within [`Meter::retry`].
+    pub(crate) async fn reserve_load(
+        &self,
+        state: &ItemState,
+        meter: &Meter,
+    ) -> Result<(), SubmitError> {
+        // A text grows little during one wait, so a second attempt does not measure it again.
+        if meter.bytes() == 0 {
+            meter.fit(self.measure(state).await?)?;
+        }
+        Ok(())
+    }
 }
 
 /// Fails if a document of this size would exhaust the region's memory even alone.
@@ -35,28 +40,4 @@ pub(super) fn check_bound(bytes: usize, bound: Option<u64>) -> Result<(), Submit
         return Err(SubmitError::TextExceedsMemory { bytes });
     }
     Ok(())
-}
-
-impl LoadMemory {
-    pub(crate) fn new(account: &Account) -> Self {
-        Self { reservation: account.empty(Purpose::Work), lacking: 0 }
-    }
-
-    /// Returns true if `state` may be loaded. Otherwise the caller ends its turn, and calls [`Self::wait`].
-    pub(crate) async fn try_cover(
-        &mut self,
-        texts: &Texts,
-        state: &ItemState,
-    ) -> Result<bool, SubmitError> {
-        // A text grows little during one wait.
-        if self.reservation.bytes() > 0 {
-            return Ok(true);
-        }
-        self.lacking = texts.measure(state).await?;
-        Ok(self.reservation.try_resize(self.lacking).is_ok())
-    }
-
-    pub(crate) async fn wait(&mut self) -> Result<(), SubmitError> {
-        Ok(self.reservation.resize(self.lacking).await?)
-    }
 }

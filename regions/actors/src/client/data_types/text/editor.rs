@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use tombolo_datatypes::{EditError, ItemState, Operation, OperationError, TextEdit, TextOperation};
-use tombolo_memory::Account;
+use tombolo_memory::{Account, Meter};
 use tombolo_replication::ItemKey;
 use tombolo_replication::leader::{DecidedItem, Effect, WriteRefusal};
 use tombolo_replication::text_compaction::deleted_content;
@@ -17,7 +17,7 @@ use crate::error::{RequestError, SubmitError};
 use crate::folding::in_time;
 use crate::host::reads::read_item;
 use crate::region::Region;
-use crate::texts::{LoadMemory, Loaded, Turn};
+use crate::texts::{Loaded, Turn};
 
 /// One call's turn to edit a text.
 pub(super) struct TextEditor<'a> {
@@ -29,7 +29,7 @@ pub(super) struct TextEditor<'a> {
     edited: Option<Loaded>,
     is_edited: bool,
     deleted_content: DeletedContent,
-    _memory: LoadMemory,
+    _memory: Meter,
 }
 
 /// Returns the operation that the leader refuses with `error`.
@@ -44,35 +44,39 @@ impl<'a> TextEditor<'a> {
         item: &ItemKey,
         account: &Account,
     ) -> Result<Self, RequestError> {
-        let mut memory = LoadMemory::new(account);
-        loop {
-            let turn =
-                in_time(async { Ok::<_, SubmitError>(region.0.texts.cache.turn(item).await) })
-                    .await?;
-            let view = region.feed_view()?;
-            let table = view
-                .catalog()
-                .by_id(&item.table)
-                .ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))?;
-            let state = read_item(&view, item)
-                .await?
-                .unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
-            let deleted_content = deleted_content(&table.shape);
-            drop(view);
-            if turn.slot.is_some() || memory.try_cover(&region.0.texts, &state).await? {
-                return Ok(Self {
-                    region,
-                    turn,
-                    state,
-                    edited: None,
-                    is_edited: false,
-                    deleted_content,
-                    _memory: memory,
-                });
-            }
-            drop((turn, state));
-            memory.wait().await?;
+        let meter = account.meter();
+        meter.retry(async || Self::try_begin(region, item, meter.clone()).await).await
+    }
+
+    async fn try_begin(
+        region: &'a Region,
+        item: &ItemKey,
+        meter: Meter,
+    ) -> Result<Self, RequestError> {
+        let texts = &region.0.texts;
+        let turn = in_time(async { Ok::<_, SubmitError>(texts.cache.turn(item).await) }).await?;
+        let view = region.feed_view()?;
+        let table = view
+            .catalog()
+            .by_id(&item.table)
+            .ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))?;
+        let state = read_item(&view, item)
+            .await?
+            .unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
+        let deleted_content = deleted_content(&table.shape);
+        drop(view);
+        if turn.slot.is_none() {
+            texts.reserve_load(&state, &meter).await?;
         }
+        Ok(Self {
+            region,
+            turn,
+            state,
+            edited: None,
+            is_edited: false,
+            deleted_content,
+            _memory: meter,
+        })
     }
 
     /// Returns the leader's form of a client's operation.
