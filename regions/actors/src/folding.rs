@@ -113,13 +113,7 @@ pub(crate) async fn with_memory<T, F: Future<Output = Result<T, SubmitError>>>(
     call: impl Fn(Meter) -> F,
 ) -> Result<T, SubmitError> {
     let meter = account.meter();
-    in_time(async {
-        match call(meter.clone()).await {
-            Err(_) if meter.make_room(0).await? => call(meter).await,
-            result => result,
-        }
-    })
-    .await
+    in_time(meter.retry(async || call(meter.clone()).await)).await
 }
 
 /// The engine of a region that is handed none.

@@ -3,7 +3,7 @@
 //! So the client's context holds the reservations of its request and of its latest result, until the server has
 //! counted the answer. A small request has neither.
 
-use tombolo_memory::{Account, MemoryBudget, Meter, NoMemory, Purpose, Reservation};
+use tombolo_memory::{Account, MemoryBudget, Meter, NoMemory, Purpose, Reservation, retry};
 
 use super::{Client, ClientContext};
 use crate::error::RequestError;
@@ -88,15 +88,7 @@ impl Client<'_> {
         read: impl AsyncFn(&mut Self) -> Result<T, RequestError>,
     ) -> Result<T, RequestError> {
         self.context.memory.release_result();
-        loop {
-            let error = match read(self).await {
-                Ok(result) => return Ok(result),
-                Err(error) => error,
-            };
-            if !self.context.make_room(expected_bytes).await? {
-                return Err(error);
-            }
-        }
+        retry(self, async |client| client.context.make_room(expected_bytes).await, read).await
     }
 
     /// See [`ClientContext::request_memory`].

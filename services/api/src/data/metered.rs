@@ -6,7 +6,7 @@ use std::io::{self, Write};
 
 use actix_web::HttpResponse;
 use serde::Serialize;
-use tombolo_actors::memory::{Meter, NoMemory};
+use tombolo_actors::memory::{Meter, NoMemory, retry};
 
 use crate::problem::Problem;
 use crate::request::ApiRequest;
@@ -19,12 +19,7 @@ pub(super) async fn answer(
     request: &mut ApiRequest<'_>,
     read: impl AsyncFn(&mut ApiRequest<'_>) -> Result<HttpResponse, Problem>,
 ) -> Result<HttpResponse, Problem> {
-    loop {
-        match read(request).await {
-            Err(_) if request.context.make_room(0).await? => {}
-            result => return result,
-        }
-    }
+    retry(request, async |request| request.context.make_room(0).await, read).await
 }
 
 /// Reserves the length of `body` as JSON, and then writes it.

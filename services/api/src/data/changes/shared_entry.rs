@@ -93,19 +93,16 @@ impl SharedEntry {
         parts: Parts,
     ) -> Result<Option<(LoadedEntry, Option<Reservation>)>, Problem> {
         let cached = &self.cached[parts as usize];
-        let meter = OnceLock::new();
-        let shared_meter = || meter.get_or_init(|| region.memory().account().meter()).clone();
-        let loaded = loop {
-            if let Some((loaded, _)) = cached.get() {
-                return Ok(Some((loaded.clone(), None)));
-            }
-            match self.try_load(region, &shared_meter, parts).await {
-                Ok(Some(loaded)) => break loaded,
-                Ok(None) => return Ok(None),
-                Err(_) if shared_meter().make_room(0).await? => {}
-                Err(problem) => return Err(problem),
-            }
+        if let Some((loaded, _)) = cached.get() {
+            return Ok(Some((loaded.clone(), None)));
+        }
+        let meter = region.memory().account().meter();
+        let attempt = async || match cached.get() {
+            // Another stream has loaded the entry while this one waited for memory.
+            Some((loaded, _)) => Ok(Some(loaded.clone())),
+            None => self.try_load(region, &meter, parts).await,
         };
+        let Some(loaded) = meter.retry(attempt).await? else { return Ok(None) };
         let bytes = loaded.json.len() + loaded.candidate.as_deref().map_or(0, Candidate::bytes);
         let permits = u32::try_from(bytes).unwrap_or(u32::MAX);
         let space = cache.and_then(|cache| Arc::clone(cache).try_acquire_many_owned(permits).ok());
@@ -116,14 +113,14 @@ impl SharedEntry {
         if let Some((loaded, _)) = cached.get() {
             return Ok(Some((loaded.clone(), None)));
         }
-        Ok(Some((loaded, reserve(bytes, || shared_meter().account())?)))
+        Ok(Some((loaded, reserve(bytes, || meter.account())?)))
     }
 
     /// Makes one attempt to read the item and to build its JSON.
     async fn try_load(
         &self,
         region: &Region,
-        meter: &impl Fn() -> Meter,
+        meter: &Meter,
         parts: Parts,
     ) -> Result<Option<LoadedEntry>, Problem> {
         let Some(id) = self.changed.item.clone() else {
@@ -137,11 +134,11 @@ impl SharedEntry {
         let bytes = region.feed_rendering_bytes(state.as_deref());
         let reader = region.clone();
         let read = move || reader.feed_item(&view, &id, state.as_deref(), None);
-        let Some((mut item, rendering)) = render(bytes, meter, read).await? else {
+        let Some((mut item, rendering)) = render(bytes, || meter.clone(), read).await? else {
             return Ok(None);
         };
         if let Some(rendering) = rendering {
-            region.resolve_listed(&mut item, &rendering, &meter().account()).await?;
+            region.resolve_listed(&mut item, &rendering, &meter.account()).await?;
         }
         let json = self.json(region, Subject::Item(&item))?;
         let mut candidate = None;
@@ -151,7 +148,8 @@ impl SharedEntry {
         }
         // The copy doubles the memory of the values.
         let bytes = json.held_bytes().map_or(0, |held| 2 * held.0);
-        Ok(Some(LoadedEntry { json: render(bytes, meter, || on_one_line(json)).await?, candidate }))
+        let json = render(bytes, || meter.clone(), || on_one_line(json)).await?;
+        Ok(Some(LoadedEntry { json, candidate }))
     }
 
     fn json(&self, region: &Region, subject: Subject<'_>) -> Result<JsonBody, Problem> {

@@ -76,21 +76,20 @@ pub(crate) async fn answer(
     let next = scanned.next.as_ref().map(encode_cursor).transpose()?;
     // The scan's own meter still holds the items.
     let meter = request.context.account(cx.region.memory()).meter();
-    loop {
+    let render_items = async || {
         let items = scanned.items.clone();
         let table = table.clone();
         let next = next.clone();
-        let page_meter = meter.clone();
+        let meter = meter.clone();
         let rendered = run_blocking((), move || {
-            let mut page = ExportPage::metered(page_meter.clone());
+            let mut page = ExportPage::metered(meter.clone());
             items.iter().try_for_each(|item| page.add_item(item))?;
-            render(&table, page, next, &page_meter)
+            render(&table, page, next, &meter)
         });
-        match rendered.await? {
-            Err(_) if meter.make_room(0).await? => {}
-            json => return Ok(cx.responses.json(StatusCode::OK, json?)),
-        }
-    }
+        rendered.await?
+    };
+    let json = meter.retry(render_items).await?;
+    Ok(cx.responses.json(StatusCode::OK, json))
 }
 
 /// Renders the page that begins at `start`. It blocks.
