@@ -264,7 +264,7 @@ impl AllDocsRows {
         }
         let mut row = AnswerChunk::default();
         self.end(&mut row, id, item)?;
-        if !memory.try_hold(out.length() + row.length()) {
+        if memory.try_hold(out.length() + row.length()).is_err() {
             return Ok(ControlFlow::Break(()));
         }
         self.limit -= 1;

@@ -35,17 +35,17 @@ pub(crate) async fn get(
 ) -> Result<HttpResponse, CouchError> {
     db.meet_read_level().await?;
     let mut memory = db.memory(Purpose::Unsent);
-    loop {
-        memory.wait().await?;
+    let read = async |memory: &mut RequestMemory| {
         let tree = db.load(Scope::Read, id).await?;
         let rev = query.revision("rev")?;
         let document = StoredRevision::find(id, &tree, rev.as_ref())?;
         let attachment = document.body.attachments.get(name).ok_or_else(missing)?;
         // A range keeps the whole attachment alive.
-        if memory.try_hold(render::bytes(attachment)?.len()) {
-            return serve(attachment, request.headers(), memory);
-        }
-    }
+        memory.try_hold(render::bytes(attachment)?.len())?;
+        Ok(attachment.clone())
+    };
+    let attachment = memory.retry(read).await?;
+    serve(&attachment, request.headers(), memory)
 }
 
 fn serve(

@@ -183,14 +183,13 @@ impl CouchDatabase {
         id: &str,
     ) -> Result<RevisionsState, CouchError> {
         memory.shrink_to(0);
-        loop {
-            memory.wait().await?;
+        let load = async |memory: &mut RequestMemory| {
             let tree = self.load(scope, id).await?;
             let bytes = tree.footprint().bytes;
-            if memory.try_hold(bytes + bytes.min(self.limits().json_bytes_max)) {
-                return Ok(tree);
-            }
-        }
+            memory.try_hold(bytes + bytes.min(self.limits().json_bytes_max))?;
+            Ok(tree)
+        };
+        memory.retry(load).await
     }
 
     /// Returns an empty part of this request's memory.

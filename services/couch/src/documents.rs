@@ -51,28 +51,27 @@ pub(crate) async fn get(
         }
         return as_array(id, tree, memory, revs, options).await;
     }
-    loop {
-        memory.wait().await?;
+    let read = async |memory: &mut RequestMemory| {
         let tree = db.load(Scope::Read, &id).await?;
         let mut rev = query.revision("rev")?;
         if query.flag("latest")? {
             rev = rev.and_then(|rev| render::latest(&tree, rev).into_iter().next());
         }
         let document = StoredRevision::find(&id, &tree, rev.as_ref())?;
-        let TypedBody { content_type, bytes } = if accepts(request, "multipart/related") {
+        let body = if accepts(request, "multipart/related") {
             document.related(&options)?
         } else {
             let mut out = AnswerChunk::default();
             document.json(&mut out, &options)?;
             TypedBody::json(out)
         };
-        if memory.try_hold(bytes.length()) {
-            metrics.read.inc();
-            let response =
-                HttpResponse::Ok().content_type(content_type).body(reply::whole(bytes, memory));
-            return Ok(reply::tagged(response, &document.rev.to_string()));
-        }
-    }
+        memory.try_hold(body.bytes.length())?;
+        Ok((body, document.rev.to_string()))
+    };
+    let (TypedBody { content_type, bytes }, rev) = memory.retry(read).await?;
+    metrics.read.inc();
+    let response = HttpResponse::Ok().content_type(content_type).body(reply::whole(bytes, memory));
+    Ok(reply::tagged(response, &rev))
 }
 
 /// Returns the distinct revisions that `open_revs` asks for.

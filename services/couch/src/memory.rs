@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use tombolo_actors::memory::Reservation;
+use tombolo_actors::memory::{NoMemory, Reservation, retry};
 
 use crate::error::CouchError;
 
@@ -28,24 +28,34 @@ impl RequestMemory {
         Self { reservation, lacking: None }
     }
 
-    /// Returns true if it now holds at least `bytes`. Otherwise the caller drops them, and calls [`Self::wait`].
-    pub(crate) fn try_hold(&mut self, bytes: usize) -> bool {
-        let bytes = bytes.saturating_sub(OWN_BYTES).max(self.reservation.bytes());
-        self.lacking = self.reservation.try_resize(bytes).is_err().then_some(bytes);
-        self.lacking.is_none()
+    /// Repeats `attempt`, which calls [`Self::try_hold`], until it has had enough memory.
+    pub(crate) async fn retry<T>(
+        &mut self,
+        attempt: impl AsyncFnMut(&mut Self) -> Result<T, CouchError>,
+    ) -> Result<T, CouchError> {
+        retry(self, Self::make_room, attempt).await
     }
 
-    /// Waits for the memory that has found no room, if any.
-    pub(crate) async fn wait(&mut self) -> Result<(), CouchError> {
-        let Some(bytes) = self.lacking.take() else { return Ok(()) };
+    /// Holds at least `bytes`, without waiting. If that fails, the caller drops them before [`Self::make_room`].
+    pub(crate) fn try_hold(&mut self, bytes: usize) -> Result<(), NoMemory> {
+        let bytes = bytes.saturating_sub(OWN_BYTES).max(self.reservation.bytes());
+        let held = self.reservation.try_resize(bytes);
+        self.lacking = held.is_err().then_some(bytes);
+        held
+    }
+
+    /// Waits for the memory that [`Self::try_hold`] has lacked. Returns false if it has lacked none.
+    pub(crate) async fn make_room(&mut self) -> Result<bool, NoMemory> {
+        let Some(bytes) = self.lacking.take() else { return Ok(false) };
         // A document may grow during the wait.
-        Ok(self.reservation.resize_within(bytes + OWN_BYTES, COUCH_MEMORY_WAIT_MAX).await?)
+        self.reservation.resize_within(bytes + OWN_BYTES, COUCH_MEMORY_WAIT_MAX).await?;
+        Ok(true)
     }
 
     /// Waits until it holds `bytes`, for a size that is known beforehand.
     pub(crate) async fn holding(mut self, bytes: usize) -> Result<Self, CouchError> {
-        if !self.try_hold(bytes) {
-            self.wait().await?;
+        if self.try_hold(bytes).is_err() {
+            self.make_room().await?;
         }
         Ok(self)
     }
@@ -67,11 +77,12 @@ mod tests {
         let budget = MemoryBudget::new(8 << 20);
         let other = budget.account().try_reserve(Purpose::Work, 8 << 20).unwrap();
         let mut memory = RequestMemory::new(budget.account().empty(Purpose::Unsent));
-        assert!(memory.try_hold(OWN_BYTES));
-        assert!(!memory.try_hold(4 << 20));
-        let (waited, ()) = tokio::join!(biased; memory.wait(), async { drop(other) });
-        waited.unwrap();
-        assert!(memory.try_hold(1));
+        assert_eq!(memory.try_hold(OWN_BYTES), Ok(()));
+        assert_eq!(memory.try_hold(4 << 20), Err(NoMemory));
+        let (waited, ()) = tokio::join!(biased; memory.make_room(), async { drop(other) });
+        assert_eq!(waited, Ok(true));
+        assert_eq!(memory.try_hold(1), Ok(()));
+        assert_eq!(memory.make_room().await, Ok(false));
         assert_eq!(budget.total().bytes, 4 << 20);
     }
 }

@@ -157,7 +157,7 @@ impl DocumentSelection {
         fill: FillChunk<L>,
     ) -> Result<FilledChunk<L>, CouchError> {
         memory.shrink_to(0);
-        memory.wait().await?;
+        memory.make_room().await?;
         let read = self.read(move |slice| {
             let mut chunk = AnswerChunk::default();
             let remaining = fill(&mut listing, slice, &mut chunk, &mut memory)?;

@@ -124,16 +124,15 @@ impl PushSlices {
         memory: &mut RequestMemory,
     ) -> Result<WritePlan, CouchError> {
         memory.shrink_to(self.planner.bytes());
-        loop {
-            memory.wait().await?;
+        let plan_slice = async |memory: &mut RequestMemory| {
             let mut after = self.clone();
             let planned = blocking(move || after.plan().map(|plan| (after, plan)));
             let (after, plan) = planned.await.map_err(CouchError::internal)??;
-            if memory.try_hold(after.planner.bytes() + plan.bytes()) {
-                *self = after;
-                return Ok(plan);
-            }
-        }
+            memory.try_hold(after.planner.bytes() + plan.bytes())?;
+            *self = after;
+            Ok(plan)
+        };
+        memory.retry(plan_slice).await
     }
 
     fn plan(&mut self) -> Result<WritePlan, CouchError> {

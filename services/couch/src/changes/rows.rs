@@ -94,7 +94,7 @@ impl FeedRows {
         let Some(tree) = item.as_ref().and_then(|item| item.revisions()) else {
             return Ok(RowOutcome::LeftOut);
         };
-        if !memory.try_hold(self.selector_bytes(tree)) {
+        if memory.try_hold(self.selector_bytes(tree)).is_err() {
             return Ok(RowOutcome::NeedsMemory);
         }
         Ok(if self.revisions(key, tree)?.is_empty() {
@@ -162,7 +162,7 @@ impl FeedRows {
         let Some(tree) = item.as_ref().and_then(|item| item.revisions()) else {
             return Ok(RowOutcome::LeftOut);
         };
-        if !memory.try_hold(self.selector_bytes(tree)) {
+        if memory.try_hold(self.selector_bytes(tree)).is_err() {
             return Ok(RowOutcome::NeedsMemory);
         }
         let revisions = self.revisions(key, tree)?;
@@ -192,7 +192,7 @@ impl FeedRows {
             out.extend(b",\"doc\":");
             render::winner(out, key.as_str(), tree, options)?;
         }
-        if !memory.try_hold(chunk.length() + row.length()) {
+        if memory.try_hold(chunk.length() + row.length()).is_err() {
             return Ok(RowOutcome::NeedsMemory);
         }
         chunk.add(row);
