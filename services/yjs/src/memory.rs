@@ -6,9 +6,7 @@
 use core::time::Duration;
 
 use actix_web::web::Bytes;
-use tombolo_actors::memory::{Account, Purpose, Reservation, SMALL_BYTES};
-
-use crate::close::CloseCause;
+use tombolo_actors::memory::{Account, NoMemory, Purpose, Reservation, SMALL_BYTES};
 
 /// The longest wait for memory.
 pub(crate) const EDITOR_MEMORY_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -21,6 +19,8 @@ const WORK_PER_BYTE: usize = 12;
 pub(crate) struct StepMemory {
     work: Reservation,
     frame: Reservation,
+    /// The size that last found no room.
+    lacking: Option<StepSize>,
 }
 
 /// The size of a step.
@@ -39,18 +39,32 @@ struct ReservedBytes {
 
 impl StepMemory {
     pub(crate) fn new(account: &Account) -> Self {
-        Self { work: account.empty(Purpose::Work), frame: account.empty(Purpose::Unsent) }
+        Self {
+            work: account.empty(Purpose::Work),
+            frame: account.empty(Purpose::Unsent),
+            lacking: None,
+        }
     }
 
-    /// Returns true if it now covers `size`.
-    pub(crate) fn try_cover(&mut self, size: StepSize) -> bool {
-        self.parts(size)
+    /// Covers `size` without waiting.
+    pub(crate) fn try_cover(&mut self, size: StepSize) -> Result<(), NoMemory> {
+        let covered = self
+            .parts(size)
             .into_iter()
-            .all(|(part, bytes)| bytes <= part.bytes() || part.try_resize(bytes).is_ok())
+            .try_for_each(|(part, bytes)| part.try_resize(bytes.max(part.bytes())));
+        self.lacking = covered.is_err().then_some(size);
+        covered
+    }
+
+    /// Waits for the memory that [`Self::try_cover`] has lacked. Returns false if it has lacked none.
+    pub(crate) async fn make_room(&mut self) -> Result<bool, NoMemory> {
+        let Some(size) = self.lacking.take() else { return Ok(false) };
+        self.cover(size).await?;
+        Ok(true)
     }
 
     /// Waits until it covers `size`. It holds nothing for work while it waits for slow readers.
-    pub(crate) async fn cover(&mut self, size: StepSize) -> Result<(), CloseCause> {
+    pub(crate) async fn cover(&mut self, size: StepSize) -> Result<(), NoMemory> {
         self.work.set(0);
         for (part, bytes) in self.parts(size) {
             // The text may grow during the wait.

@@ -82,7 +82,7 @@ impl Room {
     /// Also returns false if there is no memory to find out, because a reader must not hold up the room.
     async fn has_all_of(&mut self, update: Bytes) -> Result<bool, CloseCause> {
         let mut memory = StepMemory::new(&self.account);
-        if !memory.try_cover(StepSize { read_bytes: update.len(), sent_bytes: 0 }) {
+        if memory.try_cover(StepSize { read_bytes: update.len(), sent_bytes: 0 }).is_err() {
             return Ok(false);
         }
         let difference = self.document.difference(vec![update]).await?;

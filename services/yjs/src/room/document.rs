@@ -33,15 +33,6 @@ const ROOM_BYTES: usize = 16 << 10;
 #[derive(Clone)]
 pub(super) struct StoredText(Option<Arc<ItemState>>);
 
-/// The outcome of reading the item's new updates.
-pub(super) enum Advanced {
-    /// They add this for editors.
-    By(Bytes),
-    Nothing,
-    /// Nothing has changed. The room must drop the item, and wait for this.
-    NeedsMemory(StepSize),
-}
-
 /// The way to a room's item.
 #[derive(Clone)]
 pub(super) struct TextSource {
@@ -163,14 +154,16 @@ impl SharedText {
         self.outline.state_vector().into()
     }
 
-    /// Adds the item's new updates. `memory` then covers the work on them.
+    /// Adds the item's new updates, and returns what they add for editors.
+    ///
+    /// `memory` then covers the work on them. If it has no room, nothing changes.
     pub(super) async fn advance(
         &mut self,
         stored: &StoredText,
         memory: &mut StepMemory,
-    ) -> Result<Advanced, CloseCause> {
+    ) -> Result<Option<Bytes>, CloseCause> {
         let Some((text, version)) = stored.text() else {
-            return if self.exists { Err(CloseCause::Deleted) } else { Ok(Advanced::Nothing) };
+            return if self.exists { Err(CloseCause::Deleted) } else { Ok(None) };
         };
         let new = text.updates_after(&self.seen_version);
         // A repair can add updates within the version, and a creation replaces those of a deleted document.
@@ -182,10 +175,7 @@ impl SharedText {
         } else {
             stored.updates()
         };
-        let size = StepSize { read_bytes: total_bytes(&updates), sent_bytes: 0 };
-        if !memory.try_cover(size) {
-            return Ok(Advanced::NeedsMemory(size));
-        }
+        memory.try_cover(StepSize { read_bytes: total_bytes(&updates), sent_bytes: 0 })?;
         if !has_only_grown {
             self.check_continued(updates.clone()).await?;
         }
@@ -195,10 +185,10 @@ impl SharedText {
         self.seen_updates = text.updates.count();
         self.pending = difference.incomplete.iter().map(|&index| updates[index].clone()).collect();
         if difference.is_empty() {
-            return Ok(Advanced::Nothing);
+            return Ok(None);
         }
         self.reserve(&difference)?;
-        self.apply(difference).await.map(Advanced::By)
+        self.apply(difference).await.map(Some)
     }
 
     /// Fails if the item has lost insertions: it was deleted and created again between two reads.

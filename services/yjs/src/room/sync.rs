@@ -10,11 +10,11 @@ use std::sync::Arc;
 use actix_web::web::Bytes;
 use futures_util::FutureExt;
 use tokio::task::spawn_local;
-use tombolo_actors::memory::{Account, NoMemory, SMALL_BYTES};
+use tombolo_actors::memory::{Account, NoMemory, SMALL_BYTES, retry};
 use tombolo_text::Difference;
 
 use super::Room;
-use super::document::{Advanced, StoredText, TextSource};
+use super::document::{StoredText, TextSource};
 use crate::close::CloseCause;
 use crate::inbox::{EditorId, EditorRole};
 use crate::memory::{StepMemory, StepSize};
@@ -112,23 +112,23 @@ impl Room {
     /// The change is durable, so its frame is charged even if slow readers have filled the cap.
     pub(super) async fn broadcast_changes(
         &mut self,
-        mut stored: StoredText,
+        stored: StoredText,
     ) -> Result<StoredText, CloseCause> {
         let mut memory = StepMemory::new(&self.account);
-        loop {
-            match self.document.advance(&stored, &mut memory).await? {
-                Advanced::By(update) if !self.editors.is_empty() => {
-                    self.broadcast(&YjsMessage::Update(update));
-                    return Ok(stored);
-                }
-                Advanced::By(_) | Advanced::Nothing => return Ok(stored),
-                Advanced::NeedsMemory(size) => {
-                    drop(stored);
-                    memory.cover(size).await?;
-                    stored = self.document.source.load().await?;
-                }
+        let mut first = Some(stored);
+        retry(&mut memory, StepMemory::make_room, async |memory| {
+            let stored = match first.take() {
+                Some(stored) => stored,
+                None => self.document.source.load().await?,
+            };
+            if let Some(update) = self.document.advance(&stored, memory).await?
+                && !self.editors.is_empty()
+            {
+                self.broadcast(&YjsMessage::Update(update));
             }
-        }
+            Ok(stored)
+        })
+        .await
     }
 
     /// Asks an editor for what the room lacks.
