@@ -4,7 +4,7 @@
 //! processes negotiate another protocol, and some batches get a kind that the older version does not know.
 //! The wire translates both back for newer processes. Older ones receive them unchanged and refuse them.
 //!
-//! An earlier release exists only in its handshakes, which offer protocol 3, 4 or 5. No process of it may meet
+//! An earlier release exists only in its handshakes, which offer protocol 4 or 5. No process of it may meet
 //! a catalog that records a later protocol.
 
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ use tombolo_protocol::{
 /// The protocols of the older version.
 pub(crate) const OLDER: Protocols = Protocols::SUPPORTED;
 /// The protocols of the newer version during the upgrade and, below, after it.
-pub(crate) const BOTH: Protocols = Protocols { min: 1, max: NEWER };
+pub(crate) const BOTH: Protocols = Protocols { max: NEWER, ..OLDER };
 pub(crate) const NEWER_ONLY: Protocols = Protocols { min: NEWER, max: NEWER };
 
 const NEWER: u8 = Protocols::SUPPORTED.max + 1;

@@ -97,8 +97,6 @@ impl TokenFile {
 impl TokenRequest {
     /// The method of the forwarded request that carries it.
     pub const METHOD: &str = "TOKENS";
-    /// The first protocol that knows tokens and principals.
-    pub const PROTOCOL_MIN: u8 = 4;
 
     /// Encodes the request.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {

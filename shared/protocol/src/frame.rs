@@ -81,7 +81,7 @@ pub enum Frame {
         others: Vec<(ReplicaId, VersionVector)>,
     },
     /// The sequencer according to the sender's settings, which apply until the member list changes. A shipper
-    /// sends this first, since [`Protocols::WITH_SEQUENCER`](crate::Protocols::WITH_SEQUENCER).
+    /// sends this first.
     Sequencer {
         /// The first region in the sender's settings.
         region: RegionId,
@@ -181,11 +181,11 @@ pub enum Frame {
     },
     /// An agreement packet, for the receiver to handle or relay.
     Agreement(Box<Packet>),
-    /// A piece of a larger frame, since [`Protocols::WITH_PARTS`](crate::Protocols::WITH_PARTS).
+    /// A piece of a larger frame.
     Part(FramePart),
-    /// A message for subscribers, since [`Protocols::WITH_PUBSUB`](crate::Protocols::WITH_PUBSUB).
+    /// A message for subscribers.
     Publication(Publication),
-    /// Begins or ends a hold on collection, since [`Protocols::WITH_HOLDS`](crate::Protocols::WITH_HOLDS).
+    /// Begins or ends a hold on collection.
     CollectionHold {
         /// True if the next heartbeats of this connection must not count for the collection horizon.
         is_held: bool,
@@ -229,7 +229,7 @@ pub struct Hello {
     pub region: RegionId,
     /// The dialer's replica.
     pub replica: ReplicaId,
-    /// The oldest supported protocol.
+    /// The oldest [offered](crate::Protocols::OFFERED) protocol.
     pub protocol_min: u8,
     /// The newest supported protocol.
     pub protocol_max: u8,

@@ -1,8 +1,11 @@
 //! The handshake negotiates the protocol.
 //!
 //! The dialer offers a range of protocols. The listener picks the newest that both support, or refuses with a
-//! reason. This allows rolling upgrades: two regions use the old protocol until both are upgraded. This
-//! module does no I/O, and leaves it to [`AdmissionPolicy`](crate::AdmissionPolicy) who may connect.
+//! reason. This allows rolling upgrades: two regions use the old protocol until both are upgraded.
+//!
+//! A release runs in one cluster with the two before it. Both ends refuse an older peer, and name its release.
+//!
+//! This module does no I/O, and leaves it to [`AdmissionPolicy`](crate::AdmissionPolicy) who may connect.
 
 use tombolo_causality::RegionId;
 use tombolo_replication::Gate;
@@ -22,24 +25,34 @@ pub struct Protocols {
 /// A refusal's code and human-readable detail.
 pub type HandshakeRefusal = (RefusalCode, String);
 
+/// The error for a peer whose release is too old to run in one cluster with this one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{region} runs release {theirs}, but {ours} links only with {oldest} and later; upgrade the cluster \
+     through {oldest}, or stop all regions and upgrade them at once",
+    theirs = release(*.protocol),
+    ours = release(Protocols::SUPPORTED.max),
+    oldest = release(Protocols::SUPPORTED.min)
+)]
+pub struct ReleaseTooOld {
+    /// The peer.
+    pub region: RegionId,
+    /// Its newest protocol.
+    pub protocol: u8,
+}
+
+/// Returns the release whose newest protocol is `protocol`. Each release has raised that by one.
+fn release(protocol: u8) -> String {
+    format!("0.{}.0", protocol.saturating_sub(1))
+}
+
 impl Protocols {
-    /// The protocols of this release.
-    pub const SUPPORTED: Self = Self { min: 1, max: Gate::NEWEST };
+    /// The protocols of this release: its own, and those of the two releases before it.
+    pub const SUPPORTED: Self = Self { min: Gate::NEWEST - 2, max: Gate::NEWEST };
 
-    /// The first protocol in which a shipper announces [its configured sequencer](crate::Frame::Sequencer).
-    pub const WITH_SEQUENCER: u8 = 2;
-
-    /// The first protocol with [agreement](crate::Frame::Agreement).
-    pub const WITH_AGREEMENT: u8 = Gate::WITH_AGREEMENT;
-
-    /// The first protocol in which large frames travel in [parts](crate::FramePart).
-    pub const WITH_PARTS: u8 = 4;
-
-    /// The first protocol with [publications](crate::Publication).
-    pub const WITH_PUBSUB: u8 = 4;
-
-    /// The first protocol in which a region can [hold collection](crate::Frame::CollectionHold).
-    pub const WITH_HOLDS: u8 = 4;
+    /// The protocols that a hello offers. A listener that is too old then names its protocol in a welcome, and the
+    /// dialer refuses that. The listener's own refusal would not tell its release.
+    pub const OFFERED: Self = Self { min: 1, ..Self::SUPPORTED };
 
     /// The first protocol in which batches and journal frames may have a [base](crate::BaseVector).
     pub const WITH_BASE_VECTORS: u8 = 5;
@@ -76,7 +89,14 @@ impl Protocols {
         Self::require(hello.region, protocol, gate)
     }
 
+    /// Refuses a region whose newest `protocol` precedes this range.
+    pub fn check_release(self, region: RegionId, protocol: u8) -> Result<(), ReleaseTooOld> {
+        if protocol < self.min { Err(ReleaseTooOld { region, protocol }) } else { Ok(()) }
+    }
+
     pub(crate) fn negotiate(self, hello: &Hello) -> Result<u8, HandshakeRefusal> {
+        self.check_release(hello.region, hello.protocol_max)
+            .map_err(|too_old| (RefusalCode::Protocol, too_old.to_string()))?;
         let theirs = Self { min: hello.protocol_min, max: hello.protocol_max };
         self.common(theirs).ok_or_else(|| {
             (
@@ -101,7 +121,7 @@ impl Protocols {
         Err((RefusalCode::UnknownRegion, detail))
     }
 
-    /// Checks that the listener is `expected` and chose a supported protocol.
+    /// Checks that the listener is `expected` and chose a protocol of this range.
     pub fn check(self, welcome: &Welcome, expected: RegionId) -> Result<(), HandshakeRefusal> {
         let Welcome { replica, protocol, .. } = welcome;
         Self::check_region(replica.region, expected)?;
@@ -179,12 +199,44 @@ mod tests {
         assert_eq!(supporting(3, 4).common(supporting(1, 2)), None);
     }
 
+    fn hello(protocol_max: u8, purpose: Purpose) -> Hello {
+        Hello {
+            cluster: "tombolo".to_owned(),
+            region: region("b"),
+            replica: replica("b"),
+            protocol_min: 1,
+            protocol_max,
+            vector: VersionVector::new(),
+            purpose,
+        }
+    }
+
+    #[test]
+    fn a_release_links_with_the_two_before_it_and_names_an_older_one() {
+        let negotiate = |newest| Protocols::SUPPORTED.negotiate(&hello(newest, Purpose::Replicate));
+        assert_eq!([4, 5, 6, 7].map(negotiate), [4, 5, 6, 6].map(Ok));
+        for (protocol, release) in [(2, "0.1.0"), (3, "0.2.0")] {
+            let detail = format!(
+                "b runs release {release}, but 0.5.0 links only with 0.3.0 and later; upgrade the cluster \
+                 through 0.3.0, or stop all regions and upgrade them at once"
+            );
+            assert_eq!(negotiate(protocol), Err((RefusalCode::Protocol, detail)));
+        }
+    }
+
+    #[test]
+    fn the_newest_protocol_names_this_release() {
+        let version = [env!("CARGO_PKG_VERSION_MAJOR"), env!("CARGO_PKG_VERSION_MINOR"), "0"];
+        assert_eq!(release(Gate::NEWEST), version.join("."));
+    }
+
     #[test]
     fn a_region_must_read_what_the_gate_allows() {
-        let require = |protocol, gate| Protocols::require(region("b"), protocol, gate);
-        assert_eq!(require(1, Gate::OLDEST), Ok(()));
-        assert_eq!(require(3, Gate::OLDEST.with_agreement()), Ok(()));
-        let (code, detail) = require(2, Gate::OLDEST.with_agreement()).unwrap_err();
+        let mut catalog = Catalog::default();
+        catalog.upgrade(5);
+        let require = |protocol| Protocols::require(region("b"), protocol, catalog.gate());
+        assert_eq!(require(5), Ok(()));
+        let (code, detail) = require(4).unwrap_err();
         assert!(code == RefusalCode::Protocol && detail.ends_with("upgrade b"), "{detail}");
     }
 
@@ -193,15 +245,7 @@ mod tests {
         let mut catalog = Catalog::default();
         catalog.upgrade(6);
         let refusal = |purpose| {
-            let hello = Hello {
-                cluster: "tombolo".to_owned(),
-                region: region("b"),
-                replica: replica("b"),
-                protocol_min: 1,
-                protocol_max: 5,
-                vector: VersionVector::new(),
-                purpose,
-            };
+            let hello = hello(5, purpose);
             Protocols::require_dialer(&hello, 5, catalog.gate()).err().map(|(code, _)| code)
         };
         assert_eq!(refusal(Purpose::Erase), None);

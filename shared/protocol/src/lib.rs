@@ -79,7 +79,8 @@ pub use frame::{
     split_frame,
 };
 pub use handshake::{
-    HandshakeRefusal, Protocols, evidence_from_refusal, initial_donor, peer_requiring_transfer,
+    HandshakeRefusal, Protocols, ReleaseTooOld, evidence_from_refusal, initial_donor,
+    peer_requiring_transfer,
 };
 pub use head::{StoredHead, row_is_head};
 pub use item_request::{ForwardedRequest, IndexQuery, ItemRequest, ScanRange};

@@ -53,12 +53,6 @@ pub enum Unverified {
 /// The reason why a token was not issued or revoked.
 #[derive(Debug, thiserror::Error)]
 pub enum TokenError {
-    /// A member would not know the token.
-    #[error("tokens need a newer release in {}", regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", "))]
-    UpgradeNeeded {
-        /// The regions to upgrade.
-        regions: Vec<RegionId>,
-    },
     /// Some member may not read the grants.
     #[error(transparent)]
     Gate(#[from] TableError),
@@ -203,11 +197,6 @@ impl Tokens {
 
     /// Issues a token whose grants every member reads.
     pub(crate) async fn create(&self, new: NewToken) -> Result<Secret, TokenError> {
-        let old = self.links.all().into_iter().filter(|link| link.lacks_tokens());
-        let regions: Vec<_> = old.map(|link| link.peer).collect();
-        if !regions.is_empty() {
-            return Err(TokenError::UpgradeNeeded { regions });
-        }
         if !self.known.load().set.has_room(wall_ms()) {
             return Err(TokenError::TooMany);
         }

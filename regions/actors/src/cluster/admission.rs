@@ -5,13 +5,13 @@
 
 use core::time::Duration;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{
-    AdmissionPolicy, DialingPeer, Frame, HandshakeRefusal, Hello, Protocols, Purpose,
+    AdmissionPolicy, DialingPeer, Frame, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode,
 };
 use tombolo_replication::Gate;
 use tombolo_replication::space::SpaceId;
@@ -61,6 +61,8 @@ pub(crate) struct PeerAdmission {
     spaces: SpacesStatus,
     permits: Arc<Semaphore>,
     hello_timeout: Duration,
+    /// The warning that a peer shares no protocol. Such a peer dials again and again.
+    release_warning: Once,
 }
 
 impl PeerAdmission {
@@ -77,6 +79,7 @@ impl PeerAdmission {
             spaces: SpacesStatus::default(),
             permits: Arc::new(Semaphore::new(settings.replication.unauthenticated_connections_max)),
             hello_timeout: settings.replication.hello_timeout,
+            release_warning: Once::new(),
         }
     }
 
@@ -166,7 +169,7 @@ impl PeerAdmission {
         self.links.tls.mode(Listener::Replication) == TlsMode::Required
     }
 
-    /// Returns the negotiated protocol. Records it even if it is too old, so that operators see whom to upgrade.
+    /// Returns the negotiated protocol. Records it even if the gate refuses it, so that operators see whom to upgrade.
     fn decide(
         &self,
         hello: &Hello,
@@ -191,7 +194,12 @@ impl PeerAdmission {
         };
         let may_vote = || transport.is_some_and(|transport| transport.may_vote(region));
         let standing = self.links.standing(region, may_vote);
-        let protocol = policy.admit(hello, DialingPeer { peer, standing })?;
+        let admitted = policy.admit(hello, DialingPeer { peer, standing });
+        if let Err((RefusalCode::Protocol, reason)) = &admitted {
+            self.release_warning
+                .call_once(|| tracing::warn!(peer = %region, %reason, "refused a peer"));
+        }
+        let protocol = admitted?;
         if let Some(link) = self.links.get(&region) {
             link.health().protocol = Some(protocol);
         }
@@ -210,7 +218,6 @@ impl PeerAdmission {
 #[cfg(test)]
 mod tests {
     use tombolo_causality::{Incarnation, ReplicaId, VersionVector};
-    use tombolo_protocol::RefusalCode;
 
     use super::*;
     use crate::peers::handshake::hello;

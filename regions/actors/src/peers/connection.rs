@@ -19,11 +19,11 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 use tombolo_protocol::{
     DecodeError, EncodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, HandshakeRefusal,
-    Protocols, RefusalCode, decode_frame, encode_frame,
+    Protocols, RefusalCode, ReleaseTooOld, decode_frame, encode_frame,
 };
 use tombolo_storage::Lease;
 
-pub(crate) use self::parts::item_bytes_max;
+pub(crate) use self::parts::ITEM_BYTES_MAX;
 use crate::host::Task;
 use crate::peers::endpoint::DialError;
 
@@ -60,6 +60,8 @@ pub(crate) enum ConnectionError {
     Refused { code: RefusalCode, detail: String },
     #[error("refused by this region: {detail}")]
     Refusing { code: RefusalCode, detail: String },
+    #[error("refused by this region: {0}")]
+    TooOld(#[from] ReleaseTooOld),
     #[error("protocol violation: {what}")]
     Unexpected { what: &'static str },
     #[error("cannot read local data: {0}")]
@@ -208,7 +210,7 @@ impl FrameReader {
 pub(crate) struct FrameWriter {
     half: Box<dyn AsyncWrite + Unpin>,
     bytes_written: Rc<Cell<u64>>,
-    /// The size above which a frame is split, if the peer accepts parts.
+    /// The size above which a frame is split, if this direction carries items.
     part_bytes: Option<NonZeroUsize>,
     /// The protocol for which rows are encoded.
     protocol: u8,

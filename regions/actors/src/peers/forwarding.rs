@@ -30,7 +30,7 @@ pub(crate) const UNKNOWN: u16 = 504;
 /// The only status that counts against a peer. 503 and 504 usually report on other regions.
 pub(crate) const INTERNAL_ERROR: u16 = 500;
 
-/// The method of a health check. Any answer passes, even an older release's refusal.
+/// The method of a health check. Any answer passes.
 const HEALTH_CHECK: &str = "PING";
 
 /// The allowance for a forwarded request's key, headers and tokens.

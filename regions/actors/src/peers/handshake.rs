@@ -22,8 +22,8 @@ pub(crate) fn hello(
         cluster: cluster.to_owned(),
         region: own.region,
         replica: own,
-        protocol_min: Protocols::SUPPORTED.min,
-        protocol_max: Protocols::SUPPORTED.max,
+        protocol_min: Protocols::OFFERED.min,
+        protocol_max: Protocols::OFFERED.max,
         vector,
         purpose,
     }
@@ -74,11 +74,12 @@ async fn dial_with(
     let answer = answer.await.unwrap_or(Err(ConnectionError::Silent));
     match answer.map_err(|error| ConnectionError::Handshake(Box::new(error)))? {
         Frame::Welcome(welcome) => {
-            Protocols::SUPPORTED.check(&welcome, expected)?;
+            Protocols::OFFERED.check(&welcome, expected)?;
+            Protocols::SUPPORTED.check_release(expected, welcome.protocol)?;
             writer.outdated = attempt.outdated.take();
             attempt.confirm();
             if purpose.listener_sends_items() {
-                reader.accept_parts(welcome.protocol);
+                reader.accept_parts();
             }
             if purpose.dialer_sends_items() {
                 writer.send_parts(welcome.protocol);

@@ -24,6 +24,7 @@ pub(crate) use self::responder::VerifyResponder;
 pub use self::results::Verification;
 use self::results::VerificationHistory;
 use crate::host::clock::wall_ms;
+use crate::peers::connection::ITEM_BYTES_MAX;
 
 /// The limits of an offer.
 const OFFER_LIMITS: PageSize = PageSize { items: 256, bytes: 256 << 10 };
@@ -153,7 +154,7 @@ async fn verify(own: RegionId, peers: &[&PeerComparison]) -> Vec<PeerVerificatio
         let Some(peer) = peers.iter().find(|peer| peer.link.peer == region) else { break };
         let mut verified = verify_one(peer, &authority).await;
         survey.record_outcome(verified.outcome());
-        verified.reason = verified.reason.or_else(|| peer.explain_oversized(&verified.findings));
+        verified.reason = verified.reason.or_else(|| explain_oversized(&verified.findings));
         match all.iter_mut().find(|before| before.region == region) {
             Some(before) => {
                 let found = &mut before.findings;
@@ -168,6 +169,13 @@ async fn verify(own: RegionId, peers: &[&PeerComparison]) -> Vec<PeerVerificatio
         }
     }
     all
+}
+
+/// Returns the reason and the remedy if `findings` count items that were too large to repair.
+fn explain_oversized(findings: &Findings) -> Option<String> {
+    let count = Some(findings.oversized_items).filter(|count| *count > 0)?;
+    let remedy = "make them smaller; the logs name their keys";
+    Some(format!("cannot repair items above {ITEM_BYTES_MAX} bytes ({count} found); {remedy}"))
 }
 
 async fn verify_one(peer: &PeerComparison, authority: &[RegionId]) -> PeerVerification {

@@ -105,8 +105,8 @@ impl Region {
         &self.0.audit
     }
 
-    /// Adds `principal` to an HTTP request for `peer`. Refuses a peer of an earlier release, which would ignore
-    /// it. Returns `None` while the peer's release is unknown.
+    /// Adds `principal` to an HTTP request for `peer`. Refuses a peer whose release cannot read its grants.
+    /// Returns `None` while that is unknown.
     pub fn with_principal(
         &self,
         peer: RegionId,
@@ -114,13 +114,6 @@ impl Region {
         principal: Option<&Principal>,
     ) -> Result<Option<ForwardRequest>, RequestError> {
         let Some(principal) = principal else { return Ok(Some(request)) };
-        let Some(link) = self.0.links.get(&peer).filter(|link| link.health().protocol.is_some())
-        else {
-            return Ok(None);
-        };
-        if link.lacks_tokens() {
-            return Err(TableError::UpgradeNeeded { regions: vec![peer] }.into());
-        }
         if !self.can_send_grants(peer, principal)? {
             return Ok(None);
         }

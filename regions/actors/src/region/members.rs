@@ -129,6 +129,7 @@ impl Region {
                 ) => {
                     return Some(format!("{region} does not answer at {text}: {detail}"));
                 }
+                Err(ConnectionError::TooOld(too_old)) => return Some(too_old.to_string()),
                 Err(_) if Instant::now() < retry_until => sleep(START_WAIT / 10).await,
                 Err(error) => return Some(format!("no region answers at {text}: {error}")),
             }

@@ -122,6 +122,9 @@ impl ReplicationActor {
                 matches!(ended, ConnectionError::Refused { code: RefusalCode::Paused, .. });
             changed
         };
+        if let ConnectionError::TooOld(too_old) = ended {
+            link.health().protocol = Some(too_old.protocol);
+        }
         if changed {
             self.log_down(&ended.to_string());
         }

@@ -52,7 +52,6 @@ impl LinkConnector {
             jobs,
             dial_timeout: self.settings.dial_timeout,
             silence_max: self.settings.silence_max,
-            forwards_in_flight_max: self.settings.forwards_in_flight_max,
             frame_bytes_max: self.settings.frame_bytes_max,
         };
         self.thread.run(move || client.run());

@@ -7,7 +7,7 @@ use arc_swap::ArcSwap;
 use core::time::Duration;
 use tokio::sync::oneshot;
 use tombolo_causality::ReplicaId;
-use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode, Welcome};
+use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Purpose, RefusalCode, Welcome};
 use tombolo_replication::StreamPosition;
 use tombolo_replication::intake::Input;
 use tombolo_storage::View;
@@ -22,7 +22,7 @@ use crate::host::clock::monotonic_ms;
 use crate::host::watch;
 use crate::leader::intake::{GetStreamPosition, IntakeActor, deliver_to_intake};
 use crate::leader::{AwaitDurable, LeaderActor};
-use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, item_bytes_max};
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, ITEM_BYTES_MAX};
 use crate::peers::forwarding::{ForwardHandlers, ForwardServer};
 use crate::peers::links::{Link, Links};
 use crate::recovery::duplicate_process::still_runs;
@@ -102,7 +102,7 @@ impl ReplicationListener {
     async fn dispatch(self, peer: AdmittedPeer) -> ConnectionEnd {
         let AdmittedPeer { hello, protocol, mut reader, mut writer } = peer;
         if hello.purpose.dialer_sends_items() {
-            reader.accept_parts(protocol);
+            reader.accept_parts();
         }
         // The link may have ended since the admission.
         let caller = || {
@@ -209,10 +209,6 @@ impl ReplicationListener {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
         let CallingMember { link, hello, protocol } = caller;
         link.record_hello(hello.replica, &hello.vector);
-        if protocol < Protocols::WITH_SEQUENCER {
-            // Discard the sequencer that the peer reported under a newer protocol.
-            link.health().sequencer = None;
-        }
         if let Some(replication) = link.replication()
             && replication.peer_connected().await.is_err()
         {
@@ -279,7 +275,7 @@ impl ReplicationListener {
             thread: self.handler_thread.clone(),
             in_flight_max: self.limits.forwards_in_flight_max,
             request_bytes_max: self.limits.forward_bytes_max,
-            answer_bytes_max: item_bytes_max(caller.protocol, self.limits.frame_bytes_max),
+            answer_bytes_max: ITEM_BYTES_MAX,
             timeout_max: self.limits.forward_timeout_max,
             silence_max: self.limits.silence_max,
         };
@@ -319,9 +315,8 @@ impl ReplicationListener {
             window_bytes_max,
             compression_level,
         };
-        let CallingMember { link, protocol, .. } = caller;
         let session =
-            DonorSession { link, protocol, local_data: open.local_data, log, silence_max };
+            DonorSession { link: caller.link, local_data: open.local_data, log, silence_max };
         Ok(session.run(reader, writer).await)
     }
 

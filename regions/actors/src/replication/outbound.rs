@@ -129,8 +129,7 @@ impl OutboundConnection {
             Ok(log) => log,
             Err(error) => return error,
         };
-        if welcome.protocol >= Protocols::WITH_SEQUENCER
-            && let Some(region) = self.membership.founding_sequencer()
+        if let Some(region) = self.membership.founding_sequencer()
             && let Err(error) = writer.write(&Frame::Sequencer { region }).await
         {
             return error;
@@ -143,7 +142,6 @@ impl OutboundConnection {
         let link = Arc::clone(&self.link);
         let silence_max = self.silence_max;
         let answered_us = &Cell::new(0);
-        let has_pubsub = welcome.protocol >= Protocols::WITH_PUBSUB;
         let sender = SendHalf {
             shipper,
             log: SharedLog::new(log, &self.views.load()),
@@ -153,9 +151,9 @@ impl OutboundConnection {
             pending_calls: PendingCalls::default(),
             acknowledged: from_acknowledged,
             incoming: from_reader,
-            publications: has_pubsub.then(|| self.links.pubsub.connect(link.peer)),
+            publications: self.links.pubsub.connect(link.peer),
             is_peer_behind: false,
-            announced_hold: (welcome.protocol >= Protocols::WITH_HOLDS).then_some(false),
+            announced_hold: false,
             answered_us,
         };
         let peer_replica = welcome.replica;
@@ -271,9 +269,9 @@ struct SendHalf<'a> {
     incoming: mpsc::Receiver<Frame>,
     calls: &'a mut mpsc::Receiver<CatalogCall>,
     pending_calls: PendingCalls,
-    publications: Option<PeerQueue>,
-    /// The state of the hold on collection as the peer knows it, or `None` if its protocol has no holds.
-    announced_hold: Option<bool>,
+    publications: PeerQueue,
+    /// The state of the hold on collection as the peer knows it.
+    announced_hold: bool,
     /// True while the peer is behind the journal. It may advance for long meanwhile, by its spool.
     is_peer_behind: bool,
     answered_us: &'a Cell<u64>,
@@ -304,8 +302,7 @@ impl SendHalf<'_> {
                 biased;
                 () = heartbeat.tick() => {
                     let is_held = outbound.links.is_collection_held();
-                    if self.announced_hold == Some(!is_held) {
-                        self.announced_hold = Some(is_held);
+                    if replace(&mut self.announced_hold, is_held) != is_held {
                         self.write(outbound, &Frame::CollectionHold { is_held }).await?;
                     }
                     let view = outbound.views.load_full();
@@ -315,9 +312,7 @@ impl SendHalf<'_> {
                     let watermark = (**view.vector()).clone();
                     let others = heartbeat.vectors_to_relay(outbound.link.peer);
                     let sent_us = monotonic_us();
-                    if let Some(publications) = &mut self.publications {
-                        publications.record_heartbeat(sent_us, self.answered_us.get());
-                    }
+                    self.publications.record_heartbeat(sent_us, self.answered_us.get());
                     let frame = Frame::Heartbeat { sent_us, watermark, others };
                     self.write(outbound, &frame).await?;
                     continue;
@@ -342,7 +337,7 @@ impl SendHalf<'_> {
                     self.write(outbound, &frame).await?;
                     None
                 }
-                Some(message) = async { self.publications.as_mut()?.next().await } => {
+                Some(message) = self.publications.next() => {
                     self.write(outbound, &Frame::Publication(message)).await?;
                     None
                 }

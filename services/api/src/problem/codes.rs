@@ -150,7 +150,6 @@ impl Problem {
 
 fn token_code(error: &TokenError) -> Code {
     match error {
-        TokenError::UpgradeNeeded { .. } => Code::UpgradeNeeded,
         TokenError::Gate(error) => error.failure().code,
         TokenError::TooMany => Code::TooManyTokens,
         TokenError::NotIssued(error) => error.failure().code,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use actix_web::HttpResponse;
 use actix_web::http::ConnectionType;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
-use tombolo_actors::{MemberError, TokenError};
+use tombolo_actors::MemberError;
 use tombolo_bodies::problem::ProblemBody;
 use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_replication::request::{ErrorCode, Failure};
@@ -154,8 +154,7 @@ impl Problem {
                 | MemberError::Undecided { regions }
                 | MemberError::StillConnected { regions }
                 | MemberError::Unsettled { regions },
-            )
-            | Self::Token(TokenError::UpgradeNeeded { regions }) => Some(regions),
+            ) => Some(regions),
             Self::Member(MemberError::SequencerUnreachable { region }) => {
                 Some(core::slice::from_ref(region))
             }

@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tombolo_actors::Region;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, Welcome, encode_frame};
+use tombolo_protocol::{Frame, Protocols, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
 use tombolo_settings::MemberSettings;
 use tombolo_settings::Settings;
@@ -217,7 +217,7 @@ fn peer_that_confirms_once(name: &str) -> MemberSettings {
     let replication = listener.local_addr().unwrap().into();
     let welcome = encode_frame(&Frame::Welcome(Welcome {
         replica: ReplicaId::new(name, Incarnation(1)),
-        protocol: 1,
+        protocol: Protocols::SUPPORTED.max,
         vector: VersionVector::new(),
         horizon: VersionVector::new(),
         dialer_position: StreamPosition::default(),

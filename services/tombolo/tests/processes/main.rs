@@ -46,6 +46,7 @@ mod manual;
 mod members;
 mod memory;
 mod mixed_load;
+mod mixed_releases;
 mod nodes;
 mod partial_cut;
 mod postgres;

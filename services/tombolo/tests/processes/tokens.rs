@@ -73,7 +73,7 @@ fn run_recover(region: &LocalRegion) -> CliRun {
 
 /// Gets an `administer` token as an operator on the region's machine does.
 #[track_caller]
-fn recover(region: &LocalRegion) -> String {
+pub(crate) fn recover(region: &LocalRegion) -> String {
     let run = run_recover(region);
     assert_eq!((run.code, run.lines().len()), (0, 1), "{run:?}");
     run.out.trim_end().to_owned()

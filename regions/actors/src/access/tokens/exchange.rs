@@ -74,8 +74,6 @@ impl Tokens {
                     }
                     progress
                 }
-                // An earlier release has no tokens, and so knows no revocation.
-                None if link.lacks_tokens() => PeerTokens::Outdated,
                 None => PeerTokens::Missing,
             };
             self.record(link.peer, result);
@@ -146,7 +144,7 @@ impl Tokens {
 
 /// Returns the body of the peer's answer, if it gives one.
 async fn ask(link: &Link, request: &TokenRequest, timeout: Duration) -> Option<Vec<u8>> {
-    let forwarder = link.forwarder().filter(|_| !link.lacks_tokens())?;
+    let forwarder = link.forwarder()?;
     let body = request
         .encode()
         .inspect_err(|error| tracing::error!(%error, "cannot send a token"))

@@ -111,11 +111,15 @@ impl Transport {
         self.connections().gate = gate;
     }
 
-    /// Records the protocol of a handshake if `peer` is a witness.
+    /// Records the protocol of a handshake if `peer` is a witness. Warns once of a release that is too old.
     pub(crate) fn record_witness(&self, peer: RegionId, protocol: u8) {
         let mut connections = self.connections();
-        if connections.witnesses.contains_key(&peer) {
-            connections.witness_protocols.insert(peer, protocol);
+        if !connections.witnesses.contains_key(&peer) {
+            return;
+        }
+        let is_new = connections.witness_protocols.insert(peer, protocol) != Some(protocol);
+        if is_new && let Err(reason) = Protocols::SUPPORTED.check_release(peer, protocol) {
+            tracing::warn!(%peer, %reason, "refused a witness");
         }
     }
 
@@ -146,7 +150,7 @@ impl Transport {
         }
         let links = self.links.all();
         let connected = self.connected();
-        let members = links.iter().filter(|link| !link.is_closed() && !link.lacks_agreement());
+        let members = links.iter().filter(|link| !link.is_closed());
         let witnesses = self.connections().witnesses.clone();
         let all = members.map(|link| (&link.peer, &link.endpoint)).chain(&witnesses);
         for (peer, endpoint) in all.filter(|(peer, _)| !connected.contains(peer)) {
@@ -159,6 +163,9 @@ impl Transport {
     async fn dial(self: Arc<Self>, peer: RegionId, endpoint: PeerEndpoint) {
         let pause = sleep(self.silence_max / 2);
         let (Ok(reason) | Err(reason)) = self.connect(peer, &endpoint).await;
+        if let ConnectionError::TooOld(too_old) = &reason {
+            self.record_witness(peer, too_old.protocol);
+        }
         tracing::debug!(%peer, %reason, "Raft connection closed");
         pause.await;
         self.connections().dialled.remove(&peer);

@@ -57,7 +57,7 @@ impl Replicas {
                 counts: reply.status == ANSWERED,
             }),
             NOT_DONE => Err("it is not ready".to_owned()),
-            _ => Err("it runs an earlier release; upgrade it".to_owned()),
+            status => Err(format!("it answered with status {status}")),
         }
     }
 

@@ -1,4 +1,4 @@
-//! From protocol 4 on, a frame that holds whole items travels in parts, whatever the frame limit is.
+//! A frame that holds whole items travels in parts, whatever the frame limit is.
 //!
 //! The handshake turns this on for the directions that carry items: state transfer, repair and forwarded
 //! answers. Each end holds one such frame of a connection at a time. Large rows are encoded and decoded on the
@@ -9,8 +9,8 @@ use core::time::Duration;
 
 use tombolo_protocol::limits::SPLIT_BYTES_MAX;
 use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameAssembler, FramePart, Protocols, encode_frame,
-    encode_frame_for, split_frame,
+    FRAME_HEADER_BYTES, Frame, FrameAssembler, FramePart, encode_frame, encode_frame_for,
+    split_frame,
 };
 
 use super::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
@@ -19,17 +19,14 @@ use crate::host;
 /// The size of a part. It is below the smallest frame limit that a peer can set.
 const PART_BYTES: NonZeroUsize = NonZeroUsize::new(256 << 10).unwrap();
 
-/// Returns the size of the largest row or answer that a connection of `protocol` carries. It leaves space for
-/// a key, headers, and vectors as large as a hello's.
-pub(crate) fn item_bytes_max(protocol: u8, frame_bytes_max: usize) -> usize {
-    let has_parts = protocol >= Protocols::WITH_PARTS;
-    (if has_parts { SPLIT_BYTES_MAX } else { frame_bytes_max }) - HELLO_BYTES_MAX
-}
+/// The size of the largest row or answer that a connection carries. It leaves space for a key, headers, and
+/// vectors as large as a hello's.
+pub(crate) const ITEM_BYTES_MAX: usize = SPLIT_BYTES_MAX - HELLO_BYTES_MAX;
 
 impl FrameReader {
-    /// Assembles parts from now on, if `protocol` has them.
-    pub(crate) fn accept_parts(&mut self, protocol: u8) {
-        self.accepts_parts = protocol >= Protocols::WITH_PARTS;
+    /// Assembles parts from now on.
+    pub(crate) fn accept_parts(&mut self) {
+        self.accepts_parts = true;
     }
 
     /// Reads the parts that follow `part`, and returns the whole frame or the refusal that interrupts it.
@@ -57,11 +54,11 @@ impl FrameReader {
 }
 
 impl FrameWriter {
-    /// Splits large frames from now on, if `protocol` has parts.
+    /// Splits large frames from now on, and encodes their rows for a peer of `protocol`.
     pub(crate) fn send_parts(&mut self, protocol: u8) {
         let part_bytes = host::with_simulated(|host| host.part_bytes()).unwrap_or(PART_BYTES);
         self.protocol = protocol;
-        self.part_bytes = (protocol >= Protocols::WITH_PARTS).then_some(part_bytes);
+        self.part_bytes = Some(part_bytes);
     }
 
     /// Sends `frame`: in parts if its payload exceeds `part_bytes`.
@@ -91,7 +88,7 @@ impl FrameWriter {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_protocol::{DecodeError, Forwarded, FrameError, RefusalCode};
+    use tombolo_protocol::{Forwarded, Protocols, RefusalCode};
 
     use super::*;
 
@@ -103,12 +100,12 @@ mod tests {
     }
 
     /// Sends `frames` and reads one, with a frame limit of one part.
-    async fn carry(protocol: u8, frames: &[Frame]) -> Result<Frame, ConnectionError> {
+    async fn carry(frames: &[Frame]) -> Result<Frame, ConnectionError> {
         let (near, far) = tokio::io::duplex(4 * LIMIT_BYTES);
         let mut reader = FrameReader::new(Box::new(near));
         let mut writer = FrameWriter::new(Box::new(far));
-        reader.accept_parts(protocol);
-        writer.send_parts(protocol);
+        reader.accept_parts();
+        writer.send_parts(Protocols::SUPPORTED.max);
         for frame in frames {
             writer.write(frame).await.unwrap();
         }
@@ -116,17 +113,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_frame_beyond_the_limit_passes_from_protocol_4_on() {
+    async fn a_frame_beyond_the_limit_passes_in_parts() {
         let large = [answer(2 * LIMIT_BYTES)];
-        assert!(carry(4, &large).await.is_ok_and(|frame| frame == large[0]));
-        let refused = carry(3, &large).await.err();
-        assert!(
-            matches!(
-                refused,
-                Some(ConnectionError::Frame(FrameError::Decode(DecodeError::TooLarge { .. })))
-            ),
-            "{refused:?}"
-        );
+        assert!(carry(&large).await.is_ok_and(|frame| frame == large[0]));
     }
 
     #[tokio::test]
@@ -134,8 +123,8 @@ mod tests {
         let encoded = encode_frame(&answer(10)).unwrap();
         let first = split_frame(&encoded, NonZeroUsize::MIN).unwrap().next().unwrap();
         let refusal = Frame::Refused { code: RefusalCode::Paused, detail: String::new() };
-        assert_eq!(carry(4, &[first.clone(), refusal.clone()]).await.ok(), Some(refusal));
-        let other = carry(4, &[first, answer(1)]).await;
+        assert_eq!(carry(&[first.clone(), refusal.clone()]).await.ok(), Some(refusal));
+        let other = carry(&[first, answer(1)]).await;
         assert!(matches!(other, Err(ConnectionError::Unexpected { .. })), "{other:?}");
     }
 }

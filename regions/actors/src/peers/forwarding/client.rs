@@ -39,7 +39,6 @@ pub(crate) struct ForwardClient {
     pub(crate) dial_timeout: Duration,
     /// A probe or a health check that takes longer is slow.
     pub(crate) silence_max: Duration,
-    pub(crate) forwards_in_flight_max: usize,
     pub(crate) frame_bytes_max: usize,
 }
 
@@ -112,8 +111,7 @@ impl ForwardClient {
         let link = Arc::clone(&self.link);
         let frame_bytes_max = self.frame_bytes_max;
         let read_bytes = reader.bytes_read();
-        let in_flight =
-            InFlight::new(&link.breakers, ms(self.silence_max), self.forwards_in_flight_max);
+        let in_flight = InFlight::new(&link.breakers, ms(self.silence_max));
         let in_flight = RefCell::new(in_flight);
         let ended = tokio::select! {
             biased;

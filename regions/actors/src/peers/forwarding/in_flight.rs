@@ -32,7 +32,6 @@ pub(super) struct InFlight<'a> {
     breakers: &'a Breakers,
     /// A probe or a health check that takes longer is slow.
     slow_ms: u64,
-    forwards_max: usize,
     last_request: u64,
     /// The highest number that the peer has answered. It has read all requests up to that one.
     last_answered: u64,
@@ -48,12 +47,11 @@ pub(super) struct InFlight<'a> {
 }
 
 impl<'a> InFlight<'a> {
-    pub(super) fn new(breakers: &'a Breakers, slow_ms: u64, forwards_max: usize) -> Self {
+    pub(super) fn new(breakers: &'a Breakers, slow_ms: u64) -> Self {
         let requests = BTreeMap::new();
         Self {
             breakers,
             slow_ms,
-            forwards_max,
             last_request: 0,
             last_answered: 0,
             last_check: None,
@@ -90,9 +88,7 @@ impl<'a> InFlight<'a> {
 
     /// Registers a health check and returns its frame, unless the last one is unanswered or the connection is idle.
     pub(super) fn send_check(&mut self, now_ms: u64) -> Option<Forward> {
-        // A peer of the previous release reads nothing at its limit of requests, and would seem stalled.
-        let forwards = self.requests.values().filter(|sent| sent.path == RequestPath::Forwarding);
-        if self.check.is_some() || self.is_idle() || forwards.count() >= self.forwards_max {
+        if self.check.is_some() || self.is_idle() {
             return None;
         }
         self.last_request += 1;

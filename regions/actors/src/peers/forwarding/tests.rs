@@ -106,7 +106,6 @@ async fn with_peer<T>(bytes: usize, test: impl AsyncFnOnce(&Forwarder, &Breakers
         jobs,
         dial_timeout: TIMEOUT,
         silence_max: TIMEOUT,
-        forwards_in_flight_max: 2,
         frame_bytes_max: BODY_BYTES_MAX + HELLO_BYTES_MAX,
     };
     let handler: Arc<dyn ForwardHandler> = Arc::new(FixedSizeHandler(bytes));

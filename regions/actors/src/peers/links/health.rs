@@ -2,7 +2,7 @@
 
 use tokio::sync::mpsc;
 use tombolo_causality::RegionId;
-use tombolo_protocol::{Frame, Protocols, TokenRequest};
+use tombolo_protocol::Frame;
 use tombolo_replication::acknowledgements::PeerContact;
 use tombolo_replication::circuit_breaker::BreakerState;
 use tombolo_replication::clock_skew::ClockSkew;
@@ -29,7 +29,7 @@ pub(crate) struct LinkHealth {
     pub(crate) clock_skew: ClockSkew,
     /// The sequencer in the peer's settings, as last reported.
     pub(crate) sequencer: Option<RegionId>,
-    /// The protocol version of the last handshake.
+    /// The protocol of the last handshake, even if it was refused as too old.
     pub(crate) protocol: Option<u8>,
     /// The time at which the peer's identity check was answered, until it connects.
     pub(crate) identified_at_ms: Option<u64>,
@@ -77,16 +77,6 @@ impl LinkHealth {
 }
 
 impl Link {
-    /// Returns true if the peer is known to run a release without agreement.
-    pub(crate) fn lacks_agreement(&self) -> bool {
-        self.health().protocol.is_some_and(|protocol| protocol < Protocols::WITH_AGREEMENT)
-    }
-
-    /// Returns true if the peer is known to run a release without tokens. It would ignore a principal.
-    pub(crate) fn lacks_tokens(&self) -> bool {
-        self.health().protocol.is_some_and(|protocol| protocol < TokenRequest::PROTOCOL_MIN)
-    }
-
     /// Returns true if the link is connected and not paused, and the peer is not silent.
     pub(crate) fn is_usable(&self, silence_ms_max: u64) -> bool {
         let now_ms = monotonic_ms();

@@ -246,7 +246,7 @@ mod tests {
 
     use tokio::io::{duplex, split};
     use tombolo_causality::Incarnation;
-    use tombolo_protocol::{Frame, Welcome};
+    use tombolo_protocol::{Frame, Protocols, Welcome};
 
     use super::*;
     use crate::peers::connection::{FrameReader, FrameWriter, HELLO_BYTES_MAX};
@@ -265,7 +265,7 @@ mod tests {
         let ((reading, writing), (input, output)) = (split(local), split(remote));
         let welcome = Welcome {
             replica: peer,
-            protocol: 1,
+            protocol: Protocols::SUPPORTED.max,
             vector: [(replica, 9)].into_iter().collect(),
             horizon: VersionVector::new(),
             dialer_position: StreamPosition::default(),

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tombolo_causality::VersionVector;
 use tombolo_protocol::limits::LISTED_MAX;
-use tombolo_protocol::{Frame, Protocols, RefusalCode};
+use tombolo_protocol::{Frame, RefusalCode};
 use tombolo_replication::reconciler::Span;
 use tombolo_replication::state_transfer::{PartContent, PartSelector, Pull, PullAll, Pulled};
 
@@ -42,7 +42,6 @@ const COUNT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct DonorSession {
     pub(crate) link: Arc<Link>,
-    pub(crate) protocol: u8,
     pub(crate) local_data: LocalData,
     pub(crate) log: LogSource,
     pub(crate) silence_max: Duration,
@@ -170,7 +169,7 @@ impl DonorSession {
         &self,
         part: PartSelector,
     ) -> Result<(PartSelector, Option<Pulled>), ConnectionError> {
-        let limits = self.local_data.limits(PART_LIMITS, self.protocol);
+        let limits = PART_LIMITS.limits();
         let read = self.local_data.read(move |view| {
             let end = view.beyond(&part)?;
             let closing = view.answer_pull(Pull { request: 0, part: end.clone() }, limits)?;
@@ -186,7 +185,7 @@ impl DonorSession {
         let catalog = Arc::clone(self.local_data.views.load().catalog());
         let tables = catalog.iter().map(|table| PartSelector::Items(Span::of(table.id)));
         let mut parts: Vec<_> = tables.chain([PartSelector::Requests { after: None }]).collect();
-        let limits = self.local_data.limits(COUNT_LIMITS, self.protocol);
+        let limits = COUNT_LIMITS.limits();
         let mut total = 0;
         while let Some(part) = parts.pop() {
             let (count, rest) =
@@ -228,30 +227,19 @@ impl DonorSession {
         // Simulated tables are small, and must still take several parts.
         let bytes = host::with_simulated(|host| 16 * host.part_bytes().get());
         let page = PageSize { bytes: bytes.unwrap_or(PART_LIMITS.bytes), ..PART_LIMITS };
-        let limits = self.local_data.limits(page, self.protocol);
+        let limits = page.limits();
         let mut pulled = self.local_data.read(move |view| view.answer_pull(pull, limits)).await?;
         if let Some(item) = self.oversized(&pulled.content, limits.row_bytes_max).await? {
-            self.check_oversized(&item, limits.row_bytes_max)?;
+            let bytes_max = limits.row_bytes_max;
+            let detail =
+                format!("{item}, but a state transfer allows {bytes_max}; make the item smaller");
+            tracing::error!(peer = %self.link.peer, reason = detail, "cannot send a snapshot");
+            return Err(ConnectionError::Refusing { code: RefusalCode::Unavailable, detail });
         }
         // If this region is in a state transfer itself, its items may reflect unapplied changes. Read that
         // set after the items, because it is recorded before they arrive.
         pulled.until.join(&self.local_data.transfer.knowledge());
         Ok(pulled)
-    }
-
-    /// Refuses to send `item` beyond the limit of parts. An older peer gets it, since its limit is unknown.
-    fn check_oversized(&self, item: &str, bytes_max: usize) -> Result<(), ConnectionError> {
-        let peer = self.link.peer;
-        if self.protocol < Protocols::WITH_PARTS {
-            let reason =
-                format!("{item}, and {peer} runs a release that cannot receive so large an item");
-            tracing::warn!(%peer, reason, "state transfer may fail; upgrade the peer if it does");
-            return Ok(());
-        }
-        let detail =
-            format!("{item}, but a state transfer allows {bytes_max}; make the item smaller");
-        tracing::error!(%peer, reason = detail, "cannot send a snapshot");
-        Err(ConnectionError::Refusing { code: RefusalCode::Unavailable, detail })
     }
 
     /// Describes the item of `content` that exceeds `bytes_max`. Such an item is alone on its page.

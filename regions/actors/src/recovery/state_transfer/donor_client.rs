@@ -7,7 +7,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{BatchFrame, DecodeError, Frame, FrameError, Protocols, Purpose};
+use tombolo_protocol::{BatchFrame, Frame, Protocols, Purpose};
 use tombolo_replication::StreamPosition;
 use tombolo_replication::state_transfer::coordinator::{DonorCandidate, TransferEvent};
 use tombolo_storage::View;
@@ -112,9 +112,7 @@ impl DonorClient {
             }
             tokio::select! {
                 biased;
-                ended = self.receive(&link, &mut reader, events) => {
-                    ended.inspect_err(|error| advise(error, donor, protocol))
-                }
+                ended = self.receive(&link, &mut reader, events) => ended,
                 ended = send(&link, &mut writer, requests, protocol) => ended,
             }
         };
@@ -194,17 +192,6 @@ async fn send(
         }
         let bytes = writer.write(&request).await?;
         link.traffic().bytes_sent += bytes;
-    }
-}
-
-/// Names the remedy if a donor without parts has sent an item that no frame holds.
-fn advise(error: &ConnectionError, donor: RegionId, protocol: u8) {
-    if let ConnectionError::Frame(FrameError::Decode(DecodeError::TooLarge { .. })) = error
-        && protocol < Protocols::WITH_PARTS
-    {
-        let reason =
-            format!("{donor} runs a release that cannot send so large an item; upgrade {donor}");
-        tracing::error!(%error, reason, "an item is too large for the state transfer");
     }
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, Protocols, Purpose, RefusalCode};
+use tombolo_protocol::{Frame, Purpose, RefusalCode};
 use tombolo_replication::leader::MergeAuthority;
 use tombolo_replication::reconciler::{
     ComparisonContext, Conclusion, Findings, Input, Limits, LogTimeout, Output, Reconciler,
@@ -19,7 +19,7 @@ use tombolo_storage::journal::JournalReader;
 use super::keepalive::{KEEPALIVE, with_keepalives};
 use super::{LocalData, OFFER_LIMITS, PageSize};
 use crate::host;
-use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, item_bytes_max};
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::peers::handshake::{dial, hello};
 use crate::peers::links::{Link, Links};
 use crate::peers::quarantine_announcer;
@@ -112,20 +112,6 @@ impl PeerComparison {
             verified = verified => verified,
             closed = self.link.closed() => Err(closed),
         }
-    }
-
-    /// Returns the reason and the remedy if `findings` count items that were too large to repair.
-    pub(super) fn explain_oversized(&self, findings: &Findings) -> Option<String> {
-        let count = Some(findings.oversized_items).filter(|count| *count > 0)?;
-        let peer = self.link.peer;
-        let protocol = self.link.health().protocol?;
-        let bytes_max = item_bytes_max(protocol, self.initiator.local_data.frame_bytes_max);
-        let remedy = if protocol < Protocols::WITH_PARTS {
-            format!("upgrade {peer}, whose release cannot repair such large items")
-        } else {
-            "make them smaller; the logs name their keys".to_owned()
-        };
-        Some(format!("cannot repair items above {bytes_max} bytes ({count} found); {remedy}"))
     }
 
     /// Refuses a peer that knows a different history of any stream. Joining states in which one dot names two
@@ -282,7 +268,7 @@ impl PeerComparison {
             Output::Compare(compare) => Frame::Compare(compare),
             Output::Offer(offer) => Frame::Offer(offer),
             Output::Read(span) => {
-                let listed = ours.list(span, ours.limits(SPAN_LIMITS, run.protocol)).await?;
+                let listed = ours.list(span, SPAN_LIMITS.limits()).await?;
                 let (listing, rest) = listed.map_or((None, None), |(l, rest)| (Some(l), rest));
                 return Ok(Some(Input::Read { listing, rest }));
             }
@@ -292,7 +278,7 @@ impl PeerComparison {
             }
             Output::Load { table, keys, vector } => {
                 ours.wait_until_applied(&vector, lag_timeout).await?;
-                let limits = ours.limits(OFFER_LIMITS, run.protocol);
+                let limits = OFFER_LIMITS.limits();
                 let (vector, horizon, items) = ours.load(table, keys, limits).await?;
                 return Ok(Some(Input::Loaded { vector, horizon, items }));
             }

@@ -21,7 +21,7 @@ use crate::error::SubmitError;
 use crate::host::Thread;
 use crate::host::watch;
 use crate::leader::{ImportError, LeaderActor, RepairItems, join_beside};
-use crate::peers::connection::{ConnectionError, item_bytes_max};
+use crate::peers::connection::{ConnectionError, ITEM_BYTES_MAX};
 use crate::status::metrics::RegionMetrics;
 use crate::status::transfer_status::TransferStatus;
 
@@ -31,6 +31,16 @@ pub(crate) struct PageSize {
     pub(crate) items: usize,
     /// The bytes of their states.
     pub(crate) bytes: usize,
+}
+
+impl PageSize {
+    pub(crate) fn limits(self) -> ListingLimits {
+        ListingLimits {
+            items_max: self.items,
+            bytes_max: self.bytes,
+            row_bytes_max: ITEM_BYTES_MAX,
+        }
+    }
 }
 
 /// The handle that reads and repairs local data. Cloning shares it.
@@ -73,12 +83,6 @@ impl LocalData {
         let caught_up = timeout(wait, caught_up).await;
         lag_timeout.set(lag_timeout.get().after(caught_up.is_ok()));
         caught_up.unwrap_or(Ok(()))
-    }
-
-    /// Returns the limits of a page for a connection of `protocol`.
-    pub(crate) fn limits(&self, page: PageSize, protocol: u8) -> ListingLimits {
-        let row_bytes_max = item_bytes_max(protocol, self.frame_bytes_max);
-        ListingLimits { items_max: page.items, bytes_max: page.bytes, row_bytes_max }
     }
 
     /// Fails during a state transfer, when the local data is inconsistent.

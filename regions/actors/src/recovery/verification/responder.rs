@@ -116,7 +116,7 @@ impl VerifyResponder {
         lag_timeout: &Cell<LogTimeout>,
     ) -> Result<Compared, ConnectionError> {
         self.local_data.wait_until_applied(&compare.vector, lag_timeout).await?;
-        let limits = self.local_data.limits(LISTING_LIMITS, self.protocol);
+        let limits = LISTING_LIMITS.limits();
         #[cfg(feature = "planted-bugs")]
         let compare =
             crate::planted::alter_incoming_compare(&self.local_data.view(), compare, limits);
@@ -131,7 +131,7 @@ impl VerifyResponder {
     ) -> Result<Offered, ConnectionError> {
         let ours = &self.local_data;
         ours.wait_until_applied(&offer.vector, lag_timeout).await?;
-        let limits = ours.limits(OFFER_LIMITS, self.protocol);
+        let limits = OFFER_LIMITS.limits();
         let table = offer.table;
         let read_at = offer.vector.clone();
         let authority = MergeAuthority::for_responder(ours.own, &offer.authority, quarantined);

@@ -1,17 +1,9 @@
-//! A forwarded request keeps its principal, so no token is issued while a member would ignore that.
-
-use std::io::Write as _;
-use std::net::{TcpListener, TcpStream};
+//! A forwarded request keeps its principal.
 
 use serde_json::json;
-use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, Protocols, Purpose, Welcome, encode_frame};
-use tombolo_replication::StreamPosition;
 
-use super::{
-    SERVED, assert_refused, await_verdict, client, create, issue, recover, start, unstarted,
-};
-use crate::support::{Distance, LocalRegion, WAIT_TIMEOUT, eventually, item, read_frame, until};
+use super::{SERVED, assert_refused, await_verdict, client, create, issue, start};
+use crate::support::{Distance, LocalRegion, eventually, item};
 
 #[test]
 fn a_forwarded_request_keeps_its_grant_and_its_own_idempotency_keys() {
@@ -46,52 +38,4 @@ fn a_forwarded_request_keeps_its_grant_and_its_own_idempotency_keys() {
     assert_eq!((items.as_array().unwrap().len(), &items[0]["key"]), (1, &json!("al-1")));
     let path = "/v1/tables/hits/items/all?consistency=strong";
     assert_refused(&al.call("GET", path, None).unwrap(), 403, "forbidden");
-}
-
-/// Welcomes a replication link as `b` with the protocol of release 0.2.0. Returns `None` for other connections.
-fn welcome_as_old_b(mut stream: TcpStream) -> Option<TcpStream> {
-    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
-    let Frame::Hello(hello) = read_frame(&mut stream).ok()? else { panic!("no hello") };
-    let welcome = Frame::Welcome(Welcome {
-        replica: ReplicaId::new(RegionId::new("b").unwrap(), Incarnation(1)),
-        protocol: Protocols::WITH_AGREEMENT,
-        vector: VersionVector::new(),
-        horizon: VersionVector::new(),
-        dialer_position: StreamPosition::default(),
-        knows_more_members: false,
-    });
-    (hello.purpose == Purpose::Replicate).then_some(())?;
-    stream.write_all(&encode_frame(&welcome).unwrap()).ok()?;
-    Some(stream)
-}
-
-#[test]
-fn no_token_is_issued_while_a_member_runs_an_earlier_release() {
-    let mut cluster = unstarted(Distance::None, &|it| it.replication.identity_check /= 10);
-    let a = cluster.at_mut("a");
-    a.start();
-    a.credentials.token = Some(recover(a));
-    let a = cluster.at("a");
-    let old = TcpListener::bind(cluster.at("b").replication).unwrap();
-    old.set_nonblocking(true).unwrap();
-    let link = until(WAIT_TIMEOUT, "a connects to b", || {
-        let (stream, _) = old.accept().map_err(|error| error.to_string())?;
-        welcome_as_old_b(stream).ok_or_else(|| "another connection".to_owned())
-    });
-    eventually("a has the welcome", || a.log().contains("the link is up peer=b"));
-
-    let request = json!({"name": "early", "scopes": ["read"]});
-    let refused = a.send_admin("POST", "/v1/tokens", Some(&request));
-    assert_refused(&refused, 503, "upgrade_needed");
-    assert_eq!(refused.body["detail"], "Tokens need a newer release in b");
-    assert_eq!(refused.body["regions"], json!(["b"]));
-    let request = json!({"name": "early", "grants": [{"scopes": ["read"]}, {"scopes": ["write"]}]});
-    let refused = a.send_admin("POST", "/v1/tokens", Some(&request));
-    assert_refused(&refused, 503, "upgrade_needed");
-    // The recorded protocol decides on several grants.
-    assert_eq!(refused.body["detail"], "The request needs a newer release in b; upgrade first");
-    assert!(!a.call_admin("GET", "/v1/tokens").text().contains("early"));
-    let refused = crate::functions::install(a, "early", "function resolve() {}");
-    assert_refused(&refused, 503, "upgrade_needed");
-    drop((old, link));
 }

@@ -53,7 +53,7 @@ async fn internal_errors_and_slow_probes_count_but_waiting_for_other_regions_doe
         ("PUT", 504, 50_000, [None, None]),
     ] {
         let breakers = breakers();
-        let mut in_flight = InFlight::new(&breakers, SLOW_MS, 64);
+        let mut in_flight = InFlight::new(&breakers, SLOW_MS);
         for _ in 0..FAILURES_MAX {
             let request = send(&mut in_flight, method, 60_000, 0);
             in_flight.receive(took_ms, 1, answer(request, status));
@@ -66,7 +66,7 @@ async fn internal_errors_and_slow_probes_count_but_waiting_for_other_regions_doe
 async fn timeouts_count_unless_the_client_chose_a_short_one() {
     for (timeout_ms, expected) in [(10, None), (3_000, Some(Cause::Silence))] {
         let breakers = breakers();
-        let mut in_flight = InFlight::new(&breakers, SLOW_MS, 64);
+        let mut in_flight = InFlight::new(&breakers, SLOW_MS);
         for _ in 0..FAILURES_MAX {
             send(&mut in_flight, "PUT", timeout_ms, 0);
         }
@@ -79,7 +79,7 @@ async fn timeouts_count_unless_the_client_chose_a_short_one() {
 #[test]
 fn a_late_health_check_opens_both_breakers_and_a_timely_one_closes_them() {
     let breakers = breakers();
-    let mut in_flight = InFlight::new(&breakers, SLOW_MS, 64);
+    let mut in_flight = InFlight::new(&breakers, SLOW_MS);
     let check = in_flight.send_check(0).unwrap().request;
     assert_eq!(in_flight.send_check(250), None);
     in_flight.tick(1_001, 0);
@@ -87,16 +87,15 @@ fn a_late_health_check_opens_both_breakers_and_a_timely_one_closes_them() {
     assert_eq!([3_000, 3_001].map(|now_ms| in_flight.is_stalled(now_ms)), [false, true]);
     in_flight.receive(1_500, 1, answer(check, 204));
     assert_eq!(causes(&breakers), [Some(Cause::Slowness); 2]);
-    // A peer of the previous release refuses the method, which is an answer too.
     let check = in_flight.send_check(2_000).unwrap().request;
-    in_flight.receive(2_100, 2, answer(check, 404));
+    in_flight.receive(2_100, 2, answer(check, 204));
     assert_eq!(causes(&breakers), [None; 2]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn waiting_behind_a_large_body_is_not_slowness() {
     let breakers = breakers();
-    let mut in_flight = InFlight::new(&breakers, SLOW_MS, 64);
+    let mut in_flight = InFlight::new(&breakers, SLOW_MS);
     send(&mut in_flight, "PUT", 60_000, 4 * PROGRESS_BYTES);
     in_flight.send_check(0).unwrap();
     in_flight.tick(3_900, 0);
@@ -109,7 +108,7 @@ async fn waiting_behind_a_large_body_is_not_slowness() {
 #[tokio::test(start_paused = true)]
 async fn an_idle_connection_is_checked_again_with_its_next_request() {
     let breakers = breakers();
-    let mut in_flight = InFlight::new(&breakers, SLOW_MS, 64);
+    let mut in_flight = InFlight::new(&breakers, SLOW_MS);
     let check = in_flight.send_check(0).unwrap().request;
     in_flight.receive(1, 1, answer(check, 204));
     assert_eq!(in_flight.send_check(250), None);
@@ -122,7 +121,7 @@ async fn inspections_are_bounded_and_open_no_breaker() {
     for status in [Some(500), None] {
         let breakers = Arc::new(breakers());
         let (forwarder, mut jobs) = Forwarder::new(64, Arc::clone(&breakers));
-        let mut in_flight = InFlight::new(&breakers, SLOW_MS, 64);
+        let mut in_flight = InFlight::new(&breakers, SLOW_MS);
         let read = ForwardRequest {
             method: "GET".to_owned(),
             target: "/v1/digests".to_owned(),

@@ -1,0 +1,127 @@
+//! A region meets peers of earlier releases. The tests play those peers, as far as their first frames.
+
+use std::io::Write as _;
+use std::net::{TcpListener, TcpStream};
+use std::thread;
+
+use serde_json::json;
+use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
+use tombolo_protocol::{Frame, Hello, Protocols, Purpose, RefusalCode, Welcome, encode_frame};
+use tombolo_replication::StreamPosition;
+
+use crate::support::{Distance, LocalCluster, LocalRegion, connect, eventually, read_frame};
+
+const OLDEST: u8 = Protocols::SUPPORTED.min;
+
+fn replica(name: &str) -> ReplicaId {
+    ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(1))
+}
+
+fn send(stream: &mut TcpStream, frame: &Frame) {
+    stream.write_all(&encode_frame(frame).unwrap()).unwrap();
+}
+
+/// Starts `a` alone. Its settings name the member `b` and the witness `c`.
+fn start() -> LocalCluster {
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
+        settings.replication.identity_check /= 10;
+        settings.cluster.witnesses = settings.cluster.regions.split_off(2);
+    });
+    cluster.at_mut("a").start();
+    cluster
+}
+
+/// Dials `region` as `b`, whose newest protocol is `protocol`. Returns the connection and the answer.
+fn dial_as_b(region: &LocalRegion, protocol: u8) -> (TcpStream, Frame) {
+    let hello = Hello {
+        cluster: "tombolo".to_owned(),
+        region: replica("b").region,
+        replica: replica("b"),
+        protocol_min: 1,
+        protocol_max: protocol,
+        vector: VersionVector::new(),
+        purpose: Purpose::Replicate,
+    };
+    let mut stream = connect(region.replication);
+    send(&mut stream, &Frame::Hello(hello));
+    let answer = read_frame(&mut stream).unwrap();
+    (stream, answer)
+}
+
+/// Listens in the place of `region`, and welcomes every hello that offers `protocol`.
+fn listen_as(region: &LocalRegion, protocol: u8) {
+    let listener = TcpListener::bind(region.replication).unwrap();
+    let welcome = Frame::Welcome(Welcome {
+        replica: replica(&region.name),
+        protocol,
+        vector: VersionVector::new(),
+        horizon: VersionVector::new(),
+        dialer_position: StreamPosition::default(),
+        knows_more_members: false,
+    });
+    let welcome = encode_frame(&welcome).unwrap();
+    thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            if let Ok(Frame::Hello(hello)) = read_frame(&mut stream)
+                && hello.protocol_min <= protocol
+            {
+                // A dialer that has given up dials again.
+                stream.write_all(&welcome).ok();
+            }
+        }
+    });
+}
+
+/// Returns true if `text` refuses the release of `region`, and names both ways to upgrade.
+fn refuses(text: &str, region: &str) -> bool {
+    let parts = [&format!("{region} runs release 0."), "upgrade the cluster through 0.", "at once"];
+    text.lines().any(|line| parts.iter().all(|part| line.contains(part)))
+}
+
+#[test]
+fn a_peer_that_is_too_old_learns_the_way_to_upgrade() {
+    let cluster = start();
+    let a = cluster.at("a");
+    let (_, answer) = dial_as_b(a, OLDEST - 1);
+    let Frame::Refused { code, detail } = answer else { panic!("{answer:?}") };
+    assert!(code == RefusalCode::Protocol && refuses(&detail, "b"), "{detail}");
+    eventually("the log has the refusal", || refuses(&a.log(), "b"));
+
+    let (_, answer) = dial_as_b(a, OLDEST);
+    assert!(matches!(answer, Frame::Welcome(Welcome { protocol: OLDEST, .. })), "{answer:?}");
+}
+
+#[test]
+fn a_region_names_the_member_and_the_witness_that_are_too_old() {
+    let cluster = start();
+    let [a, b, witness] = cluster.all();
+    listen_as(b, OLDEST - 2);
+    listen_as(witness, OLDEST - 1);
+    eventually("both need an upgrade", || {
+        let members = a.call_admin("GET", "/v1/members").expect(200);
+        members["agreement"]["upgrade_needed"] == json!(["b", "c"])
+    });
+    eventually("the link shows the refusal", || {
+        a.link("b")["reason"].as_str().is_some_and(|reason| refuses(reason, "b"))
+    });
+    eventually("the log has both refusals", || refuses(&a.log(), "b") && refuses(&a.log(), "c"));
+}
+
+#[test]
+fn a_token_of_several_grants_waits_for_a_member_of_an_earlier_release() {
+    let mut cluster = LocalCluster::unstarted(Distance::None, &|settings| {
+        settings.replication.identity_check /= 10;
+        settings.security.tokens = true;
+    });
+    let a = cluster.at_mut("a");
+    a.start();
+    a.credentials.token = Some(crate::tokens::recover(a));
+    let (_link, answer) = dial_as_b(a, OLDEST);
+    assert!(matches!(answer, Frame::Welcome(_)), "{answer:?}");
+
+    let request = json!({"name": "early", "grants": [{"scopes": ["read"]}, {"scopes": ["write"]}]});
+    let refused = a.send_admin("POST", "/v1/tokens", Some(&request)).expect(503);
+    assert_eq!(refused["code"], "upgrade_needed");
+    assert_eq!(refused["detail"], "The request needs a newer release in b; upgrade first");
+    assert!(!a.call_admin("GET", "/v1/tokens").text().contains("early"));
+}
