@@ -26,7 +26,7 @@ const OTHER_FILE_NAMES: [(&str, &[&str]); 2] = [
 ];
 
 /// The paths that may name any data type.
-const ALLOWED: [&str; 15] = [
+const ALLOWED: [&str; 14] = [
     TYPES,
     // These hand a write or a read to the type that needs more than the common path.
     "regions/actors/src/client/data_types.rs",
@@ -36,7 +36,6 @@ const ALLOWED: [&str; 15] = [
     // It describes each type's deltas in an exhaustive `match`.
     "services/unshipped/src/delta.rs",
     // These build samples and placeholders.
-    "shared/protocol/src/calls.rs",
     "shared/replication/src/fixtures.rs",
     "regions/storage/src/test_store",
     "services/api/src/openapi/",

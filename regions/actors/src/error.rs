@@ -232,7 +232,7 @@ pub enum TableError {
         /// The regions that have not confirmed it.
         regions: Vec<RegionId>,
     },
-    /// The deciding region does not know yet which earlier catalog changes its peers hold. Nothing was done.
+    /// There is no Raft group or no majority without these regions. Nothing was done.
     #[error(
         "still waiting for {} to report earlier table and member changes; retry later",
         names(regions)
@@ -295,7 +295,7 @@ pub enum MemberError {
         /// The space.
         space: tombolo_replication::space::SpaceName,
     },
-    /// The deciding region does not know yet which earlier catalog changes its peers hold. Nothing was done.
+    /// There is no Raft group or no majority without these regions. Nothing was done.
     #[error(
         "still waiting for {} to report earlier table and member changes; if a region is permanently \
          gone, remove it as `lost`",
@@ -304,15 +304,6 @@ pub enum MemberError {
     Unsettled {
         /// The regions that have not reported, or are ahead.
         regions: Vec<RegionId>,
-    },
-    /// The call was forwarded to the sequencer, which is still waiting for its peers. Nothing was done.
-    #[error(
-        "region {region}, which coordinates member changes, is waiting for other regions to report \
-         earlier changes; send the request there to list those regions"
-    )]
-    SequencerUnsettled {
-        /// The sequencer.
-        region: RegionId,
     },
     /// The proposal was not agreed in time. It may still be.
     #[error("no majority has accepted the change yet; not answering: {}", names(regions))]

@@ -66,8 +66,7 @@ pub(crate) use self::large_join::join_beside;
 pub(crate) use self::layers::{ResizeOverlay, SealForPins, SealForReplay};
 use self::materializer::{CloseState, MaterializerActor};
 pub(crate) use self::messages::{
-    ApplyDelivery, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision,
-    ProposeHorizon, RejectedChange, StopLeader, TableDecision,
+    ApplyDelivery, AwaitDurable, Expire, ProposeHorizon, RejectedChange, StopLeader,
 };
 pub(crate) use self::open_delivery::OpenDelivery;
 pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};

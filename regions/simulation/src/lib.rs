@@ -27,6 +27,8 @@ mod env;
 mod events;
 #[cfg(test)]
 mod fork_replay;
+#[cfg(test)]
+mod founding;
 pub mod history;
 mod invariant;
 mod log_lines;

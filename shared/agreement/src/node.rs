@@ -54,7 +54,7 @@ pub struct RegionFacts {
     pub catalog: VersionVector,
     /// A digest of the catalog.
     pub digest: u64,
-    /// True if the region is a member, accepts writes, and has no sequencer decision in progress.
+    /// True if the region is a member and accepts writes.
     pub is_ready: bool,
     /// True if the region is about to stop. It still votes, but hands the lead to another.
     pub is_leaving: bool,
@@ -83,6 +83,7 @@ pub struct RaftParticipant {
     ticks: usize,
     peers: BTreeMap<RegionId, PeerNode>,
     lost: BTreeSet<RegionId>,
+    /// True once every member has reported to this process or been declared lost.
     has_heard_all: bool,
     last_leader: Option<RegionId>,
     /// The tick since which the group has been beyond repair.
@@ -247,7 +248,6 @@ impl RaftParticipant {
             stream: self.leader_stream().filter(|_| !self.awaits_members()),
             last_leader: self.last_leader,
             silent: self.participants().filter(is_silent).collect(),
-            has_heard_all: self.has_heard_all,
             confirmed: self.reads.confirmed.clone(),
             next_to_apply: self.next_to_apply().filter(|_| self.facts.is_ready).cloned(),
         }

@@ -41,8 +41,6 @@ pub struct Status {
     pub last_leader: Option<RegionId>,
     /// The members and witnesses that are unreachable but not declared lost.
     pub silent: Vec<RegionId>,
-    /// True once every member has reported to this process or been declared lost.
-    pub has_heard_all: bool,
     /// The latest confirmed read.
     pub confirmed: Option<ConfirmedRead>,
     /// The agreed change that the region must apply next.

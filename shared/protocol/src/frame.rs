@@ -94,7 +94,8 @@ pub enum Frame {
         /// The echo of the latest heartbeat, if this frame answers one.
         echo: Option<Echo>,
     },
-    /// A table command for the sequencer.
+    /// A table command for the sequencer. An earlier release sends it before the Raft group exists, and this one
+    /// refuses it.
     TableRequest {
         /// The request id, unique on this connection.
         request: u64,
@@ -108,7 +109,7 @@ pub enum Frame {
         /// The result.
         reply: TableReply,
     },
-    /// A request that the sequencer add or remove a member.
+    /// A request that the sequencer add or remove a member. It is refused like a table command.
     MemberRequest {
         /// The request id, unique on this connection.
         request: u64,

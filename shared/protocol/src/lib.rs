@@ -12,7 +12,6 @@ mod admission;
 mod agreement;
 mod base_vector;
 mod borrow;
-pub mod calls;
 mod catalog;
 mod change;
 mod conflict_cursor;

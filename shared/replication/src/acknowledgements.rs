@@ -29,8 +29,6 @@ pub struct PeerProgress {
     relayed: Option<(ReplicaId, VersionVector)>,
     /// True if the peer last refused this region as an unknown member.
     denies_membership: bool,
-    /// True if an operator has declared the peer lost since its last message.
-    is_lost: bool,
     /// The peer's incarnations that began before a majority last confirmed the catalog, and the changes that
     /// this region had applied then.
     vetted: (Vec<ReplicaId>, VersionVector),
@@ -61,7 +59,7 @@ impl PeerProgress {
             self.acknowledged = VersionVector::new();
         }
         self.replica = Some(replica);
-        (self.denies_membership, self.is_lost) = (false, false);
+        self.denies_membership = false;
         self.direct.clone_from(vector);
         self.acknowledged.meet(vector);
     }
@@ -94,7 +92,6 @@ impl PeerProgress {
     /// Records that the peer has applied `vector`, apart from quarantined changes. Returns true on progress.
     pub fn record_ack(&mut self, vector: &VersionVector) -> bool {
         let has_advanced = !self.acknowledged.descends(vector);
-        self.is_lost = false;
         self.direct.join(vector);
         self.acknowledged.join(vector);
         has_advanced
@@ -159,28 +156,23 @@ impl PeerProgress {
         relayed.chain([&self.direct]).any(|vector| has_later_catalog(vector, applied))
     }
 
-    /// Declares the peer and its disk lost, so that nothing waits for changes that only it may hold.
-    pub fn declare_lost(&mut self) {
-        self.is_lost = true;
-    }
-
     /// Returns true if the peer is known to have nothing beyond `visible` from any current or former
     /// sequencer. This covers the streams of `region` and those of all replicas outside `living`.
     ///
     /// A peer that denies this region's membership has membership changes that are missing here.
     pub fn has_no_more(
         &self,
-        contact: PeerContact,
-        (region, living): (RegionId, &BTreeSet<ReplicaId>),
+        region: RegionId,
+        living: &BTreeSet<ReplicaId>,
         visible: &VersionVector,
     ) -> bool {
         let is_sequencer_stream =
             |replica: &ReplicaId| replica.region == region || !living.contains(replica);
         let mut theirs = self.direct.iter().filter(|(replica, _)| is_sequencer_stream(replica));
         let has_reported = self.replica.is_some() || !self.direct.is_empty();
-        let is_confirmed =
-            has_reported && theirs.all(|(replica, seq)| seq <= visible.get(&replica));
-        !self.denies_membership && (is_confirmed || (self.is_lost && contact == PeerContact::Cut))
+        has_reported
+            && !self.denies_membership
+            && theirs.all(|(replica, seq)| seq <= visible.get(&replica))
     }
 
     /// Returns the quarantined changes that the peer has announced.

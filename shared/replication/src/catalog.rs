@@ -7,7 +7,7 @@ mod spaces;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tombolo_causality::{CollectFew as _, Dot, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, VersionVector};
 
 use tombolo_datatypes::Horizon;
 
@@ -87,11 +87,6 @@ impl Catalog {
     #[must_use]
     pub fn with_members_of(self, other: &Self) -> Self {
         Self { members: other.members.clone(), ..self }
-    }
-
-    /// Returns true if `replica` authored a change that the catalog refers to.
-    pub fn is_sequenced_by(&self, replica: ReplicaId) -> bool {
-        self.dots().any(|dot| dot.replica == replica)
     }
 
     /// The changes that have defined or last altered a table or a space, installed a function, and added or removed a member.
@@ -262,7 +257,7 @@ fn is_later((theirs, other_seen): (Dot, &Streams), (ours, seen): (Dot, &Streams)
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Incarnation, RegionId};
+    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
     use tombolo_datatypes::DataType;
     use tombolo_resolvers::ResolverKind;
 
@@ -382,19 +377,18 @@ mod tests {
     }
 
     #[test]
-    fn the_catalog_identifies_its_sequencers() {
+    fn the_catalog_names_the_changes_that_made_it() {
         let mut catalog = of(&[(1, "a")]);
         let author = definition(1, "a").id.0.replica;
         let [other, third] = [2, 3].map(|n| ReplicaId { incarnation: Incarnation(n), ..author });
-        assert!(catalog.is_sequenced_by(author) && !catalog.is_sequenced_by(other));
+        assert_eq!(catalog.named(), [(author, 1)].into_iter().collect());
         catalog.alter(&definition(1, "a").id, Consistency::Session, Dot::new(other, 1));
-        assert!(catalog.is_sequenced_by(other));
         let address = || crate::MemberAddress::new("x:1").unwrap();
         let members = Membership::founding([(author.region, address())]);
         let added =
             crate::MemberCommand::Add { region: RegionId::new("z").unwrap(), address: address() };
         catalog.update_members(members.after(added, Dot::new(third, 1)));
-        assert!(catalog.is_sequenced_by(third));
+        assert_eq!(catalog.named(), [(author, 1), (other, 1), (third, 1)].into_iter().collect());
     }
 
     #[test]

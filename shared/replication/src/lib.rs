@@ -73,8 +73,7 @@ pub use idempotency::IdempotencyRecord;
 pub use key::{ItemKey, Key, KeyError, TableId, TableName, TableNameError};
 pub use membership::{
     Admission, InvalidMembership, LinkChanges, Member, MemberAddress, MemberAddressError,
-    MemberCommand, MemberPlan, Membership, Prerequisite, RemovalConvergence, Removed,
-    RemovedIncarnation,
+    MemberCommand, MemberPlan, Membership, RemovalConvergence, Removed, RemovedIncarnation,
 };
 pub use reign::{
     Cut, Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd, TableGroupRefusal,

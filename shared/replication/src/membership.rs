@@ -7,9 +7,6 @@
 //! An added region is *joining* until it has caught up. It gets the log, but counts for no acknowledgement,
 //! quorum, staleness bound or failover.
 //!
-//! A sequencer may remove itself as its last change. The next member takes over after applying that removal,
-//! so its changes depend on it and all regions see the same order.
-//!
 //! A removed region can return only with a new directory. Its old one may hold stranded writes, or deleted
 //! items whose tombstones the others have collected.
 
@@ -20,7 +17,6 @@ mod link_changes;
 
 use tombolo_causality::{Dot, RegionId, VersionVector};
 
-pub use self::agreement::Prerequisite;
 pub use self::convergence::RemovalConvergence;
 pub use self::decision::{MemberCommand, MemberPlan};
 pub use self::link_changes::LinkChanges;
@@ -198,7 +194,7 @@ impl Membership {
         &self.removed
     }
 
-    /// Returns the region that sequences table and membership changes.
+    /// Returns the first member, which proposes the collection horizon.
     pub fn sequencer(&self) -> Option<RegionId> {
         self.members.first().map(|member| member.region)
     }

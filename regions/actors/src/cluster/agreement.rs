@@ -55,8 +55,6 @@ pub(crate) struct AgreementHandle {
     pub(crate) transport: Arc<Transport>,
     /// Serializes this region's proposals, which would otherwise displace each other.
     pub(crate) proposal_lock: Mutex<()>,
-    /// Held while the sequencer decides, so that no group is founded meanwhile.
-    pub(crate) sequencer_lock: Mutex<()>,
     inputs: mpsc::Sender<AgreementInput>,
     /// The number of the latest read.
     reads: watch::Sender<u64>,
@@ -100,7 +98,6 @@ impl AgreementHandle {
             status,
             transport: Arc::new(transport),
             proposal_lock: Mutex::default(),
-            sequencer_lock: Mutex::default(),
             inputs,
             reads: watch::Sender::new(0),
         });

@@ -1,7 +1,7 @@
 //! This module orders catalog changes and waits for the members to confirm them.
 //!
-//! A majority agrees on the order. Until agreement has begun, the first member orders alone as the sequencer.
-//! It also proposes the collection horizon, which needs every member anyway.
+//! A majority agrees on the order, so a call first waits until the Raft group exists. Only the collection horizon
+//! takes another way: the first member, the sequencer, proposes it, because it needs every member anyway.
 
 mod majority;
 mod proposals;
@@ -12,12 +12,10 @@ use std::sync::Arc;
 
 use actix::Addr;
 use arc_swap::ArcSwap;
-use tokio::sync::MutexGuard;
 use tokio::time::timeout;
 use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId};
-use tombolo_protocol::calls;
 use tombolo_replication::acknowledgements::PeerContact;
-use tombolo_replication::{Gate, Member, MemberCommand, Prerequisite};
+use tombolo_replication::{Member, MemberCommand};
 use tombolo_storage::View;
 
 pub use self::majority::NoMajority;
@@ -26,17 +24,9 @@ use crate::cluster::agreement::{AgreementHandle, AgreementInput};
 use crate::error::{SubmitError, Unconfirmed};
 use crate::host::watch;
 use crate::leader::LeaderActor;
-use crate::peers::links::{CatalogCall, Links};
+use crate::peers::links::Links;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CallOrigin {
-    /// This region, or one of its clients.
-    Here,
-    /// A peer that forwarded the call.
-    Peer,
-}
 
 /// The regions that must confirm a call before it is answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,42 +39,19 @@ pub enum ConfirmationScope {
     Here,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum SequencerLocation {
-    Here,
-    There(RegionId),
-}
-
-/// The reason why a call is not decided here.
+/// The reason why a call is not agreed.
 #[derive(Clone, Debug)]
 pub(crate) enum OrderError {
-    /// This precondition is not met yet.
-    Blocked(Prerequisite),
-    /// Another region decides the call.
+    /// Nothing was proposed, because there is no Raft group or no majority. These regions are silent.
+    Unsettled(Vec<RegionId>),
+    /// Nothing was proposed, because these members lack the earlier removal of the region to be added.
+    RemovalPending(Vec<RegionId>),
+    /// The proposal may still be agreed. This region is expected to lead, and has not answered.
     Elsewhere(RegionId),
     /// The proposal may still be agreed. These regions are silent.
     Undecided(Vec<RegionId>),
     /// The call was refused, or the region is stopping.
     Refused(SubmitError),
-}
-
-impl SubmitError {
-    /// Returns the error code for a peer that forwarded the call.
-    pub(crate) fn code_for_peer(&self) -> &'static str {
-        match self {
-            Self::Refused(refusal) => calls::refusal_code(refusal),
-            Self::SettingsDiffer { .. } => calls::SETTINGS_DIFFER,
-            _ => calls::UNAVAILABLE,
-        }
-    }
-
-    /// Decodes the sequencer's error code. Returns `None` if the code leaves the outcome unknown.
-    pub(crate) fn from_peer_code(sequencer: RegionId, code: &str) -> Option<Self> {
-        if code == calls::SETTINGS_DIFFER {
-            return Some(Self::SettingsDiffer { region: sequencer });
-        }
-        calls::refusal_from_code(code).map(Self::Refused)
-    }
 }
 
 enum WaitError<T> {
@@ -93,10 +60,10 @@ enum WaitError<T> {
     Stopping,
 }
 
-impl From<WaitError<Prerequisite>> for OrderError {
-    fn from(waited: WaitError<Prerequisite>) -> Self {
+impl From<WaitError<Self>> for OrderError {
+    fn from(waited: WaitError<Self>) -> Self {
         match waited {
-            WaitError::TimedOut(before) => Self::Blocked(before),
+            WaitError::TimedOut(error) => error,
             WaitError::Stopping => Self::Refused(SubmitError::Stopping),
         }
     }
@@ -117,11 +84,9 @@ pub(crate) struct CatalogOrder {
 }
 
 impl CatalogOrder {
-    /// Returns the sequencer according to the current view.
-    ///
-    /// Fails if this region was removed, or if the settings name two sequencers: two tables of one name would
-    /// hide each other's items.
-    pub(crate) fn sequencer(&self) -> Result<SequencerLocation, SubmitError> {
+    /// Fails if this region was removed, or if the regions' settings name different first members. Such regions
+    /// found no Raft group.
+    pub(crate) fn check_membership(&self) -> Result<(), SubmitError> {
         if !self.membership_status.is_member() {
             return Err(SubmitError::NotAMember);
         }
@@ -131,22 +96,17 @@ impl CatalogOrder {
         {
             return Err(SubmitError::SettingsDiffer { region: link.peer });
         }
-        Ok(match self.membership.members().sequencer() {
-            Some(region) if region != self.links.own() => SequencerLocation::There(region),
-            _ => SequencerLocation::Here,
-        })
+        Ok(())
     }
 
-    fn check_is_sequencer(&self) -> Result<(), OrderError> {
-        match self.sequencer() {
-            Ok(SequencerLocation::Here) => Ok(()),
-            Ok(SequencerLocation::There(region)) => Err(OrderError::Elsewhere(region)),
-            Err(error) => Err(OrderError::Refused(error)),
-        }
+    /// Returns true if this region proposes the collection horizon.
+    pub(crate) fn is_sequencer(&self) -> bool {
+        let sequencer = self.membership.members().sequencer();
+        self.check_membership().is_ok() && sequencer.is_none_or(|first| first == self.links.own())
     }
 
-    /// Declares a region lost if `command` removes it as lost, so that its settings no longer block calls. A
-    /// region that is still connected is not lost, and its settings count.
+    /// Declares a region lost if `command` removes it as lost, so that the others may found a Raft group without
+    /// it, and its settings no longer block calls. A region that is still connected is not lost.
     pub(crate) async fn declare_loss(&self, command: &MemberCommand) -> Result<(), SubmitError> {
         if let MemberCommand::Remove { region, is_lost: true } = command
             && let Some(link) = self.links.get(region)
@@ -158,30 +118,6 @@ impl CatalogOrder {
         Ok(())
     }
 
-    /// Waits until this region may decide as the sequencer. The guard keeps agreement from beginning. Returns
-    /// `None` if it has begun.
-    pub(crate) async fn lock_sequencer(
-        &self,
-        command: Option<&MemberCommand>,
-        caller: CallOrigin,
-    ) -> Result<Option<MutexGuard<'_, ()>>, OrderError> {
-        if self.has_begun() {
-            return Ok(None);
-        }
-        self.wait_until_ready(command, caller).await?;
-        // Members of this release may have begun agreement without this directory. Wait for their reports.
-        let unheard = || {
-            let status = self.agreement.status();
-            let is_known = status.has_heard_all || !self.lacking(Gate::WITH_AGREEMENT).is_empty();
-            (!is_known && !self.has_begun())
-                .then(|| Prerequisite::CatalogConfirmed(status.silent.clone()))
-        };
-        self.until_none(unheard, self.wait / 2).await?;
-        let guard = timeout(self.wait, self.agreement.sequencer_lock.lock()).await;
-        let guard = guard.map_err(|_| OrderError::Refused(SubmitError::Overloaded))?;
-        Ok(Some(guard).filter(|_| !self.has_begun()))
-    }
-
     /// Waits until all members know of the earlier removal of a region that `command` adds.
     pub(crate) async fn removal_confirmed(
         &self,
@@ -190,59 +126,29 @@ impl CatalogOrder {
         let lacking = || {
             let removal = self.membership.members().removal_before(command)?;
             let lacking = self.membership.members().lacking(&removal, |it, dot| self.has(it, dot));
-            (!lacking.is_empty()).then_some(Prerequisite::RemovalAgreed(lacking))
+            (!lacking.is_empty()).then_some(OrderError::RemovalPending(lacking))
         };
         Ok(self.until_none(lacking, self.wait).await?)
     }
 
-    /// Forwards a call to the sequencer. Returns false if it cannot be queued.
-    pub(crate) async fn forward(&self, sequencer: RegionId, call: CatalogCall) -> bool {
-        let link = self.links.get(&sequencer);
-        let Some(replication) = link.as_ref().and_then(|link| link.replication()) else {
-            return false;
-        };
-        replication.send_call(call).await
-    }
-
-    /// Waits until a call may be decided here. `command` is set for a membership call.
-    ///
-    /// An incarnation that has ordered nothing yet must first have every change that past incarnations of any
-    /// region ordered, so that it contradicts none. A forwarded call waits half as long, so that the peer
-    /// gets the reason before its own timeout.
-    pub(crate) async fn wait_until_ready(
-        &self,
-        command: Option<&MemberCommand>,
-        caller: CallOrigin,
-    ) -> Result<(), OrderError> {
-        self.check_is_sequencer()?;
+    /// Waits until this region has every change that a member holds of this region or of an ended incarnation. Those
+    /// include the horizons of all earlier sequencers. Returns false if the wait times out.
+    pub(crate) async fn await_earlier_horizons(&self) -> bool {
         let own = self.links.own();
-        if let Some(MemberCommand::Remove { region, is_lost: true }) = command
-            && let Some(link) = self.links.get(region)
-        {
-            link.progress().known.declare_lost();
-        }
-        let before = || {
+        let some_may_be_missing = || {
             let view = self.views.load();
-            let current =
-                self.links.all().iter().filter_map(|l| l.progress().known.replica()).collect_few();
-            let has_no_more = |peer: RegionId| {
-                self.links.get(&peer).is_some_and(|link| {
-                    let health = link.health();
-                    // A peer may have an inbound connection although it cannot be dialled.
-                    let is_connected = health.is_connected();
-                    let contact = if is_connected { PeerContact::Direct } else { health.contact() };
-                    drop(health);
-                    link.progress().known.has_no_more(contact, (own, &current), view.vector())
+            let links = self.links.all();
+            let living =
+                links.iter().filter_map(|link| link.progress().known.replica()).collect_few();
+            let has_no_more = |peer: &Member| {
+                let link = self.links.get(&peer.region);
+                link.is_some_and(|link| {
+                    link.progress().known.has_no_more(own, &living, view.vector())
                 })
             };
-            let has_no_more = (!view.catalog().is_sequenced_by(self.own)).then_some(has_no_more);
-            let members = self.membership.members();
-            members.prerequisite(own, command, has_no_more, |region, dot| self.has(region, dot))
+            (!self.membership.peers().iter().all(has_no_more)).then_some(())
         };
-        let wait = if caller == CallOrigin::Peer { self.wait / 2 } else { self.wait };
-        self.until_none(before, wait).await?;
-        // The sequencer may have changed during the wait.
-        self.check_is_sequencer()
+        self.until_none(some_may_be_missing, self.wait).await.is_ok()
     }
 
     /// Waits until the required regions hold the change `dot`.
@@ -323,26 +229,5 @@ impl CatalogOrder {
 
     fn has_applied(&self, dot: &Dot) -> bool {
         self.views.load().has_applied(dot)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tombolo_replication::leader::WriteRefusal;
-
-    use super::*;
-
-    #[test]
-    fn peer_codes_carry_only_definite_refusals() {
-        let [own, sequencer] = ["b", "a"].map(|name| RegionId::new(name).unwrap());
-        let result =
-            |error: SubmitError| SubmitError::from_peer_code(sequencer, error.code_for_peer());
-        let differ = result(SubmitError::SettingsDiffer { region: own });
-        assert!(
-            matches!(differ, Some(SubmitError::SettingsDiffer { region }) if region == sequencer)
-        );
-        let refused = result(SubmitError::Refused(WriteRefusal::NoSuchTable));
-        assert!(matches!(refused, Some(SubmitError::Refused(WriteRefusal::NoSuchTable))));
-        assert!(result(SubmitError::Stopping).is_none());
     }
 }

@@ -13,7 +13,7 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::collection;
 use tombolo_storage::View;
 
-use crate::cluster::catalog_order::{CallOrigin, CatalogOrder, SequencerLocation};
+use crate::cluster::catalog_order::CatalogOrder;
 use crate::host::reads::read_view;
 use crate::leader::ProposeHorizon;
 use crate::status::metrics::RegionMetrics;
@@ -71,13 +71,10 @@ impl HorizonProposer {
     /// Returns the horizon to propose, if this region is the sequencer and is ready.
     async fn horizon(&self) -> Option<VersionVector> {
         let catalog_order = &self.catalog_order;
-        let is_sequencer = || {
-            !self.transfer.is_running()
-                && matches!(catalog_order.sequencer(), Ok(SequencerLocation::Here))
-        };
+        let is_sequencer = || !self.transfer.is_running() && catalog_order.is_sequencer();
         // A sequencer that has lost its earlier changes does not know the previous horizon.
         if !is_sequencer()
-            || catalog_order.wait_until_ready(None, CallOrigin::Here).await.is_err()
+            || !catalog_order.await_earlier_horizons().await
             || !is_sequencer()
             || catalog_order.links.is_collection_held()
         {

@@ -22,7 +22,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
-use tokio::sync::Semaphore;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::Standing;
 use tombolo_settings::{Settings, SpaceIdentity};
@@ -39,16 +38,13 @@ use self::health::LinkHealth;
 use self::mode::LinkMode;
 use self::progress::LinkProgress;
 pub(crate) use self::replication_handle::{
-    CatalogCall, PauseChanged, PeerConnected, Reconnect, ReplicationHandle, SendCall,
+    PauseChanged, PeerConnected, Reconnect, ReplicationHandle,
 };
 pub use self::status::{LinkState, LinkStatus};
 use crate::host::watch;
 use crate::peers::connection::ConnectionError;
 use crate::peers::endpoint::PeerEndpoint;
 use crate::peers::pubsub::PubSub;
-
-/// The limit of one peer's concurrent table and membership calls.
-pub(crate) const CALLS_MAX: usize = 64;
 
 #[derive(Debug)]
 pub(crate) struct Links {
@@ -85,8 +81,6 @@ pub(crate) struct Link {
     replication: OnceLock<ReplicationHandle>,
     /// The queue of forwarded requests, once the region is open.
     forwarder: OnceLock<Forwarder>,
-    /// The permits for the peer's table and membership calls.
-    pub(crate) calls: Arc<Semaphore>,
     acknowledged: watch::Sender<u64>,
     forward_connections: watch::Sender<u64>,
     verify_connections: watch::Sender<u64>,
@@ -179,7 +173,6 @@ impl Links {
             mode: watch::Sender::new(LinkMode::from_paused(paused)),
             replication: OnceLock::new(),
             forwarder: OnceLock::new(),
-            calls: Arc::new(Semaphore::new(CALLS_MAX)),
             acknowledged: self.acknowledged.clone(),
             forward_connections: watch::Sender::new(0),
             verify_connections: watch::Sender::new(0),

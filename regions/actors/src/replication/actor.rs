@@ -1,21 +1,19 @@
 //! A replication actor maintains the outbound connection to one peer.
 //!
 //! Its circuit breaker schedules the attempts. A pause closes the connection at once and survives a restart.
-//! If the peer has paused the link, the actor retries periodically. Catalog calls wait for the link unless it
-//! is paused. The actor stops when the peer is removed.
+//! If the peer has paused the link, the actor retries periodically. The actor stops when the peer is removed.
 
 use std::sync::Arc;
 
 use actix::prelude::*;
-use tokio::sync::mpsc;
 use tombolo_protocol::RefusalCode;
-use tombolo_replication::circuit_breaker::{BreakerFault, BreakerState, Cause, CircuitBreaker};
+use tombolo_replication::circuit_breaker::{BreakerFault, Cause, CircuitBreaker};
 use tombolo_replication::shipper::Limits;
 use tombolo_storage::journal::JournalReader;
 
 use crate::host::clock::{monotonic_ms, random};
 use crate::peers::connection::ConnectionError;
-use crate::peers::links::{CatalogCall, PauseChanged, PeerConnected, Reconnect, SendCall};
+use crate::peers::links::{PauseChanged, PeerConnected, Reconnect};
 use crate::replication::outbound::OutboundConnection;
 use crate::status::health::{Impairment, RegionHealth};
 use crate::status::membership_status::MembershipStatus;
@@ -28,19 +26,14 @@ pub(crate) struct ReplicationActor {
     limits: Limits,
     journal: JournalReader,
     breaker: CircuitBreaker,
-    /// The current connection and its queue of catalog calls.
-    connection: Option<(SpawnHandle, mpsc::Sender<CatalogCall>)>,
+    connection: Option<SpawnHandle>,
     /// True from a connection's handshake until its end is logged.
     is_up: bool,
     attempt: Option<SpawnHandle>,
     /// The number of the latest scheduled attempt; events of earlier ones are ignored. A cancelled timer
     /// still fires if it is already due, and two connections would replace each other for ever.
     round: u64,
-    /// Catalog calls for the next connection.
-    queued_calls: Vec<CatalogCall>,
 }
-
-const QUEUED_CALLS_MAX: usize = 64;
 
 impl ReplicationActor {
     pub(crate) fn new(
@@ -62,7 +55,6 @@ impl ReplicationActor {
             is_up: false,
             attempt: None,
             round: 0,
-            queued_calls: Vec::new(),
         }
     }
 
@@ -93,7 +85,6 @@ impl ReplicationActor {
     fn attempt(&mut self, ctx: &mut Context<Self>) {
         self.breaker.attempt();
         self.publish_breaker();
-        let (calls, receiver) = mpsc::channel(QUEUED_CALLS_MAX);
         let outbound = self.outbound.clone();
         let address = ctx.address();
         let round = self.round;
@@ -101,13 +92,13 @@ impl ReplicationActor {
             // Shipping does not depend on the delivery of this notice.
             address.try_send(Connected { round }).ok();
         };
-        let run = outbound.run(self.limits, self.journal.clone(), receiver, connected);
+        let run = outbound.run(self.limits, self.journal.clone(), connected);
         let ended = run.into_actor(self).map(move |ended, actor, ctx| {
             if actor.round == round {
                 actor.handle_disconnect(&ended, ctx);
             }
         });
-        self.connection = Some((ctx.spawn(ended), calls));
+        self.connection = Some(ctx.spawn(ended));
     }
 
     fn handle_disconnect(&mut self, ended: &ConnectionError, ctx: &mut Context<Self>) {
@@ -134,9 +125,6 @@ impl ReplicationActor {
         }
         if matches!(ended, ConnectionError::Refused { code: RefusalCode::Removed, .. }) {
             self.membership_status.record_removal(link.peer);
-        }
-        if link.health().paused_by_peer {
-            self.queued_calls.clear();
         }
         if matches!(ended, ConnectionError::Refused { .. }) {
             self.breaker.refused();
@@ -193,10 +181,6 @@ impl Handler<Connected> for ReplicationActor {
             health.paused_by_peer = false;
         }
         self.publish_breaker();
-        if let Some((_, calls)) = &self.connection {
-            // The connection's queue has capacity for all of them.
-            self.queued_calls.drain(..).for_each(|call| drop(calls.try_send(call)));
-        }
         let peer = self.outbound.link.peer;
         if core::mem::replace(&mut self.is_up, true) {
             tracing::info!(%peer, "replaced the link's connection");
@@ -211,8 +195,7 @@ impl Handler<PauseChanged> for ReplicationActor {
 
     fn handle(&mut self, _: PauseChanged, ctx: &mut Self::Context) {
         if self.outbound.link.is_closed() {
-            self.queued_calls.clear();
-            if let Some((handle, _)) = self.connection.take() {
+            if let Some(handle) = self.connection.take() {
                 ctx.cancel_future(handle);
                 self.breaker.failed(monotonic_ms(), 0);
                 let link = &self.outbound.link;
@@ -237,7 +220,7 @@ impl Handler<Reconnect> for ReplicationActor {
         if !link.progress().needs_snapshot || link.is_closed() {
             return;
         }
-        if let Some((handle, _)) = self.connection.take() {
+        if let Some(handle) = self.connection.take() {
             ctx.cancel_future(handle);
             self.breaker.failed(monotonic_ms(), 0);
             link.breakers.link_down(&BreakerFault::new(Cause::Errors, "the peer needs a snapshot"));
@@ -256,28 +239,6 @@ impl Handler<PeerConnected> for ReplicationActor {
         if self.connection.is_none() {
             self.breaker.try_now(monotonic_ms());
             self.schedule(ctx);
-        }
-    }
-}
-
-impl Handler<SendCall> for ReplicationActor {
-    type Result = bool;
-
-    fn handle(&mut self, SendCall(call): SendCall, _: &mut Self::Context) -> bool {
-        let link = &self.outbound.link;
-        if link.is_closed() || link.health().paused_by_peer {
-            return false;
-        }
-        match &self.connection {
-            Some((_, calls)) if self.breaker.state() == BreakerState::Closed => {
-                calls.try_send(call).is_ok()
-            }
-            _ => {
-                self.queued_calls.retain(|waiting| !waiting.is_closed());
-                let has_capacity = self.queued_calls.len() < QUEUED_CALLS_MAX;
-                self.queued_calls.extend(has_capacity.then_some(call));
-                has_capacity
-            }
         }
     }
 }

@@ -1,6 +1,5 @@
 //! The inbound connection receives one peer's changes, passes them to the intake, and acknowledges them.
 
-mod calls;
 mod intake_window;
 
 use core::cell::Cell;
@@ -15,15 +14,13 @@ use arc_swap::ArcSwap;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_protocol::calls::UNAVAILABLE;
 use tombolo_protocol::{BaseVector, Echo, Frame, MemberReply, Protocols, RefusalCode, TableReply};
 use tombolo_replication::intake::Input;
 use tombolo_replication::state_transfer::EndOfLog;
 use tombolo_storage::View;
 
 use self::intake_window::IntakeWindow;
-use crate::cluster::members::MemberCalls;
-use crate::cluster::tables::TableCalls;
+use crate::cluster::catalog_order::CatalogOrder;
 use crate::error::SubmitError;
 use crate::host::clock::{monotonic_ms, wall_us};
 use crate::host::pacer::FramePacer;
@@ -46,8 +43,7 @@ pub(crate) struct InboundConnection {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) intake: Addr<IntakeActor>,
-    pub(crate) tables: TableCalls,
-    pub(crate) members: MemberCalls,
+    pub(crate) catalog_order: CatalogOrder,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) silence_max: Duration,
     pub(crate) frame_bytes_max: usize,
@@ -107,8 +103,7 @@ impl InboundConnection {
         ended
     }
 
-    /// Sends a last acknowledgement to a removed peer. If it ordered its own removal, it thus learns that the
-    /// change has arrived.
+    /// Sends a last acknowledgement to a removed peer. It thus learns which of its changes have arrived.
     async fn send_final_acknowledgement(&self, writer: &mut FrameWriter) {
         let view = self.views.load_full();
         let acknowledge = Frame::Acknowledge { vector: (**view.vector()).clone(), echo: None };
@@ -183,7 +178,7 @@ impl InboundConnection {
             }
             Frame::Sequencer { region } => {
                 self.link.health().sequencer = Some(region);
-                match self.tables.catalog_order.sequencer() {
+                match self.catalog_order.check_membership() {
                     Err(error @ SubmitError::SettingsDiffer { region })
                         if region == self.link.peer =>
                     {
@@ -196,22 +191,12 @@ impl InboundConnection {
                 }
                 Ok(())
             }
-            Frame::TableRequest { request, what } => {
-                let tables = self.tables.clone();
-                let code = UNAVAILABLE.to_owned();
-                let answer = move |reply| Frame::TableReply { request, reply };
-                calls::answer(&self.link, answer(TableReply::Refused { code }), async move {
-                    answer(tables.decide_for_peer(what).await)
-                });
+            Frame::TableRequest { request, .. } => {
+                self.refuse_call(Frame::TableReply { request, reply: TableReply::retry_later() });
                 Ok(())
             }
-            Frame::MemberRequest { request, what } => {
-                let members = self.members.clone();
-                let code = UNAVAILABLE.to_owned();
-                let answer = move |reply| Frame::MemberReply { request, reply };
-                calls::answer(&self.link, answer(MemberReply::Refused { code }), async move {
-                    answer(members.decide_for_peer(what).await)
-                });
+            Frame::MemberRequest { request, .. } => {
+                self.refuse_call(Frame::MemberReply { request, reply: MemberReply::retry_later() });
                 Ok(())
             }
             Frame::Quarantined { dots } => {
@@ -232,6 +217,14 @@ impl InboundConnection {
                 code: RefusalCode::Malformed,
                 detail: "unexpected frame type on an inbound replication connection".to_owned(),
             }),
+        }
+    }
+
+    /// Refuses a catalog call, which an earlier release forwards to the first member while it knows no Raft group.
+    /// The sender proposes a retried call itself, once the group exists.
+    fn refuse_call(&self, refusal: Frame) {
+        if !self.link.try_send(refusal) {
+            tracing::debug!(peer = %self.link.peer, "cannot send the reply to a table or member change");
         }
     }
 

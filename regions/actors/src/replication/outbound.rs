@@ -6,7 +6,6 @@
 mod batches;
 mod fork_check;
 mod heartbeats;
-mod pending_calls;
 
 use core::cell::Cell;
 use core::mem::replace;
@@ -26,13 +25,12 @@ use tombolo_storage::{LogRead, LogReader, View};
 
 use self::batches::BatchPacker;
 use self::heartbeats::HeartbeatTimer;
-use self::pending_calls::PendingCalls;
 use crate::host::clock::{monotonic_us, wall_us};
 use crate::host::pacer::FramePacer;
 use crate::host::watch;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
 use crate::peers::handshake::{dial, hello};
-use crate::peers::links::{CatalogCall, Link, Links};
+use crate::peers::links::{Link, Links};
 use crate::peers::pubsub::PeerQueue;
 use crate::peers::quarantine_announcer::QuarantineAnnouncer;
 use crate::peers::shared_log::SharedLog;
@@ -69,7 +67,6 @@ impl OutboundConnection {
         self,
         limits: Limits,
         journal: JournalReader,
-        mut calls: mpsc::Receiver<CatalogCall>,
         connected: impl Fn(),
     ) -> ConnectionError {
         let mut dialled = self.dial().await;
@@ -84,7 +81,7 @@ impl OutboundConnection {
                 Shipper::new(self.own.region, tail, limits).with_peer_added_by(self.link.since);
             let connection = (reader, writer, welcome);
             let mut shipping =
-                pin!(self.clone().ship(connection, shipper, journal.log(), &mut calls, &connected));
+                pin!(self.clone().ship(connection, shipper, journal.log(), &connected));
             tokio::select! {
                 biased;
                 ended = &mut shipping => return ended,
@@ -114,7 +111,6 @@ impl OutboundConnection {
         (reader, mut writer, welcome): (FrameReader, FrameWriter, Welcome),
         mut shipper: Shipper,
         log: LogReader,
-        calls: &mut mpsc::Receiver<CatalogCall>,
         connected: impl FnOnce(),
     ) -> ConnectionError {
         self.link.health().protocol = Some(welcome.protocol);
@@ -147,8 +143,6 @@ impl OutboundConnection {
             log: SharedLog::new(log, &self.views.load()),
             packer: BatchPacker::new(welcome.protocol, self.compression_level),
             writer,
-            calls,
-            pending_calls: PendingCalls::default(),
             acknowledged: from_acknowledged,
             incoming: from_reader,
             publications: self.links.pubsub.connect(link.peer),
@@ -267,8 +261,6 @@ struct SendHalf<'a> {
     writer: FrameWriter,
     acknowledged: watch::Receiver<VersionVector>,
     incoming: mpsc::Receiver<Frame>,
-    calls: &'a mut mpsc::Receiver<CatalogCall>,
-    pending_calls: PendingCalls,
     publications: PeerQueue,
     /// The state of the hold on collection as the peer knows it.
     announced_hold: bool,
@@ -319,7 +311,7 @@ impl SendHalf<'_> {
                 }
                 frame = self.incoming.recv() => {
                     let frame = frame.ok_or(ConnectionError::Stopped)?;
-                    self.incoming(frame)?
+                    self.incoming(&frame)?
                 }
                 changed = self.acknowledged.changed() => {
                     changed.map_err(|_| ConnectionError::Stopped)?;
@@ -332,11 +324,6 @@ impl SendHalf<'_> {
                     let vector = (**outbound.views.load().vector()).clone();
                     self.shipper.handle(Input::Appended { vector })
                 }
-                Some(call) = self.calls.recv() => {
-                    let frame = self.pending_calls.register(call);
-                    self.write(outbound, &frame).await?;
-                    None
-                }
                 Some(message) = self.publications.next() => {
                     self.write(outbound, &Frame::Publication(message)).await?;
                     None
@@ -347,18 +334,10 @@ impl SendHalf<'_> {
         }
     }
 
-    fn incoming(&mut self, frame: Frame) -> Result<Option<Output>, ConnectionError> {
-        match frame {
+    fn incoming(&mut self, frame: &Frame) -> Result<Option<Output>, ConnectionError> {
+        match *frame {
             Frame::RequestChanges { origin, after, up_to } => {
                 Ok(self.shipper.handle(Input::Requested { origin, after, up_to }))
-            }
-            Frame::TableReply { request, reply } => {
-                self.pending_calls.table_answered(request, reply);
-                Ok(None)
-            }
-            Frame::MemberReply { request, reply } => {
-                self.pending_calls.member_answered(request, reply);
-                Ok(None)
             }
             _ => Err(ConnectionError::Unexpected {
                 what: "unexpected frame type on an outbound replication connection",

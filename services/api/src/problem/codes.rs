@@ -195,7 +195,6 @@ fn member_code(error: &MemberError) -> Code {
         | MemberError::Unsettled { .. }
         | MemberError::StillConnected { .. }
         | MemberError::TooFewCopies { .. }
-        | MemberError::SequencerUnsettled { .. }
         | MemberError::SequencerUnreachable { .. }
         | MemberError::Undecided { .. }
         | MemberError::NotPromoted => Code::MembershipPending,

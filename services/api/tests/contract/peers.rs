@@ -55,7 +55,7 @@ async fn a_definition_that_cannot_be_ordered_is_pending_too() {
     let problem = unordered.problem();
     assert_eq!(
         (&problem["regions"], &problem["outcome"]),
-        (&json!(["eu-west"]), &json!("unknown"))
+        (&json!(["eu-west"]), &json!("not_applied"))
     );
     assert_eq!(running.get("/v1/tables/reg").await.refusal(), refused(404, "no_such_table"));
     running.stop().await;

@@ -129,14 +129,14 @@ fn a_definition_without_all_regions_names_them_and_is_there_after_healing() {
     cluster.wait_links_of("c", "up");
     cluster.control_links_of("c", "pause");
 
-    // Both the sequencer and a forwarding region report that c has not confirmed.
+    // Both the Raft leader and a follower report that c has not confirmed.
     for (region, table) in [(a, "of_a"), (b, "of_b")] {
         let pending = define(region, table).expect(503);
         assert_eq!(pending["code"], "definition_pending");
         assert_eq!(pending["regions"], json!(["c"]));
         assert_eq!(pending["outcome"], "applied_locally");
     }
-    // c cannot even reach the sequencer.
+    // c cannot even reach the Raft leader.
     let pending = define(c, "of_c").expect(503);
     assert_eq!(pending["code"], "definition_pending");
     assert_eq!(pending["regions"], json!(["a"]));

@@ -6,7 +6,10 @@ use std::thread;
 
 use serde_json::json;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, Hello, Protocols, Purpose, RefusalCode, Welcome, encode_frame};
+use tombolo_protocol::{
+    Frame, Hello, MemberAction, MemberReply, Protocols, Purpose, RefusalCode, TableAction,
+    TableReply, TableRequest, Welcome, encode_frame,
+};
 use tombolo_replication::StreamPosition;
 
 use crate::support::{Distance, LocalCluster, LocalRegion, connect, eventually, read_frame};
@@ -124,4 +127,25 @@ fn a_token_of_several_grants_waits_for_a_member_of_an_earlier_release() {
     assert_eq!(refused["code"], "upgrade_needed");
     assert_eq!(refused["detail"], "The request needs a newer release in b; upgrade first");
     assert!(!a.call_admin("GET", "/v1/tokens").text().contains("early"));
+}
+
+#[test]
+fn the_calls_that_an_earlier_release_forwards_are_refused_for_now() {
+    let cluster = start();
+    let (mut link, _) = dial_as_b(cluster.at("a"), OLDEST);
+    let name = "notes".to_owned();
+    let drop = TableRequest { name, action: TableAction::Drop, condition: None, idempotency: None };
+    let remove = MemberAction::Remove { region: replica("a").region };
+    send(&mut link, &Frame::Sequencer { region: replica("a").region });
+    send(&mut link, &Frame::TableRequest { request: 1, what: drop });
+    send(&mut link, &Frame::MemberRequest { request: 2, what: remove });
+
+    let frames = std::iter::repeat_with(|| read_frame(&mut link).unwrap());
+    let is_reply =
+        |frame: &Frame| matches!(frame, Frame::TableReply { .. } | Frame::MemberReply { .. });
+    let replies: Vec<_> = frames.filter(is_reply).take(2).collect();
+    let table = TableReply::Refused { code: "unavailable".to_owned() };
+    let member = MemberReply::Refused { code: "membership_pending".to_owned() };
+    assert_eq!(replies[0], Frame::TableReply { request: 1, reply: table });
+    assert_eq!(replies[1], Frame::MemberReply { request: 2, reply: member });
 }

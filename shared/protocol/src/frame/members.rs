@@ -44,3 +44,10 @@ pub enum MemberReply {
         code: String,
     },
 }
+
+impl MemberReply {
+    /// The refusal after which the sender asks its client to retry.
+    pub fn retry_later() -> Self {
+        Self::Refused { code: "membership_pending".to_owned() }
+    }
+}

@@ -66,6 +66,13 @@ pub enum TableReply {
     },
 }
 
+impl TableReply {
+    /// The refusal after which the sender asks its client to retry.
+    pub fn retry_later() -> Self {
+        Self::Refused { code: "unavailable".to_owned() }
+    }
+}
+
 /// The wire form: table name, action, condition, and the idempotency key with the request's hash.
 pub(super) type TableRequestV1 =
     (String, TableAction, Option<ConditionV1>, Option<([u8; 16], [u8; 16])>);

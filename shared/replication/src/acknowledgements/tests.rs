@@ -110,9 +110,7 @@ fn a_peer_without_a_report_may_be_ahead() {
     let mut known = PeerProgress::default();
     let nobody = BTreeSet::new();
     let a = RegionId::new("a").unwrap();
-    let has_no_more = |known: &PeerProgress, seq| {
-        known.has_no_more(PeerContact::Direct, (a, &nobody), &upto(seq))
-    };
+    let has_no_more = |known: &PeerProgress, seq| known.has_no_more(a, &nobody, &upto(seq));
     assert!(!has_no_more(&known, 9));
     known.record_connection(replica("c"), &upto(3));
     assert!(has_no_more(&known, 3) && !has_no_more(&known, 2));
@@ -123,27 +121,13 @@ fn a_peer_without_a_report_may_be_ahead() {
 }
 
 #[test]
-fn a_lost_peer_is_not_awaited_unless_it_returns() {
-    let a = RegionId::new("a").unwrap();
-    let nobody = BTreeSet::new();
-    let mut known = PeerProgress::default();
-    known.record_connection(replica("c"), &upto(3));
-    known.declare_lost();
-    let has_no_more =
-        |known: &PeerProgress, contact| known.has_no_more(contact, (a, &nobody), &upto(2));
-    assert!(has_no_more(&known, PeerContact::Cut) && !has_no_more(&known, PeerContact::Direct));
-    known.record_ack(&upto(3));
-    assert!(!has_no_more(&known, PeerContact::Cut));
-}
-
-#[test]
 fn a_sequencer_waits_for_the_changes_of_its_predecessor() {
     let mut known = PeerProgress::default();
     known.record_connection(replica("c"), &upto(3));
     let b = RegionId::new("b").unwrap();
     let has_no_more = |living: &[ReplicaId]| {
         let living = living.iter().copied().collect();
-        known.has_no_more(PeerContact::Cut, (b, &living), &VersionVector::new())
+        known.has_no_more(b, &living, &VersionVector::new())
     };
     assert!(has_no_more(&[dot(1).replica]));
     // The author was removed or has a new incarnation.

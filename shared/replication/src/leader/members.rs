@@ -1,4 +1,4 @@
-//! The sequencer's leader decides membership changes.
+//! The leader decides membership changes on a copy of its catalog, for a [draft](Leader::draft).
 
 use tombolo_causality::{Dot, RegionId};
 

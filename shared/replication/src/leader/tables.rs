@@ -1,7 +1,6 @@
-//! The sequencer's leader decides table definitions.
+//! The leader decides table definitions on a copy of its catalog, for a [draft](Leader::draft).
 //!
-//! The other regions apply its decisions in log order, so a condition that holds here holds in the whole
-//! cluster.
+//! A draft is agreed only if no other change came first, so a condition that holds here holds in the whole cluster.
 
 use std::sync::Arc;
 

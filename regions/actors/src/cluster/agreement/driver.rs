@@ -75,13 +75,9 @@ impl AgreementDriver {
                 Ok(()) = reads.changed() => {}
                 Some(()) = async { catalog.as_mut()?.changed().await.ok() } => {}
             }
-            let agreement = Arc::clone(&self.agreement);
-            // Hold the lock until the status is published, so that a waiting sequencer sees the new group.
-            let fence = agreement.sequencer_lock.try_lock();
             transport.set_gate(member.as_ref().map_or(Gate::OLDEST, |it| it.membership.gate()));
             let facts = member.as_mut().map(LocalMember::facts).unwrap_or_default();
-            let is_ready = facts.is_ready && fence.is_ok();
-            self.node.observe(RegionFacts { is_ready, connected: transport.connected(), ..facts });
+            self.node.observe(RegionFacts { connected: transport.connected(), ..facts });
             self.node.read(*reads.borrow_and_update());
             inputs.drain(..).try_for_each(|input| self.handle_input(input))?;
             self.perform().await?;

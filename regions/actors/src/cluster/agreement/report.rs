@@ -8,7 +8,7 @@ use super::AgreementHandle;
 /// The agreement at one moment, as far as one region knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgreementReport {
-    /// False while the first member still orders alone.
+    /// False until the Raft group is founded.
     pub has_begun: bool,
     /// The leader, if one is known.
     pub leader: Option<RegionId>,

@@ -8,7 +8,7 @@ use tombolo_agreement::{ConfirmedRead, Leadership, Status};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::Gate;
 
-use super::CatalogOrder;
+use super::{CatalogOrder, OrderError};
 use crate::cluster::agreement::AgreementInput;
 use crate::error::{MemberError, SubmitError};
 
@@ -43,14 +43,20 @@ impl CatalogOrder {
         Ok(confirmed)
     }
 
-    /// Returns true if the cluster agrees by majority. It never goes back to the sequencer.
+    /// Returns true once the Raft group has been founded.
     pub(crate) fn has_begun(&self) -> bool {
         self.gate().allows(Gate::WITH_AGREEMENT)
     }
 
-    /// Returns true if calls go to the agreement. A new cluster gets a moment to found its group.
-    pub(crate) async fn is_by_majority(&self) -> bool {
-        self.await_gate(Gate::WITH_AGREEMENT, self.wait / 2).await
+    /// Waits until the Raft group is founded. That takes every member that is not declared lost, because a silent
+    /// one may hold catalog changes from before the group.
+    pub(crate) async fn await_group(&self) -> Result<(), OrderError> {
+        let unfounded = || {
+            let may_be_founded = !self.has_begun() && self.check_membership().is_ok();
+            may_be_founded.then(|| OrderError::Unsettled(self.agreement.status().silent.clone()))
+        };
+        self.until_none(unfounded, self.wait).await?;
+        if self.has_begun() { Ok(()) } else { self.check_membership().map_err(OrderError::Refused) }
     }
 
     /// Founds a group of the reachable regions, unless a majority answers in time. Returns the regions left

@@ -11,7 +11,6 @@ use tokio::time::timeout;
 use tombolo_agreement::{Proposal, RaftSnapshot, Status};
 use tombolo_causality::{Dot, ReplicaId};
 use tombolo_protocol::seal;
-use tombolo_replication::Prerequisite;
 use tombolo_replication::leader::{CatalogCommand, CatalogDraft};
 
 use super::{CatalogOrder, OrderError};
@@ -58,7 +57,7 @@ impl CatalogOrder {
         Err(match status.last_leader.or(self.membership.members().sequencer()) {
             Some(leader) if leader != own => OrderError::Elsewhere(leader),
             _ if call.proposed_on.is_some() => OrderError::Undecided(status.silent.clone()),
-            _ => OrderError::Blocked(Prerequisite::CatalogConfirmed(status.silent.clone())),
+            _ => OrderError::Unsettled(status.silent.clone()),
         })
     }
 

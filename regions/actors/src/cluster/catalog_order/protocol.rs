@@ -31,7 +31,7 @@ impl CatalogOrder {
         if self.await_gate(protocol_min, self.wait).await {
             return Ok(());
         }
-        self.sequencer()?;
+        self.check_membership()?;
         let mut regions = self.lacking(protocol_min);
         regions.sort_unstable();
         Err(if regions.is_empty() {
@@ -44,7 +44,7 @@ impl CatalogOrder {
     /// Returns true if the gate allows `protocol_min` within `wait`. Does not wait if it cannot open.
     pub(super) async fn await_gate(&self, protocol_min: u8, wait: Duration) -> bool {
         let is_allowed = || self.gate().allows(protocol_min);
-        let may_open = || self.lacking(protocol_min).is_empty() && self.sequencer().is_ok();
+        let may_open = || self.lacking(protocol_min).is_empty() && self.check_membership().is_ok();
         self.until_none(|| (!is_allowed() && may_open()).then_some(()), wait).await.ok();
         is_allowed()
     }
@@ -56,7 +56,7 @@ impl CatalogOrder {
         if is_new || self.due_protocol().is_some() {
             let is_expected = || {
                 let protocol = newest_common(&self.protocols());
-                needs_record(self.gate(), protocol) && self.sequencer().is_ok()
+                needs_record(self.gate(), protocol) && self.check_membership().is_ok()
             };
             self.until_none(|| is_expected().then_some(()), self.wait / 2).await.ok();
         }

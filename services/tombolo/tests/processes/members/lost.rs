@@ -51,3 +51,22 @@ fn the_last_survivor_removes_all_lost_members() {
     assert_eq!(names(a), ["a"]);
     a.define("alone", "register");
 }
+
+#[test]
+fn a_member_that_keeps_the_group_from_its_founding_is_removed_as_lost() {
+    let mut cluster = LocalCluster::unstarted(Distance::None, &short_timeout);
+    cluster.start_together(&["a", "b"]);
+    let [a, b, _] = cluster.all();
+    eventually("only c is silent", || members(b)["agreement"]["silent"] == json!(["c"]));
+    let refused = remove(b, "c").expect(503);
+    assert_eq!(refused["code"], "membership_pending");
+    assert_eq!(refused["outcome"], "not_applied");
+    assert_eq!(refused["regions"], json!(["c"]));
+    assert!(refused["detail"].as_str().unwrap().contains("lost"), "{refused}");
+
+    eventually("it is removed", || remove(b, "c?lost=true").status == 204);
+    assert_eq!(names(a), ["a", "b"]);
+    eventually("a table is defined", || {
+        a.call("PUT", "/v1/tables/notes", Some(&json!({"type": "register"}))).status < 300
+    });
+}
