@@ -19,7 +19,7 @@ pub(crate) type MembersV1 =
 pub(crate) type MembersV2 = (MembersV1, u64, usize);
 
 pub(crate) fn fits_version_1(list: &Membership) -> bool {
-    list.protocol_min() == Gate::FIRST
+    list.protocol_min() == Gate::UNRECORDED
 }
 
 pub(crate) fn encode_members_v2(

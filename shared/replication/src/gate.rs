@@ -3,8 +3,10 @@
 //! Everything that enters the log states its `protocol_min()`, and [`Gate::allows`] alone compares that with
 //! the cluster. If the gate refuses, the caller uses an older form or refuses the call. A new data type only
 //! states its protocol: no item of it exists before its table has passed the gate.
+//!
+//! The gate can be older than every link. A catalog from an old release records no protocol until all of its
+//! members have returned, and a region may go back to that release until then.
 
-use tombolo_causality::Epoch;
 use tombolo_datatypes::redis::Block;
 use tombolo_datatypes::{Delta, ItemLimits, Pointer};
 use tombolo_resolvers::ResolverKind;
@@ -15,8 +17,8 @@ use crate::leader::TableOperation;
 use crate::request::Ttl;
 use crate::tentative::Tentative;
 use crate::{
-    Body, Catalog, Change, Consistency, Cut, ItemDelta, Key, Membership, Reconfiguration, Reign,
-    Schema, Strategy, TableDefinition, TableShape,
+    Body, Catalog, Change, Cut, ItemDelta, Key, Membership, Reconfiguration, Schema, Strategy,
+    TableDefinition, TableShape,
 };
 
 /// The protocol that every member and witness reads. It never decreases.
@@ -24,23 +26,12 @@ use crate::{
 pub struct Gate(u8);
 
 impl Gate {
-    /// The protocol that every release reads.
-    pub const FIRST: u8 = 1;
-    /// The protocol that all members read once agreement has begun.
-    pub const WITH_AGREEMENT: u8 = 3;
+    /// The protocol of a catalog without a record. A member that is stopped or refused may read no later one.
+    pub const UNRECORDED: u8 = 3;
     /// The first protocol that a catalog records.
     pub const FIRST_RECORDED: u8 = 4;
     /// The protocol of this release. A gate that allows it allows everything.
     pub const NEWEST: u8 = 6;
-
-    /// The gate of a cluster that has begun no agreement and recorded no protocol.
-    pub const OLDEST: Self = Self(Self::FIRST);
-
-    /// Returns the gate once agreement has begun.
-    #[must_use]
-    pub fn with_agreement(self) -> Self {
-        Self(self.0.max(Self::WITH_AGREEMENT))
-    }
 
     /// Returns true if every member reads what needs `protocol_min`.
     pub fn allows(self, protocol_min: u8) -> bool {
@@ -67,41 +58,31 @@ impl Gate {
 
 impl Default for Gate {
     fn default() -> Self {
-        Self::OLDEST
+        Self(Self::UNRECORDED)
     }
 }
 
 impl Catalog {
     /// Returns the gate by the recorded protocol.
     pub fn gate(&self) -> Gate {
-        Gate(self.protocol().max(Gate::FIRST))
+        Gate(self.protocol().max(Gate::UNRECORDED))
     }
 }
 
 /// Returns `protocol` if the feature that needs it is used.
 fn needs(protocol: u8, is_used: bool) -> u8 {
-    if is_used { protocol } else { Gate::FIRST }
+    if is_used { protocol } else { Gate::UNRECORDED }
 }
 
 fn newest(protocols: impl Iterator<Item = u8>) -> u8 {
-    protocols.fold(Gate::FIRST, u8::max)
-}
-
-impl Consistency {
-    /// Returns the first protocol that reads this level as a table's default.
-    pub fn protocol_min(self) -> u8 {
-        match self {
-            Self::Eventual | Self::ReadYourWrites | Self::MonotonicReads | Self::Session => 1,
-            Self::Bounded | Self::Quorum | Self::Strong => 3,
-        }
-    }
+    protocols.fold(Gate::UNRECORDED, u8::max)
 }
 
 impl Strategy {
     /// Returns the first protocol that reads this strategy without its preset.
     fn protocol_min(self) -> u8 {
         let has_group = self.leader_follower().is_some_and(|it| it.group.is_some());
-        needs(3, self != Self::MultiLeader).max(needs(4, has_group))
+        needs(4, has_group)
     }
 }
 
@@ -123,7 +104,7 @@ impl TableShape {
         let schema =
             self.schema.protocol_min().max(needs(4, self.resolver == ResolverKind::Custom));
         let strategy = self.strategy.protocol_min().max(schema);
-        strategy.max(self.data_type.protocol_min()).max(self.consistency.protocol_min())
+        strategy.max(self.data_type.protocol_min())
     }
 }
 
@@ -143,14 +124,13 @@ impl TableOperation {
     pub fn protocol_min(&self) -> u8 {
         match self {
             Self::Define(shape) => shape.protocol_min(),
-            Self::Alter(Some(consistency)) => consistency.protocol_min(),
-            Self::Alter(None) | Self::Drop => 1,
+            Self::Alter(_) | Self::Drop => Gate::UNRECORDED,
             Self::Reconfigure(change) => {
                 let schema = match &**change {
                     Reconfiguration::Schema { schema, .. } => schema.protocol_min().max(4),
-                    _ => 3,
+                    _ => Gate::UNRECORDED,
                 };
-                change.strategy().map_or(3, Strategy::protocol_min).max(schema)
+                change.strategy().map_or(Gate::UNRECORDED, Strategy::protocol_min).max(schema)
             }
         }
     }
@@ -195,9 +175,8 @@ impl TableDefinition {
         let has_preset = shape.strategy != shape.strategy.without_preset();
         let has_cuts = reign.forgotten > 0 || reign.ends.iter().any(|end| end.cut.is_some());
         (shape.protocol_min())
-            .max(needs(3, *reign != Reign::default()))
             .max(needs(4, has_preset || created_with.is_some() || created_schema.is_some()))
-            .max(created_schema.as_deref().map_or(Gate::FIRST, Schema::protocol_min))
+            .max(created_schema.as_deref().map_or(Gate::UNRECORDED, Schema::protocol_min))
             .max(needs(Cut::PROTOCOL_MIN, has_cuts))
             .max(needs(Self::ADDED_FIELDS_PROTOCOL_MIN, self.first_fields().is_some()))
     }
@@ -234,9 +213,7 @@ impl Body {
                     .max(newest(items.iter().map(|item| item.key.protocol_min())))
                     .max(needs(Change::MANY_DELTAS_PROTOCOL_MIN, items.len() > Change::ITEMS_MAX))
             }
-            Self::Define(table) => table.protocol_min(),
-            Self::Alter { consistency, .. } => consistency.protocol_min(),
-            Self::Redefine(table) => table.protocol_min().max(3),
+            Self::Define(table) | Self::Redefine(table) => table.protocol_min(),
             Self::RedefineMany(tables) => newest(tables.iter().map(TableDefinition::protocol_min))
                 .max(Self::REDEFINE_MANY_PROTOCOL_MIN),
             Self::Members(members) => members.protocol_min(),
@@ -245,7 +222,7 @@ impl Body {
             Self::Announce(_) => 4,
             Self::Install(_) | Self::DeleteFunction(_) => crate::Function::PROTOCOL_MIN,
             Self::Collect(_, times) => needs(Ttl::PROTOCOL_MIN, times.announced_ms > 0),
-            Self::Drop(_) | Self::Stub(_) => 1,
+            Self::Alter { .. } | Self::Drop(_) | Self::Stub(_) => Gate::UNRECORDED,
         }
     }
 }
@@ -262,7 +239,7 @@ impl RecordedBody {
             | Self::Clamped(_)
             | Self::Contested { .. }
             | Self::Siblings(_)
-            | Self::Settled(_) => 1,
+            | Self::Settled(_) => Gate::UNRECORDED,
             Self::Table(table) => table.protocol_min(),
             Self::Omitted { .. } | Self::SettledOmitted(_) | Self::Items(_) | Self::Refused(_) => {
                 Self::EXTENDED_PROTOCOL_MIN
@@ -278,17 +255,14 @@ impl IdempotencyRecord {
 }
 
 impl Change {
-    /// The first protocol that reads a stamp with an epoch, as a home's write or a global claim has.
-    pub const EPOCH_PROTOCOL_MIN: u8 = 3;
-
     /// The first protocol that reads more than [`Self::ITEMS_MAX`] deltas.
     pub const MANY_DELTAS_PROTOCOL_MIN: u8 = 5;
 
     /// Returns the first protocol that reads this change.
     pub fn protocol_min(&self) -> u8 {
-        let answer = self.idempotency.as_ref().map_or(Gate::FIRST, IdempotencyRecord::protocol_min);
+        let answer =
+            self.idempotency.as_ref().map_or(Gate::UNRECORDED, IdempotencyRecord::protocol_min);
         (self.body.protocol_min().max(answer))
-            .max(needs(Self::EPOCH_PROTOCOL_MIN, self.stamp.epoch() != Epoch::default()))
             .max(needs(Tentative::PROTOCOL_MIN, self.tentative.is_some()))
     }
 }
@@ -298,16 +272,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_gate_opens_with_agreement_and_with_each_recorded_protocol() {
+    fn the_gate_opens_with_each_recorded_protocol() {
         let allowed = |gate: Gate| (1..=Gate::NEWEST + 1).filter(|it| gate.allows(*it)).max();
         let mut catalog = Catalog::default();
-        assert_eq!(catalog.gate(), Gate::OLDEST);
-        assert_eq!(allowed(catalog.gate()), Some(1));
-        assert_eq!(allowed(catalog.gate().with_agreement()), Some(3));
+        assert_eq!(catalog.gate(), Gate::default());
+        assert_eq!(allowed(catalog.gate()), Some(3));
         for protocol in Gate::FIRST_RECORDED..=Gate::NEWEST {
             catalog.upgrade(protocol);
             assert_eq!(allowed(catalog.gate()), Some(protocol));
-            assert_eq!(allowed(catalog.gate().with_agreement()), Some(protocol));
         }
     }
 }

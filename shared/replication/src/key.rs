@@ -170,7 +170,7 @@ mod tests {
         let protocol = |bytes, data_type| {
             Key::for_type(&"k".repeat(bytes), data_type).ok().map(|key| key.protocol_min())
         };
-        assert_eq!(protocol(512, DataType::Redis), Some(1));
+        assert_eq!(protocol(512, DataType::Redis), Some(crate::Gate::UNRECORDED));
         assert_eq!(protocol(513, DataType::Redis), Some(5));
         assert_eq!(protocol(2_048, DataType::Redis), Some(5));
         assert_eq!(protocol(2_049, DataType::Redis), None);

@@ -8,7 +8,6 @@
 use tokio::time::{Instant, sleep};
 use tombolo_agreement::Leadership;
 use tombolo_datatypes::ItemState;
-use tombolo_replication::Change;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::{Condition, WriteCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
@@ -41,10 +40,8 @@ impl ClientCall<'_> {
         let deadline = Instant::now() + self.guarantees.timeout;
         let _permit = self.wait_permit()?;
         let catalog_order = &self.region.0.tables.catalog_order;
-        catalog_order.require(Change::EPOCH_PROTOCOL_MIN).await.map_err(|error| match error {
-            TableError::UpgradeNeeded { .. } => error.into(),
-            _ => RequestError::ClaimUndecided(error.to_string()),
-        })?;
+        let founded = catalog_order.await_group().await.map_err(TableError::from);
+        founded.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
         loop {
             let mut cause = NO_MAJORITY.to_owned();
             match catalog_order.leadership() {

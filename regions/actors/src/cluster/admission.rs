@@ -13,7 +13,6 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::{
     AdmissionPolicy, DialingPeer, Frame, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode,
 };
-use tombolo_replication::Gate;
 use tombolo_replication::space::SpaceId;
 use tombolo_settings::Settings;
 use tombolo_settings::{Listener, TlsMode};
@@ -206,11 +205,7 @@ impl PeerAdmission {
         if let Some(transport) = transport {
             transport.record_witness(region, protocol);
         }
-        let gate = match (&self.membership, agreement) {
-            (Some(membership), Some(agreement)) => agreement.gate(membership),
-            (Some(membership), None) => membership.gate(),
-            (None, _) => Gate::OLDEST,
-        };
+        let gate = self.membership.as_deref().map(MembershipView::gate).unwrap_or_default();
         Protocols::require_dialer(hello, protocol, gate).map(|()| protocol)
     }
 }

@@ -17,7 +17,6 @@ use std::sync::Arc;
 use tokio::sync::{Mutex, mpsc};
 use tombolo_agreement::{Options, Packet, Proposal, RaftParticipant, Status, VoterRecord};
 use tombolo_causality::{Partition, RegionId, ReplicaId};
-use tombolo_replication::Gate;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, voter_record, with_causes};
@@ -30,7 +29,6 @@ use crate::error::{StartError, SubmitError};
 use crate::host::clock::{ms, random, wall_ms};
 use crate::host::watch;
 use crate::peers::links::Links;
-use crate::status::membership_view::MembershipView;
 
 /// The capacity of the driver's queue. Senders wait while it is full.
 const INPUTS_MAX: usize = 256;
@@ -114,12 +112,6 @@ impl AgreementHandle {
 
     pub(crate) fn status(&self) -> Arc<Status> {
         Arc::clone(&self.status.borrow())
-    }
-
-    /// Returns the gate. Agreement has begun with the first term, before any change is agreed.
-    pub(crate) fn gate(&self, membership: &MembershipView) -> Gate {
-        let visible = membership.gate();
-        if self.status.borrow().term > 0 { visible.with_agreement() } else { visible }
     }
 
     pub(crate) async fn send(&self, input: AgreementInput) -> Result<(), SubmitError> {

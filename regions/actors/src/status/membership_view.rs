@@ -69,10 +69,9 @@ impl MembershipView {
         self.views.load().vector().iter().any(|(replica, _)| replica.is_agreed())
     }
 
-    /// Returns the gate by the visible changes.
+    /// Returns the gate of the visible catalog.
     pub(crate) fn gate(&self) -> Gate {
-        let recorded = self.views.load().catalog().gate();
-        if self.has_agreed() { recorded.with_agreement() } else { recorded }
+        self.views.load().catalog().gate()
     }
 
     pub(crate) fn watch_catalog(&self) -> watch::Receiver<Arc<Catalog>> {

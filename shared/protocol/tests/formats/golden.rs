@@ -139,9 +139,9 @@ fn a_frame_in_parts() {
 }
 
 #[test]
-fn each_change_states_the_protocol_that_introduced_its_format() {
+fn each_change_states_the_protocol_that_it_waits_for() {
     let groups = [
-        (1, changes::all()),
+        (3, changes::all()),
         (3, strategies::changes()),
         (4, protocol_4::changes()),
         (5, protocol_5::changes()),

@@ -119,7 +119,7 @@ impl Leader {
         };
         // The record of a protocol opens the gate, and has checked its readers above.
         let protocol_min = change.protocol_min();
-        let gate = self.catalog().gate().with_agreement();
+        let gate = self.catalog().gate();
         if !gate.allows(protocol_min) && !matches!(change.body, Body::Upgrade(_)) {
             return Err(WriteRefusal::UpgradeNeeded { protocol_min });
         }

@@ -11,7 +11,6 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use tombolo_agreement::{
     AgreementError, NodeStep, RaftParticipant, RegionFacts, Status, VoterRecord,
 };
-use tombolo_replication::Gate;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
 
@@ -75,7 +74,7 @@ impl AgreementDriver {
                 Ok(()) = reads.changed() => {}
                 Some(()) = async { catalog.as_mut()?.changed().await.ok() } => {}
             }
-            transport.set_gate(member.as_ref().map_or(Gate::OLDEST, |it| it.membership.gate()));
+            transport.set_gate(member.as_ref().map(|it| it.membership.gate()).unwrap_or_default());
             let facts = member.as_mut().map(LocalMember::facts).unwrap_or_default();
             self.node.observe(RegionFacts { connected: transport.connected(), ..facts });
             self.node.read(*reads.borrow_and_update());

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use tokio::time::timeout;
 use tombolo_agreement::{ConfirmedRead, Leadership, Status};
 use tombolo_causality::{RegionId, VersionVector};
-use tombolo_replication::Gate;
 
 use super::{CatalogOrder, OrderError};
 use crate::cluster::agreement::AgreementInput;
@@ -45,7 +44,7 @@ impl CatalogOrder {
 
     /// Returns true once the Raft group has been founded.
     pub(crate) fn has_begun(&self) -> bool {
-        self.gate().allows(Gate::WITH_AGREEMENT)
+        self.agreement.status.borrow().term > 0 || self.membership.has_agreed()
     }
 
     /// Waits until the Raft group is founded. That takes every member that is not declared lost, because a silent

@@ -22,13 +22,12 @@ const NEWEST: u8 = Protocols::SUPPORTED.max;
 const RETRY: Duration = Duration::from_millis(250);
 
 impl CatalogOrder {
-    pub(super) fn gate(&self) -> Gate {
-        self.agreement.gate(&self.membership)
-    }
-
     /// Succeeds once every member reads what needs `protocol_min`. Otherwise names the regions to upgrade.
     pub(crate) async fn require(&self, protocol_min: u8) -> Result<(), TableError> {
-        if self.await_gate(protocol_min, self.wait).await {
+        let is_allowed = || self.membership.gate().allows(protocol_min);
+        let may_open = || self.lacking(protocol_min).is_empty() && self.check_membership().is_ok();
+        self.until_none(|| (!is_allowed() && may_open()).then_some(()), self.wait).await.ok();
+        if is_allowed() {
             return Ok(());
         }
         self.check_membership()?;
@@ -41,14 +40,6 @@ impl CatalogOrder {
         })
     }
 
-    /// Returns true if the gate allows `protocol_min` within `wait`. Does not wait if it cannot open.
-    pub(super) async fn await_gate(&self, protocol_min: u8, wait: Duration) -> bool {
-        let is_allowed = || self.gate().allows(protocol_min);
-        let may_open = || self.lacking(protocol_min).is_empty() && self.check_membership().is_ok();
-        self.until_none(|| (!is_allowed() && may_open()).then_some(()), wait).await.ok();
-        is_allowed()
-    }
-
     /// Waits a moment for a record that is due, or that a new cluster expects. A call then follows the newest
     /// rules.
     pub(super) async fn await_first_record(&self) {
@@ -56,7 +47,7 @@ impl CatalogOrder {
         if is_new || self.due_protocol().is_some() {
             let is_expected = || {
                 let protocol = newest_common(&self.protocols());
-                needs_record(self.gate(), protocol) && self.check_membership().is_ok()
+                !self.membership.gate().allows(protocol) && self.check_membership().is_ok()
             };
             self.until_none(|| is_expected().then_some(()), self.wait / 2).await.ok();
         }
@@ -64,7 +55,7 @@ impl CatalogOrder {
 
     /// Proposes each record when it is due, and returns once the catalog has this release's newest protocol.
     pub(crate) async fn record_protocol(self) {
-        let is_done = || self.gate().allows(NEWEST);
+        let is_done = || self.membership.gate().allows(NEWEST);
         let is_due = || self.agreement.status().stream.is_some() && self.due_protocol().is_some();
         loop {
             let waits = || (!is_done() && !is_due()).then_some(());
@@ -94,7 +85,7 @@ impl CatalogOrder {
     }
 
     fn due_protocol(&self) -> Option<u8> {
-        protocol_to_record(self.gate(), &self.protocols())
+        protocol_to_record(self.membership.gate(), &self.protocols())
     }
 
     /// Returns the peers and witnesses whose protocol passes `test`.
@@ -116,16 +107,12 @@ impl CatalogOrder {
 fn protocol_to_record(gate: Gate, others: &[(RegionId, Option<u8>)]) -> Option<u8> {
     let has_heard_all = others.iter().all(|(_, protocol)| protocol.is_some());
     let protocol = newest_common(others);
-    (has_heard_all && needs_record(gate, protocol)).then_some(protocol)
+    (has_heard_all && !gate.allows(protocol)).then_some(protocol)
 }
 
 /// Returns the newest protocol that this region shares with all that it has heard.
 fn newest_common(others: &[(RegionId, Option<u8>)]) -> u8 {
     others.iter().filter_map(|(_, protocol)| *protocol).fold(NEWEST, u8::min)
-}
-
-fn needs_record(gate: Gate, protocol: u8) -> bool {
-    protocol >= Gate::FIRST_RECORDED && !gate.allows(protocol)
 }
 
 #[cfg(test)]
@@ -157,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_recorded_while_a_region_is_unheard_or_reads_no_record() {
+    fn nothing_is_recorded_while_a_region_is_unheard_or_too_old() {
         assert_eq!(to_record(0, &[Some(NEWEST), None]), None);
         assert_eq!(to_record(4, &[Some(NEWEST), None]), None);
         assert_eq!(to_record(0, &[Some(4), Some(3)]), None);

@@ -84,6 +84,8 @@ impl Homes {
             quorum @ Strategy::Quorum(_) => quorum == before.shape.strategy,
         };
         if !is_harmless && self.tables.recall(command.request).await?.is_none() {
+            // Peers that are still starting would look like obstacles.
+            self.tables.catalog_order.await_group().await?;
             self.check(&[TableTransition { before, after, needs_former: false }]).await?;
         }
         Ok(())
