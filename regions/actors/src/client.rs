@@ -121,13 +121,13 @@ impl ClientContext {
     }
 }
 
-/// The HTTP request behind a client's calls. It is forwarded where no typed request can be: to a release
-/// before protocol 4, or for [`Client::view`] and [`Client::catch_up`].
+/// The HTTP request behind a client's calls. It is forwarded where no typed request can be: for
+/// [`Client::view`] and [`Client::catch_up`], and if the typed form is too long.
 pub trait HttpForm: Debug {
     /// Packs the whole request for a peer.
     fn to_forward(&self, timeout: Duration) -> ForwardRequest;
 
-    /// Returns true if the request must not travel in this form: earlier releases lack its route or a parameter.
+    /// Returns true if the request must not travel in this form: its entries may go to several regions.
     fn is_typed_only(&self) -> bool;
 
     /// Returns the headers that continue the request's trace in a peer.

@@ -69,8 +69,6 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) reservation: Option<Reservation>,
     /// The session, and the guarantees that the response reports.
     pub(crate) context: ClientContext,
-    /// The token that a forwarded request carries in place of several.
-    pub(crate) joined_token: Option<String>,
     /// The request's span, if it is traced.
     pub(crate) span: Option<SpanContext>,
     /// The sampling decision, which a forwarded request carries.

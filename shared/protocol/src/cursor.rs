@@ -74,9 +74,6 @@ pub struct ScanCursor {
 }
 
 impl ScanCursor {
-    /// The first protocol that reads a cursor with [required changes](Self::requiring).
-    pub const REQUIRING_PROTOCOL_MIN: u8 = 4;
-
     fn new(version: u8, position: &[u8], separate_tag: Option<[u8; TAG_BYTES]>) -> Self {
         Self { version, position: position.into(), separate_tag, required: VersionVector::new() }
     }

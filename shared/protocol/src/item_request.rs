@@ -116,8 +116,6 @@ impl ForwardedRequest {
 
     /// The target of a forwarded request with [`ItemRequest::Commands`].
     pub const COMMANDS: &str = "redis";
-    /// The first protocol that reads this format.
-    pub const PROTOCOL_MIN: u8 = 4;
 
     /// Returns the method of the forwarded request that carries this.
     pub fn method(&self) -> &'static str {

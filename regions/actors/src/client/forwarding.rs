@@ -11,7 +11,7 @@ use tombolo_replication::idempotency::IdempotencyRecord;
 
 use super::call::ClientCall;
 use super::{Client, HttpForm};
-use crate::error::{RequestError, TableError};
+use crate::error::RequestError;
 use crate::peers::forwarding::{
     ForwardError, ForwardReply, ForwardRequest, NOT_DONE, body_bytes_max, is_safe,
 };
@@ -63,10 +63,6 @@ impl ClientCall<'_> {
         peer_wait: Duration,
     ) -> Result<ForwardOutcome, RequestError> {
         let timeout = self.region.settings().replication.forward_timeout + peer_wait;
-        if self.http.is_some_and(HttpForm::is_typed_only) {
-            let catalog_order = &self.region.0.tables.catalog_order;
-            Box::pin(catalog_order.require(ForwardedRequest::PROTOCOL_MIN)).await?;
-        }
         if let Some(principal) = &self.context.principal
             && !self.region.can_send_grants(peer, principal)?
         {
@@ -116,13 +112,10 @@ impl ClientCall<'_> {
         self.http.filter(|http| !http.is_typed_only())
     }
 
-    /// Packs the typed form, unless there is an HTTP form and this one is too new for a member or too long.
+    /// Packs the typed form, unless it is too long and there is an HTTP form.
     fn typed_form(&self, timeout: Duration) -> Result<Option<ForwardRequest>, RequestError> {
         let gate = self.region.view().catalog().gate();
         let Some(typed) = self.typed else { return Ok(None) };
-        if !gate.allows(ForwardedRequest::PROTOCOL_MIN) && self.http_form().is_some() {
-            return Ok(None);
-        }
         let session = self.context.session.clone();
         let principal = self.context.principal.clone();
         let mut request = ForwardedRequest { session, principal, request: typed() };
@@ -167,10 +160,6 @@ impl Client<'_> {
         let peer = reply.peer;
         if !reply.is_typed {
             return Err(reply.relayed());
-        }
-        // An earlier release refuses the unknown method in HTTP.
-        if !reply.reply.headers.is_empty() {
-            return Err(TableError::UpgradeNeeded { regions: vec![peer] }.into());
         }
         let unanswered = || RequestError::ForwardUnanswered { region: peer };
         let response = ForwardedResponse::decode(&reply.reply.body).map_err(|error| {

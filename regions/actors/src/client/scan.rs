@@ -176,9 +176,6 @@ impl Client<'_> {
         view: &View,
         first_position: Option<&VersionVector>,
     ) -> VersionVector {
-        if !view.catalog().gate().allows(ScanCursor::REQUIRING_PROTOCOL_MIN) {
-            return VersionVector::new();
-        }
         let position = first_position.unwrap_or(view.vector());
         let everywhere = self.region.applied_everywhere();
         position.iter().filter(|(replica, seq)| *seq > everywhere.get(replica)).collect()

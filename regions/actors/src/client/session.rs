@@ -21,9 +21,6 @@ use crate::error::{RequestError, RouteError};
 use crate::peers::forwarding::NOT_DONE;
 use crate::region::Routed;
 
-/// The status by which earlier releases refuse a read level that they lack.
-const UNSUPPORTED: u16 = 422;
-
 /// The changes that a region must have applied before it answers.
 #[derive(Clone, Copy)]
 pub(super) struct Freshness<'a> {
@@ -177,7 +174,6 @@ impl ClientCall<'_> {
             let Routed::There(peer) = found? else { return Ok(None) };
             if let ForwardOutcome::Answered(reply) = self.forward(peer, peer_wait).await?
                 && reply.status() != NOT_DONE
-                && !(router.is_bounded() && reply.status() == UNSUPPORTED)
             {
                 return Ok(Some(reply));
             }

@@ -90,10 +90,6 @@ pub(crate) const PARAMETERS: [&str; 30] = [
     "count",
 ];
 
-/// The parameters that releases before protocol 4 lack.
-pub(crate) const PROTOCOL_4_PARAMETERS: [&str; 5] =
-    ["ttl_ms", "expires_at_ms", "reverse", "keys_only", "equal"];
-
 /// The parameters that select a call's data.
 pub(crate) const SELECTORS: [&str; 7] = ["key", "table", "state", "prefix", "from", "to", "equal"];
 

@@ -9,13 +9,10 @@ use tombolo_actors::{Client, ForwardReply, ForwardRequest, HttpForm};
 
 use crate::http::entity_tags;
 use crate::http::route::{Property, Route};
-use crate::http::vocabulary::PROTOCOL_4_PARAMETERS;
 use crate::problem::Shortage;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 use crate::request::preferences::PREFER;
-use crate::request::query::Query;
-use crate::request::sessions::SESSION;
 use crate::telemetry::traces::{
     RequestSpan, SPAN_NAME, TRACE_HEADER_BYTES_MAX, TRACEPARENT, TRACESTATE,
 };
@@ -37,7 +34,6 @@ struct Sent<'a> {
     target: &'a str,
     route: Option<Route>,
     headers: &'a HeaderMap,
-    joined_token: Option<&'a str>,
     body: &'a [u8],
     span: Option<&'a RequestSpan<'a>>,
 }
@@ -50,7 +46,6 @@ impl ApiRequest<'_> {
             target: self.target(),
             route: self.route(),
             headers: self.headers,
-            joined_token: self.joined_token.as_deref(),
             body,
             span: self.trace,
         };
@@ -76,8 +71,7 @@ impl Sent<'_> {
 impl HttpForm for Sent<'_> {
     fn to_forward(&self, timeout: Duration) -> ForwardRequest {
         let one = |name: &str| {
-            let joined = self.joined_token.filter(|_| SESSION == name);
-            let value = joined.or_else(|| self.headers.get(name)?.to_str().ok())?;
+            let value = self.headers.get(name)?.to_str().ok()?;
             Some((name.to_owned(), value.to_owned()))
         };
         let lists = [IF_MATCH, IF_NONE_MATCH, PREFER].map(|name| self.list(&name));
@@ -92,9 +86,7 @@ impl HttpForm for Sent<'_> {
     }
 
     fn is_typed_only(&self) -> bool {
-        let query = Query(self.target.split_once('?').unwrap_or_default().1);
-        let is_new_route = self.route.is_some_and(|route| route.has(Property::SinceProtocol4));
-        is_new_route || PROTOCOL_4_PARAMETERS.iter().any(|name| query.has(name))
+        self.route.is_some_and(|route| route.has(Property::HasEntries))
     }
 
     fn trace_headers(&self) -> Vec<(String, String)> {

@@ -74,17 +74,6 @@ impl SessionCodec {
         Ok(token.map(|token| decode_session(&self.key, token.as_bytes())).transpose()?)
     }
 
-    /// Returns one token for `session` if the header lists several. Earlier releases read no list.
-    pub(crate) fn joined(
-        &self,
-        headers: &HeaderMap,
-        session: &Session,
-        region: &Region,
-    ) -> Option<String> {
-        headers.get(&SESSION).filter(|list| list.as_bytes().contains(&b','))?;
-        Some(encode_session(&self.key, session, || region.applied_everywhere()).ok()?.text)
-    }
-
     /// Adds the client's token, unless the region that served the request has added one.
     pub(crate) fn sign(&self, reply: &mut HttpResponse, client: &ClientContext, region: &Region) {
         let session = &client.session;

@@ -93,7 +93,6 @@ impl<'a> RequestHead<'a> {
             context: ClientContext::new(Hop::First, Session::new()),
             span: trace.and_then(RequestSpan::context),
             trace,
-            joined_token: None,
             audit: None,
             reservation: None,
         }
@@ -247,8 +246,6 @@ impl Api {
         let ApiRequest { headers, guard, .. } = *request;
         let token = self.0.sessions.read(headers, request.query());
         let token = token.map(|session| request.context.session = session.unwrap_or_default());
-        request.joined_token =
-            self.0.sessions.joined(headers, &request.context.session, &self.cx().region);
         let call @ RoutedCall { route, verb, .. } = match find_call(request) {
             Ok(call) => call,
             // The preflight of an unlisted page ends here, and its refusal must name the setting.

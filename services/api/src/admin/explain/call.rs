@@ -65,7 +65,6 @@ impl CallBody {
             guard: &Guard::default(),
             reservation: None,
             context,
-            joined_token: None,
             span: None,
             trace: None,
             audit: None,

@@ -29,8 +29,8 @@ pub(crate) enum Property {
     KeyInQuery,
     /// A node without the lease tries a read on its own view before it relays it.
     FollowersRead,
-    /// Releases before protocol 4 lack the route, so it is forwarded only in typed form.
-    SinceProtocol4,
+    /// The body lists entries that may go to several regions, so the call is forwarded only in typed form.
+    HasEntries,
     /// Peers may not forward the call, although it is one of the API listener.
     NotForwarded,
     /// The console of another region may GET this admin route.

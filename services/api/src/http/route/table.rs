@@ -7,8 +7,8 @@
 use tombolo_replication::access::Scope::{Administer, Monitor, Operate, Read, Write};
 
 use super::Property::{
-    ChangesNothing, Console, FollowersRead, KeyInQuery, NeedsData, NotForwarded, PeersAct,
-    PeersRead, SinceProtocol4, Unaudited,
+    ChangesNothing, Console, FollowersRead, HasEntries, KeyInQuery, NeedsData, NotForwarded,
+    PeersAct, PeersRead, Unaudited,
 };
 use super::Rule::{AllSpaces, Any, AnySpace, Cluster, Open, Page, Scope, Settle, State, Table};
 use super::row::{RouteRow, admin, api};
@@ -54,14 +54,14 @@ routes! {
         .with(&[NeedsData, KeyInQuery]);
     Indexes = api("/v1/tables/{table}/indexes").get(Any).with(&[NeedsData]);
     Index = api("/v1/tables/{table}/indexes/{name}").get(Scope(Read))
-        .with(&[NeedsData, FollowersRead, SinceProtocol4]);
+        .with(&[NeedsData, FollowersRead]);
     Transactions = api("/v1/transactions").post(Scope(Write))
-        .with(&[NeedsData, Unaudited, SinceProtocol4]);
-    Batch = api("/v1/batch").post(Scope(Write)).with(&[NeedsData, Unaudited, SinceProtocol4]);
+        .with(&[NeedsData, Unaudited, HasEntries]);
+    Batch = api("/v1/batch").post(Scope(Write)).with(&[NeedsData, Unaudited, HasEntries]);
     BatchDryRun = api("/v1/batch/dry-run").post(Scope(Write))
-        .with(&[NeedsData, Unaudited, SinceProtocol4]);
+        .with(&[NeedsData, Unaudited, HasEntries]);
     Reads = api("/v1/reads").post(Scope(Read))
-        .with(&[NeedsData, ChangesNothing, FollowersRead, SinceProtocol4]);
+        .with(&[NeedsData, ChangesNothing, FollowersRead, HasEntries]);
     Export = api("/v1/tables/{table}/export").post(Scope(Read)).with(&[NeedsData, ChangesNothing]);
     Import = api("/v1/tables/{table}/import").post(Scope(Write)).with(&[NeedsData, Unaudited]);
     // Each region serves its own feed, and a forwarded stream would never end.

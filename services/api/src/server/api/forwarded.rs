@@ -122,7 +122,6 @@ impl Api {
             path,
             span: span.as_ref().and_then(RequestSpan::context),
             trace: span.as_ref(),
-            joined_token: None,
             audit: None,
             reservation: None,
         };
