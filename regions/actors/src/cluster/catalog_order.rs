@@ -106,11 +106,11 @@ impl CatalogOrder {
     }
 
     /// Declares a region lost if `command` removes it as lost, so that the others may found a Raft group without
-    /// it, and its settings no longer block calls. A region that is still connected is not lost.
+    /// it, and its settings no longer block calls. A region that still runs is not lost.
     pub(crate) async fn declare_loss(&self, command: &MemberCommand) -> Result<(), SubmitError> {
         if let MemberCommand::Remove { region, is_lost: true } = command
             && let Some(link) = self.links.get(region)
-            && !link.health().is_connected()
+            && !link.is_peer_running()
         {
             link.health().sequencer = None;
             self.agreement.send(AgreementInput::DeclareLost(*region)).await?;

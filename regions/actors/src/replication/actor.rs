@@ -111,11 +111,12 @@ impl ReplicationActor {
             health.reason = Some(ended.to_string());
             health.paused_by_peer =
                 matches!(ended, ConnectionError::Refused { code: RefusalCode::Paused, .. });
+            health.is_too_old = matches!(ended, ConnectionError::TooOld(_));
+            if let ConnectionError::TooOld(too_old) = ended {
+                health.protocol = Some(too_old.protocol);
+            }
             changed
         };
-        if let ConnectionError::TooOld(too_old) = ended {
-            link.health().protocol = Some(too_old.protocol);
-        }
         if changed {
             self.log_down(&ended.to_string());
         }
@@ -178,6 +179,7 @@ impl Handler<Connected> for ReplicationActor {
         {
             let mut health = self.outbound.link.health();
             health.reason = None;
+            health.is_too_old = false;
             health.paused_by_peer = false;
         }
         self.publish_breaker();

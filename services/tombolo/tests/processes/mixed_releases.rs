@@ -77,7 +77,8 @@ fn listen_as(region: &LocalRegion, protocol: u8) {
 
 /// Returns true if `text` refuses the release of `region`, and names both ways to upgrade.
 fn refuses(text: &str, region: &str) -> bool {
-    let parts = [&format!("{region} runs release 0."), "upgrade the cluster through 0.", "at once"];
+    let release = format!("{region} runs release 0.");
+    let parts = [release.as_str(), "upgrade the cluster through 0.", "at once"];
     text.lines().any(|line| parts.iter().all(|part| line.contains(part)))
 }
 
@@ -108,6 +109,10 @@ fn a_region_names_the_member_and_the_witness_that_are_too_old() {
         a.link("b")["reason"].as_str().is_some_and(|reason| refuses(reason, "b"))
     });
     eventually("the log has both refusals", || refuses(&a.log(), "b") && refuses(&a.log(), "c"));
+
+    // The member runs, so a promotion would split the cluster.
+    let refused = a.call_admin("POST", "/v1/promotion").expect(503);
+    assert_eq!(refused["regions"], json!(["b"]));
 }
 
 #[test]

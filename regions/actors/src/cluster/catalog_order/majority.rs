@@ -75,9 +75,10 @@ impl CatalogOrder {
             return Ok(Vec::new());
         }
         let silent = self.agreement.status().silent.clone();
-        // A region that still ships changes is alive, even if it does not vote.
-        let ships = |it: &RegionId| self.links.get(it).is_some_and(|it| it.health().is_connected());
-        let alive: Vec<_> = silent.iter().copied().filter(ships).collect();
+        // A region can run although it does not vote.
+        let runs =
+            |region: &RegionId| self.links.get(region).is_some_and(|link| link.is_peer_running());
+        let alive: Vec<_> = silent.iter().copied().filter(runs).collect();
         if !alive.is_empty() {
             return Err(MemberError::StillConnected { regions: alive });
         }

@@ -1,6 +1,6 @@
 //! The steps of many tables share one agreed change, as far as its size allows.
 //!
-//! A group takes one step, which is never split. Until all members read protocol 4, each step is a change of its own.
+//! A group takes one step, which is never split. Until the catalog records protocol 4, each step is a change of its own.
 
 use std::collections::BTreeSet;
 

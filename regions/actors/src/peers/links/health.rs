@@ -31,6 +31,8 @@ pub(crate) struct LinkHealth {
     pub(crate) sequencer: Option<RegionId>,
     /// The protocol of the last handshake, even if it was refused as too old.
     pub(crate) protocol: Option<u8>,
+    /// True if the last dial has found a release that is too old for a link.
+    pub(crate) is_too_old: bool,
     /// The time at which the peer's identity check was answered, until it connects.
     pub(crate) identified_at_ms: Option<u64>,
     /// The obstacles that the peer reports or that the connections show.
@@ -53,6 +55,7 @@ impl LinkHealth {
             clock_skew: ClockSkew::default(),
             sequencer: None,
             protocol: None,
+            is_too_old: false,
             identified_at_ms: None,
             impairment: PeerImpairment::new(),
             state_change: StateChange::new(wall_ms()),
@@ -77,6 +80,13 @@ impl LinkHealth {
 }
 
 impl Link {
+    /// Returns true if the peer is known to run: it is connected, or it answers with a release that is too old.
+    pub(crate) fn is_peer_running(&self) -> bool {
+        let is_dialled = !self.is_closed();
+        let health = self.health();
+        health.is_connected() || health.is_too_old && is_dialled
+    }
+
     /// Returns true if the link is connected and not paused, and the peer is not silent.
     pub(crate) fn is_usable(&self, silence_ms_max: u64) -> bool {
         let now_ms = monotonic_ms();
