@@ -1,6 +1,6 @@
 //! The oracle tracks every membership list that became durable anywhere.
 //!
-//! Each list has a version. A majority or the first member sequences the next list, once. A region must not
+//! Each list has a version. A majority agrees on the next list, once. A region must not
 //! write unless it is on the list that it knows. A region that knows of a removal accepts only those changes
 //! of the removed region that another region already had.
 
