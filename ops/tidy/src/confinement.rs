@@ -32,7 +32,7 @@ const CONFINED: [Confined; 10] = [
     Confined {
         family: "actix",
         allowed: &["regions/actors", "services/", "benchmarks"],
-        allowed_in_tests: &[],
+        allowed_in_tests: &["regions/region"],
         reason: "actors are shells around machines that do not know them",
     },
     Confined {

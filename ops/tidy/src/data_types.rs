@@ -2,7 +2,9 @@
 //!
 //! Code that names one data type treats all others alike: in a wildcard arm, an `if let`, a `matches!` or a
 //! comparison. The compiler would not show it to the author of a new type. Such code belongs in `Crdt`, or in a
-//! file or folder that is named for the type, such as `texts.rs` or `text_status.rs`.
+//! file or folder that is named for the type, such as `texts.rs` or `text_compaction.rs`.
+//!
+//! The actors have no such files. A service for one type belongs in the crate above them.
 
 use crate::code::{code, is_word, line_of, without_tests};
 use crate::{Finding, Tree};
@@ -11,7 +13,21 @@ use crate::{Finding, Tree};
 const TYPES: &str = "shared/datatypes/src/types/";
 
 /// In these crates an accessor counts as a name too: `state.text()` says as much as `TypeState::Text`.
-const WITHOUT_ACCESSORS: [&str; 3] = ["shared/replication/", "regions/storage/", "regions/actors/"];
+const WITHOUT_ACCESSORS: [&str; 4] =
+    ["shared/replication/", "regions/storage/", ACTORS, "regions/region/"];
+
+/// No file of this crate may name a data type, or be named for one.
+const ACTORS: &str = "regions/actors/";
+
+/// The modules and types behind the services of single data types, which the actors must not use.
+const SERVICE_NAMES: [&str; 6] = [
+    "datatypes::redis",
+    "replication::escrow",
+    "replication::eviction",
+    "text_compaction",
+    "BorrowRequest",
+    "TextEngine",
+];
 
 /// The accessors that do not follow from their type's name.
 const OTHER_ACCESSORS: [(&str, &[&str]); 2] = [
@@ -29,8 +45,8 @@ const OTHER_FILE_NAMES: [(&str, &[&str]); 2] = [
 const ALLOWED: [&str; 14] = [
     TYPES,
     // These hand a write or a read to the type that needs more than the common path.
-    "regions/actors/src/client/data_types.rs",
-    "regions/actors/src/rendering.rs",
+    "regions/region/src/client/data_types.rs",
+    "regions/region/src/rendering.rs",
     // It lists each type's resolvers in an exhaustive `match`.
     "shared/resolvers/src/kind.rs",
     // It describes each type's deltas in an exhaustive `match`.
@@ -57,8 +73,18 @@ pub fn data_types_stay_in_their_files(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in tree.texts_ending(".rs").filter(|(path, _)| is_checked(path)) {
         let code = without_tests(&code(text));
-        let foreign = data_types.iter().filter(|data_type| !is_named_for(path, data_type));
-        for name in foreign.flat_map(|data_type| banned_names(path, data_type)) {
+        let (own, foreign): (Vec<_>, Vec<_>) =
+            data_types.iter().partition(|data_type| is_named_for(path, data_type));
+        let mut banned: Vec<_> =
+            foreign.into_iter().flat_map(|data_type: &str| banned_names(path, data_type)).collect();
+        if path.starts_with(ACTORS) {
+            banned.extend(SERVICE_NAMES.map(str::to_owned));
+            if !own.is_empty() {
+                findings
+                    .push(Finding::of(path, "is named for a data type: move it to regions/region"));
+            }
+        }
+        for name in banned {
             for (at, _) in code.match_indices(&name) {
                 if !code[at + name.len()..].starts_with(is_word) {
                     let what = format!("`{name}`: move this to the type's files, or ask `Crdt`");
@@ -156,12 +182,22 @@ mod tests {
             ["state.text()", "data_type.is_text()", "map(ItemState::text)", "Operation::Text(_)"]
         {
             assert_eq!(found("regions/storage/src/context.rs", text), 1, "{text}");
-            assert_eq!(found("regions/actors/src/escrow.rs", text), 1, "{text}");
-            assert_eq!(found("regions/actors/src/texts/cache.rs", text), 0, "{text}");
+            assert_eq!(found("regions/region/src/escrow.rs", text), 1, "{text}");
+            assert_eq!(found("regions/region/src/texts/cache.rs", text), 0, "{text}");
             assert_eq!(found("shared/replication/src/text_compaction.rs", text), 0, "{text}");
         }
-        assert_eq!(found("regions/actors/src/client/write.rs", "state.stock()"), 1);
-        assert_eq!(found("regions/actors/src/escrow.rs", "state.stock()"), 0);
+        assert_eq!(found("regions/region/src/client/write.rs", "state.stock()"), 1);
+        assert_eq!(found("regions/region/src/escrow.rs", "state.stock()"), 0);
+    }
+
+    #[test]
+    fn the_actors_have_no_files_and_no_services_for_a_type() {
+        assert_eq!(found("regions/actors/src/status/text_status.rs", ""), 1);
+        assert_eq!(found("regions/actors/src/leader.rs", "state.stock()"), 1);
+        assert_eq!(
+            found("regions/actors/src/leader.rs", "use tombolo_replication::escrow::loan;"),
+            1
+        );
     }
 
     #[test]

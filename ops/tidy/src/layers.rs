@@ -3,10 +3,14 @@
 use crate::code::{code, is_word, line_of};
 use crate::{Finding, Tree};
 
-const ORDERS: [(&str, &str); 2] = [
+const ORDERS: [(&str, &str); 3] = [
     (
         "regions/actors/src/",
-        "error planted host status folding texts rendering peers leader cluster access recovery replication boot region client lib",
+        "error planted host status peers leader cluster access recovery replication boot handles nodes pruner space_members lifecycle lib",
+    ),
+    (
+        "regions/region/src/",
+        "sweep folding texts rendering resolvers escrow redis_cache redis_stranded region client lib",
     ),
     (
         "services/api/src/",

@@ -19,6 +19,7 @@ pub(crate) mod intake;
 pub(crate) mod journal;
 mod large_join;
 mod layers;
+mod listeners;
 mod loads;
 pub(crate) mod materializer;
 mod messages;
@@ -27,7 +28,6 @@ mod prefetch;
 mod prepared;
 mod procedures;
 mod pruning;
-mod redis_cache;
 mod remote_changes;
 mod repair;
 mod requests;
@@ -53,9 +53,9 @@ use tombolo_storage::database::DatabaseError;
 use tombolo_storage::journal::JournalPosition;
 use tombolo_storage::{DiskSpace, Overlay, SealedLayer, StorageError, with_causes};
 
-pub(crate) use self::answer::AnsweredItems;
-pub use self::answer::WriteAnswer;
-pub(crate) use self::batches::{AnsweredSlice, AnsweredSubBatch, SliceOutcome, SubmitSlice};
+pub use self::answer::{AnsweredItems, WriteAnswer};
+pub(crate) use self::batches::SubmitSlice;
+pub use self::batches::{AnsweredSlice, AnsweredSubBatch, SliceOutcome};
 pub(crate) use self::commands::Submit;
 pub(crate) use self::drafts::{CheckWritable, DraftChange, DraftedChange};
 pub(crate) use self::group_commit::ReleaseSegments;
@@ -64,31 +64,32 @@ pub(crate) use self::importing::ImportError;
 use self::journal::LeaderJournal;
 pub(crate) use self::large_join::join_beside;
 pub(crate) use self::layers::{ResizeOverlay, SealForPins, SealForReplay};
+pub(crate) use self::listeners::Listeners;
+pub use self::listeners::{CommitContext, CommitListener, LimitedTable};
 use self::materializer::{CloseState, MaterializerActor};
 pub(crate) use self::messages::{
     ApplyDelivery, AwaitDurable, Expire, ProposeHorizon, RejectedChange, StopLeader,
 };
 pub(crate) use self::open_delivery::OpenDelivery;
-pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
-pub use self::procedures::{LeaderTable, Procedure, ProcedureWrite, ViewMark};
+pub(crate) use self::procedures::RunProcedure;
+pub use self::procedures::{
+    Finished, LeaderTable, Procedure, ProcedureScope, ProcedureWrite, ViewMark,
+};
 pub(crate) use self::pruning::Prune;
 pub(crate) use self::repair::RepairItems;
 pub(crate) use self::requests::Recall;
-pub(crate) use self::scheduled::ReservedMemory;
+pub use self::scheduled::ReservedMemory;
 use self::scheduled::Waiting;
 pub(crate) use self::transfer::{RunTransferStep, TransferStep};
 use crate::error::SubmitError;
 use crate::host::clock::instant;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
-use crate::status::escrow_status::EscrowStatus;
 use crate::status::home_clock::HomeClock;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::{Authored, ObserverSlot};
-use crate::status::redis_usage::UsageRecorder;
-use crate::status::text_status::TextStatus;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LeaderActorLimits {
@@ -162,9 +163,7 @@ pub(crate) struct LeaderActor {
     is_catching_up: bool,
     membership: Arc<MembershipView>,
     membership_status: Arc<MembershipStatus>,
-    escrow: Arc<EscrowStatus>,
-    text_status: Arc<TextStatus>,
-    redis_usage: UsageRecorder,
+    listeners: Listeners,
     home_clock: Arc<HomeClock>,
 }
 
@@ -193,9 +192,7 @@ pub(crate) struct LeaderParts {
     pub(crate) is_catching_up: bool,
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) membership_status: Arc<MembershipStatus>,
-    pub(crate) escrow: Arc<EscrowStatus>,
-    pub(crate) text_status: Arc<TextStatus>,
-    pub(crate) redis_usage: UsageRecorder,
+    pub(crate) listeners: Listeners,
     pub(crate) home_clock: Arc<HomeClock>,
 }
 
@@ -228,9 +225,7 @@ impl LeaderActor {
             is_catching_up: parts.is_catching_up,
             membership: parts.membership,
             membership_status: parts.membership_status,
-            escrow: parts.escrow,
-            text_status: parts.text_status,
-            redis_usage: parts.redis_usage,
+            listeners: parts.listeners,
             home_clock: parts.home_clock,
         };
         if let Some(sealed) = parts.sealed {

@@ -2,7 +2,7 @@
 
 pub(crate) mod connection;
 pub(crate) mod endpoint;
-pub(crate) mod forwarding;
+pub mod forwarding;
 pub(crate) mod handshake;
 pub(crate) mod lag_recorder;
 pub(crate) mod links;

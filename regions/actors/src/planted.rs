@@ -145,12 +145,13 @@ pub(crate) fn forget_stored_keys(mut lookup: LedgerLookup) -> LedgerLookup {
     lookup
 }
 
-pub(crate) fn time_of_view(expiry_ms: Option<u64>) -> Option<u64> {
+/// Hides the time of a confirmed view.
+pub fn time_of_view(expiry_ms: Option<u64>) -> Option<u64> {
     expiry_ms.filter(|_| !is_planted(Bug::DeadlineJudgedLate))
 }
 
 /// At a home, replaces each version that matches by the horizon alone with the item's own.
-pub(crate) fn alter_conditions(mut command: WriteCommand, view: &View) -> WriteCommand {
+pub fn alter_conditions(mut command: WriteCommand, view: &View) -> WriteCommand {
     if !is_planted(Bug::VoidVersionAccepted) || command.commit_point.is_none() {
         return command;
     }
@@ -235,7 +236,7 @@ pub(crate) fn announced(
 }
 
 /// Returns the replicas whose shares a region takes at once. `ended` are those that it may inherit.
-pub(crate) fn seized(stock: &Stock, holders: &Holders, ended: &[ReplicaId]) -> Vec<ReplicaId> {
+pub fn seized(stock: &Stock, holders: &Holders, ended: &[ReplicaId]) -> Vec<ReplicaId> {
     let is_seized = |holder: &ReplicaId| match PLANTED.get() {
         Some(Bug::ShareSpentTwice) => holders.peers.get(&holder.region) == Some(&None),
         Some(Bug::InheritedUnreported) => ended.contains(holder),

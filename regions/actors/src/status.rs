@@ -1,6 +1,5 @@
 //! A region publishes these facts about itself. Any part may read them.
 
-pub(crate) mod escrow_status;
 pub(crate) mod feed_status;
 pub(crate) mod health;
 pub(crate) mod home_clock;
@@ -8,7 +7,5 @@ pub(crate) mod membership_status;
 pub(crate) mod membership_view;
 pub mod metrics;
 pub(crate) mod observer;
-pub(crate) mod redis_usage;
 pub(crate) mod spaces;
-pub(crate) mod text_status;
 pub(crate) mod transfer_status;

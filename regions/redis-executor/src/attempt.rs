@@ -7,12 +7,12 @@ use core::cell::OnceCell;
 use std::sync::Arc;
 
 use tokio::time::Instant;
-use tombolo_actors::host;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::Operation;
 use tombolo_keyspace::{
     Abort, Acquisition, BudgetLimits, KeyLookups, Script, Transaction, WantedEvents,
 };
+use tombolo_region::host;
 use tombolo_replication::Key;
 use tombolo_resp::Reply;
 

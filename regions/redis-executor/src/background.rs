@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, RwLock};
 use tokio::time::Instant;
-use tombolo_actors::host::permits::{ReadPermits, run_blocking};
-use tombolo_actors::{CheckedView, ClientContext, RequestError, RestrictedRegion};
 use tombolo_causality::CollectFew as _;
 use tombolo_keyspace::Abort;
+use tombolo_region::host::permits::{ReadPermits, run_blocking};
+use tombolo_region::{CheckedView, ClientContext, RequestError, RestrictedRegion};
 use tombolo_replication::Key;
 use tombolo_resp::Reply;
 

@@ -1,8 +1,8 @@
 //! One pipeline can hold more than a whole cache. So it is written in steps, and evictions come between them.
 
-use tombolo_actors::ClientContext;
 use tombolo_datatypes::redis::KeySize;
 use tombolo_keyspace::{KeyAccess, KeyLookups};
+use tombolo_region::ClientContext;
 use tombolo_replication::TableId;
 
 use crate::attempt::UnitEffects;

@@ -8,10 +8,10 @@ mod watch;
 
 use std::sync::Arc;
 
-use tombolo_actors::ClientContext;
 use tombolo_causality::{Session, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_keyspace::Acquisition;
+use tombolo_region::ClientContext;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::ErrorCode;
 use tombolo_replication::{TableDefinition, TableId};

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::oneshot;
-use tombolo_actors::{ClientContext, Prefetched, RequestError, SubmitError};
 use tombolo_causality::Dot;
+use tombolo_region::{ClientContext, Prefetched, RequestError, SubmitError};
 use tombolo_replication::Strategy;
 use tombolo_replication::access::Principal;
 use tombolo_replication::request::Failure;

@@ -5,8 +5,8 @@ use core::num::NonZeroUsize;
 use std::sync::Mutex;
 
 use lru::LruCache;
-use tombolo_actors::host;
 use tombolo_keyspace::ElementCursors;
+use tombolo_region::host;
 use tombolo_replication::Key;
 use tombolo_resp::Bytes;
 

@@ -1,7 +1,7 @@
 //! The first word of an error tells a client whether its command was applied, and whether to retry.
 
-use tombolo_actors::RequestError;
 use tombolo_keyspace::Abort;
+use tombolo_region::RequestError;
 use tombolo_replication::request::{ErrorCode, RequestOutcome};
 use tombolo_resp::Reply;
 

@@ -6,12 +6,12 @@
 use core::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
-use tombolo_actors::host::permits::ReadPermits;
-use tombolo_actors::memory::{HeldItemsLimits, NoMemory};
-use tombolo_actors::{
+use tombolo_keyspace::{Abort, Script};
+use tombolo_region::host::permits::ReadPermits;
+use tombolo_region::memory::{HeldItemsLimits, NoMemory};
+use tombolo_region::{
     CheckedView, ClientContext, Commands, Executed, RequestError, RestrictedRegion, SubmitError,
 };
-use tombolo_keyspace::{Abort, Script};
 use tombolo_replication::access::Principal;
 use tombolo_resp::Reply;
 

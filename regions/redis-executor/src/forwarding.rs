@@ -6,10 +6,10 @@
 use core::sync::atomic::Ordering;
 use std::sync::Arc;
 
-use tombolo_actors::{Client, ClientContext, ForwardReply, ForwardRequest, RequestError};
 use tombolo_causality::VersionVector;
 use tombolo_keyspace::Command;
 use tombolo_protocol::{ItemRequest, ItemResponse, RedisMessage};
+use tombolo_region::{Client, ClientContext, ForwardReply, ForwardRequest, RequestError};
 use tombolo_replication::Gate;
 use tombolo_resp::{Bytes, Parser, Protocol, Reply, RespLimits, encode_request, parse_integer};
 

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! No reply rests on a write that is not durable. The crate has no sockets and no Lua. It takes time, threads and
-//! random numbers from the region's [host](tombolo_actors::host), so the simulation runs it as the server does.
+//! random numbers from the region's [host](tombolo_region::host), so the simulation runs it as the server does.
 
 mod allowance;
 mod attempt;

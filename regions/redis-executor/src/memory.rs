@@ -8,11 +8,11 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use tombolo_actors::memory::{
+use tombolo_keyspace::{Abort, MemoryMeter};
+use tombolo_region::memory::{
     Account, HeldItems, HeldItemsLimits, MemoryBudget, NoMemory, Purpose, Reservation,
 };
-use tombolo_actors::{RequestError, SubmitError};
-use tombolo_keyspace::{Abort, MemoryMeter};
+use tombolo_region::{RequestError, SubmitError};
 
 use crate::lock;
 

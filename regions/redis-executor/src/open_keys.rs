@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_actors::memory::HeldItems;
-use tombolo_actors::{Found, SubmitError};
 use tombolo_keyspace::Abort;
+use tombolo_region::memory::HeldItems;
+use tombolo_region::{Found, SubmitError};
 use tombolo_replication::Key;
 
 use crate::error::abort;

@@ -3,12 +3,12 @@
 //! For a `SET`, it attempts the command on the leader's table, and writes the drafted key there. The leader returns
 //! the [`Attempt`] once that change is durable.
 
-use tombolo_actors::{
+use tombolo_datatypes::{Operation, OperationError, Work};
+use tombolo_keyspace::Abort;
+use tombolo_region::{
     ChangeNote, LeaderTable, Needed, Prefetched, Procedure, ProcedureWrite, RequestError,
     SubmitError,
 };
-use tombolo_datatypes::{Operation, OperationError, Work};
-use tombolo_keyspace::Abort;
 use tombolo_replication::Key;
 use tombolo_replication::leader::{TurnLimits, WriteRefusal};
 

@@ -2,9 +2,9 @@
 //!
 //! So a blocking thread records what it reads, and the leader compares that with the latest state.
 
-use tombolo_actors::{CheckedView, LeaderTable, RequestError, ViewMark};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemHead, ItemState};
+use tombolo_region::{CheckedView, LeaderTable, RequestError, ViewMark};
 use tombolo_replication::Key;
 
 /// The reads of one attempt on one view.

@@ -6,11 +6,11 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::time::Instant;
-use tombolo_actors::{CheckedView, Found, KeyRange, LeaderTable, RequestError};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_datatypes::redis::stream::StreamId;
 use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_keyspace::{Abort, KeyStore, Rivals};
+use tombolo_region::{CheckedView, Found, KeyRange, LeaderTable, RequestError};
 use tombolo_replication::access::Scope;
 use tombolo_replication::{Key, TableDefinition};
 use tombolo_resp::{Bytes, Reply};

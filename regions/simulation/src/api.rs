@@ -4,13 +4,13 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use tombolo_actors::{
-    Client, ClientContext, ConfirmationScope, ForwardAnswer, ForwardHandler, ForwardRequest,
-    Guarantees, MemberError, Region, RequestError, TableError,
-};
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::{Operation, Outcome, SettleAction, Settlement};
 use tombolo_protocol::ItemResponse;
+use tombolo_region::{
+    Client, ClientContext, ConfirmationScope, ForwardAnswer, ForwardHandler, ForwardRequest,
+    Guarantees, MemberError, Region, RequestError, TableError,
+};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{
     ErrorCode, Failure, Found, ItemValue, ItemWrite, RequestOutcome, Returns, WriteOptions,
@@ -100,7 +100,7 @@ impl SimulatedApi {
         let redis = SimulatedRedis::start(&region, index, events.clone(), mutant);
         let api = Arc::new(Self { region, redis, index, events, mutant });
         let handler: Arc<dyn ForwardHandler> = Arc::<Self>::clone(&api);
-        api.region.set_forward_handler(&handler);
+        api.region.peers().set_forward_handler(&handler);
         api
     }
 
@@ -113,7 +113,7 @@ impl SimulatedApi {
             context.session = Session::new();
         }
         let required = request.consistency.level().required(&context.session);
-        if !self.region.view().vector().descends(&required) {
+        if !self.region.data().view().vector().descends(&required) {
             self.record_path(PathKind::WaitedForSession);
         }
         let served = self.serve(request, &mut context).await;
@@ -153,7 +153,7 @@ impl SimulatedApi {
                 ClusterCommand::Table(_)
                 | ClusterCommand::Install(..)
                 | ClusterCommand::Home { .. },
-            ) if self.region.is_catching_up() => Ok(SimulatedReply::CatchingUp),
+            ) if self.region.health().is_catching_up() => Ok(SimulatedReply::CatchingUp),
             ClientOperation::ClusterCommand(order) => Ok(self.run_command(order).await),
             ClientOperation::Task(task) => {
                 task.0(Arc::clone(self)).await;
@@ -210,7 +210,8 @@ impl SimulatedApi {
     async fn run_command(&self, order: ClusterCommand) -> SimulatedReply {
         match order {
             ClusterCommand::Table(command) => {
-                match self.region.call_table(command, ConfirmationScope::Everywhere).await {
+                match self.region.cluster().call_table(command, ConfirmationScope::Everywhere).await
+                {
                     Ok(_) | Err(TableError::Gone) => SimulatedReply::Ordered,
                     Err(TableError::Pending { .. }) => SimulatedReply::Pending,
                     Err(TableError::Submit(error)) => failed(error.failure()),
@@ -218,27 +219,29 @@ impl SimulatedApi {
                 }
             }
             ClusterCommand::Install(name, source) => {
-                let installed = self.region.install_function(name, source.into()).await;
+                let installed = self.region.cluster().install_function(name, source.into()).await;
                 installed.map_or(SimulatedReply::Unreachable, |_| SimulatedReply::Ordered)
             }
             ClusterCommand::Home { table, to, takeover } => {
-                let table = self.region.view().catalog().by_name(table).cloned();
+                let table = self.region.data().view().catalog().by_name(table).cloned();
                 let Some(table) = table else { return SimulatedReply::NoSuchTable };
-                let moved = self.region.homes().move_home(&table, to, takeover).await;
+                let moved = self.region.cluster().homes().move_home(&table, to, takeover).await;
                 moved.map_or_else(|error| failed(error.failure()), |_| SimulatedReply::Ordered)
             }
-            ClusterCommand::Member(command) => match self.region.call_members(command).await {
-                Ok(_) => SimulatedReply::Ordered,
-                Err(MemberError::Pending { .. }) => SimulatedReply::Pending,
-                Err(MemberError::Submit(error)) => failed(error.failure()),
-                Err(_) => SimulatedReply::Unreachable,
-            },
+            ClusterCommand::Member(command) => {
+                match self.region.cluster().call_members(command).await {
+                    Ok(_) => SimulatedReply::Ordered,
+                    Err(MemberError::Pending { .. }) => SimulatedReply::Pending,
+                    Err(MemberError::Submit(error)) => failed(error.failure()),
+                    Err(_) => SimulatedReply::Unreachable,
+                }
+            }
         }
     }
 
     /// Builds a settlement of the item's first open conflict, or an undo of its first settled one.
     fn settlement(&self, table: &str, key: &Key, action: SettleAction) -> Option<Settlement> {
-        let view = self.region.view();
+        let view = self.region.data().view();
         let table = view.catalog().by_name(table)?;
         let state = view.get(&ItemKey { table: table.id, key: key.clone() }).ok()??;
         let lost =

@@ -29,9 +29,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::{join_all, try_join, try_join_all, try_join3, try_join5};
 use tokio::time::sleep;
-use tombolo_actors::{Client, ClientContext, Region, RequestError};
 use tombolo_causality::Session;
 use tombolo_datatypes::{DataType, JsonText, Operation};
+use tombolo_region::{Client, ClientContext, Region, RequestError};
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{

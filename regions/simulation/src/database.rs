@@ -7,7 +7,7 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
-use tombolo_actors::host::is_simulated;
+use tombolo_region::host::is_simulated;
 use tombolo_storage::database::{
     Area, Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, MemoryDatabase,
     Page, Selection, WriteSet,

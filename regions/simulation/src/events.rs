@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, oneshot};
-use tombolo_actors::{
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tombolo_region::{
     ForkRecoveryError, MemberError, PeerVerification, Rewritten, StartError, VerifyError, Witness,
 };
-use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_replication::ItemKey;
 
 use crate::coverage::PathKind;
@@ -59,7 +59,7 @@ pub(crate) enum ObservedEvent {
     /// A client receives a reply.
     Replied { client: usize, number: u64, reply: SimulatedReply },
     /// The world's `number`th duplicate process opened its copied directory or failed to start.
-    DuplicateStarted { number: u64, result: Result<tombolo_actors::Region, StartError> },
+    DuplicateStarted { number: u64, result: Result<tombolo_region::Region, StartError> },
     /// An operator tried to rewrite a forked history onto an empty disk.
     Rewritten(ProcessId, Result<Rewritten, ForkRecoveryError>, SimulatedDisk),
     /// A region has compared itself with its peers.

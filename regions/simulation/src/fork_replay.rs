@@ -58,7 +58,7 @@ fn start(recovering: RegionIndex, deps: &VersionVector) -> Cluster {
 }
 
 fn has_horizon(cluster: &Cluster) -> bool {
-    cluster.regions.iter().any(|region| !region.view().catalog().horizon().is_empty())
+    cluster.regions.iter().any(|region| !region.data().view().catalog().horizon().is_empty())
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn the_first_horizon_follows_the_whole_replay() {
     for recovering in 0..2 {
         let cluster = start(recovering, &VersionVector::new());
         let last = Dot::new(replica(recovering, 2), CHANGES);
-        let is_replayed = || cluster.regions[recovering].view().vector().contains(&last);
+        let is_replayed = || cluster.regions[recovering].data().view().vector().contains(&last);
         cluster.wait(1_000);
         assert!(!is_replayed(), "the replay must span several proposals");
         cluster.wait_until(has_horizon);
@@ -81,6 +81,9 @@ fn a_replay_that_waits_for_a_lost_change_does_not_stop_collection() {
         let lost = [(replica(1 - recovering, 3), 1)].into_iter().collect();
         let cluster = start(recovering, &lost);
         cluster.wait_until(has_horizon);
-        assert_eq!(cluster.regions[recovering].view().vector().get(&replica(recovering, 1)), 0);
+        assert_eq!(
+            cluster.regions[recovering].data().view().vector().get(&replica(recovering, 1)),
+            0
+        );
     }
 }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::{MemberAnswer, MemberError, Region};
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
 use tombolo_datatypes::DataType;
 use tombolo_protocol::seal;
+use tombolo_region::{MemberAnswer, MemberError, Region};
 use tombolo_replication::{
     Body, Change, Consistency, Gate, MemberCommand, Strategy, StreamPosition, TableDefinition,
     TableId, TableName, TableShape,
@@ -65,7 +65,7 @@ fn any_member_that_never_returns_is_removed_once_it_is_declared_lost() {
         let remove = |is_lost| {
             let region = cluster.regions[1].clone();
             let command = MemberCommand::Remove { region: absent, is_lost };
-            let call = async move { region.call_members(command).await };
+            let call = async move { region.cluster().call_members(command).await };
             cluster.run_all([(survivors[1], call)]).remove(0)
         };
         let refused = remove(false);
@@ -74,11 +74,12 @@ fn any_member_that_never_returns_is_removed_once_it_is_declared_lost() {
         assert!(names_it, "{refused:?}");
 
         assert_eq!(remove(true).unwrap(), MemberAnswer::Changed);
-        let is_upgraded = |region: &Region| region.view().catalog().protocol() == Gate::NEWEST;
+        let is_upgraded =
+            |region: &Region| region.data().view().catalog().protocol() == Gate::NEWEST;
         cluster.wait_until(|cluster| cluster.regions.iter().all(is_upgraded));
         for region in &cluster.regions {
-            assert!(!region.members().contains(absent));
-            assert!(region.view().catalog().by_name(TABLE).is_some());
+            assert!(!region.cluster().members().contains(absent));
+            assert!(region.data().view().catalog().by_name(TABLE).is_some());
         }
     }
 }

@@ -98,7 +98,7 @@ impl Visit for Line {
 
 impl Subscriber for LogLines {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        let is_of_region = ["tombolo_actors", "tombolo_storage"];
+        let is_of_region = ["tombolo_actors", "tombolo_region", "tombolo_storage"];
         *metadata.level() <= Level::DEBUG
             && is_of_region.iter().any(|module| metadata.target().starts_with(module))
     }

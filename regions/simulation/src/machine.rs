@@ -12,8 +12,8 @@ use std::rc::{Rc, Weak};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::LocalSet;
 use tokio::time::Instant;
-use tombolo_actors::host::{Connection, Host, Task, enter};
 use tombolo_datatypes::Work;
+use tombolo_region::host::{Connection, Host, Task, enter};
 use tombolo_replication::leader::TurnLimits;
 use tombolo_storage::SPACE_RETRY_INTERVAL;
 

@@ -1,7 +1,7 @@
 //! Mutants are known bugs, planted one at a time to prove that the invariants find them.
 //!
 //! They live outside the region: in its disk or database, the wire and the simulated servers. Bugs inside the region are in
-//! `tombolo_actors::planted`, which only tests build. No check knows about any bug.
+//! `tombolo_region::planted`, which only tests build. No check knows about any bug.
 
 use core::fmt;
 

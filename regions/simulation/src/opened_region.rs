@@ -8,7 +8,7 @@ use crate::api::SimulatedApi;
 /// An open region, with its API and the observer of its commits.
 #[derive(Debug)]
 pub(crate) struct OpenedRegion {
-    pub(crate) region: tombolo_actors::Region,
+    pub(crate) region: tombolo_region::Region,
     pub(crate) api: Arc<SimulatedApi>,
     /// Keeps the observer alive. The region reports every group to it.
     pub(crate) _observer: Arc<dyn Debug + Send + Sync>,

@@ -4,13 +4,13 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::{ForwardAnswer, ForwardHandler, ForwardRequest, Region};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_keyspace::{Abort, Script};
 use tombolo_redis_executor::channel::{ChannelKind, ChannelMessage, Subscribers};
 use tombolo_redis_executor::{
     Combiner, ExecutionObserver, Executor, Frontend, RedisClient, ScriptLimits,
 };
+use tombolo_region::{ForwardAnswer, ForwardHandler, ForwardRequest, Region};
 use tombolo_replication::request::ErrorCode;
 use tombolo_resp::{Bytes, Reply};
 
@@ -56,7 +56,7 @@ impl SimulatedRedis {
             Executor::new(region.restricted(), discard, Arc::new(BareFrontend), observer);
         let server = Arc::new(Self { executor, combiner: Combiner::default() });
         let handler: Arc<dyn ForwardHandler> = Arc::<Self>::clone(&server);
-        region.set_command_handler(&handler);
+        region.peers().set_command_handler(&handler);
         server
     }
 

@@ -1,5 +1,5 @@
 //! A simulated region has a disk, a clock and a current process, which runs the production
-//! `tombolo_actors::Region`.
+//! `tombolo_region::Region`.
 
 mod nodes;
 mod settings;
@@ -8,10 +8,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use tokio::task::LocalSet;
-use tombolo_actors::host::{Task, enter};
-use tombolo_actors::{LinkState, LinkStatus, Observer, StartError};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Protocols;
+use tombolo_region::host::{Task, enter};
+use tombolo_region::{LinkState, LinkStatus, Observer, StartError};
 use tombolo_replication::Membership;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, View, with_causes};
@@ -111,7 +111,7 @@ struct CommitObserver {
 }
 
 impl Observer for CommitObserver {
-    fn applied(&self, _: tombolo_actors::Applied) {}
+    fn applied(&self, _: tombolo_region::Applied) {}
 
     fn committed(&self, payload: &[u8]) {
         self.events.push(ObservedEvent::Committed(self.region, payload.to_vec()));
@@ -173,7 +173,7 @@ impl SimulatedRegion {
                     .start(settings, spare),
             )
         } else {
-            Box::pin(tombolo_actors::Region::start_with(disk, settings, engine))
+            Box::pin(tombolo_region::Region::start_with(disk, settings, engine))
         };
         machine.run(async move {
             let region = match start.await {
@@ -185,11 +185,11 @@ impl SimulatedRegion {
             let commit_observer =
                 Arc::new(CommitObserver { region: process.region, events: events.clone() });
             let observer: Arc<dyn Observer> = Arc::<CommitObserver>::clone(&commit_observer);
-            region.set_observer(&observer);
+            region.data().set_observer(&observer);
             let api = SimulatedApi::new((region.clone(), process.region), events.clone(), mutant);
             let opened = OpenedRegion { region: region.clone(), api, _observer: commit_observer };
             events.push(ObservedEvent::Started(process, Ok(opened)));
-            region.failed().await;
+            region.health().failed().await;
             events.push(ObservedEvent::Failed(process));
         });
         self.state = ProcessState::Starting(machine);
@@ -210,7 +210,7 @@ impl SimulatedRegion {
         let hands_over = plan.has_strategies;
         machine.run(async move {
             if hands_over {
-                region.hand_over().await;
+                region.cluster().hand_over().await;
             }
             stopping.begin_shutdown();
             region.stop().await;
@@ -221,7 +221,7 @@ impl SimulatedRegion {
     }
 
     /// Returns the region if it is open or stopping.
-    pub(crate) fn handle(&self) -> Option<&tombolo_actors::Region> {
+    pub(crate) fn handle(&self) -> Option<&tombolo_region::Region> {
         match &self.state {
             ProcessState::Open(_, opened) | ProcessState::Stopping(_, opened) => {
                 Some(&opened.region)
@@ -230,7 +230,7 @@ impl SimulatedRegion {
         }
     }
 
-    pub(crate) fn open(&self) -> Option<&tombolo_actors::Region> {
+    pub(crate) fn open(&self) -> Option<&tombolo_region::Region> {
         match &self.state {
             ProcessState::Open(_, opened) => Some(&opened.region),
             _ => None,
@@ -238,29 +238,29 @@ impl SimulatedRegion {
     }
 
     pub(crate) fn view(&self) -> Option<Arc<View>> {
-        self.open().map(tombolo_actors::Region::view)
+        self.open().map(|region| region.data().view())
     }
 
     /// Returns the membership that an open region knows.
     pub(crate) fn members(&self) -> Option<Arc<Membership>> {
-        self.open().map(tombolo_actors::Region::members)
+        self.open().map(|region| region.cluster().members())
     }
 
     /// Returns true if the region is open and not in a state transfer.
     pub(crate) fn is_serving(&self) -> bool {
-        self.open().is_some_and(|region| !region.is_catching_up())
+        self.open().is_some_and(|region| !region.health().is_catching_up())
     }
 
     /// Returns true while the region compares itself with its peers.
     pub(crate) fn is_verifying(&self) -> bool {
-        self.open().is_some_and(tombolo_actors::Region::is_verifying)
+        self.open().is_some_and(|region| region.cluster().is_verifying())
     }
 
     /// Returns the status of the links by this machine's clock. Empty unless the region is open.
     fn links(&self) -> Vec<LinkStatus> {
         let ProcessState::Open(machine, opened) = &self.state else { return Vec::new() };
         let _entered = enter(Rc::<Machine>::clone(machine));
-        opened.region.links()
+        opened.region.cluster().links()
     }
 
     /// Returns true if the region is connected with all other `members` both ways.
@@ -296,12 +296,12 @@ impl SimulatedRegion {
             format!("{} {} {reason} lag {} ms", link.peer, link.state, link.inbound_lag_ms)
         });
         let links = links.collect::<Vec<_>>().join(", ");
-        let silent = if open.is_catching_up() { ", catching up" } else { "" };
+        let silent = if open.health().is_catching_up() { ", catching up" } else { "" };
         format!(
             "{}{silent}: {:?}; {links}; {:?}",
             open.replica(),
-            open.view().vector(),
-            open.agreement()
+            open.data().view().vector(),
+            open.cluster().agreement()
         )
     }
 }

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use tokio::time::sleep;
-use tombolo_actors::{
-    Client, ClientContext, ConfirmationScope, ForwardAnswer, ForwardHandler, ForwardRequest, Region,
-};
 use tombolo_causality::{RegionId, Session, VersionVector};
 use tombolo_datatypes::{JsonText, Operation};
+use tombolo_region::{
+    Client, ClientContext, ConfirmationScope, ForwardAnswer, ForwardHandler, ForwardRequest, Region,
+};
 use tombolo_replication::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
 };
@@ -87,7 +87,7 @@ fn in_first_region<T: 'static>(
 }
 
 fn item(region: &Region, key: &str) -> ItemKey {
-    let table = region.view().catalog().by_name(TABLE).unwrap().id;
+    let table = region.data().view().catalog().by_name(TABLE).unwrap().id;
     ItemKey { table, key: Key::new(key).unwrap() }
 }
 
@@ -96,7 +96,8 @@ fn versions(results: Vec<EntryResult>) -> Vec<VersionVector> {
 }
 
 fn stored_versions(region: &Region) -> Vec<VersionVector> {
-    let states = KEYS.iter().filter_map(|key| region.view().get(&item(region, key)).unwrap());
+    let states =
+        KEYS.iter().filter_map(|key| region.data().view().get(&item(region, key)).unwrap());
     states.map(|state| state.context().clone()).collect()
 }
 
@@ -108,13 +109,13 @@ fn with_home_and_absent_member() -> (Cluster, Arc<dyn ForwardHandler>) {
     cluster.set_cuts(|from, to| from == 2 && to != 2);
     cluster.wait(10_000);
     let handler: Arc<dyn ForwardHandler> = Arc::new(ForwardedCalls(cluster.regions[1].clone()));
-    cluster.regions[1].set_forward_handler(&handler);
+    cluster.regions[1].peers().set_forward_handler(&handler);
     (cluster, handler)
 }
 
 async fn move_home(region: &Region, to: RegionId) {
-    let table = Arc::clone(region.view().catalog().by_name(TABLE).unwrap());
-    region.homes().move_home(&table, to, Takeover::Planned).await.unwrap();
+    let table = Arc::clone(region.data().view().catalog().by_name(TABLE).unwrap());
+    region.cluster().homes().move_home(&table, to, Takeover::Planned).await.unwrap();
 }
 
 #[test]
@@ -139,7 +140,7 @@ fn a_later_sub_batch_of_a_slice_is_answered_by_its_record() {
         let of_table = identity().of_table(TABLE, writes.iter().map(|write| &write.key));
         let second = ItemCommand::new(item(region, "a"), writes[1].operation.clone());
         let second = WriteCommand { request: Some(of_table.of_sub_batch(1)), ..second.into() };
-        region.submit(second).await.unwrap();
+        region.data().submit(second).await.unwrap();
         let recorded = stored_versions(region).remove(0);
         assert_eq!(versions(batch(region, &writes, Some(identity())).await)[1], recorded);
     });
@@ -153,7 +154,7 @@ fn a_repetition_that_is_cut_short_does_not_know_the_outcome_of_the_rest() {
         let command =
             TableCommand { name, operation: TableOperation::Drop, condition: None, request: None };
         let drop_table = async {
-            region.call_table(command, ConfirmationScope::Here).await.unwrap();
+            region.cluster().call_table(command, ConfirmationScope::Here).await.unwrap();
         };
         interrupted_batch(region, Some(identity()), drop_table).await
     });

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use tombolo_actors::Region;
 use tombolo_datatypes::DataType;
 use tombolo_keyspace::{Abort, Script};
 use tombolo_redis_executor::{
     Combiner, ExecutionObserver, Executor, Invocation, RedisClient, ScriptLimits, Unit, table_of,
 };
+use tombolo_region::Region;
 use tombolo_replication::Strategy;
 use tombolo_resp::Reply;
 
@@ -29,7 +29,7 @@ struct LoadObserver {
 
 impl ExecutionObserver for LoadObserver {
     fn began_in_background(&self) {
-        self.loads.lock().unwrap().push(self.region.view().collection_use().loads);
+        self.loads.lock().unwrap().push(self.region.data().view().collection_use().loads);
     }
 }
 
@@ -66,15 +66,15 @@ fn a_script_begins_again_once_its_huge_key_is_loaded() {
         assert_eq!(execute(&["RPUSH", "queue", &element]), Reply::Integer(length));
     }
     cluster.wait_until(|_| {
-        region.view().evict_idle_items(&mut BTreeSet::new());
-        region.view().collection_use().bytes == 0
+        region.data().view().evict_idle_items(&mut BTreeSet::new());
+        region.data().view().collection_use().bytes == 0
     });
-    let before = region.view().collection_use().loads;
+    let before = region.data().view().collection_use().loads;
     loads.lock().unwrap().clear();
 
     // The script declares no key, so the leader cannot load it ahead.
     let length = execute(&["EVAL", "script", "0", "RPUSH", "queue", "last"]);
     assert_eq!(length, Reply::Integer(ELEMENTS + 1));
     assert_eq!(*loads.lock().unwrap(), [before, before + 1]);
-    assert_eq!(region.view().collection_use().loads, before + 1);
+    assert_eq!(region.data().view().collection_use().loads, before + 1);
 }

@@ -9,9 +9,9 @@ use core::cell::RefCell;
 use std::env;
 use std::rc::Rc;
 
-use tombolo_actors::{Client, ClientContext};
 use tombolo_causality::Session;
 use tombolo_datatypes::{JsonText, Operation};
+use tombolo_region::{Client, ClientContext};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions};
 use tombolo_replication::space::{CopyState, Outside, Space, SpaceCopy, SpaceId};
@@ -196,11 +196,11 @@ impl ChangingSpace {
         let Some(region) = self.supervisors[at].region() else {
             return Some("it does not run".to_owned());
         };
-        let members = region.members();
+        let members = region.cluster().members();
         if self.space.copies.iter().any(|copy| members.contains(copy.region) != copy.state.runs()) {
             return Some("its members are not the listed ones".to_owned());
         }
-        let view = region.view();
+        let view = region.data().view();
         let home = view.catalog().by_name(HOMED).and_then(|table| table.shape.strategy.home());
         if home.is_some_and(|home| !members.contains(home)) {
             return Some("the home has left".to_owned());

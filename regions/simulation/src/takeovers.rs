@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::join;
 use tokio::time::sleep;
-use tombolo_actors::{Node, Process, Region};
+use tombolo_region::{Node, Process, Region};
 use tombolo_replication::Strategy;
 use tombolo_storage::database::MemoryDatabase;
 use tombolo_tls::Tls;
@@ -80,14 +80,14 @@ fn takeovers_add_no_entry_to_the_vectors() {
     let mut pair = Pair::start();
     pair.cluster.set_cuts(|from, to| from != to);
     let own = pair.cluster.regions[0].replica();
-    let before = Arc::clone(pair.cluster.regions[0].view().vector());
+    let before = Arc::clone(pair.cluster.regions[0].data().view().vector());
     for nth in 0..TAKEOVERS {
         pair.take_over(if nth % 8 == 0 { End::Kill } else { End::Stop });
         pair.cluster.put([0], 1);
         assert_eq!(pair.cluster.regions[0].replica(), own, "takeover {nth}");
     }
     pair.converge();
-    let after = Arc::clone(pair.cluster.regions[1].view().vector());
+    let after = Arc::clone(pair.cluster.regions[1].data().view().vector());
     assert_eq!(after.len(), before.len());
     assert!(after.get(&own) >= before.get(&own) + TAKEOVERS);
 }

@@ -11,12 +11,12 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 use tokio::task::LocalSet;
 use tokio::time::sleep;
-use tombolo_actors::host::enter;
-use tombolo_actors::{
-    Client, ClientContext, ConfirmationScope, Guarantees, LinkState, LinkStatus, Region,
-};
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::{DataType, JsonText, Operation};
+use tombolo_region::host::enter;
+use tombolo_region::{
+    Client, ClientContext, ConfirmationScope, Guarantees, LinkState, LinkStatus, Region,
+};
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions};
@@ -190,7 +190,7 @@ impl Cluster {
         let command = TableCommand { name, operation, condition: None, request: None };
         let region = self.regions[0].clone();
         self.run_all([(0, async move {
-            region.call_table(command, ConfirmationScope::Everywhere).await.unwrap()
+            region.cluster().call_table(command, ConfirmationScope::Everywhere).await.unwrap()
         })]);
     }
 
@@ -222,7 +222,7 @@ impl Cluster {
 
     pub(crate) fn links(&self, at: RegionIndex) -> Vec<LinkStatus> {
         let _entered = (self.runtime.enter(), enter(Rc::<Machine>::clone(&self.machines[at])));
-        self.regions[at].links()
+        self.regions[at].cluster().links()
     }
 
     pub(crate) fn is_linked(&self) -> bool {
@@ -230,7 +230,9 @@ impl Cluster {
     }
 
     pub(crate) fn has_converged(&self) -> bool {
-        self.regions.windows(2).all(|pair| pair[0].view().vector() == pair[1].view().vector())
+        self.regions
+            .windows(2)
+            .all(|pair| pair[0].data().view().vector() == pair[1].data().view().vector())
     }
 
     /// Cuts the links for which `is_cut` holds in either direction, and repairs all others.

@@ -18,9 +18,9 @@ use std::rc::Rc;
 
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, sleep_until};
-use tombolo_actors::host::{Connection, Task};
 use tombolo_causality::{Dot, RegionId};
 use tombolo_protocol::{BaseVector, Protocols};
+use tombolo_region::host::{Connection, Task};
 
 use self::halves::ReceiveBuffer;
 use crate::Random;

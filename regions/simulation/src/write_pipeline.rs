@@ -4,9 +4,9 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use tombolo_actors::{Client, ClientContext, ConfirmationScope, Region};
 use tombolo_causality::{Dot, Session};
 use tombolo_datatypes::{Operation, SettleAction, Settlement};
+use tombolo_region::{Client, ClientContext, ConfirmationScope, Region};
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
@@ -62,7 +62,7 @@ async fn set_strategy(region: Region, strategy: Strategy) {
     let operation =
         TableOperation::Reconfigure(Box::new(Reconfiguration::Strategy(strategy, None)));
     let command = TableCommand { name, operation, condition: None, request: None };
-    region.call_table(command, ConfirmationScope::Here).await.unwrap();
+    region.cluster().call_table(command, ConfirmationScope::Here).await.unwrap();
 }
 
 pub(crate) fn make_first_region_the_home(cluster: &Cluster, acks: Acks) {
@@ -84,7 +84,7 @@ fn a_write_and_a_batch_that_need_one_copy_take_no_permit_to_wait() {
     });
     cluster.wait_until(Cluster::is_linked);
     cluster.define(TABLE, one_copy(2));
-    let _only_permit = cluster.regions[0].wait_permit().unwrap();
+    let _only_permit = cluster.regions[0].peers().wait_permit().unwrap();
     put(&cluster, 0, 1).unwrap();
     put_in_batch(&cluster, 0).unwrap();
 }
@@ -113,7 +113,7 @@ fn a_write_and_a_batch_in_a_joining_region_count_their_unmet_concerns() {
     let add = MemberCommand::Add { region, address };
     let former_process = cluster.replace_process(JOINING, &plan);
     cluster.run_all([(JOINING, async move { former_process.end() })]);
-    cluster.run_all([(0, async move { founder.call_members(add).await.unwrap() })]);
+    cluster.run_all([(0, async move { founder.cluster().call_members(add).await.unwrap() })]);
     let start = Region::start_on(Arc::new(SimulatedDisk::new(1)), settings);
     cluster.regions[JOINING] = cluster.run_all([(JOINING, start)]).remove(0).unwrap();
     cluster.wait_until(|cluster| put(cluster, JOINING, 1).is_ok());

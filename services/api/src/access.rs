@@ -26,9 +26,9 @@ use std::io;
 use std::sync::Arc;
 
 use actix_web::http::header::HeaderMap;
-use tombolo_actors::{Region, Unverified};
 use tombolo_bodies::region::JwksBody;
 use tombolo_protocol::{PRINCIPAL_HEADER, decode_principal};
+use tombolo_region::{Region, Unverified};
 use tombolo_replication::access::{Principal, Secret, TokenRefusal};
 use tombolo_settings::Settings;
 
@@ -220,7 +220,7 @@ impl Access {
             None if credential.starts_with(JWT_START) => {
                 Err(BadCredential::Jwt("is not accepted, because jwt.jwks is not set").into())
             }
-            None => region.verify_token(&secret(credential)?).await.map_err(unverified),
+            None => region.access().verify_token(&secret(credential)?).await.map_err(unverified),
         }
     }
 

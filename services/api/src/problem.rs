@@ -12,14 +12,14 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use actix_web::http::Method;
-use tombolo_actors::{
-    Impairment, MemberError, PauseError, RegionBackupError, RequestError, ResyncError, SubmitError,
-    TableError, TokenError, VerifyError,
-};
 use tombolo_bodies::problem::DifferenceBody;
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonError};
 use tombolo_protocol::{DecodeError, EncodeError, SessionTokenError};
+use tombolo_region::{
+    Impairment, MemberError, PauseError, RegionBackupError, RequestError, ResyncError, SubmitError,
+    TableError, TokenError, VerifyError,
+};
 use tombolo_replication::access::Denial;
 use tombolo_replication::request::{ErrorCode, Failure};
 use tombolo_replication::space::SpaceName;

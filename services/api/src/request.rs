@@ -27,9 +27,9 @@ use actix_web::http::header::HeaderMap;
 use actix_web::http::uri::PathAndQuery;
 use actix_web::http::{Method, Uri};
 use actix_web::web::Bytes;
-use tombolo_actors::memory::Reservation;
-use tombolo_actors::{ClientContext, Guarantees};
 use tombolo_datatypes::JsonText;
+use tombolo_region::memory::Reservation;
+use tombolo_region::{ClientContext, Guarantees};
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::{Key, SpanContext};
 
@@ -159,11 +159,15 @@ impl<'a> ApiRequest<'a> {
     }
 
     pub(crate) fn read_guarantees(&self, cx: &ApiContext) -> Result<Guarantees, Problem> {
-        guarantees::parse_read(self.query(), cx.wait_limits, || cx.region.members().listed().len())
+        guarantees::parse_read(self.query(), cx.wait_limits, || {
+            cx.region.cluster().members().listed().len()
+        })
     }
 
     pub(crate) fn write_guarantees(&self, cx: &ApiContext) -> Result<Guarantees, Problem> {
-        guarantees::parse_write(self.query(), cx.wait_limits, || cx.region.members().listed().len())
+        guarantees::parse_write(self.query(), cx.wait_limits, || {
+            cx.region.cluster().members().listed().len()
+        })
     }
 
     /// Identifies the request, if it has an idempotency key.

@@ -33,8 +33,8 @@ use actix_server::{Server, ServerHandle};
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use tombolo_actors::metrics::Page;
-use tombolo_actors::{Nodes, Process, Supervisor, Witness};
+use tombolo_region::metrics::Page;
+use tombolo_region::{Nodes, Process, Supervisor, Witness};
 use tombolo_replication::space::SpaceName;
 use tombolo_settings::Settings;
 

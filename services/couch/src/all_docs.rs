@@ -8,9 +8,9 @@ use actix_web::HttpResponse;
 use actix_web::http::Method;
 use serde::Serialize;
 use serde_json::value::RawValue;
-use tombolo_actors::KeyRange;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{ItemState, RevisionsState};
+use tombolo_region::KeyRange;
 use tombolo_replication::Key;
 use tombolo_replication::index::Direction;
 

@@ -11,9 +11,9 @@ use actix_web::http::header::{
     HeaderMap, HeaderValue, IF_NONE_MATCH, IF_RANGE, RANGE, Range,
 };
 use actix_web::http::{Method, StatusCode};
-use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{Attachment, DraftAttachment, RevisionDraft};
+use tombolo_region::memory::Purpose;
 use tombolo_replication::access::Scope;
 
 use crate::chunk::{AnswerChunk, ByteForm};
@@ -153,7 +153,7 @@ fn missing() -> CouchError {
 mod tests {
     use actix_web::body::MessageBody;
     use actix_web::http::header::HeaderName;
-    use tombolo_actors::memory::MemoryBudget;
+    use tombolo_region::memory::MemoryBudget;
 
     use super::*;
 

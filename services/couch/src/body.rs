@@ -5,9 +5,9 @@
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use actix_web::web::Bytes;
-use tombolo_actors::host::blocking;
-use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
+use tombolo_region::host::blocking;
+use tombolo_region::memory::Purpose;
 
 use crate::database::CouchDatabase;
 use crate::error::CouchError;

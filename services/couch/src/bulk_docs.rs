@@ -10,8 +10,8 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde_json::value::RawValue;
-use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::{MountRequest, Shortage};
+use tombolo_region::memory::Purpose;
 
 use self::oversized::PushBody;
 use self::slices::{PushSlices, SentDocument};

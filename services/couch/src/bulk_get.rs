@@ -9,9 +9,9 @@ use actix_web::HttpResponse;
 use actix_web::web::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{RevisionId, RevisionsState};
+use tombolo_region::memory::Purpose;
 use tombolo_replication::access::Scope;
 
 use crate::body;

@@ -6,11 +6,11 @@
 use core::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tombolo_actors::KeyRange;
-use tombolo_actors::host::blocking;
 use tombolo_api::mount::MountRequest;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{Revise, RevisionsState};
+use tombolo_region::KeyRange;
+use tombolo_region::host::blocking;
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::ENTRIES_MAX;

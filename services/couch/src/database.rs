@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::memory::{Account, Purpose};
-use tombolo_actors::{CheckedView, Guarantees, RequestError};
 use tombolo_api::mount::Caller;
 use tombolo_datatypes::{
     Checkpoint, Crdt, DataType, ItemLimits, ItemState, Revise, RevisionsState,
 };
+use tombolo_region::memory::{Account, Purpose};
+use tombolo_region::{CheckedView, Guarantees, RequestError};
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::{ErrorCode, Failure, ItemWrite, Returns, Ttl, WriteOptions};
 use tombolo_replication::{Key, TableDefinition, TableId};

@@ -8,9 +8,9 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{ACCEPT, IF_MATCH};
 use serde_json::json;
-use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{RevisionDraft, RevisionId, RevisionsState};
+use tombolo_region::memory::Purpose;
 use tombolo_replication::access::Scope;
 
 use crate::body::{self, DOCUMENTS_BYTES_MAX, PUSH_BYTES_MAX};

@@ -6,10 +6,10 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderValue, RETRY_AFTER};
 use serde::Serialize;
-use tombolo_actors::memory::NoMemory;
-use tombolo_actors::{RequestError, SubmitError};
 use tombolo_api::mount::{Refusal, Shortage};
 use tombolo_datatypes::RevisionError;
+use tombolo_region::memory::NoMemory;
+use tombolo_region::{RequestError, SubmitError};
 use tombolo_replication::access::Denial;
 use tombolo_replication::request::{ErrorCode, Failure};
 

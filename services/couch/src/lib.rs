@@ -48,10 +48,10 @@ use actix_web::http::{Method, StatusCode};
 use futures_util::future::LocalBoxFuture;
 use md5::{Digest, Md5};
 use serde_json::json;
-use tombolo_actors::RestrictedRegion;
-use tombolo_actors::metrics::Page;
 use tombolo_api::mount::{Mount, MountRequest, Refusal};
 use tombolo_datatypes::DataType;
+use tombolo_region::RestrictedRegion;
+use tombolo_region::metrics::Page;
 
 use self::changes::Feeds;
 use self::checkpoints::Expiry;

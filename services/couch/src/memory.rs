@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use tombolo_actors::memory::{NoMemory, Reservation, retry};
+use tombolo_region::memory::{NoMemory, Reservation, retry};
 
 use crate::error::CouchError;
 
@@ -68,7 +68,7 @@ impl RequestMemory {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_actors::memory::{MemoryBudget, Purpose};
+    use tombolo_region::memory::{MemoryBudget, Purpose};
 
     use super::*;
 

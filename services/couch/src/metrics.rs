@@ -1,6 +1,6 @@
 //! These metrics describe CouchDB's clients.
 
-use tombolo_actors::metrics::{IntCounter, metrics};
+use tombolo_region::metrics::{IntCounter, metrics};
 
 metrics! {
     /// The instruments of the server below `/couch`.

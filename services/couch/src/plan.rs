@@ -7,11 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use actix_web::http::StatusCode;
-use tombolo_actors::CheckedView;
-use tombolo_actors::memory::Purpose;
 use tombolo_datatypes::{
     Checkpoint, Crdt, Revise, Revision, RevisionError, RevisionId, RevisionsState,
 };
+use tombolo_region::CheckedView;
+use tombolo_region::memory::Purpose;
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 

@@ -12,7 +12,7 @@ use actix_web::web::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 use tokio::task::yield_now;
-use tombolo_actors::memory::SMALL_BYTES;
+use tombolo_region::memory::SMALL_BYTES;
 
 use crate::chunk::AnswerChunk;
 use crate::error::CouchError;

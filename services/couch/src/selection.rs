@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
-use tombolo_actors::memory::Purpose;
-use tombolo_actors::{CheckedView, FeedAccess, FeedRange, KeyRange};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
+use tombolo_region::memory::Purpose;
+use tombolo_region::{CheckedView, FeedAccess, FeedRange, KeyRange};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 

@@ -12,12 +12,12 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::yield_now;
-use tombolo_actors::memory::Purpose;
-use tombolo_actors::{NewToken, Process, Region};
 use tombolo_api::{Listeners, Servers};
 use tombolo_causality::RegionId;
 use tombolo_couch::{Couch, CouchMetrics};
 use tombolo_functions::QuickJs;
+use tombolo_region::memory::Purpose;
+use tombolo_region::{NewToken, Process, Region};
 use tombolo_replication::access::{Grant, RequestLimits, Secret, TokenId};
 use tombolo_settings::FirstToken;
 use tombolo_settings::Settings;
@@ -85,7 +85,7 @@ impl Db {
             limits: RequestLimits::default(),
             lifetime: None,
         };
-        let token = self.region.create_token(token).await.unwrap().reveal();
+        let token = self.region.access().create_token(token).await.unwrap().reveal();
         let metrics = Arc::clone(&self.metrics);
         Self { address: self.address, region: self.region.clone(), metrics, token }
     }
@@ -108,12 +108,12 @@ impl Db {
     async fn poll(&self, since: &str, documents: usize) -> ReadCost {
         let scanned = &self.metrics.scanned;
         let scanned_before = scanned.get();
-        let read_before = self.region.feed_read_bytes();
+        let read_before = self.region.feed().read_bytes();
         assert_eq!(self.get(&format!("/_changes?since={since}")).await["results"], json!([]));
         assert_eq!(self.get("/").await["doc_count"], documents);
         ReadCost {
             scanned_items: scanned.get() - scanned_before,
-            journal_bytes: self.region.feed_read_bytes() - read_before,
+            journal_bytes: self.region.feed().read_bytes() - read_before,
         }
     }
 

@@ -9,11 +9,11 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
-use tombolo_actors::{CheckedView, Found, GrantedKey, RequestError, SubmitError, host};
 use tombolo_api::mount::Resource;
 use tombolo_datatypes::ItemState;
 use tombolo_datatypes::redis::Draft;
 use tombolo_keyspace::Awaited;
+use tombolo_region::{CheckedView, Found, GrantedKey, RequestError, SubmitError, host};
 
 use crate::{ServerState, lock};
 

@@ -78,7 +78,7 @@ struct RedisConnection<'a> {
     /// The memory of the request that is being dispatched.
     request_bytes: usize,
     /// While `INFO` runs: the sizes under the token's key prefix.
-    sizes_under_prefix: Vec<tombolo_actors::RedisTableSize>,
+    sizes_under_prefix: Vec<tombolo_region::RedisTableSize>,
     pending: PendingCommands,
     multi: Option<Multi>,
     subscriptions: Subscriptions,

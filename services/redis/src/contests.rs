@@ -10,12 +10,12 @@ use core::time::Duration;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::select;
-use tombolo_actors::RestrictedRegion;
 use tombolo_bodies::region::RedisContestBody;
 use tombolo_causality::RegionId;
 use tombolo_datatypes::redis::key_bytes;
 use tombolo_keyspace::{Acquisition, AcquisitionKind, matches};
 use tombolo_protocol::{Publication, RedisAcquisitions};
+use tombolo_region::RestrictedRegion;
 use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::{ItemKey, TableId, TableName};
 

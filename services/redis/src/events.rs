@@ -21,10 +21,10 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
-use tombolo_actors::metrics::IntCounter;
-use tombolo_actors::{AtomicTransitions, GroupTransitions, RestrictedRegion, TransitionListener};
 use tombolo_keyspace::WantedEvents;
 use tombolo_redis_executor::{CommandEvents, CommandListener};
+use tombolo_region::metrics::IntCounter;
+use tombolo_region::{AtomicTransitions, GroupTransitions, RestrictedRegion, TransitionListener};
 use tombolo_replication::Catalog;
 use tombolo_settings::KeyspaceEvents;
 

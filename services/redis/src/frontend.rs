@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::metrics::IntCounter;
-use tombolo_actors::{ForwardAnswer, ForwardHandler, ForwardRequest};
 use tombolo_api::mount::Admission;
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_keyspace::{Abort, Acquisition, Script};
 use tombolo_redis_executor::channel::ChannelMessage;
 use tombolo_redis_executor::{ExecutionObserver, Frontend, ScriptLimits};
+use tombolo_region::metrics::IntCounter;
+use tombolo_region::{ForwardAnswer, ForwardHandler, ForwardRequest};
 use tombolo_replication::TableId;
 use tombolo_replication::request::ErrorCode;
 use tombolo_resp::Reply;

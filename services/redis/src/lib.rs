@@ -33,12 +33,12 @@ use std::thread::{self, ThreadId};
 
 use futures_util::future::LocalBoxFuture;
 use tokio::task::{JoinHandle, spawn_local};
-use tombolo_actors::memory::Purpose;
-use tombolo_actors::metrics::{IntCounter, Page};
-use tombolo_actors::{ForwardHandler, RestrictedRegion};
 use tombolo_api::mount::{Admission, Fills, RedisEdit, Resource, Socket, SocketService};
 use tombolo_bodies::region::RedisContestBody;
 use tombolo_redis_executor::{Combiner, DATABASES, Executor, table_of};
+use tombolo_region::memory::Purpose;
+use tombolo_region::metrics::{IntCounter, Page};
+use tombolo_region::{ForwardHandler, RestrictedRegion};
 use tombolo_replication::access::{Grants, Principal};
 use tombolo_replication::request::Failure;
 

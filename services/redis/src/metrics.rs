@@ -1,6 +1,6 @@
 //! These metrics describe Redis clients.
 
-use tombolo_actors::metrics::{IntCounter, IntGauge, metrics};
+use tombolo_region::metrics::{IntCounter, IntGauge, metrics};
 
 metrics! {
     /// The instruments of the Redis server.

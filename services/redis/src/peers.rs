@@ -11,10 +11,10 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
-use tombolo_actors::host;
-use tombolo_actors::memory::{MemoryBudget, Reservation, SMALL_BYTES};
 use tombolo_causality::{CollectFew as _, RegionId};
 use tombolo_protocol::{ChannelDigest, ListenerReport, ListenerStatus, Publication};
+use tombolo_region::host;
+use tombolo_region::memory::{MemoryBudget, Reservation, SMALL_BYTES};
 
 use self::counts::{CountsCopy, CountsSender, SubscriberCounts};
 use crate::channels::SubscribeBy;

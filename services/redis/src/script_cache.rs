@@ -3,7 +3,7 @@
 
 use std::sync::Mutex;
 
-use tombolo_actors::memory::{ByteLru, MemoryBudget, Reservation};
+use tombolo_region::memory::{ByteLru, MemoryBudget, Reservation};
 use tombolo_resp::Bytes;
 
 use crate::lock;

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tombolo_actors::Region;
 use tombolo_api::{Listeners, Servers};
 use tombolo_redis::Redis;
+use tombolo_region::Region;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::RealDisk;
 

@@ -14,11 +14,11 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::Handle;
 use tokio::time::{advance, pause, resume};
-use tombolo_actors::Region;
-use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::{Admission, Socket, SocketService};
 use tombolo_api::{Listeners, ServedRegion, Servers};
 use tombolo_redis::Redis;
+use tombolo_region::Region;
+use tombolo_region::memory::Purpose;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::RealDisk;
 

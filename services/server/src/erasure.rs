@@ -15,8 +15,8 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use anyhow::{Context as _, bail, ensure};
-use tombolo_actors::{ErasureAnswers, Process, StoppedRegion};
 use tombolo_postgres::Postgres;
+use tombolo_region::{ErasureAnswers, Process, StoppedRegion};
 use tombolo_replication::space::{Space, Spaces};
 use tombolo_settings::Settings;
 use tombolo_storage::database::LeaseRecord;

@@ -23,8 +23,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
-use tombolo_actors::{Process, Witness};
 use tombolo_api::UNAUTHENTICATED_DIVISOR;
+use tombolo_region::{Process, Witness};
 use tombolo_settings::{Settings, TlsMode};
 use tombolo_storage::start_freeing_thread;
 use tombolo_tls::Tls;

@@ -4,8 +4,8 @@ use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use tombolo_actors::{ForkRecoveryError, RegionRestoreError};
 use tombolo_files::{NamedFileError, TextPosition};
+use tombolo_region::{ForkRecoveryError, RegionRestoreError};
 use tombolo_settings::SettingsError;
 use tombolo_storage::backup::RestoreError;
 use tombolo_tls::TlsError;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use tombolo_actors::{StartError, StoppedRegion};
 use tombolo_causality::RegionId;
 use tombolo_postgres::Postgres;
+use tombolo_region::{StartError, StoppedRegion};
 use tombolo_replication::Catalog;
 use tombolo_replication::space::{Space, SpaceId, SpaceName};
 use tombolo_settings::{Settings, SpaceIdentity};

@@ -5,9 +5,9 @@
 
 use actix_http::ws::{CloseCode, CloseReason};
 use actix_web::http::StatusCode;
-use tombolo_actors::RequestError;
-use tombolo_actors::memory::NoMemory;
 use tombolo_api::mount::Refusal;
+use tombolo_region::RequestError;
+use tombolo_region::memory::NoMemory;
 use tombolo_text::InvalidUpdate;
 
 use crate::metrics::YjsMetrics;

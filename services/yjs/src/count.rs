@@ -2,8 +2,8 @@
 //!
 //! So each takes a place in a shared count. Its gauge holds the total, and the metrics show it.
 
-use tombolo_actors::metrics::UintGauge;
 use tombolo_api::mount::Resource;
+use tombolo_region::metrics::UintGauge;
 
 use crate::close::CloseCause;
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinHandle;
-use tombolo_actors::GrantedKey;
-use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_api::mount::Caller;
+use tombolo_region::GrantedKey;
+use tombolo_region::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 
 use crate::close::CloseCause;
 use crate::link::EditorLink;

@@ -30,10 +30,10 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use futures_util::future::LocalBoxFuture;
 use percent_encoding::percent_decode_str;
-use tombolo_actors::RestrictedRegion;
-use tombolo_actors::memory::Purpose;
-use tombolo_actors::metrics::Page;
 use tombolo_api::mount::{Mount, MountRequest, Refusal, Resource};
+use tombolo_region::RestrictedRegion;
+use tombolo_region::memory::Purpose;
+use tombolo_region::metrics::Page;
 use tombolo_replication::Key;
 
 pub use self::hocuspocus::{Hocuspocus, fuzz_provider_message};

@@ -6,7 +6,7 @@
 use core::time::Duration;
 
 use actix_web::web::Bytes;
-use tombolo_actors::memory::{Account, NoMemory, Purpose, Reservation, SMALL_BYTES};
+use tombolo_region::memory::{Account, NoMemory, Purpose, Reservation, SMALL_BYTES};
 
 /// The longest wait for memory.
 pub(crate) const EDITOR_MEMORY_WAIT_MAX: Duration = Duration::from_secs(30);

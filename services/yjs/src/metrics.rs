@@ -1,6 +1,6 @@
 //! These metrics describe shared editing.
 
-use tombolo_actors::metrics::{IntCounter, UintGauge, metrics};
+use tombolo_region::metrics::{IntCounter, UintGauge, metrics};
 
 metrics! {
     /// The instruments of the servers for editors.

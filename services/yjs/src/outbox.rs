@@ -11,7 +11,7 @@ use actix_http::ws::{OpCode, Parser};
 use actix_web::web::{Bytes, BytesMut};
 use futures_util::{Stream, stream};
 use tokio::sync::{Notify, SetOnce};
-use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
+use tombolo_region::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 
 use crate::close::CloseCause;
 use crate::memory::counted;

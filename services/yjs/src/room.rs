@@ -15,10 +15,10 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval};
-use tombolo_actors::GrantedKey;
-use tombolo_actors::memory::{Account, Purpose};
 use tombolo_api::mount::Caller;
 use tombolo_protocol::Publication;
+use tombolo_region::GrantedKey;
+use tombolo_region::memory::{Account, Purpose};
 use tombolo_replication::TableDefinition;
 
 use self::acknowledgements::RoundReceipts;

@@ -10,11 +10,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use actix_web::http::StatusCode;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::spawn_local;
-use tombolo_actors::host::blocking;
-use tombolo_actors::memory::Purpose;
-use tombolo_actors::{GrantedKey, RestrictedRegion, current_space, in_space};
 use tombolo_api::mount::{Caller, Refusal, Resource};
 use tombolo_protocol::Publication;
+use tombolo_region::host::blocking;
+use tombolo_region::memory::Purpose;
+use tombolo_region::{GrantedKey, RestrictedRegion, current_space, in_space};
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 
 use crate::close::CloseCause;

@@ -6,7 +6,7 @@ use crate::Tree;
 use crate::code::{code, is_word, line_of, without_tests};
 
 /// The product's folders. Limits of tools, tests and the simulation are not listed.
-const PRODUCT: [&str; 11] = [
+const PRODUCT: [&str; 12] = [
     "shared/",
     "regions/settings/",
     "regions/memory/",
@@ -16,6 +16,7 @@ const PRODUCT: [&str; 11] = [
     "regions/storage/",
     "regions/postgres/",
     "regions/actors/",
+    "regions/region/",
     "regions/redis-executor/",
     "services/",
 ];

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use tombolo_protocol::TokenFile;
+use tombolo_protocol::{TokenFile, TokenRequest};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{token_file, with_causes};
 
-use super::region_parts::RegionParts;
+use super::actors::Actors;
 use super::retry_while_exhausted;
 use crate::access::tokens::Tokens;
 use crate::error::StartError;
@@ -33,7 +33,7 @@ pub(super) fn start(
     thread: &Thread,
 ) -> Arc<Tokens> {
     let tokens = Arc::new(tokens);
-    handlers.set_token_handler(Arc::<Tokens>::downgrade(&tokens));
+    handlers.set_method_handler(TokenRequest::METHOD, Arc::<Tokens>::downgrade(&tokens));
     let stored = Arc::clone(&tokens);
     let store_disk = Arc::clone(disk);
     thread.run_essential("token store", move || stored.store(store_disk));
@@ -43,8 +43,8 @@ pub(super) fn start(
 }
 
 /// Learns the tokens of the operator and of the peers before the region serves.
-pub(super) async fn catch_up(region: &RegionParts, disk: &Arc<dyn Disk>, thread: &Thread) {
-    let RegionParts { tokens, audit, settings, .. } = region;
+pub(super) async fn catch_up(region: &Actors, disk: &Arc<dyn Disk>, thread: &Thread) {
+    let Actors { tokens, audit, settings, .. } = region;
     if settings.security.tokens && settings.space.is_none() {
         if let Err(error) = tokens.take_pending(disk, audit).await {
             tracing::warn!(error = with_causes(&error), "cannot read the pending tokens; retrying");

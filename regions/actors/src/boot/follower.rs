@@ -10,23 +10,20 @@ use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tombolo_agreement::VoterRecord;
-use tombolo_resolvers::Engine;
 use tombolo_settings::Settings;
 use tombolo_storage::{Follower, Identity, StorageError, token_file};
 
+use super::actors::{Actors, FeedParts};
 use super::process::Process;
-use super::region_parts::{FeedParts, RegionParts};
 use super::threads::Threads;
 use super::wiring::Wiring;
 use crate::access::audit::Audit;
 use crate::access::tokens::Tokens;
 use crate::cluster::agreement::{AgreementHandle, Voter};
-use crate::cluster::homes::Homes;
+use crate::cluster::homes::{Homes, StrandedRule};
 use crate::cluster::members::MemberCalls;
 use crate::cluster::tables::TableCalls;
 use crate::error::StartError;
-use crate::folding::Folding;
-use crate::host::permits::{FairPermits, ReadPermits};
 use crate::host::supervisor::Supervisor;
 use crate::host::{clock, watch};
 use crate::peers::forwarding::ForwardHandlers;
@@ -40,16 +37,15 @@ use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::ObserverSlot;
 use crate::status::transfer_status::TransferStatus;
-use crate::texts::Texts;
 
 /// Creates the parts with the current view and tokens of `follower`. The caller keeps both up to date.
-pub(crate) fn parts(
+pub(crate) fn actors(
     follower: &Follower,
     process: Process,
     settings: Settings,
-    engine: Arc<dyn Engine>,
+    stranded_rule: StrandedRule,
     (published, current_until): (watch::Receiver<u64>, watch::Receiver<Instant>),
-) -> Result<RegionParts, StartError> {
+) -> Result<Actors, StartError> {
     clock::shift(settings.clock.offset_ms);
     let disk = follower.records();
     let journal = follower.reader();
@@ -81,42 +77,37 @@ pub(crate) fn parts(
         agreement: &AgreementHandle::new(&settings, voter, &links, &disk)?.0,
         health: &Arc::new(RegionHealth::new(&disk_space, None, settings.replication.silence_max)),
         feed: Arc::new(FeedStatus::new(&settings)),
-        escrow: Arc::default(),
-        text_status: Arc::default(),
         transition_slot: Arc::default(),
-        redis_usage: Arc::default(),
         home_clock: links.home_clock(settings.leader.clock_skew_max),
+        stranded_rule,
         awaits_states: false,
     };
     let catalog_order = wiring.catalog_order(&leader, &published);
     let replicas = wiring.replicas(&published, true);
     let tables = TableCalls { catalog_order: catalog_order.clone(), metrics: Arc::clone(&metrics) };
     let file = token_file::read(&*disk)?;
-    let shares = settings.memory_shares();
     let tokens = Arc::new(Tokens::new(&settings, &links, &file, false));
     tokens.replace(&file);
-    Ok(RegionParts {
-        memory: wiring.memory.clone(),
-        escrow: wiring.escrow,
+    Ok(Actors {
+        memory: wiring.memory,
         expired_conflicts: watch::channel(Arc::default()).1,
-        text_status: wiring.text_status,
         transition_slot: wiring.transition_slot,
-        redis_usage: wiring.redis_usage,
         home_clock: wiring.home_clock,
-        texts: Texts::new(shares.cache_bytes, settings.memory_bytes_max(), wiring.memory),
-        folding: Folding::new(engine, shares.cache_bytes),
         audit: Arc::new(Audit::start(&disk, &threads.links)),
         backups: Backups::new(&identity.cluster, own, None, &disk),
         is_first_run: false,
         started_at_ms: clock::wall_ms(),
         replication_address: settings.listen.replication,
         feed: FeedParts::new(journal.clone(), wiring.feed, &settings),
-        homes: Arc::new(Homes::new(Arc::clone(&replicas), tables.clone(), journal.clone())),
+        homes: Arc::new(Homes::new(
+            Arc::clone(&replicas),
+            tables.clone(),
+            journal.clone(),
+            stranded_rule,
+        )),
         members: MemberCalls { catalog_order },
         handlers: ForwardHandlers::default(),
         verifier: Verifier::new().0,
-        filter_permits: FairPermits::for_filters(shares),
-        scan_permits: ReadPermits::for_pages(shares),
         // No request waits for other regions here.
         wait_permits: Arc::new(Semaphore::new(0)),
         supervisor: Supervisor::default(),

@@ -1,4 +1,4 @@
-//! A process runs one [`Region`](crate::Region) for each space that it holds. They share only these parts.
+//! A process runs one region for each space that it holds. They share only these parts.
 
 use std::sync::Arc;
 

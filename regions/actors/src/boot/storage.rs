@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
-use tombolo_storage::disk::Disk;
-use tombolo_storage::{Lease, RecordDisk, StorageError};
+use tombolo_settings::Settings;
+use tombolo_storage::disk::{Disk, RealDisk};
+use tombolo_storage::{Candidate, Lease, RecordDisk, StorageError};
 
+use super::retry_while_exhausted;
+use crate::error::StartError;
 use crate::host::reads::in_background;
 
+/// The place of a region's data.
 #[derive(Debug)]
-pub(crate) struct Storage {
+pub struct Storage {
     /// The place of the small files.
     pub(super) disk: Arc<dyn Disk>,
     /// This machine's data directory, where an operator leaves tokens.
@@ -17,11 +21,21 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
-    pub(crate) fn local(disk: Arc<dyn Disk>) -> Self {
+    /// Opens and locks the region's data directory.
+    pub async fn in_directory(settings: &Settings) -> Result<Self, StartError> {
+        let disk = retry_while_exhausted(async || Ok(RealDisk::open(&settings.region.data_dir)?));
+        let disk = disk.await?;
+        Candidate::refuse_directory(&disk)?;
+        Ok(Self::local(Arc::new(disk)))
+    }
+
+    /// Keeps everything on `disk`.
+    pub fn local(disk: Arc<dyn Disk>) -> Self {
         Self { directory: Arc::clone(&disk), disk, lease: None }
     }
 
-    pub(crate) async fn leased(lease: Arc<Lease>) -> Result<Self, StorageError> {
+    /// Opens the database of `lease`.
+    pub async fn leased(lease: Arc<Lease>) -> Result<Self, StorageError> {
         in_background(|| {
             Ok(Self {
                 disk: Arc::new(RecordDisk::open(&lease)?),

@@ -71,7 +71,7 @@ impl From<WaitError<Self>> for OrderError {
 
 /// The handle that orders and confirms catalog changes. Cloning shares it.
 #[derive(Clone, Debug)]
-pub(crate) struct CatalogOrder {
+pub struct CatalogOrder {
     pub(crate) agreement: Arc<AgreementHandle>,
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) membership_status: Arc<MembershipStatus>,

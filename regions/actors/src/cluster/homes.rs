@@ -35,7 +35,7 @@ use tombolo_storage::journal::JournalReader;
 
 pub use self::calls::HomeReport;
 pub use self::moves::MovePreview;
-pub use self::stranded::StrandedWrite;
+pub use self::stranded::{StrandedRule, StrandedWrite};
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
 use crate::host::clock::monotonic_ms;
@@ -55,6 +55,7 @@ pub struct Homes {
     replicas: Arc<Replicas>,
     tables: TableCalls,
     journal: JournalReader,
+    stranded_rule: StrandedRule,
     /// This region trusts its catalog until then, in monotonic ms.
     trusted_until_ms: AtomicU64,
     /// The last time that a serving home could not agree with a majority, in monotonic ms.
@@ -98,18 +99,24 @@ impl Drop for TaskGuard {
 }
 
 impl Homes {
-    pub(crate) fn new(replicas: Arc<Replicas>, tables: TableCalls, journal: JournalReader) -> Self {
+    pub(crate) fn new(
+        replicas: Arc<Replicas>,
+        tables: TableCalls,
+        journal: JournalReader,
+        stranded_rule: StrandedRule,
+    ) -> Self {
         Self {
             replicas,
             tables,
             journal,
+            stranded_rule,
             trusted_until_ms: AtomicU64::new(0),
             isolated_ms: AtomicU64::new(0),
         }
     }
 
     /// Returns true if this region accepts writes to `table` now.
-    pub(crate) fn serves(&self, table: &TableDefinition) -> bool {
+    pub fn serves(&self, table: &TableDefinition) -> bool {
         table.reign.is_held_by(self.replicas.own)
             && self.trusts_catalog()
             && !self.replicas.health.is_stalled()

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_storage::View;
 
-pub(crate) use self::probes::{ProbeResult, RETRY};
+pub use self::probes::{ProbeResult, RETRY};
 use crate::error::LINK_PAUSED;
 use crate::error::Shortfall;
 use crate::host::clock::monotonic_ms;
@@ -28,8 +28,9 @@ use crate::status::health::RegionHealth;
 use crate::status::membership_view::MembershipView;
 use crate::status::transfer_status::TransferStatus;
 
+/// The copies that the members hold, as this region knows them.
 #[derive(Debug)]
-pub(crate) struct Replicas {
+pub struct Replicas {
     pub(crate) own: ReplicaId,
     pub(crate) links: Arc<Links>,
     pub(crate) membership: Arc<MembershipView>,
@@ -48,7 +49,7 @@ pub(crate) struct Replicas {
 impl Replicas {
     /// Runs the closure after each new view and acknowledgement, until it returns a value or `deadline`
     /// passes.
-    pub(crate) async fn until<T>(
+    pub async fn until<T>(
         &self,
         deadline: Instant,
         mut find: impl FnMut(&View) -> Option<T>,
@@ -73,11 +74,7 @@ impl Replicas {
     }
 
     /// Waits until this region has applied `changes`. Returns false on timeout.
-    pub(crate) async fn wait_until_applied(
-        &self,
-        changes: &VersionVector,
-        deadline: Instant,
-    ) -> bool {
+    pub async fn wait_until_applied(&self, changes: &VersionVector, deadline: Instant) -> bool {
         self.until(deadline, |view| view.vector().descends(changes).then_some(())).await.is_some()
     }
 
@@ -100,7 +97,7 @@ impl Replicas {
     ///
     /// A peer with a later catalog than `view` may have answered a new home before it got the changes, so it
     /// does not count until this region has that catalog too.
-    pub(crate) fn holders(&self, view: &View, changes: &VersionVector) -> Vec<RegionId> {
+    pub fn holders(&self, view: &View, changes: &VersionVector) -> Vec<RegionId> {
         let holds = |region: &RegionId| {
             let Some(link) = self.links.get(region) else { return *region == self.own.region };
             let known = &link.progress().known;
@@ -144,7 +141,7 @@ impl Replicas {
     }
 
     /// The likely reason why `peer` does not answer.
-    pub(crate) fn cause(&self, peer: RegionId) -> String {
+    pub fn cause(&self, peer: RegionId) -> String {
         if let Some(impairment) = self.impairment(peer) {
             return impairment.to_string();
         }

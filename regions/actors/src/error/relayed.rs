@@ -12,7 +12,8 @@ pub struct ForwardReply {
 }
 
 impl ForwardReply {
-    pub(crate) fn without_content(status: u16) -> Self {
+    /// Creates a reply that has only a status.
+    pub fn without_content(status: u16) -> Self {
         Self { status, headers: Vec::new(), body: Vec::new() }
     }
 }

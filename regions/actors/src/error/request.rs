@@ -158,7 +158,7 @@ pub enum RequestError {
     /// The request was forwarded, and failed in the other region. Or it is an entry's failure.
     #[error(transparent)]
     Remote(Box<Failure>),
-    /// Another region has answered the request's [HTTP form](crate::HttpForm). The caller passes the reply on.
+    /// Another region has answered the request's HTTP form. The caller passes the reply on.
     #[error("another region answered the request in HTTP")]
     Relayed(Box<ForwardReply>),
 }
@@ -171,12 +171,13 @@ impl RequestError {
     }
 
     /// Names the entry at `index`, if there are several among `count`.
-    pub(crate) fn among(self, index: usize, count: usize) -> Self {
+    #[must_use]
+    pub fn among(self, index: usize, count: usize) -> Self {
         if count > 1 { self.at_entry(index) } else { self }
     }
 
     /// Returns the leader's refusal, whichever entry it concerns.
-    pub(crate) fn refusal(&self) -> Option<&WriteRefusal> {
+    pub fn refusal(&self) -> Option<&WriteRefusal> {
         match self {
             Self::AtEntry { error, .. } => error.refusal(),
             Self::Submit(SubmitError::Refused(refusal)) => Some(refusal),
@@ -185,7 +186,7 @@ impl RequestError {
     }
 
     /// Returns true if the error is about an entry's table, key, condition or operation.
-    pub(crate) fn concerns_item(&self) -> bool {
+    pub fn concerns_item(&self) -> bool {
         matches!(
             self,
             Self::Forbidden(_)

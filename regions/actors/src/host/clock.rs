@@ -8,7 +8,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use crate::host;
 
 /// Returns the current instant, for measuring durations.
-pub(crate) fn instant() -> Instant {
+pub fn instant() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
@@ -23,7 +23,7 @@ pub(crate) fn shift(offset_ms: i64) {
 }
 
 /// Wall time, in ms since 1970.
-pub(crate) fn wall_ms() -> u64 {
+pub fn wall_ms() -> u64 {
     wall_us() / 1_000
 }
 
@@ -45,7 +45,8 @@ pub(crate) fn monotonic_us() -> u64 {
     })
 }
 
-pub(crate) fn monotonic_ms() -> u64 {
+/// Monotonic time since the first call, in ms.
+pub fn monotonic_ms() -> u64 {
     monotonic_us() / 1_000
 }
 
@@ -53,7 +54,8 @@ pub(crate) fn ms(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
 
-pub(crate) fn random() -> std::io::Result<u64> {
+/// Returns 64 random bits.
+pub fn random() -> std::io::Result<u64> {
     host::with_simulated(|host| host.random())
         .map_or_else(|| getrandom::u64().map_err(std::io::Error::other), Ok)
 }

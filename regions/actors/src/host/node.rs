@@ -236,7 +236,7 @@ pub(crate) async fn ended(lease: Arc<Lease>) {
 }
 
 /// Frees `lease` for the next node.
-pub(crate) async fn release(lease: Arc<Lease>) {
+pub async fn release(lease: Arc<Lease>) {
     if let Err(error) = in_background(move || lease.release()).await {
         tracing::warn!(error = with_causes(&error), "cannot release the lease; it will expire");
     }

@@ -10,20 +10,22 @@ use tokio::time::{Instant, sleep_until};
 
 const INTERVAL_MIN: Duration = Duration::from_millis(1);
 
+/// Keeps a least interval between frames.
 #[derive(Debug, Default)]
-pub(crate) struct FramePacer {
+pub struct FramePacer {
     last: Option<Instant>,
 }
 
 impl FramePacer {
     /// Waits until the next frame may be sent. Cancel safe.
-    pub(crate) async fn ready(&self) {
+    pub async fn ready(&self) {
         if let Some(next) = self.next(Instant::now()) {
             sleep_until(next).await;
         }
     }
 
-    pub(crate) fn record_send(&mut self, now: Instant) {
+    /// Records that a frame was sent at `now`.
+    pub fn record_send(&mut self, now: Instant) {
         self.last = Some(now);
     }
 

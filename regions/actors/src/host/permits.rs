@@ -47,14 +47,14 @@ impl ReadPermits {
 
 /// Permits for which each owner has one place in the queue. So its many calls wait behind each other.
 #[derive(Debug)]
-pub(crate) struct FairPermits {
+pub struct FairPermits {
     shared: ReadPermits,
     places: Mutex<BTreeMap<String, Weak<ReadPermits>>>,
 }
 
 impl FairPermits {
     /// Creates the permits for long work of filters. It may take half of the cores.
-    pub(crate) fn for_filters(shares: MemoryShares) -> Self {
+    pub fn for_filters(shares: MemoryShares) -> Self {
         // A simulated world must not depend on its machine.
         let cores =
             if super::is_simulated() { 1 } else { available_parallelism().map_or(1, usize::from) };
@@ -63,7 +63,7 @@ impl FairPermits {
     }
 
     /// Waits for the owner's place, and then for a permit.
-    pub(crate) async fn acquire(&self, owner: &str) -> Result<OwnedSemaphorePermit, SubmitError> {
+    pub async fn acquire(&self, owner: &str) -> Result<OwnedSemaphorePermit, SubmitError> {
         let place = self.place(owner);
         let _taken = place.acquire().await?;
         self.shared.acquire().await

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 
 /// All senders are gone, so the value never changes again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SendersGone;
+pub struct SendersGone;
 
 #[derive(Debug)]
 struct WatchState<T> {
@@ -23,11 +23,11 @@ struct WatchState<T> {
 
 /// Changes the value. Cloning shares it.
 #[derive(Debug)]
-pub(crate) struct Sender<T>(Arc<WatchState<T>>);
+pub struct Sender<T>(Arc<WatchState<T>>);
 
 /// Reads the value and waits for changes that it has not seen.
 #[derive(Debug)]
-pub(crate) struct Receiver<T> {
+pub struct Receiver<T> {
     shared: Arc<WatchState<T>>,
     seen: u64,
 }
@@ -45,7 +45,8 @@ impl<T> WatchState<T> {
 }
 
 impl<T> Sender<T> {
-    pub(crate) fn new(value: T) -> Self {
+    /// Creates a channel that has no receiver yet.
+    pub fn new(value: T) -> Self {
         Self(Arc::new(WatchState {
             value: RwLock::new(value),
             version: AtomicU64::new(0),
@@ -55,7 +56,7 @@ impl<T> Sender<T> {
     }
 
     /// Returns a receiver that has seen the current value.
-    pub(crate) fn subscribe(&self) -> Receiver<T> {
+    pub fn subscribe(&self) -> Receiver<T> {
         let seen = self.0.version.load(Ordering::Acquire);
         Receiver { shared: Arc::clone(&self.0), seen }
     }
@@ -83,7 +84,8 @@ impl<T> Sender<T> {
         });
     }
 
-    pub(crate) fn send_replace(&self, value: T) {
+    /// Replaces the value, and wakes the receivers.
+    pub fn send_replace(&self, value: T) {
         self.send_modify(|present| *present = value);
     }
 }
@@ -127,12 +129,13 @@ impl<T> Receiver<T> {
         value
     }
 
-    pub(crate) fn mark_seen(&mut self) {
+    /// Marks the current value as seen.
+    pub fn mark_seen(&mut self) {
         self.seen = self.shared.version.load(Ordering::Acquire);
     }
 
     /// Waits for an unseen value and marks it as seen. Cancel safe.
-    pub(crate) async fn changed(&mut self) -> Result<(), SendersGone> {
+    pub async fn changed(&mut self) -> Result<(), SendersGone> {
         loop {
             // Create the future first: any later change wakes it, even before it is polled.
             let changed = self.shared.changed.notified();

@@ -15,13 +15,15 @@ use crate::status::metrics::WriteTimes;
 pub struct WriteAnswer {
     /// The write.
     pub dot: Dot,
-    pub(crate) items: AnsweredItems,
+    /// Its items.
+    pub items: AnsweredItems,
     /// The times of the write's stages, or `None` for a repeated request.
-    pub(crate) times: Option<WriteTimes>,
+    pub times: Option<WriteTimes>,
 }
 
+/// The items of an answer.
 #[derive(Clone, Debug)]
-pub(crate) enum AnsweredItems {
+pub enum AnsweredItems {
     /// This region has just written the items.
     Decided(PerItem<DecidedItem>),
     /// The request on these items was executed before, and this is its record.
@@ -41,7 +43,7 @@ impl WriteAnswer {
     }
 
     /// Returns the items and the record of a request that was executed before.
-    pub(crate) fn repetition(&self) -> Option<(&[ItemKey], &LedgerRecord)> {
+    pub fn repetition(&self) -> Option<(&[ItemKey], &LedgerRecord)> {
         match &self.items {
             AnsweredItems::Decided(_) => None,
             AnsweredItems::Repeated(items, record) => Some((items, record)),
@@ -49,7 +51,7 @@ impl WriteAnswer {
     }
 
     /// Adds the write and the versions of its items to `session`.
-    pub(crate) fn record_in(&self, session: &mut Session) {
+    pub fn record_in(&self, session: &mut Session) {
         session.record_write(self.dot);
         self.items.record_in(session);
     }
@@ -57,7 +59,7 @@ impl WriteAnswer {
 
 impl AnsweredItems {
     /// Returns the refusal of each item that a batch has refused.
-    pub(crate) fn refusals(&self) -> Vec<Option<Failure>> {
+    pub fn refusals(&self) -> Vec<Option<Failure>> {
         match self {
             Self::Decided(items) => items.iter().map(|it| it.effect.refusal().cloned()).collect(),
             Self::Repeated(_, record) => {
@@ -67,7 +69,7 @@ impl AnsweredItems {
     }
 
     /// Adds the versions of the items to `session`.
-    pub(crate) fn record_in(&self, session: &mut Session) {
+    pub fn record_in(&self, session: &mut Session) {
         match self {
             Self::Decided(items) => {
                 for item in items {

@@ -39,15 +39,19 @@ pub(crate) struct SubmitSlice {
     pub(crate) prepared: Option<Box<PreparedWrite>>,
 }
 
+/// The answer to one slice of a batch.
 #[derive(Debug)]
-pub(crate) struct AnsweredSlice {
-    pub(crate) batch: SlicedBatch,
-    pub(crate) outcome: SliceOutcome,
+pub struct AnsweredSlice {
+    /// The entries that are left.
+    pub batch: SlicedBatch,
+    /// The end of the slice.
+    pub outcome: SliceOutcome,
 }
 
 /// The end of a slice. Tables are named by their places in the batch.
 #[derive(Debug)]
-pub(crate) enum SliceOutcome {
+pub enum SliceOutcome {
+    /// These sub-batches have their results.
     Decided(Vec<(usize, AnsweredSubBatch)>),
     /// Nothing was done, because this table takes no entries now.
     Refused(usize, SubmitError),
@@ -55,11 +59,16 @@ pub(crate) enum SliceOutcome {
 
 /// The result of consecutive entries of one table.
 #[derive(Debug)]
-pub(crate) enum AnsweredSubBatch {
+pub enum AnsweredSubBatch {
     /// A new change has written some of them.
     Written(WriteAnswer),
     /// Another attempt has written the entries from `start` on. Its results replace those of earlier slices.
-    Repeated { start: usize, answer: WriteAnswer },
+    Repeated {
+        /// The place of the first entry.
+        start: usize,
+        /// The recorded answer.
+        answer: WriteAnswer,
+    },
     /// All are checks, or are refused.
     Unwritten(AnsweredItems),
     /// Nothing was done for any entry that is left.

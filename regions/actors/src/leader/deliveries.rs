@@ -104,11 +104,11 @@ impl RemainingDelivery {
     fn begin_chunk(mut self, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
         self.chunk_len = chunk_len(self.changes.as_slice(), leader.limits.turns.small);
         let ticket = Ticket::new(self.sender());
-        let Some(wait) = leader.wait_for_evictions(self.chunk(), ctx) else {
+        let Some(wait) = leader.backpressure(self.chunk(), ctx) else {
             return leader.start(ticket, self, ctx);
         };
         leader.schedule_flush(ctx);
-        LeaderActor::spawn_then(ctx, wait, move |leader, _, ctx| leader.start(ticket, self, ctx));
+        LeaderActor::spawn_then(ctx, wait, move |leader, (), ctx| leader.start(ticket, self, ctx));
     }
 
     fn pace_chunk(

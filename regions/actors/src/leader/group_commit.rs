@@ -150,32 +150,27 @@ impl LeaderActor {
         }
     }
 
-    /// Makes a durable group visible and notifies its waiters.
+    /// Makes a durable group visible and notifies its waiters and the listeners.
     fn publish(&mut self, closed: PendingGroup, end: JournalPosition, ctx: &mut Context<Self>) {
+        let PendingGroup { mut group, waiters } = closed;
         let now = instant();
-        let publish = || self.overlay.publish(&closed.group, end);
-        let sealed =
-            self.redis_usage.record(closed.group.catalog(), &closed.group.resized, publish);
+        let mut sealed = None;
+        self.listeners.publishing(&group, &mut || sealed = self.overlay.publish(&group, end));
         self.metrics.largest_item_bytes.set(self.overlay.largest_item_bytes() as u64);
         self.metrics.needs_collection.set(self.overlay.needs_collection().into());
         self.metrics.tentative_bytes.set(self.overlay.tentative_bytes() as u64);
-        if let writes @ 1.. = closed.group.void_writes {
+        if let writes @ 1.. = group.void_writes {
             self.metrics.void_writes.inc_by(writes);
             tracing::warn!(
                 writes,
                 "a failover discarded unconfirmed writes; `tombolo failover TABLE` lists them"
             );
         }
-        if let Some(observer) = self.observer_slot.get() {
-            observer.committed(&closed.group.payload);
-        }
-        self.overlay.report_transitions(closed.group.transitions);
-        for waiter in closed.waiters {
+        self.overlay.report_transitions(take(&mut group.transitions));
+        for waiter in waiters {
             waiter.notify(Ok(now), &self.metrics);
         }
-        let mut changed = closed.group.changed;
-        self.text_status.note_commit(&mut changed);
-        self.escrow.note_commit(&mut changed);
+        self.listeners.committed(&group);
         self.published.send_modify(|published| *published += 1);
         self.membership.notify_watchers();
         if let Some(sealed) = sealed {

@@ -59,7 +59,13 @@ pub trait Procedure: Send + 'static {
 
 /// A view that serves only for [`LeaderTable::may_have_changed`].
 #[derive(Clone, Debug)]
-pub struct ViewMark(pub(crate) Arc<View>);
+pub struct ViewMark(Arc<View>);
+
+impl From<Arc<View>> for ViewMark {
+    fn from(view: Arc<View>) -> Self {
+        Self(view)
+    }
+}
 
 /// The outcome of [`LeaderTable::write`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,14 +77,17 @@ pub enum ProcedureWrite {
 }
 
 /// The output of a procedure, and its last change.
-pub(crate) type Finished<T> = (T, Option<WriteAnswer>);
+pub type Finished<T> = (T, Option<WriteAnswer>);
 
 /// The terms on which a procedure runs.
 #[derive(Debug)]
-pub(crate) struct ProcedureScope {
-    pub(crate) table: Arc<TableDefinition>,
-    pub(crate) principal: Option<Arc<Principal>>,
-    pub(crate) commit_point: Option<CommitPoint>,
+pub struct ProcedureScope {
+    /// The only table that it reads and writes.
+    pub table: Arc<TableDefinition>,
+    /// The client whose grants limit it, if any.
+    pub principal: Option<Arc<Principal>>,
+    /// The home's commit point, if the table has a home.
+    pub commit_point: Option<CommitPoint>,
 }
 
 #[derive(Message)]

@@ -85,7 +85,7 @@ impl<M: Scheduled> Waiting for M {
 
 /// The memory that a client's write has reserved. Its message keeps it, even if the client hangs up.
 #[derive(Debug, Default)]
-pub(crate) struct ReservedMemory {
+pub struct ReservedMemory {
     /// The reservations of the request and of its change.
     _meters: [Option<Meter>; 2],
     /// The request's account. A small request has none.
@@ -94,7 +94,9 @@ pub(crate) struct ReservedMemory {
 }
 
 impl ReservedMemory {
-    pub(crate) fn new(account: Option<Account>, meters: [Option<Meter>; 2]) -> Self {
+    /// Keeps the account of a request, and the reservations of the request and of its change.
+    #[inline]
+    pub fn new(account: Option<Account>, meters: [Option<Meter>; 2]) -> Self {
         Self { _meters: meters, account, load_meter: None }
     }
 

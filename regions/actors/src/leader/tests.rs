@@ -11,17 +11,18 @@ use tombolo_resolvers::ResolverKind;
 use tombolo_settings::Settings;
 use tombolo_storage::Prefetched;
 use tombolo_storage::disk::RealDisk;
+use tombolo_tls::Tls;
 
 use super::continuation::Resume;
 use super::*;
 use crate::host::clock::wall_ms;
-use crate::{ConfirmationScope, Region};
+use crate::{Actors, ConfirmationScope, Process, Storage};
 
 const LIFETIME_MS: u64 = 3_600_000;
 
 /// A region with one table. Each change closes its group.
 struct LoneRegion {
-    region: Region,
+    region: Arc<Actors>,
     table: TableId,
     _directory: TempDir,
 }
@@ -34,7 +35,11 @@ impl LoneRegion {
         settings.journal.segment_bytes = 1 << 20;
         settings.leader.group_changes_max = 1;
         let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
-        let region = Region::start_on(disk, settings).await.unwrap();
+        let process = Process::new(&settings, Tls::load(&settings).unwrap());
+        let start =
+            Actors::start(Storage::local(disk), process, settings, Vec::new(), |_, _, _| Ok(()));
+        let region = Arc::new(start.await.unwrap());
+        region.finish_start().await;
         let operation = TableOperation::Define(TableShape {
             data_type,
             resolver: ResolverKind::for_type(data_type)[0],
@@ -44,8 +49,8 @@ impl LoneRegion {
         });
         let name = TableName::new("items").unwrap();
         let command = TableCommand { name, operation, condition: None, request: None };
-        let answer = region.call_table(command, ConfirmationScope::Here).await.unwrap();
-        region.0.tables.catalog_order.require(Ttl::PROTOCOL_MIN).await.unwrap();
+        let answer = region.cluster().call_table(command, ConfirmationScope::Here).await.unwrap();
+        region.tables.catalog_order.require(Ttl::PROTOCOL_MIN).await.unwrap();
         Self { region, table: answer.table.unwrap().id, _directory: directory }
     }
 
@@ -61,7 +66,7 @@ impl LoneRegion {
         };
         let items = ["a", "b"].into_iter().map(increment).collect();
         let command = WriteCommand { items, ..WriteCommand::default() };
-        self.region.submit(command.clone()).await.unwrap();
+        self.region.data().submit(command.clone()).await.unwrap();
         WriteCommand { clock_ms: wall_ms() + 2 * LIFETIME_MS, ..command }
     }
 
@@ -71,7 +76,7 @@ impl LoneRegion {
     ) -> T {
         let (reply, result) = oneshot::channel();
         let step = Resume(Box::new(|leader, ctx| send_reply(reply, step(leader, ctx))));
-        self.region.0.leader.send(step).await.unwrap();
+        self.region.leader.send(step).await.unwrap();
         result.await.unwrap()
     }
 }
@@ -98,7 +103,7 @@ fn repair(leader: &mut LeaderActor, model: &ItemKey) {
 async fn an_announcement_joins_its_repair_before_a_write_takes_several_dots() {
     let lone = LoneRegion::start(DataType::Counter).await;
     let (submit, answer) = submission(lone.write_after_expiry().await);
-    let before = lone.region.view().vector().get(&lone.region.replica());
+    let before = lone.region.data().view().vector().get(&lone.region.replica());
     let model = lone.item("a");
     let announced = lone.region.metrics().feed_announced.clone();
     let (report, announced_with_repair) = oneshot::channel();
@@ -117,7 +122,7 @@ async fn an_announcement_joins_its_repair_before_a_write_takes_several_dots() {
 async fn an_announcement_waits_until_all_earlier_dots_are_staged() {
     let lone = LoneRegion::start(DataType::Counter).await;
     let command = lone.write_after_expiry().await;
-    let own_seq = || lone.region.view().vector().get(&lone.region.replica());
+    let own_seq = || lone.region.data().view().vector().get(&lone.region.replica());
     let before = own_seq();
     let has_failed = lone.in_leader(move |leader, ctx| {
         let mut states = leader.admit(&command, &Prefetched::default()).unwrap();

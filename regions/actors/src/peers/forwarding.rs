@@ -9,26 +9,28 @@ mod server;
 
 use core::fmt::Debug;
 use core::pin::Pin;
-use std::sync::{Arc, OnceLock, Weak};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
 use tombolo_causality::RegionId;
 use tombolo_memory::MemoryBudget;
-use tombolo_protocol::{BorrowRequest, ForwardedRequest, Probe, TokenRequest};
+use tombolo_protocol::ForwardedRequest;
 use tombolo_settings::Settings;
 
 pub(crate) use self::client::ForwardClient;
-pub(crate) use self::server::{ForwardServer, is_safe};
+pub(crate) use self::server::ForwardServer;
+pub use self::server::is_safe;
 pub use crate::error::ForwardReply;
 pub use crate::peers::links::{ForwardError, ForwardRequest};
 
 /// The status of an empty reply that means "nothing was done".
-pub(crate) const NOT_DONE: u16 = 503;
+pub const NOT_DONE: u16 = 503;
 
 /// The status of an empty reply that means "possibly done, but the answer is too large to send".
-pub(crate) const UNKNOWN: u16 = 504;
+pub const UNKNOWN: u16 = 504;
 
 /// The only status that counts against a peer. 503 and 504 usually report on other regions.
-pub(crate) const INTERNAL_ERROR: u16 = 500;
+pub const INTERNAL_ERROR: u16 = 500;
 
 /// The method of a health check. Any answer passes.
 const HEALTH_CHECK: &str = "PING";
@@ -45,7 +47,7 @@ pub(crate) fn request_bytes_max(settings: &Settings) -> usize {
 }
 
 /// Returns the size limit of a typed body. The rest of the frame holds the headers of a trace.
-pub(crate) fn body_bytes_max(settings: &Settings) -> usize {
+pub fn body_bytes_max(settings: &Settings) -> usize {
     request_bytes_max(settings) - FORWARD_OVERHEAD_BYTES / 16
 }
 
@@ -58,14 +60,13 @@ pub trait ForwardHandler: Debug + Send + Sync {
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer;
 }
 
-/// The handlers of client requests, probes, tokens and borrowing. None keeps its region alive.
+/// The handlers of the peers' requests. None keeps its region alive.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ForwardHandlers {
     requests: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     commands: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
-    probes: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
-    tokens: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
-    borrowing: Arc<OnceLock<Arc<dyn ForwardHandler>>>,
+    /// The handlers of the regions' own requests.
+    by_method: Arc<Mutex<BTreeMap<&'static str, Weak<dyn ForwardHandler>>>>,
     /// Each client's request holds a weak reference until it is answered.
     running: Arc<()>,
     /// The budget that counts the answers until they are sent.
@@ -82,24 +83,18 @@ impl ForwardHandlers {
         self.requests.get_or_init(|| Arc::downgrade(handler));
     }
 
-    /// Sets the handler of Redis commands. Only the first call has an effect.
+    /// Sets the handler of a protocol's commands. Only the first call has an effect.
     pub(crate) fn set_command_handler(&self, handler: &Arc<dyn ForwardHandler>) {
         self.commands.get_or_init(|| Arc::downgrade(handler));
     }
 
-    /// Sets the handler of probes. Only the first call has an effect.
-    pub(crate) fn set_probe_handler(&self, handler: Weak<dyn ForwardHandler>) {
-        self.probes.get_or_init(|| handler);
-    }
-
-    /// Sets the handler of the exchange of tokens. Only the first call has an effect.
-    pub(crate) fn set_token_handler(&self, handler: Weak<dyn ForwardHandler>) {
-        self.tokens.get_or_init(|| handler);
-    }
-
-    /// Sets the handler of borrow requests. Only the first call has an effect.
-    pub(crate) fn set_borrow_handler(&self, handler: Arc<dyn ForwardHandler>) {
-        self.borrowing.get_or_init(|| handler);
+    /// Sets the handler of the requests with `method`, such as probes.
+    pub(crate) fn set_method_handler(
+        &self,
+        method: &'static str,
+        handler: Weak<dyn ForwardHandler>,
+    ) {
+        self.by_method.lock().unwrap_or_else(PoisonError::into_inner).insert(method, handler);
     }
 
     /// Returns true if no forwarded request of a client is running.
@@ -108,13 +103,12 @@ impl ForwardHandlers {
     }
 
     fn get(&self, request: &ForwardRequest) -> Option<Arc<dyn ForwardHandler>> {
-        let handler = match request.method.as_str() {
-            BorrowRequest::METHOD => return self.borrowing.get().cloned(),
-            Probe::METHOD => &self.probes,
-            TokenRequest::METHOD => &self.tokens,
-            _ if request.target == ForwardedRequest::COMMANDS => &self.commands,
-            _ => &self.requests,
-        };
+        let by_method = self.by_method.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(handler) = by_method.get(request.method.as_str()) {
+            return handler.upgrade();
+        }
+        let is_commands = request.target == ForwardedRequest::COMMANDS;
+        let handler = if is_commands { &self.commands } else { &self.requests };
         handler.get()?.upgrade()
     }
 }

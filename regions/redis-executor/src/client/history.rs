@@ -4,8 +4,8 @@
 //! Each database has its own session, so a home that lags or is lost delays no other database. The last write to a
 //! database follows the earlier ones, so it stands for all of them.
 
-use tombolo_actors::{CheckedView, RestrictedRegion};
 use tombolo_causality::{Dot, Session, VersionVector};
+use tombolo_region::{CheckedView, RestrictedRegion};
 use tombolo_replication::request::RequestOutcome;
 use tombolo_replication::{Reign, TableDefinition, TableId};
 

@@ -73,7 +73,7 @@ impl Application<'_> {
         loop {
             let region = random.index(self.0.plan.regions);
             let found = self.call_region(region, async |region| {
-                Ok(region.view().catalog().by_name(POLLS).cloned())
+                Ok(region.data().view().catalog().by_name(POLLS).cloned())
             });
             if let Some(Ok(Some(table))) = found.await {
                 if table.shape.schema == schema {

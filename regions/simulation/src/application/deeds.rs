@@ -93,8 +93,9 @@ impl Application<'_> {
     /// Returns true once the collection horizon of `region` includes `changes`.
     async fn await_horizon(self, region: RegionIndex, changes: VersionVector) -> bool {
         for _ in 0..HORIZON_PAUSES_MAX {
-            let horizon = self
-                .call_region(region, async |region| Ok(region.view().catalog().horizon().clone()));
+            let horizon = self.call_region(region, async |region| {
+                Ok(region.data().view().catalog().horizon().clone())
+            });
             if matches!(horizon.await, Some(Ok(horizon)) if horizon.descends(&changes)) {
                 return true;
             }

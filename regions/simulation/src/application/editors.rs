@@ -142,16 +142,17 @@ impl<'a> Editors<'a> {
     /// Compacts out of turn, so that compactions meet each other, edits and deletions.
     async fn compact(&self, region: RegionIndex, key: u64) -> Result<(), Violation> {
         let answer = self.application.call_region(region, async move |region| {
-            let Some(table) = region.view().catalog().by_name(PAGES).map(|it| it.id) else {
+            let Some(table) = region.data().view().catalog().by_name(PAGES).map(|it| it.id) else {
                 return Ok((false, 0));
             };
             let compacted = region
-                .compact_text(
+                .texts()
+                .compact(
                     &ItemKey { table, key: short_key(&key.to_string()) },
                     &region.memory().account(),
                 )
                 .await;
-            Ok((matches!(compacted, Ok(true)), region.text_metrics().failures.get()))
+            Ok((matches!(compacted, Ok(true)), region.texts().metrics().failures.get()))
         });
         match answer.await {
             Some(Ok((_, 1..))) => {

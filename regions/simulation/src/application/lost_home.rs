@@ -6,9 +6,9 @@
 use core::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tombolo_actors::{Client, ClientContext, Region, RequestError};
 use tombolo_causality::{Session, VersionVector};
 use tombolo_datatypes::Operation;
+use tombolo_region::{Client, ClientContext, Region, RequestError};
 use tombolo_replication::MemberCommand;
 use tombolo_replication::feed::{FeedQuery, Since};
 use tombolo_replication::read_router::Hop;

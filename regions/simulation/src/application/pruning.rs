@@ -89,7 +89,7 @@ impl Application<'_> {
     async fn await_pruning(self, region: RegionIndex) -> Result<(), Violation> {
         loop {
             let counted = self.call_region(region, async |region| {
-                let view = region.view();
+                let view = region.data().view();
                 let mut left = 0;
                 let polls = view.catalog().by_name(POLLS).map(|table| table.id);
                 for contested in view.contested(None, None)? {

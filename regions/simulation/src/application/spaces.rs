@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use futures_util::future::{join, join_all, try_join_all};
 use tokio::time::sleep;
-use tombolo_actors::Region;
 use tombolo_causality::RegionId;
+use tombolo_region::Region;
 use tombolo_replication::space::{
     CopyReport, CopyState, CopyStatus, Space, SpaceGoal, SpaceId, SpaceName, Spaces,
 };
@@ -78,15 +78,15 @@ impl Application<'_> {
                 let regions = self.0.names.iter().copied().filter(|_| !random.one_in(3)).collect();
                 let goal = SpaceGoal { regions: Some(regions), ..SpaceGoal::default() };
                 let put = self.in_process(region, async move |api| {
-                    api.region.put_space(space, goal.clone()).await
+                    api.region.cluster().put_space(space, goal.clone()).await
                 });
                 if let Some(Ok((answer, _))) = put.await {
                     history.borrow_mut().answers.push(answer);
                 }
                 sleep(Duration::from_millis(random.below(self.0.plan.run_ms / 8))).await;
             }
-            let dropped =
-                self.in_process(region, async move |api| api.region.drop_space(own).await);
+            let dropped = self
+                .in_process(region, async move |api| api.region.cluster().drop_space(own).await);
             if let Some(Ok(_)) = dropped.await {
                 history.borrow_mut().dropped.push(own);
             }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use tokio::task::LocalSet;
 use tokio::time::{Sleep, sleep_until};
-use tombolo_actors::host::{Task, enter};
+use tombolo_region::host::{Task, enter};
 
 use super::Machine;
 

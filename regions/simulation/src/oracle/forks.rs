@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_actors::Rewritten;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
+use tombolo_region::Rewritten;
 use tombolo_replication::fork::{ForkedReplica, LeftOver};
 use tombolo_replication::{Body, Change, ItemDelta};
 

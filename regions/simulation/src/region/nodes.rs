@@ -6,8 +6,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use tombolo_actors::host::enter;
-use tombolo_actors::{Node, Process, Region, StartError};
+use tombolo_region::host::enter;
+use tombolo_region::{Node, Process, Region, StartError};
 use tombolo_settings::Settings;
 use tombolo_storage::Follower;
 use tombolo_storage::database::MemoryDatabase;

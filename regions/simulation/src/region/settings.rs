@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use tombolo_actors::memory::MemoryBudget;
 use tombolo_causality::RegionId;
+use tombolo_region::memory::MemoryBudget;
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_settings::MemberSettings;
 use tombolo_settings::Settings;

@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use tombolo_actors::{Client, ClientContext, Guarantees, LinkState};
 use tombolo_causality::Session;
+use tombolo_region::{Client, ClientContext, Guarantees, LinkState};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{Acks, Consistency, Key, LeaderFollower, Strategy};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::Region;
+use tombolo_region::Region;
 
 use crate::WorldPlan;
 use crate::test_cluster::Cluster;
@@ -62,7 +62,7 @@ fn restarts_during_an_outage_make_later_writes_no_larger() {
     }
     cluster.set_cuts(|_, _| false);
     cluster.wait_until(|cluster| cluster.is_linked() && cluster.has_converged());
-    assert!(cluster.regions[1].view().vector().len() > RESTARTS);
+    assert!(cluster.regions[1].data().view().vector().len() > RESTARTS);
     let old = cost(&mut cluster);
     // All these incarnations together cost less than one did before protocol 5.
     let is_close = |old: u64, new: u64| old < new + 20;

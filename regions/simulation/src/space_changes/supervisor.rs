@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use tombolo_actors::{Process, Region, StartError};
 use tombolo_causality::RegionId;
+use tombolo_region::{Process, Region, StartError};
 use tombolo_replication::space::{CopyState, Space, SpaceCopy, Spaces};
 use tombolo_settings::Settings;
 use tombolo_tls::Tls;
@@ -94,7 +94,7 @@ impl Supervisor {
 
     pub(super) fn describe(&self) -> String {
         let Some(region) = self.region() else { return "no region".to_owned() };
-        let view = region.view();
+        let view = region.data().view();
         let reigns: Vec<_> = view
             .catalog()
             .iter()
@@ -103,11 +103,11 @@ impl Supervisor {
         format!(
             "{} (member: {}, catching up: {}): {:?}; {:?}; {:?}; {reigns:?}",
             region.replica(),
-            region.is_member(),
-            region.is_catching_up(),
+            region.cluster().is_member(),
+            region.health().is_catching_up(),
             view.vector(),
-            region.members(),
-            region.agreement()
+            region.cluster().members(),
+            region.cluster().agreement()
         )
     }
 }

@@ -8,8 +8,8 @@ use std::io;
 use std::rc::Rc;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tombolo_actors::host::Connection;
 use tombolo_causality::RegionId;
+use tombolo_region::host::Connection;
 
 use super::Wire;
 use crate::network::{ConnectionId, RegionIndex};

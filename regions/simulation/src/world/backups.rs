@@ -14,10 +14,10 @@ impl World {
     /// Backs up a region's current view and returns true on success. A region in a state transfer refuses.
     pub(super) fn back_up(&mut self, region: RegionIndex) -> bool {
         let backed_up = &self.regions[region];
-        let Some(open) = backed_up.open().filter(|open| !open.is_catching_up()) else {
+        let Some(open) = backed_up.open().filter(|open| !open.health().is_catching_up()) else {
             return false;
         };
-        let view = open.view();
+        let view = open.data().view();
         let disk = SimulatedDisk::new(0);
         let wall_ms = backed_up.hardware.wall_us(self.env.now_us) / 1_000;
         let of = (CLUSTER, open.replica(), wall_ms);

@@ -189,8 +189,10 @@ impl World {
             voters.truncate(1);
         }
         voters.sort_unstable();
-        let all =
-            self.members().filter_map(SimulatedRegion::open).map(tombolo_actors::Region::agreement);
+        let all = self
+            .members()
+            .filter_map(SimulatedRegion::open)
+            .map(|region| region.cluster().agreement());
         let mut all: Vec<_> = all.collect();
         if let Some(witness) = &self.witness {
             let Some(agreement) = witness.agreement() else { return false };

@@ -9,8 +9,8 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use tombolo_actors::host::enter;
-use tombolo_actors::{Region, StartError};
+use tombolo_region::host::enter;
+use tombolo_region::{Region, StartError};
 
 use super::World;
 use crate::coverage::PathKind;

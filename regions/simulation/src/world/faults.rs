@@ -307,9 +307,9 @@ impl World {
         machine.run(async move {
             // Ignore errors: a former peer has no link, and a failing disk stops the region.
             if paused {
-                open.pause_link(peer).await.ok();
+                open.cluster().pause_link(peer).await.ok();
             } else {
-                open.resume_link(peer).await.ok();
+                open.cluster().resume_link(peer).await.ok();
             }
         });
     }

@@ -7,8 +7,8 @@
 //!
 //! If a region starts on such a copy while its peers are away, the world stops it before it writes.
 
-use tombolo_actors::{ForkRecoveryError, ForkedDisk, Rewritten};
 use tombolo_causality::RegionId;
+use tombolo_region::{ForkRecoveryError, ForkedDisk, Rewritten};
 use tombolo_storage::{OpenMode, ReauthoredReader, RetainedChange, StorageError, Store};
 
 use super::World;

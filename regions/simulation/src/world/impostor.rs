@@ -12,7 +12,6 @@ use std::sync::Arc;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
-use tombolo_actors::host::Connection;
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{
     CounterDelta, DataType, Delta, DeltaBody, JsonText, RegisterDelta, Tally, Write,
@@ -21,6 +20,7 @@ use tombolo_protocol::{
     BatchFrame, FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Purpose, decode_frame,
     encode_frame, seal,
 };
+use tombolo_region::host::Connection;
 use tombolo_replication::{Body, Change, ItemDelta, ItemKey, RunningHash};
 
 use super::World;
@@ -97,8 +97,8 @@ impl World {
             return;
         }
         let checked = &self.regions[region];
-        let open = checked.handle().filter(|open| !open.is_catching_up());
-        let Some(view) = open.map(tombolo_actors::Region::view) else { return };
+        let open = checked.handle().filter(|open| !open.health().is_catching_up());
+        let Some(view) = open.map(|region| region.data().view()) else { return };
         let quarantined: BTreeSet<_> = view.exceptions().dots().collect();
         let expected = self.env.oracle.quarantined_at(view.vector());
         if quarantined != expected {

@@ -152,7 +152,7 @@ impl World {
         for name in names.into_iter().filter(|name| members.contains(*name)) {
             let Some(index) = self.env.index_of(name) else { continue };
             let Some(open) = self.regions[index].open() else { continue };
-            let known = open.members();
+            let known = open.cluster().members();
             let is_active = |region: RegionId| {
                 let known = self.env.index_of(region);
                 region != name
@@ -163,11 +163,12 @@ impl World {
             let is_any = members.listed().iter().any(|member| is_active(member.region));
             // All its known peers were removed too, so none can report that its directory is outdated.
             let since = members.member(name).and_then(|member| member.since);
-            let lacks_addition = since.is_some_and(|since| !open.view().vector().contains(&since));
+            let lacks_addition =
+                since.is_some_and(|since| !open.data().view().vector().contains(&since));
             let is_lost = !is_known && is_any;
-            let reads_settings = open.is_catching_up() && known.epoch() == 0;
+            let reads_settings = open.health().is_catching_up() && known.epoch() == 0;
             // Its own list says that it was removed, and no peer reports its return.
-            let has_left = !open.is_member() && !open.is_catching_up();
+            let has_left = !open.cluster().is_member() && !open.health().is_catching_up();
             let is_outdated = (is_lost || has_left) && lacks_addition && !reads_settings;
             if self.regions[index].knows_removal || is_outdated {
                 self.env.record_path(PathKind::NewcomerOutdated);

@@ -13,13 +13,13 @@ impl World {
     pub(super) fn count_large_items(&mut self, region: RegionIndex, payload: &[u8]) {
         let Some(open) = self.regions[region].handle() else { return };
         let env = &mut self.env;
-        let used = open.view().collection_use();
+        let used = open.data().view().collection_use();
         let paged = if env.plan.has_database(region) {
             PathKind::PagedInDatabase
         } else {
             PathKind::PagedInFile
         };
-        let is_full = open.view().overlay_layers() > env.plan.tuning.sealed_layers_max;
+        let is_full = open.data().view().overlay_layers() > env.plan.tuning.sealed_layers_max;
         let counts = [
             (PathKind::OverlayFull, u64::from(is_full)),
             (paged, used.pages_written),

@@ -112,7 +112,8 @@ impl World {
     }
 
     fn on_region_failed(&mut self, region: RegionIndex) {
-        let cause = self.regions[region].open().and_then(|open| open.lease()?.check().err());
+        let cause =
+            self.regions[region].open().and_then(|open| open.health().lease()?.check().err());
         if !cause.is_some_and(|cause| self.on_lease_ended(region, &cause)) {
             let reason = self.regions[region].last_error.clone();
             self.on_failure(region, ProcessFailure { reason, is_damage: true });
@@ -130,11 +131,11 @@ impl World {
         let Some(open) = committing.handle() else { return };
         env.trace.bytes(payload);
         let assigned = env.oracle.assigned().len();
-        let checked = env.oracle.durable(region, payload, &open.view());
+        let checked = env.oracle.durable(region, payload, &open.data().view());
         env.check(checked);
         // A region in a state transfer serves nothing yet, and may take the lists of several donors in turn.
-        if !open.is_catching_up() {
-            let checked = env.oracle.check_epoch(region, open.members().epoch());
+        if !open.health().is_catching_up() {
+            let checked = env.oracle.check_epoch(region, open.cluster().members().epoch());
             env.check(checked);
         }
         let is_own = |dot: &&Dot| dot.replica.region == committing.name && !dot.replica.is_agreed();
@@ -144,7 +145,7 @@ impl World {
             env.record_path(PathKind::NewcomerWrote);
         }
         if is_earlier(committing.protocols)
-            && open.view().catalog().protocol() > committing.protocols.max
+            && open.data().view().catalog().protocol() > committing.protocols.max
         {
             let detail =
                 format!("{} does not support the cluster's recorded protocol", committing.name);

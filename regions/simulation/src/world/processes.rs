@@ -3,8 +3,8 @@
 use core::mem::{replace, take};
 use std::sync::Arc;
 
-use tombolo_actors::StartError;
 use tombolo_causality::{RegionId, VersionVector};
+use tombolo_region::StartError;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{Identity, OpenMode, Removal, Store};
 
@@ -215,8 +215,8 @@ impl World {
         // The region will hit any read error itself.
         starting.knows_removal =
             Removal::read(&*starting.disk()).is_ok_and(|removal| removal.is_some());
-        let journal = opened.region.journal().clone();
-        let view = opened.region.view();
+        let journal = opened.region.maintenance().journal().clone();
+        let view = opened.region.data().view();
         starting.state = ProcessState::Open(machine, opened);
         if self.has_forked(region) {
             // Too few peers were reachable to detect the fork. The operator notices it before any write.

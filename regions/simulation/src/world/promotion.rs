@@ -10,9 +10,9 @@
 //! No other fault occurs meanwhile, and the survivor has every agreed change. Otherwise both sides could have
 //! decided without knowing of each other, which no promotion prevents.
 
-use tombolo_actors::{AgreementReport, MemberError};
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::DataType;
+use tombolo_region::{AgreementReport, MemberError};
 use tombolo_replication::Consistency;
 use tombolo_resolvers::ResolverKind;
 
@@ -109,7 +109,7 @@ impl World {
 
     fn agreement_of(&self, site: RegionIndex) -> Option<AgreementReport> {
         match self.regions.get(site) {
-            Some(region) => region.open().map(tombolo_actors::Region::agreement),
+            Some(region) => region.open().map(|region| region.cluster().agreement()),
             None => self.witness.as_ref()?.agreement(),
         }
     }
@@ -139,7 +139,7 @@ impl World {
         let name = |site: &RegionIndex| self.env.names.get(*site).copied().or(self.env.witness);
         let mut absent: Vec<_> = promotion.others.iter().filter_map(name).collect();
         absent.sort_unstable();
-        let voters = opened.region.agreement().voters;
+        let voters = opened.region.cluster().agreement().voters;
         if 2 * voters.iter().filter(|voter| !absent.contains(voter)).count() > voters.len() {
             absent.clear();
         }
@@ -149,7 +149,7 @@ impl World {
         machine.run(async move {
             // The operator first makes sure that the others are down.
             tokio::time::sleep(pause).await;
-            events.push(ObservedEvent::Promoted(survivor.promote().await));
+            events.push(ObservedEvent::Promoted(survivor.cluster().promote().await));
         });
         for site in &promotion.others {
             let is_power_cut = self.env.random.one_in(2);

@@ -57,7 +57,7 @@ impl World {
         let Some(vector) = self.applied().filter(|_| self.are_equal()) else { return survey };
         for member in self.members() {
             survey.members.push(member.index);
-            let listed = member.open().into_iter().flat_map(|open| open.deficits().listed);
+            let listed = member.open().into_iter().flat_map(|open| open.escrow().deficits().listed);
             survey.deficits.extend(listed.map(|it| ((member.index, it.key), it.amount)));
         }
         let has_loss = |index: &RegionIndex| {

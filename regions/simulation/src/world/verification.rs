@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::{PeerVerification, VerifyError};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::encode_position;
+use tombolo_region::{PeerVerification, VerifyError};
 use tombolo_replication::ItemKey;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{OpenMode, StorageError, Store, StoreOptions};
@@ -50,7 +50,7 @@ impl World {
         let events = self.handles.events.clone();
         let process = self.regions[region].process();
         machine.run(async move {
-            events.push(ObservedEvent::Compared(process, initiator.verify().await));
+            events.push(ObservedEvent::Compared(process, initiator.cluster().verify().await));
         });
         true
     }

@@ -1,11 +1,11 @@
-//! A world may have a witness, which runs the production `tombolo_actors::Witness` at a site of its own.
+//! A world may have a witness, which runs the production `tombolo_region::Witness` at a site of its own.
 
 use std::rc::Rc;
 use std::sync::Arc;
 
-use tombolo_actors::{AgreementReport, StartError, Witness};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Protocols;
+use tombolo_region::{AgreementReport, StartError, Witness};
 use tombolo_storage::disk::Disk;
 
 use super::World;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tombolo_actors::planted::Bug;
+use tombolo_region::planted::Bug;
 use tombolo_simulation::{FaultKind, Mutant};
 
 fn page(name: &str) -> String {

@@ -2,7 +2,7 @@
 
 #![expect(clippy::print_stdout, reason = "`--no-capture` shows which world found a bug")]
 
-use tombolo_actors::planted::{Bug, plant};
+use tombolo_region::planted::{Bug, plant};
 use tombolo_simulation::{Mutant, Scenario, hunt, hunt_mutant, run};
 
 /// The most worlds allowed for finding a bug. Its scenario shows it in a third of them at least.

@@ -10,8 +10,8 @@
 
 use std::{env, panic, sync::Arc};
 
-use tombolo_actors::memory::MemoryBudget;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
+use tombolo_region::memory::MemoryBudget;
 use tombolo_simulation::{
     Random,
     disk::{DiskFault, Lie, SimulatedDisk},

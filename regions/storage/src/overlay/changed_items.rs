@@ -14,8 +14,8 @@ impl ChangedItems {
         }
     }
 
-    /// Takes the items of one data type.
-    pub fn take(&mut self, data_type: DataType) -> Vec<ItemKey> {
-        self.0.extract_if(.., |(of, _)| *of == data_type).map(|(_, item)| item).collect()
+    /// Lists the items of one data type.
+    pub fn of(&self, data_type: DataType) -> impl Iterator<Item = &ItemKey> {
+        self.0.iter().filter(move |(of, _)| *of == data_type).map(|(_, item)| item)
     }
 }

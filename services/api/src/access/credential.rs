@@ -10,7 +10,7 @@ use std::sync::Arc;
 use actix_web::http::header::{self, HeaderMap};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use tombolo_actors::{Region, SubmitError};
+use tombolo_region::{Region, SubmitError};
 use tombolo_replication::access::TokenRefusal;
 
 use super::{Access, secret, unverified};
@@ -73,7 +73,7 @@ impl Access {
     pub(crate) fn verify_again(&self, region: &Region, credential: &str) -> Result<(), Problem> {
         match self.verifier_of(credential) {
             Some(jwt) => jwt.verify_again(credential),
-            None => region.check_token(&secret(credential)?).map(drop).map_err(unverified),
+            None => region.access().check_token(&secret(credential)?).map(drop).map_err(unverified),
         }
     }
 }

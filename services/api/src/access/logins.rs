@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use actix_web::http::header::{self, HeaderMap, HeaderValue};
 use lru::LruCache;
 use tokio::time::Instant;
-use tombolo_actors::TokenError;
 use tombolo_causality::RegionId;
+use tombolo_region::TokenError;
 
 use super::penalties::Penalties;
 use crate::problem::{Problem, ReachedLimit};

@@ -2,9 +2,9 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::{Method, StatusCode};
-use tombolo_actors::{AgreementReport, Witness};
 use tombolo_bodies::members::{AgreementBody, PromotionBody};
 use tombolo_causality::RegionId;
+use tombolo_region::{AgreementReport, Witness};
 
 use crate::http::route::{Route, Verb};
 use crate::problem::Problem;
@@ -26,8 +26,9 @@ pub(super) fn agreement_body(report: &AgreementReport) -> AgreementBody {
 
 /// Answers `POST /v1/promotion`.
 pub(crate) async fn promote(cx: &ApiContext) -> Result<HttpResponse, Problem> {
-    let without = names(&cx.region.promote().await?);
-    let promotion = PromotionBody { without, agreement: agreement_body(&cx.region.agreement()) };
+    let without = names(&cx.region.cluster().promote().await?);
+    let promotion =
+        PromotionBody { without, agreement: agreement_body(&cx.region.cluster().agreement()) };
     Ok(cx.responses.serialize(StatusCode::OK, &promotion))
 }
 

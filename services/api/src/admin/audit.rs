@@ -8,11 +8,11 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use futures_util::future::join_all;
-use tombolo_actors::ForwardRequest;
-use tombolo_actors::host::permits::run_blocking;
 use tombolo_bodies::audit::{AuditBody, AuditEntryBody};
 use tombolo_causality::RegionId;
 use tombolo_protocol::DecodeError;
+use tombolo_region::ForwardRequest;
+use tombolo_region::host::permits::run_blocking;
 use tombolo_storage::StorageError;
 use tombolo_storage::audit::AuditEntry;
 
@@ -35,7 +35,8 @@ pub(crate) async fn list(
     let limit = scan::limit(query)?;
     let cursor = query.non_empty("cursor")?;
     let cursor = cursor.as_deref().map(parse_cursor).transpose()?;
-    let mut regions: Vec<_> = cx.region.links().iter().map(|link| link.peer).chain([own]).collect();
+    let mut regions: Vec<_> =
+        cx.region.cluster().links().iter().map(|link| link.peer).chain([own]).collect();
     if let Some(name) = query.non_empty("region")? {
         regions.retain(|region| region.as_str() == name);
         regions.first().ok_or_else(|| Problem::NoSuchMember { name: excerpt(&name) })?;
@@ -96,7 +97,7 @@ async fn read(
     cursor: Option<LogCursor>,
     limit: usize,
 ) -> Result<AuditBody, Problem> {
-    let audit = Arc::clone(cx.region.audit());
+    let audit = Arc::clone(cx.region.access().audit());
     let region = cx.region.name();
     let before_us =
         cursor.map_or(u64::MAX, |(at_us, last)| at_us.saturating_add((region < last).into()));
@@ -125,6 +126,7 @@ async fn ask_peer(
         body: Vec::new(),
         timeout: PEER_TIMEOUT,
     };
-    let reply = cx.region.inspect(peer, request).await.ok().filter(|reply| reply.status == 200)?;
+    let reply =
+        cx.region.peers().inspect(peer, request).await.ok().filter(|reply| reply.status == 200)?;
     serde_json::from_slice(&reply.body).ok()
 }

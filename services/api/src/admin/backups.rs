@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tombolo_actors::{CompletedBackup, RecordedBy};
 use tombolo_bodies::backups::BackupBody;
 use tombolo_datatypes::JsonText;
+use tombolo_region::{CompletedBackup, RecordedBy};
 
 use crate::admin::region::vector_object;
 use crate::http::rfc3339;
@@ -49,8 +49,8 @@ pub(crate) async fn write(
 ) -> Result<HttpResponse, Problem> {
     let path = parse(&request.json(cx).await?)?;
     request.note("path", &path.to_string_lossy());
-    let backup = cx.region.back_up(path, RecordedBy::Region).await?;
-    let view = cx.region.view();
+    let backup = cx.region.maintenance().back_up(path, RecordedBy::Region).await?;
+    let view = cx.region.data().view();
     let spaces = view.catalog().spaces().live().map(|space| space.name.to_string());
     let body = backup_body(backup, spaces.collect());
     Ok(cx.responses.serialize(StatusCode::CREATED, &body))

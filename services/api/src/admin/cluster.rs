@@ -46,7 +46,7 @@ struct RelayedReports {
 
 /// Answers `GET /v1/cluster`.
 pub(crate) async fn get(cx: &ApiContext, backend: impl Backend) -> HttpResponse {
-    let peers = cx.region.links().into_iter().map(|link| link.peer);
+    let peers = cx.region.cluster().links().into_iter().map(|link| link.peer);
     let regions = [cx.region.name()].into_iter().chain(peers);
     let mut body = RelayedCluster::default();
     for gathered in join_all(regions.map(|region| gather(&backend, region))).await {

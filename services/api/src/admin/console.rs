@@ -14,11 +14,11 @@ use actix_web::http::{Method, StatusCode};
 use actix_web::web::Bytes;
 use futures_util::stream::{LocalBoxStream, StreamExt as _};
 use tokio::sync::{Semaphore, watch};
-use tombolo_actors::SubmitError;
-use tombolo_actors::memory::Purpose;
 use tombolo_console::{
     Backend, Console, ConsoleAccess, ConsoleRequest, ConsoleResponse, ENDED_EVENT, ResponseContent,
 };
+use tombolo_region::SubmitError;
+use tombolo_region::memory::Purpose;
 use tombolo_settings::Settings;
 
 use crate::access::Access;

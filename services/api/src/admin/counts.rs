@@ -11,8 +11,8 @@ use core::time::Duration;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use tokio::time::timeout;
-use tombolo_actors::Region;
 use tombolo_bodies::tables::{CountsBody, TableCountBody};
+use tombolo_region::Region;
 use tombolo_replication::access::{Grants, Scope};
 
 use self::counter::TableCounter;
@@ -48,9 +48,9 @@ impl CountCache {
 
     /// Answers `GET /v1/counts`.
     pub(crate) async fn get(&self, cx: &ApiContext, grants: &Grants) -> HttpResponse {
-        let view = cx.region.view();
-        let expiry_ms = cx.region.expiry_ms();
-        let is_consistent = !cx.region.is_catching_up();
+        let view = cx.region.data().view();
+        let expiry_ms = cx.region.data().expiry_ms();
+        let is_consistent = !cx.region.health().is_catching_up();
         let refresh = async {
             tokio::join!(
                 self.items.refresh(&view, expiry_ms),

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::find_table;
-use tombolo_actors::host::permits::run_blocking;
 use tombolo_bodies::convergence::DigestBody;
+use tombolo_region::find_table;
+use tombolo_region::host::permits::run_blocking;
 use tombolo_replication::access::Scope;
 
 use crate::admin::region::{exceptions, vector_object};
@@ -26,7 +26,7 @@ pub(crate) async fn get(
     request.context.grants().check_some_key(Scope::Monitor, name.as_deref().unwrap_or_default())?;
     let permit =
         Arc::clone(&cx.digest_permits).acquire_owned().await.map_err(|_| Problem::Stopping)?;
-    let view = cx.region.view();
+    let view = cx.region.data().view();
     let table = match name {
         Some(name) => Some(find_table(&view, &name)?.id),
         None => None,

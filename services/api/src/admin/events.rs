@@ -39,7 +39,8 @@ pub(crate) async fn list(
     let cursor = query.non_empty("cursor")?;
     cursor.as_deref().map(parse_cursor).transpose()?;
     let kind = query.non_empty("kind")?.as_deref().map(EventKind::parse).transpose()?;
-    let mut regions: Vec<_> = cx.region.links().iter().map(|link| link.peer).chain([own]).collect();
+    let mut regions: Vec<_> =
+        cx.region.cluster().links().iter().map(|link| link.peer).chain([own]).collect();
     if let Some(name) = query.non_empty("region")? {
         regions.retain(|region| region.as_str() == name);
         regions.first().ok_or_else(|| Problem::NoSuchMember { name: excerpt(&name) })?;

@@ -73,10 +73,12 @@ fn find_token(cx: &ApiContext, name: &str) -> Result<Arc<Principal>, Problem> {
     };
     let mut found = None;
     let mut absence = "No token has that name or id; it may be revoked";
-    for token in cx.region.all_tokens().map_err(unverified)?.iter().filter(is_named) {
+    for token in cx.region.access().all_tokens().map_err(unverified)?.iter().filter(is_named) {
         match &token.issued {
             None => absence = "That token was revoked",
-            Some(_) if token.has_expired(cx.region.now_ms()) => absence = "That token has expired",
+            Some(_) if token.has_expired(cx.region.data().now_ms()) => {
+                absence = "That token has expired";
+            }
             Some(_) if found.is_some() => {
                 return Err(bad("several tokens have that name; give the id of one"));
             }

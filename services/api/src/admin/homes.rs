@@ -5,10 +5,10 @@ use actix_web::http::StatusCode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
-use tombolo_actors::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_bodies::homes::{FailoverBody, HomeBody, MoveResultBody, StrandedWriteBody};
 use tombolo_causality::RegionId;
 use tombolo_protocol::encode_version;
+use tombolo_region::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::{TableDefinition, Takeover};
@@ -84,8 +84,8 @@ pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let table = find_table(&cx.region.view(), &request.name()?)?.clone();
-    let report = cx.region.homes().report(table).await?;
+    let table = find_table(&cx.region.data().view(), &request.name()?)?.clone();
+    let report = cx.region.cluster().homes().report(table).await?;
     Ok(cx.responses.serialize(StatusCode::OK, &home_body(cx, request.context.grants(), report)?))
 }
 
@@ -94,7 +94,7 @@ pub(crate) async fn fail_over(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let table = find_table(&cx.region.view(), &request.name()?)?.clone();
+    let table = find_table(&cx.region.data().view(), &request.name()?)?.clone();
     let text = request.json(cx).await?;
     let bad = |detail: String| Problem::BadHome { detail: excerpt(&detail) };
     let requested: HomeRequestBody = object(text.as_str()).map_err(bad)?;
@@ -102,7 +102,7 @@ pub(crate) async fn fail_over(
     let takeover = requested.kind.takeover(requested.force).map_err(bad)?;
     note_move(request, to, takeover, requested.dry_run);
     strategy::check_group(cx, request.context.grants(), Scope::Operate, table.shape.strategy)?;
-    let homes = cx.region.homes();
+    let homes = cx.region.cluster().homes();
     let report = if requested.dry_run {
         homes.preview(&[table], to, takeover).await?.swap_remove(0)
     } else {
@@ -120,7 +120,7 @@ pub(crate) async fn fail_over_all(
     let bad = |detail: String| Problem::BadFailover { detail: excerpt(&detail) };
     let FailoverRequestBody { from, to, kind, dry_run, force } =
         object(text.as_str()).map_err(bad)?;
-    let view = cx.region.view();
+    let view = cx.region.data().view();
     let tables = view.catalog().iter();
     let tables =
         tables.filter(|it| it.shape.strategy.home().is_some_and(|home| home.as_str() == from));
@@ -134,7 +134,7 @@ pub(crate) async fn fail_over_all(
     let takeover = kind.takeover(force).map_err(bad)?;
     request.note("from", from.as_str());
     note_move(request, to, takeover, dry_run);
-    let homes = cx.region.homes();
+    let homes = cx.region.cluster().homes();
     let reports = if dry_run {
         homes.preview(&tables, to, takeover).await?
     } else {
@@ -177,8 +177,8 @@ fn home_body(cx: &ApiContext, grants: &Grants, report: HomeReport) -> Result<Hom
             format!("the token may not read {} of the stranded writes", count - stranded.len());
         incomplete = Some(incomplete.map_or(hidden.clone(), |cause| format!("{cause}; {hidden}")));
     }
-    let reason = cx.region.homes().outage(&table);
-    let view = cx.region.view();
+    let reason = cx.region.cluster().homes().outage(&table);
+    let view = cx.region.data().view();
     let members = table.group().into_iter().flat_map(|group| view.catalog().tables_of(group));
     let members = members.map(|member| member.name.to_string());
     let stranded = stranded.into_iter().map(|write| stranded_write_body(write, &table));

@@ -2,9 +2,9 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::{BreakerStatus, Impairment, LinkStatus};
 use tombolo_bodies::links::{BreakerBody, BreakerTransitionBody, LinkBody, LinksBody};
 use tombolo_causality::RegionId;
+use tombolo_region::{BreakerStatus, Impairment, LinkStatus};
 use tombolo_replication::circuit_breaker::Transition;
 use tombolo_replication::clock_skew::WrongClock;
 
@@ -64,7 +64,8 @@ fn transition_body(Transition { at_ms, fault }: &Transition) -> BreakerTransitio
 /// Answers `GET /v1/links`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     let region = &cx.region;
-    let links = region.links().into_iter().map(|link| link_body(region.name(), link)).collect();
+    let links =
+        region.cluster().links().into_iter().map(|link| link_body(region.name(), link)).collect();
     cx.responses.serialize(StatusCode::OK, &LinksBody { links })
 }
 
@@ -87,9 +88,9 @@ pub(crate) async fn act(
     let peer = RegionId::new(&name).ok();
     let peer = peer.ok_or_else(|| Problem::NoSuchPeer { name: excerpt(&name) })?;
     let link = match action {
-        LinkAction::Pause => cx.region.pause_link(peer).await?,
-        LinkAction::Resume => cx.region.resume_link(peer).await?,
-        LinkAction::Resync => cx.region.resync(peer).await?,
+        LinkAction::Pause => cx.region.cluster().pause_link(peer).await?,
+        LinkAction::Resume => cx.region.cluster().resume_link(peer).await?,
+        LinkAction::Resync => cx.region.cluster().resync(peer).await?,
     };
     Ok(cx.responses.serialize(StatusCode::OK, &link_body(cx.region.name(), link)))
 }

@@ -4,9 +4,9 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
 use serde_json::{Map, Value};
-use tombolo_actors::{MemberAnswer, MembershipReport};
 use tombolo_bodies::members::{MemberBody, MembersBody, RemovedMemberBody, TransferBody};
 use tombolo_causality::{CollectFew as _, RegionId};
+use tombolo_region::{MemberAnswer, MembershipReport};
 use tombolo_replication::state_transfer::TransferProgress;
 use tombolo_replication::{MemberAddress, MemberCommand};
 use tombolo_settings::PeerAddress;
@@ -28,7 +28,7 @@ fn transfer_body(
 
 /// Answers `GET /v1/members`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
-    let MembershipReport { members, unconfirmed, left } = cx.region.membership_report();
+    let MembershipReport { members, unconfirmed, left } = cx.region.cluster().membership_report();
     let orderer = members.sequencer().unwrap_or(cx.region.name());
     let removed =
         members.removed().iter().zip(left).map(|(removed, (unconfirmed, convergence))| {
@@ -44,18 +44,18 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
         members.listed().iter().zip(&unconfirmed).map(|(member, unconfirmed)| MemberBody {
             region: member.region.to_string(),
             replication: member.address.as_str().to_owned(),
-            transfer: cx.region.transfer_progress(member.region).map(transfer_body),
+            transfer: cx.region.cluster().transfer_progress(member.region).map(transfer_body),
             unconfirmed_by: names(unconfirmed),
             joining: members.is_joining(member.region),
             warnings: Vec::new(),
         });
-    let protocol = cx.region.view().catalog().protocol();
+    let protocol = cx.region.data().view().catalog().protocol();
     let body = MembersBody {
         epoch: members.epoch(),
         orderer: orderer.to_string(),
         members: listed.collect(),
         removed: removed.collect(),
-        agreement: agreement_body(&cx.region.agreement()),
+        agreement: agreement_body(&cx.region.cluster().agreement()),
         protocol: (protocol > 0).then_some(protocol),
         warnings: fragile_tables(cx).into_iter().collect(),
     };
@@ -71,22 +71,23 @@ pub(crate) async fn add(
     let replication = address.as_str().to_owned();
     request.note("region", region.as_str());
     request.note("replication", &replication);
-    let was_joining = cx.region.members().is_joining(region);
-    let status = match cx.region.call_members(MemberCommand::Add { region, address }).await? {
-        MemberAnswer::Changed if !was_joining => StatusCode::CREATED,
-        MemberAnswer::Changed | MemberAnswer::Unchanged => StatusCode::OK,
-    };
+    let was_joining = cx.region.cluster().members().is_joining(region);
+    let status =
+        match cx.region.cluster().call_members(MemberCommand::Add { region, address }).await? {
+            MemberAnswer::Changed if !was_joining => StatusCode::CREATED,
+            MemberAnswer::Changed | MemberAnswer::Unchanged => StatusCode::OK,
+        };
     let unanswered = match replication.parse() {
         Ok(address) if region != cx.region.name() => {
-            cx.region.check_address(region, &address).await
+            cx.region.cluster().check_address(region, &address).await
         }
         _ => None,
     };
-    let joining = cx.region.members().is_joining(region);
+    let joining = cx.region.cluster().members().is_joining(region);
     let remedy = if joining { "repeat the call with the right address" } else { "remove it" };
     let unanswered = unanswered.map(|cause| format!("{cause}; start {region} there, or {remedy}"));
     let warnings: Vec<_> = unanswered.into_iter().chain(fragile_tables(cx)).collect();
-    let transfer = cx.region.transfer_progress(region).map(transfer_body);
+    let transfer = cx.region.cluster().transfer_progress(region).map(transfer_body);
     let region = region.to_string();
     let member =
         MemberBody { region, replication, unconfirmed_by: Vec::new(), joining, transfer, warnings };
@@ -102,14 +103,14 @@ pub(crate) async fn remove(
     let region = RegionId::new(&name).ok();
     let region = region.ok_or_else(|| Problem::NoSuchMember { name: excerpt(&name) })?;
     let command = MemberCommand::Remove { region, is_lost: request.query().flag("lost")? };
-    cx.region.call_members(command).await?;
+    cx.region.cluster().call_members(command).await?;
     Ok(with_warnings(cx.responses.no_content(), fragile_tables(cx).as_slice()))
 }
 
 /// Warns of the tables whose fixed numbers need every member, once the joining ones count.
 fn fragile_tables(cx: &ApiContext) -> Option<String> {
-    let view = cx.region.view();
-    let members = cx.region.members().listed().len();
+    let view = cx.region.data().view();
+    let members = cx.region.cluster().members().listed().len();
     let tables = view.catalog().iter();
     let fragile = tables.filter(|table| table.shape.strategy.has_fixed_need_of_all(members));
     describe_fragile(&fragile.map(|table| table.name.as_str()).collect::<Vec<_>>(), members)

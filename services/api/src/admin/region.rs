@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::{Deficit, Deficits, Impairment, Region};
 use tombolo_bodies::region::{
     CertificateBody, DeficitBody, DeficitsBody, ExceptionBody, FeedBody, HealthBody, JwksBody,
     RegionBody, ResourcesBody, SecurityBody,
 };
 use tombolo_causality::{CollectFew as _, VersionVector};
+use tombolo_region::{Deficit, Deficits, Impairment, Region};
 use tombolo_replication::access::Grants;
 use tombolo_settings::ListenerUrl;
 use tombolo_storage::View;
@@ -76,35 +76,35 @@ pub(crate) fn get(
     let grants = request.context.grants();
     let nodes = nodes::list(cx);
     let relayed = request.relayed();
-    let backup_ms = region.last_backups().succeeded_at_ms;
+    let backup_ms = region.maintenance().last_backups().succeeded_at_ms;
     let name = region.name();
-    let view = region.view();
-    let members = region.members();
-    let tls = region.tls();
+    let view = region.data().view();
+    let members = region.cluster().members();
+    let tls = region.access().tls();
     let unprotected = tls.unprotected().into_iter().map(|listener| listener.name().to_owned());
     let (latitude, longitude) = region.settings().coordinates().unzip();
     let body = RegionBody {
         region: name.as_str().to_owned(),
         space: Some(region.settings().space_name().to_string()),
-        is_member: region.is_member(),
+        is_member: region.cluster().is_member(),
         members: members.listed().iter().map(|member| member.region.to_string()).collect(),
         membership_epoch: members.epoch(),
         incarnation: format!("{:016x}", region.replica().incarnation.0),
         node: relayed.map_or(&nodes[0].name, |it| &it.node).clone(),
         pid: relayed.map_or_else(std::process::id, |it| it.pid),
-        holds_lease: relayed.is_none() && region.holds_lease(),
+        holds_lease: relayed.is_none() && region.health().holds_lease(),
         nodes,
         version_vector: vector_object(view.vector()),
         exceptions: exceptions(&view),
-        deficits: deficits_body(&region.deficits(), grants),
-        clock: rfc3339::text(region.hybrid_clock_ms()),
-        started_at: rfc3339::text(region.started_at_ms()),
+        deficits: deficits_body(&region.escrow().deficits(), grants),
+        clock: rfc3339::text(region.data().hybrid_clock_ms()),
+        started_at: rfc3339::text(region.health().started_at_ms()),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         latitude,
         longitude,
-        storage_full: region.is_storage_full(),
-        catching_up: region.is_catching_up(),
-        impairment: region.impairment().map(Impairment::name).map(str::to_owned),
+        storage_full: region.health().is_storage_full(),
+        catching_up: region.health().is_catching_up(),
+        impairment: region.health().impairment().map(Impairment::name).map(str::to_owned),
         resolver_failures: resolvers::failures(region, grants),
         redis_contests: redis.map(|redis| redis.contests(grants)).unwrap_or_default(),
         console_url: admin_url.map(|url| format!("{url}{}/console", cx.responses.prefix)),
@@ -131,7 +131,7 @@ fn resources_body(region: &Region, load: Option<Load>) -> ResourcesBody {
     ResourcesBody {
         disk_free_bytes: disk.map(|disk| disk.free_bytes),
         disk_total_bytes: disk.map(|disk| disk.total_bytes),
-        journal_bytes: region.journal_kept_bytes(),
+        journal_bytes: region.maintenance().journal().retained_bytes(),
         journal_bytes_max: settings.journal.journal_bytes_max,
         memory_bytes: resident_bytes(),
         memory_bytes_max: settings.memory_bytes_max(),
@@ -142,7 +142,7 @@ fn resources_body(region: &Region, load: Option<Load>) -> ResourcesBody {
 }
 
 fn feed_body(region: &Region) -> FeedBody {
-    let extent = region.feed_extent();
+    let extent = region.feed().extent();
     FeedBody {
         reach_s: extent.reach.as_secs(),
         retention_s: region.settings().changes.retention.as_secs(),
@@ -160,12 +160,12 @@ pub(crate) fn live(responses: &ResponseHeaders) -> HttpResponse {
 
 /// Answers `GET /readyz` with 200 if the region accepts commands. Peers do not affect it.
 pub(crate) fn ready(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
-    if cx.region.is_ready() {
+    if cx.region.health().is_ready() {
         let holds_lease = cx.nodes.as_ref().map(|_| request.relayed().is_none());
         let body = HealthBody { status: "ready".to_owned(), holds_lease };
         Ok(cx.responses.serialize(StatusCode::OK, &body))
     } else {
-        Err(Problem::NotReady { region: cx.region.name(), cause: cx.region.impairment() })
+        Err(Problem::NotReady { region: cx.region.name(), cause: cx.region.health().impairment() })
     }
 }
 

@@ -3,8 +3,8 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde_json::value::RawValue;
-use tombolo_actors::Rehearsed;
 use tombolo_bodies::resolvers::{RehearsalBody, RehearsedItemBody};
+use tombolo_region::Rehearsed;
 use tombolo_replication::Key;
 use tombolo_replication::request::ItemValue;
 

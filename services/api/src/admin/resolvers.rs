@@ -2,8 +2,8 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
-use tombolo_actors::{Region, SubmitError, TableError};
 use tombolo_bodies::resolvers::{ResolverBody, ResolverFailureBody, ResolversBody};
+use tombolo_region::{Region, SubmitError, TableError};
 use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::leader::{FunctionRefusal, WriteRefusal};
 use tombolo_replication::{Catalog, Function, FunctionName, TableName};
@@ -14,7 +14,7 @@ use crate::request::context::ApiContext;
 
 /// Lists the failures within `grants`.
 pub(crate) fn failures(region: &Region, grants: &Grants) -> Vec<ResolverFailureBody> {
-    let granted = region.resolver_failures().into_iter().filter(|it| {
+    let granted = region.resolvers().failures().into_iter().filter(|it| {
         let allows = |scope| grants.allows(scope, it.table.as_str(), it.key.as_str());
         allows(Scope::Monitor) || allows(Scope::Operate)
     });
@@ -49,7 +49,7 @@ fn with_source(catalog: &Catalog, function: &Function) -> ResolverBody {
 
 /// Answers `GET /v1/resolvers`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
-    let view = cx.region.view();
+    let view = cx.region.data().view();
     let catalog = view.catalog();
     let resolvers = catalog.functions().map(|function| without_source(catalog, function)).collect();
     cx.responses.serialize(StatusCode::OK, &ResolversBody { resolvers })
@@ -57,7 +57,7 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
 
 /// Answers `GET /v1/resolvers/{name}`.
 pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
-    let view = cx.region.view();
+    let view = cx.region.data().view();
     let name = request.name()?;
     let function = view.catalog().function(&name).ok_or_else(|| unknown(&name))?;
     Ok(cx.responses.serialize(StatusCode::OK, &with_source(view.catalog(), function)))
@@ -73,10 +73,10 @@ pub(crate) async fn install(
     let name =
         name.map_err(|error| Problem::BadResolver { detail: error.to_string(), line: None })?;
     let source = request.javascript(cx).await?;
-    let (function, is_new) = cx.region.install_function(name, source).await?;
+    let (function, is_new) = cx.region.cluster().install_function(name, source).await?;
     request.note("version", &function.version.to_string());
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok(cx.responses.serialize(status, &with_source(cx.region.view().catalog(), &function)))
+    Ok(cx.responses.serialize(status, &with_source(cx.region.data().view().catalog(), &function)))
 }
 
 /// Answers `DELETE /v1/resolvers/{name}`.
@@ -87,7 +87,7 @@ pub(crate) async fn delete(
     refuse_conditions(request)?;
     let text = request.name()?;
     let name = FunctionName::new(&text).map_err(|_| unknown(&text))?;
-    match cx.region.delete_function(name).await {
+    match cx.region.cluster().delete_function(name).await {
         Ok(()) => Ok(cx.responses.no_content()),
         Err(TableError::Submit(SubmitError::Refused(WriteRefusal::Function(
             FunctionRefusal::Unknown(_),

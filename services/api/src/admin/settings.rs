@@ -26,7 +26,7 @@ fn setting_body(setting: EffectiveSetting) -> SettingBody {
 
 /// Answers `GET /v1/settings`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
-    let current = cx.region.settings().replace_tls(&cx.region.tls().settings());
+    let current = cx.region.settings().replace_tls(&cx.region.access().tls().settings());
     let settings = current.effective().into_iter().map(setting_body).collect();
     cx.responses.serialize(StatusCode::OK, &SettingsBody { settings })
 }

@@ -4,9 +4,9 @@ mod goal;
 
 use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
-use tombolo_actors::{KnownSpaces, Region};
 use tombolo_bodies::spaces::{CopyBody, SpaceBody, SpaceHereBody, SpacesBody};
 use tombolo_causality::RegionId;
+use tombolo_region::{KnownSpaces, Region};
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::ErrorCode;
 use tombolo_replication::space::{CopyState, CopyStatus, Outside, Space, SpaceName, WitnessGoal};
@@ -58,7 +58,7 @@ pub(crate) async fn put(
         request.note("outside", outside.name());
     }
     refuse_outdated_node(cx)?;
-    let (space, is_new) = cx.region.put_space(name, goal).await?;
+    let (space, is_new) = cx.region.cluster().put_space(name, goal).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok(cx.responses.serialize(status, &space_body(&cx.region, &space)))
 }
@@ -71,7 +71,7 @@ pub(crate) async fn delete(
     refuse_conditions(request)?;
     let text = request.name()?;
     let name = text.parse().map_err(|_| unknown(&text))?;
-    Ok(match cx.region.drop_space(name).await? {
+    Ok(match cx.region.cluster().drop_space(name).await? {
         Some(space) => {
             cx.responses.serialize(StatusCode::ACCEPTED, &space_body(&cx.region, &space))
         }
@@ -113,7 +113,7 @@ fn visible(cx: &ApiContext, request: &ApiRequest<'_>) -> Vec<SpaceBody> {
 }
 
 fn default_body(region: &Region, known: &KnownSpaces) -> SpaceBody {
-    let members = region.settings().space.is_none().then(|| region.members());
+    let members = region.settings().space.is_none().then(|| region.cluster().members());
     let regions: Vec<_> = match &members {
         Some(members) => members.listed().iter().map(|member| member.region).collect(),
         None => known.addresses.keys().copied().collect(),

@@ -7,8 +7,8 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CACHE_CONTROL, HeaderValue};
 use serde::Deserialize;
-use tombolo_actors::NewToken;
 use tombolo_bodies::tokens::{GrantBody, NewTokenBody, TokenBody, TokensBody};
+use tombolo_region::NewToken;
 use tombolo_replication::Key;
 use tombolo_replication::access::{
     Grant, Grants, Principal, RequestLimits, Scope, Scopes, SpacePattern, TablePattern, Token,
@@ -78,8 +78,8 @@ struct GrantRequestBody {
 
 /// Answers `GET /v1/tokens`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
-    let all = cx.region.tokens().all();
-    let now_ms = cx.region.now_ms();
+    let all = cx.region.access().tokens().all();
+    let now_ms = cx.region.data().now_ms();
     let mut tokens: Vec<_> = all.iter().filter_map(|token| token_body(token, now_ms)).collect();
     tokens.sort_by(|one, other| one.created_at.cmp(&other.created_at));
     cx.responses.serialize(StatusCode::OK, &TokensBody { tokens })
@@ -94,7 +94,7 @@ pub(crate) async fn create(
         .map_err(|detail| Problem::BadTokenRequest { detail })?;
     request.note("name", &new.name);
     note_grants(request, new.grants.as_slice());
-    let secret = cx.region.create_token(new).await?;
+    let secret = cx.region.access().create_token(new).await?;
     let body = NewTokenBody { id: secret.id().to_string(), token: secret.reveal() };
     request.note("id", &body.id);
     let mut reply = cx.responses.serialize(StatusCode::CREATED, &body);
@@ -109,10 +109,10 @@ pub(crate) async fn revoke(
     id: &str,
 ) -> Result<HttpResponse, Problem> {
     let id: TokenId = id.parse().map_err(|_| Problem::NoSuchToken)?;
-    if let Some(issued) = cx.region.tokens().get(id).and_then(|token| token.issued) {
+    if let Some(issued) = cx.region.access().tokens().get(id).and_then(|token| token.issued) {
         request.note("name", &issued.principal.name);
     }
-    cx.region.revoke_token(id).await?;
+    cx.region.access().revoke_token(id).await?;
     Ok(cx.responses.no_content())
 }
 

@@ -4,10 +4,10 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::{PeerVerification, Verification};
 use tombolo_bodies::convergence::{
     ComparedRegionBody, PastVerificationBody, VerificationBody, VerificationsBody,
 };
+use tombolo_region::{PeerVerification, Verification};
 
 use crate::admin::region::vector_object;
 use crate::http::rfc3339;
@@ -40,14 +40,16 @@ fn compared_region_body(verified: PeerVerification) -> ComparedRegionBody {
 
 /// Answers `POST /v1/verify`.
 pub(crate) async fn run(cx: &ApiContext) -> Result<HttpResponse, Problem> {
-    let regions = cx.region.verify().await?.into_iter().map(compared_region_body).collect();
+    let regions =
+        cx.region.cluster().verify().await?.into_iter().map(compared_region_body).collect();
     Ok(cx.responses.serialize(StatusCode::OK, &VerificationBody { regions }))
 }
 
 /// Answers `GET /v1/verifications`.
 pub(crate) fn history(cx: &ApiContext) -> HttpResponse {
     // This is read first, so that a comparison which no longer runs is in the list.
-    let running = cx.region.is_verifying();
-    let verifications = cx.region.verifications().into_iter().map(past_verification_body).collect();
+    let running = cx.region.cluster().is_verifying();
+    let verifications =
+        cx.region.cluster().verifications().into_iter().map(past_verification_body).collect();
     cx.responses.serialize(StatusCode::OK, &VerificationsBody { running, verifications })
 }

@@ -12,9 +12,9 @@ use actix_web::HttpResponse;
 use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use tokio::sync::watch;
-use tombolo_actors::{Client, FeedSelection, SubmitError};
 use tombolo_causality::VersionVector;
 use tombolo_protocol::{DecodeError, decode_version, encode_version};
+use tombolo_region::{Client, FeedSelection, SubmitError};
 use tombolo_replication::feed::{FeedFilter, FeedPage, FeedQuery, OneEntry, Since};
 
 use self::entry_json::Subject;

@@ -8,11 +8,11 @@ mod settlement;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::host::permits::run_blocking;
-use tombolo_actors::{RequestError, find_table};
 use tombolo_bodies::conflicts::ConflictsBody;
 use tombolo_datatypes::Outcome;
 use tombolo_protocol::{decode_conflict_cursor, encode_conflict_cursor};
+use tombolo_region::host::permits::run_blocking;
+use tombolo_region::{RequestError, find_table};
 use tombolo_replication::Key;
 use tombolo_replication::access::{Grants, Scope};
 use tombolo_storage::View;

@@ -9,9 +9,9 @@ use actix_web::web::Bytes;
 use serde::Serialize;
 use serde_json::json;
 use tokio::task::yield_now;
-use tombolo_actors::{Client, Guarantees, RequestError};
 use tombolo_datatypes::Operation;
 use tombolo_protocol::encode_version;
+use tombolo_region::{Client, Guarantees, RequestError};
 use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, WrittenItem};
 
 use crate::access::Access;

@@ -5,9 +5,9 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use tombolo_actors::Region;
 use tombolo_datatypes::JsonText;
 use tombolo_datatypes::redis::key_bytes;
+use tombolo_region::Region;
 use tombolo_replication::TableDefinition;
 use tombolo_replication::request::{Item, ItemValue};
 
@@ -40,7 +40,12 @@ impl Form {
         if !has_type && item.id.key.as_str().is_ascii() {
             return Self::Plain;
         }
-        region.view().catalog().by_id(&item.id.table).map_or(Self::Plain, |table| Self::of(table))
+        region
+            .data()
+            .view()
+            .catalog()
+            .by_id(&item.id.table)
+            .map_or(Self::Plain, |table| Self::of(table))
     }
 
     pub(crate) fn key_base64(self, key: &str) -> Option<String> {

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde_json::value::RawValue;
-use tombolo_actors::host::permits::run_blocking;
-use tombolo_actors::memory::Meter;
-use tombolo_actors::{Fold, Folded};
 use tombolo_bodies::conflicts::{
     HistoryBody, HistoryWriteBody, ReplacedWriteBody, ResolutionBody, StoredTextBody,
 };
 use tombolo_causality::CollectFew as _;
 use tombolo_datatypes::{ItemState, Outcome};
 use tombolo_protocol::encode_version;
+use tombolo_region::host::permits::run_blocking;
+use tombolo_region::memory::Meter;
+use tombolo_region::{Fold, Folded};
 use tombolo_replication::request::{Bounds, Item};
 use tombolo_replication::{
     ConflictId, ConflictRecord, HistoryWrite, ItemKey, Key, RecordedWrite, TableDefinition,
@@ -66,7 +66,7 @@ async fn try_get(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<HttpRe
     let meter = request.context.meter(cx.region.memory());
     meter.add(state.footprint().bytes)?;
     let folded = match fold {
-        Some(fold) => Some((cx.region.fold(&fold, &meter.account()).await?, fold)),
+        Some(fold) => Some((cx.region.resolvers().fold(&fold, &meter.account()).await?, fold)),
         None => None,
     };
     let version = encode_version(state.context())?;

@@ -2,8 +2,8 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::find_table;
 use tombolo_bodies::tables::{IndexState, IndexStatusBody, IndexesBody};
+use tombolo_region::find_table;
 use tombolo_replication::access::Scope;
 
 use crate::problem::Problem;
@@ -12,7 +12,7 @@ use crate::request::context::ApiContext;
 
 /// Answers `GET /v1/tables/{table}/indexes`.
 pub(crate) fn list(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
-    let view = cx.region.view();
+    let view = cx.region.data().view();
     let name = request.name()?;
     let grants = request.context.grants();
     let table = find_table(&view, &name)?;

@@ -3,9 +3,9 @@
 use actix_web::HttpResponse;
 use actix_web::http::header::HeaderMap;
 use actix_web::http::{Method, StatusCode};
-use tombolo_actors::Client;
 use tombolo_datatypes::{JsonText, Operation};
 use tombolo_protocol::encode_version;
+use tombolo_region::Client;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, Returns, Ttl, WriteOptions, Written, WrittenItem};
 
@@ -34,7 +34,7 @@ pub(crate) async fn get(
     let version = encode_version(&item.version)?;
     // A new function changes a value and leaves its version.
     let has_function = || {
-        let view = cx.region.view();
+        let view = cx.region.data().view();
         view.catalog().by_name(&name).is_some_and(|it| it.shape.schema.function.is_some())
     };
     let is_cached = conditions::is_not_modified(request.headers, &version) && !has_function();

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 
 use actix_web::HttpResponse;
 use serde::Serialize;
-use tombolo_actors::memory::{Meter, NoMemory, retry};
+use tombolo_region::memory::{Meter, NoMemory, retry};
 
 use crate::problem::Problem;
 use crate::request::ApiRequest;

@@ -7,12 +7,12 @@ mod update;
 use actix_web::HttpResponse;
 use actix_web::http::{Method, StatusCode};
 use serde_json::value::RawValue;
-use tombolo_actors::{
-    ConfirmationScope, Guarantees, RequestError, SubmitError, TableError, find_table,
-};
 use tombolo_bodies::tables::{FieldsBody, IndexBody, TableBody, TablesBody};
 use tombolo_causality::{CollectFew as _, RegionId, Session};
 use tombolo_datatypes::JsonText;
+use tombolo_region::{
+    ConfirmationScope, Guarantees, RequestError, SubmitError, TableError, find_table,
+};
 use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
 use tombolo_replication::request::ErrorCode;
@@ -122,10 +122,11 @@ pub(crate) async fn write(
                 update::alter(cx, request.context.grants(), command, body).await?
             }
             CallKind::Repetition => {
-                cx.region.repeat_definition(command).await.map_err(explained)?
+                cx.region.cluster().repeat_definition(command).await.map_err(explained)?
             }
             CallKind::Definition => {
-                let defined = cx.region.call_table(command, ConfirmationScope::Everywhere).await;
+                let defined =
+                    cx.region.cluster().call_table(command, ConfirmationScope::Everywhere).await;
                 defined.map_err(explained)?
             }
         };
@@ -136,7 +137,7 @@ pub(crate) async fn write(
         let is_repetition = matches!(kind, CallKind::Repetition);
         set_acks(
             &mut reply,
-            &if is_repetition { cx.region.holders(&table.id.0) } else { cx.regions() },
+            &if is_repetition { cx.region.peers().holders(&table.id.0) } else { cx.regions() },
         );
         reply
     } else {
@@ -152,7 +153,7 @@ fn explain_refusal(
     text: &JsonText,
     error: TableError,
 ) -> Problem {
-    let view = cx.region.view();
+    let view = cx.region.data().view();
     let regions = cx.regions();
     if matches!(error.failure().code, ErrorCode::TableExists | ErrorCode::VersionMismatch)
         && let Some(table) = view.catalog().by_name(name.as_str())
@@ -175,8 +176,8 @@ enum CallKind {
 
 /// Returns true if `text` created the table `name`, and the table or the members have changed since.
 fn repeats_original(cx: &ApiContext, name: &TableName, text: &JsonText) -> bool {
-    let view = cx.region.view();
-    let members = cx.region.members();
+    let view = cx.region.data().view();
+    let members = cx.region.cluster().members();
     view.catalog().by_name(name.as_str()).is_some_and(|table| {
         table.reign.takeover != Some(Takeover::First)
             && (table.altered.is_some() || members.epoch() > 0)
@@ -197,7 +198,7 @@ async fn read_command(
     let condition = conditions::for_write_with(headers, &|tag| regions.version(tag))?;
     // A repeated idempotent request is answered even if its table has been dropped since.
     if method == Method::PATCH && !headers.contains_key(&IDEMPOTENCY_KEY) {
-        find_table(&cx.region.view(), &request.name()?)?;
+        find_table(&cx.region.data().view(), &request.name()?)?;
     }
     let name = TableName::new(&request.name()?)?;
     let sent = if method == Method::DELETE { None } else { Some(request.json(cx).await?) };
@@ -210,7 +211,7 @@ async fn read_command(
         (&Method::PUT, Some(text)) => {
             let shape = definition::parse(&text, &cx.regions())?;
             // A repeated definition leaves the group as it is.
-            if cx.region.view().catalog().by_name(name.as_str()).is_none() {
+            if cx.region.data().view().catalog().by_name(name.as_str()).is_none() {
                 check_group(cx, request.context.grants(), Scope::Administer, shape.strategy)?;
             }
             (TableOperation::Define(shape), Some((CallKind::Definition, text)))
@@ -234,14 +235,14 @@ async fn drop_table(
     let w = guarantees.w.unwrap_or(1);
     let is_idempotent = command.request.is_some();
     let holders = if w == 1 {
-        let done = region.call_table(command, ConfirmationScope::AtLeastHere).await?;
+        let done = region.cluster().call_table(command, ConfirmationScope::AtLeastHere).await?;
         session.record_write(done.dot);
-        region.holders(&done.dot)
+        region.peers().holders(&done.dot)
     } else {
-        let permit = region.wait_permit().ok_or(SubmitError::Overloaded)?;
-        let done = region.call_table(command, ConfirmationScope::Here).await?;
+        let permit = region.peers().wait_permit().ok_or(SubmitError::Overloaded)?;
+        let done = region.cluster().call_table(command, ConfirmationScope::Here).await?;
         session.record_write(done.dot);
-        let held = region.wait_for_copies(done.dot, w, guarantees.timeout, permit).await;
+        let held = region.peers().wait_for_copies(done.dot, w, guarantees.timeout, permit).await;
         held.map_err(|shortfall| RequestError::ConcernUnmet {
             shortfall,
             is_leaderless: false,

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use actix_web::body::{BodySize, MessageBody};
 use actix_web::web::Bytes;
-use tombolo_actors::memory::{Reservation, SMALL_BYTES};
 use tombolo_datatypes::JsonText;
+use tombolo_region::memory::{Reservation, SMALL_BYTES};
 
 /// The size of a chunk.
 const CHUNK_BYTES: usize = SMALL_BYTES;

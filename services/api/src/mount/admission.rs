@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use tokio::time::timeout;
-use tombolo_actors::Region;
+use tombolo_region::Region;
 use tombolo_replication::access::Principal;
 use tombolo_settings::{Listener, TlsMode};
 
@@ -99,7 +99,8 @@ impl Admission {
     pub async fn ended(&self) -> Refusal {
         let mut is_stopping = self.is_stopping.clone();
         while timeout(CHECK_INTERVAL, is_stopping.wait_for(|it| *it)).await.is_err() {
-            if !self.is_tls && self.region.tls().mode(Listener::Redis) == TlsMode::Required {
+            if !self.is_tls && self.region.access().tls().mode(Listener::Redis) == TlsMode::Required
+            {
                 let detail = "This port now requires TLS".to_owned();
                 return Refusal { detail, ..Problem::TlsRequired.into() };
             }

@@ -3,8 +3,8 @@
 use core::fmt;
 
 use tokio::sync::watch;
-use tombolo_actors::memory::Account;
-use tombolo_actors::{
+use tombolo_region::memory::Account;
+use tombolo_region::{
     CheckedView, Client, ClientContext, RequestError, RestrictedRegion, SubmitError,
 };
 use tombolo_replication::access::{Grants, Scope};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use actix_web::http::Method;
 use actix_web::http::header::HeaderMap;
 use actix_web::web::Bytes;
-use tombolo_actors::SubmitError;
+use tombolo_region::SubmitError;
 
 use super::{Caller, Refusal};
 use crate::access::Access;
@@ -69,7 +69,7 @@ impl<'a> MountRequest<'a> {
             let principal = access.verify_sent(region, &self.inner, text).await?;
             access.admit_principal(region, &mut self.inner, principal, Rule::Any)?;
         }
-        if region.is_catching_up() {
+        if region.health().is_catching_up() {
             return Err(SubmitError::CatchingUp.into());
         }
         // The caller must share the account on which the body is reserved.

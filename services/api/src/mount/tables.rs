@@ -1,8 +1,8 @@
 //! Other protocols define and drop tables, and the audit log records it.
 
 use serde_json::{Value, json};
-use tombolo_actors::{ConfirmationScope, Region};
 use tombolo_datatypes::DataType;
+use tombolo_region::{ConfirmationScope, Region};
 use tombolo_replication::TableName;
 use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{TableCommand, TableOperation};
@@ -21,7 +21,7 @@ impl MountRequest<'_> {
     pub async fn define_table(&mut self, name: &str, data_type: DataType) -> Result<bool, Refusal> {
         // Clients create their database at every start, whatever their rights.
         if self.inner.context.grants().may_see_definition(name)
-            && self.cx.region.view().catalog().by_name(name).is_some()
+            && self.cx.region.data().view().catalog().by_name(name).is_some()
         {
             return Ok(false);
         }
@@ -39,7 +39,7 @@ impl MountRequest<'_> {
         let region = &self.cx.region;
         let context = &self.inner.context;
         let action = format!("{} {}/{{table}}", self.method(), self.prefix);
-        let mut audit = AuditTrail::begin(region.audit(), action, self.inner.uri.path());
+        let mut audit = AuditTrail::begin(region.access().audit(), action, self.inner.uri.path());
         let call = async {
             match &context.principal {
                 Some(principal) => audit.identify(principal),
@@ -50,7 +50,7 @@ impl MountRequest<'_> {
             audit.allow();
             let name = TableName::new(name)?;
             let command = TableCommand { name, operation, condition: None, request: None };
-            Ok(region.call_table(command, ConfirmationScope::AtLeastHere).await?.existed)
+            Ok(region.cluster().call_table(command, ConfirmationScope::AtLeastHere).await?.existed)
         };
         let result: Result<bool, Problem> = call.await;
         audit.finish(result.as_ref().err()).await;
@@ -64,7 +64,8 @@ impl Admission {
     /// It needs only the scope `write` for the table. At return, the table is in this region's view.
     pub async fn define_database(&self, name: &str) -> Result<(), Refusal> {
         let region = &self.region;
-        let mut audit = AuditTrail::begin(region.audit(), "redis define {table}".to_owned(), name);
+        let mut audit =
+            AuditTrail::begin(region.access().audit(), "redis define {table}".to_owned(), name);
         let call = async {
             if self.access.is_on {
                 let principal = self.principal().ok_or(BadCredential::Missing)?;
@@ -87,11 +88,11 @@ impl Admission {
 
 /// Returns true if this call has created the table.
 async fn ensure_database(region: &Region, name: TableName) -> Result<bool, Problem> {
-    let exists = || region.view().catalog().by_name(name.as_str()).is_some();
+    let exists = || region.data().view().catalog().by_name(name.as_str()).is_some();
     let call = |operation| {
         let command =
             TableCommand { name: name.clone(), operation, condition: None, request: None };
-        region.call_table(command, ConfirmationScope::Here)
+        region.cluster().call_table(command, ConfirmationScope::Here)
     };
     if exists() {
         return Ok(false);
@@ -111,7 +112,7 @@ async fn ensure_database(region: &Region, name: TableName) -> Result<bool, Probl
 /// Returns the body that defines a database. It has the home of the settings, if they name one.
 fn database_definition(region: &Region) -> Result<Value, Problem> {
     let Some(home) = region.settings().redis.home else { return Ok(json!({"type": "redis"})) };
-    let membership = region.members();
+    let membership = region.cluster().members();
     let members = membership.members();
     if !members.iter().any(|member| member.region == home) {
         let detail = format!("redis.home names {home}, which is no member of the cluster");
@@ -124,6 +125,7 @@ fn database_definition(region: &Region) -> Result<Value, Problem> {
 
 fn define(region: &Region, body: &Value) -> Result<TableOperation, Problem> {
     let text = parse_json(body.to_string().as_bytes())?;
-    let regions: Vec<_> = region.members().members().iter().map(|member| member.region).collect();
+    let regions: Vec<_> =
+        region.cluster().members().members().iter().map(|member| member.region).collect();
     Ok(TableOperation::Define(definition::parse(&text, &regions)?))
 }

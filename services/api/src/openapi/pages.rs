@@ -21,8 +21,11 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'unsafe-i
 
 /// Answers `GET /` with links to the reference and the console. The page is short enough to read with curl.
 pub(crate) fn root(cx: &ApiContext, listener: ListenerKind, admin: SocketAddr) -> HttpResponse {
-    let scheme =
-        if cx.region.tls().mode(Listener::Admin) == TlsMode::Off { "http" } else { "https" };
+    let scheme = if cx.region.access().tls().mode(Listener::Admin) == TlsMode::Off {
+        "http"
+    } else {
+        "https"
+    };
     let region = cx.region.name();
     let prefix = &cx.responses.prefix;
     let docs = link(prefix, "docs");

@@ -1,6 +1,6 @@
 //! These types say why a client was not let in. None of them holds any part of a credential.
 
-use tombolo_actors::RequestError;
+use tombolo_region::RequestError;
 use tombolo_replication::access::TokenRefusal;
 
 use super::Problem;

@@ -1,7 +1,7 @@
 //! This module gives every problem its [code](Code). The code's row supplies the status, the title and the outcome.
 
 use actix_web::http::StatusCode;
-use tombolo_actors::{
+use tombolo_region::{
     MemberError, PauseError, RegionBackupError, ResyncError, TokenError, VerifyError,
 };
 use tombolo_replication::request::{ErrorCode as Code, Failure, RequestOutcome};

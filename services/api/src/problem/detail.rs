@@ -2,7 +2,7 @@
 //!
 //! The layers below know tables by id and say "item not found". This module adds the names from the request.
 
-use tombolo_actors::TableError;
+use tombolo_region::TableError;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::ErrorCode as Code;
 
@@ -157,8 +157,8 @@ fn capitalized(mut text: String) -> String {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_actors::{RequestError, RouteError, Shortfall};
     use tombolo_causality::RegionId;
+    use tombolo_region::{RequestError, RouteError, Shortfall};
 
     use super::*;
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use actix_web::HttpResponse;
 use actix_web::http::ConnectionType;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
-use tombolo_actors::MemberError;
 use tombolo_bodies::problem::ProblemBody;
 use tombolo_causality::{CollectFew as _, RegionId};
+use tombolo_region::MemberError;
 use tombolo_replication::request::{ErrorCode, Failure};
 
 use super::codes::{ProblemEntry, Retry};

@@ -3,8 +3,8 @@
 //! So a response carries its shortage as a mark, and the server counts the marks of all protocols in one place.
 
 use actix_web::HttpResponse;
-use tombolo_actors::SubmitError;
-use tombolo_actors::memory::NoMemory;
+use tombolo_region::SubmitError;
+use tombolo_region::memory::NoMemory;
 use tombolo_replication::request::ErrorCode;
 
 use super::Problem;

@@ -5,7 +5,7 @@
 use core::fmt::Write as _;
 use std::sync::Arc;
 
-use tombolo_actors::{Audit, AuditEvent};
+use tombolo_region::{Audit, AuditEvent};
 use tombolo_replication::access::{Principal, Secret};
 use tombolo_storage::audit::AuditKind;
 

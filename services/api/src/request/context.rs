@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
-use tombolo_actors::host::permits::ReadPermits;
-use tombolo_actors::{Nodes, Region};
 use tombolo_causality::RegionId;
+use tombolo_region::host::permits::ReadPermits;
+use tombolo_region::{Nodes, Region};
 use tombolo_replication::Key;
 
 use crate::http::connections::Connections;
@@ -67,7 +67,7 @@ impl ApiContext {
     /// Validates a client's key for `table`. Only a long one depends on the table.
     pub(crate) fn key(&self, table: &str, text: &str) -> Result<Key, Problem> {
         Key::new(text).or_else(|error| {
-            let view = self.region.view();
+            let view = self.region.data().view();
             let table = view.catalog().by_name(table).ok_or(error)?;
             let key = Key::for_type(text, table.shape.data_type)?;
             // Even a read may be forwarded to a region that cannot decode the key.
@@ -80,6 +80,6 @@ impl ApiContext {
 
     /// Returns the members that count, in their order.
     pub(crate) fn regions(&self) -> Vec<RegionId> {
-        self.region.members().members().iter().map(|member| member.region).collect()
+        self.region.cluster().members().members().iter().map(|member| member.region).collect()
     }
 }

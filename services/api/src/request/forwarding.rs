@@ -5,7 +5,7 @@ use actix_web::http::{Method, StatusCode};
 use actix_web::web::Bytes;
 use actix_web::{HttpResponse, body::MessageBody};
 use core::time::Duration;
-use tombolo_actors::{Client, ForwardReply, ForwardRequest, HttpForm};
+use tombolo_region::{Client, ForwardReply, ForwardRequest, HttpForm};
 
 use crate::http::entity_tags;
 use crate::http::route::{Property, Route};

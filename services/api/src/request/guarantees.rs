@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use actix_web::HttpResponse;
 use actix_web::http::header::{HeaderName, HeaderValue};
-use tombolo_actors::{ClientContext, Guarantees};
+use tombolo_region::{ClientContext, Guarantees};
 use tombolo_replication::{Consistency, Quorum};
 
 use crate::http::reply::widen_scope;

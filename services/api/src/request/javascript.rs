@@ -29,7 +29,7 @@ impl ApiRequest<'_> {
             let lines = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n');
             bad("the source is not UTF-8", lines.count().try_into().ok())
         })?;
-        let checked = cx.region.check_function(source).await?;
+        let checked = cx.region.resolvers().check_function(source).await?;
         checked.map_err(|error| bad(&error.message, error.line))?;
         Ok(source.into())
     }

@@ -7,9 +7,9 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
-use tombolo_actors::{ClientContext, Region};
 use tombolo_causality::{Session, VersionVector};
 use tombolo_protocol::{SessionKey, SessionToken, decode_session, encode_session};
+use tombolo_region::{ClientContext, Region};
 use tombolo_settings::ClusterSettings;
 
 use crate::problem::Problem;
@@ -86,7 +86,7 @@ impl SessionCodec {
             (self.empty.clone(), 0)
         } else {
             // Encoding small sorted entries cannot fail.
-            let token = encode_session(&self.key, session, || region.applied_everywhere());
+            let token = encode_session(&self.key, session, || region.peers().applied_everywhere());
             let Ok(SessionToken { text, dropped }) = token else { return };
             let Ok(text) = HeaderValue::try_from(text) else { return };
             (text, dropped)

@@ -25,8 +25,8 @@ use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::http::{Method, StatusCode, Uri};
-use tombolo_actors::{ClientContext, Nodes, Region, RequestError, SubmitError};
 use tombolo_causality::Session;
+use tombolo_region::{ClientContext, Nodes, Region, RequestError, SubmitError};
 use tombolo_replication::read_router::Hop;
 use tombolo_settings::{Listener, ListenerUrl};
 
@@ -278,7 +278,7 @@ impl Api {
 
     /// Refuses a request for data during a state transfer.
     fn check_caught_up(&self, needs_data: bool) -> Result<(), Problem> {
-        if needs_data && self.cx().region.is_catching_up() {
+        if needs_data && self.cx().region.health().is_catching_up() {
             return Err(SubmitError::CatchingUp.into());
         }
         Ok(())
@@ -302,8 +302,8 @@ impl Api {
     /// Returns `admin.url`, or its default.
     fn admin_url(&self) -> Option<ListenerUrl> {
         let region = &self.cx().region;
-        let members = region.members();
-        let tls = region.tls().mode(Listener::Admin);
+        let members = region.cluster().members();
+        let tls = region.access().tls().mode(Listener::Admin);
         let own = members.listed().iter().find(|member| member.region == region.name());
         let address = own.map_or("", |member| member.address.as_str());
         region.settings().admin.url.or_derived(address, self.0.admin_address, tls)

@@ -144,7 +144,7 @@ mod tests {
     use futures_util::FutureExt as _;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
     use tokio::time::{Instant, timeout};
-    use tombolo_actors::memory::{MemoryBudget, Purpose};
+    use tombolo_region::memory::{MemoryBudget, Purpose};
 
     use super::*;
 

@@ -8,7 +8,7 @@ use core::task::{Context, Poll, ready};
 use std::rc::Rc;
 
 use futures_util::future::{FutureExt as _, LocalBoxFuture};
-use tombolo_actors::memory::{MemoryBudget, NoMemory, Purpose, Reservation, SMALL_BYTES};
+use tombolo_region::memory::{MemoryBudget, NoMemory, Purpose, Reservation, SMALL_BYTES};
 
 use super::listener::HEAD_TIMEOUT;
 

@@ -9,7 +9,7 @@ use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use arc_swap::{ArcSwapOption, Guard};
 use tokio::net::TcpStream;
-use tombolo_actors::{Nodes, SubmitError};
+use tombolo_region::{Nodes, SubmitError};
 use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Settings, SpaceIdentity};
 use tombolo_tls::Tls;
@@ -64,7 +64,7 @@ impl Gate {
 
     /// Returns the API if this process writes for the space.
     pub(super) fn holder(&self) -> Option<Arc<Api>> {
-        self.api.load_full().filter(|api| !api.cx().region.is_follower())
+        self.api.load_full().filter(|api| !api.cx().region.health().is_follower())
     }
 
     /// Returns true if the process shows its metrics even without a region, which would check a token.
@@ -81,7 +81,7 @@ impl Gate {
         self.accept_mark(head)?;
         // Unlike a reference count, this guard usually writes nothing that the workers share.
         let api = self.api.load();
-        if let Some(holder) = api.as_ref().filter(|api| !api.cx().region.is_follower()) {
+        if let Some(holder) = api.as_ref().filter(|api| !api.cx().region.health().is_follower()) {
             return Ok(holder.answer(head, payload.take()).await);
         }
         Box::pin(self.relay()?.answer(Guard::into_inner(api), head, payload)).await

@@ -15,8 +15,8 @@ use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::StatusCode;
 use arc_swap::ArcSwap;
-use tombolo_actors::{Process, SubmitError, Witness};
 use tombolo_causality::RegionId;
+use tombolo_region::{Process, SubmitError, Witness};
 use tombolo_settings::TlsMode;
 use tombolo_tls::Tls;
 

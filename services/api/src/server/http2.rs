@@ -21,7 +21,7 @@ use futures_util::stream::{self, FuturesUnordered, StreamExt as _};
 use h2::server::{Builder, SendResponse};
 use h2::{Reason, RecvStream};
 use tokio::time::{Instant, sleep, timeout};
-use tombolo_actors::memory::{NoMemory, SMALL_BYTES};
+use tombolo_region::memory::{NoMemory, SMALL_BYTES};
 use tombolo_tls::TlsStream;
 
 pub(super) use self::arriving::ArrivingHeads;

@@ -22,7 +22,7 @@ use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::task::spawn_local;
 use tokio_util::either::Either;
-use tombolo_actors::memory::SMALL_BYTES;
+use tombolo_region::memory::SMALL_BYTES;
 use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Http, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError, TlsStream};

@@ -18,7 +18,7 @@ use actix_web::http::header::{HeaderName, HeaderValue};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_util::either::Either;
-use tombolo_actors::{Nodes, SubmitError};
+use tombolo_region::{Nodes, SubmitError};
 use tombolo_storage::NodeRecord;
 use tombolo_tls::Tls;
 

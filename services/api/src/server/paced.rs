@@ -112,7 +112,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Paced<S> {
 mod tests {
     use futures_util::FutureExt as _;
     use tokio::io::{AsyncWriteExt as _, duplex};
-    use tombolo_actors::memory::MemoryBudget;
+    use tombolo_region::memory::MemoryBudget;
 
     use super::*;
 

@@ -9,7 +9,7 @@ use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
 use tokio::io::{AsyncWriteExt as _, copy, sink};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tombolo_actors::SubmitError;
+use tombolo_region::SubmitError;
 use tombolo_replication::space::SpaceName;
 use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError, Tls};

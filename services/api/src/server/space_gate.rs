@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use tombolo_actors::{ForwardHandler, Region};
+use tombolo_region::{ForwardHandler, Region};
 
 use super::api::{Api, SharedParts};
 use super::gate::{Gate, Startup};
@@ -41,7 +41,7 @@ impl SpaceGate {
         let nodes = self.gate.nodes().cloned();
         let api = Arc::new(Api::new(region, nodes, self.shared.clone(), mounts, redis));
         let forward_handler: Arc<dyn ForwardHandler> = Arc::new(Api::clone(&api));
-        api.cx().region.set_forward_handler(&forward_handler);
+        api.cx().region.peers().set_forward_handler(&forward_handler);
         self.gate.api.store(Some(Arc::clone(&api)));
         *self.gate.startup() = Startup::default();
         ServedRegion { api, gate: Arc::clone(&self.gate), _forward_handler: forward_handler }

@@ -11,9 +11,9 @@ pub(super) mod inbound;
 
 use std::sync::Arc;
 
-use tombolo_actors::Process;
 use tombolo_causality::RegionId;
 use tombolo_protocol::TunnelKind;
+use tombolo_region::Process;
 use tombolo_replication::space::{Outside, SpaceId};
 use tombolo_settings::{HostName, ListenerUrl, Settings};
 use tombolo_tls::Throttle;

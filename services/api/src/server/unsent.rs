@@ -5,7 +5,7 @@
 
 use actix_web::HttpResponse;
 use actix_web::body::{BodySize, MessageBody as _};
-use tombolo_actors::memory::{Account, Purpose, SMALL_BYTES};
+use tombolo_region::memory::{Account, Purpose, SMALL_BYTES};
 
 use crate::http::long_body::{HeldBytes, LongBody, ReservedBody};
 use crate::problem::Problem;
@@ -40,7 +40,7 @@ mod tests {
     use actix_web::body::to_bytes;
     use actix_web::http::StatusCode;
     use actix_web::web::Bytes;
-    use tombolo_actors::memory::MemoryBudget;
+    use tombolo_region::memory::MemoryBudget;
 
     use super::*;
     use crate::http::route::{Route, Verb};

@@ -22,11 +22,11 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::time::{Instant, sleep};
-use tombolo_actors::Region;
-use tombolo_actors::host::blocking;
-use tombolo_actors::host::reads::in_background;
 use tombolo_bodies::capacity::CapacityBody;
 use tombolo_causality::RegionId;
+use tombolo_region::Region;
+use tombolo_region::host::blocking;
+use tombolo_region::host::reads::in_background;
 use tombolo_replication::access::Grants;
 use tombolo_storage::{LargestItems, with_causes};
 
@@ -121,7 +121,7 @@ impl Capacity {
         };
         let read_largest_items = async {
             loop {
-                let view = region.view();
+                let view = region.data().view();
                 match in_background(move || view.largest_items()).await {
                     Ok(items) => self.samples().largest_items = items,
                     Err(error) => {
@@ -135,7 +135,7 @@ impl Capacity {
             }
         };
         let read_transaction_ids = async {
-            while let Some(lease) = region.lease().cloned() {
+            while let Some(lease) = region.health().lease().cloned() {
                 match in_background(move || Ok(lease.transaction_ids()?)).await {
                     Ok(ids) => self.samples().transaction_ids = ids.map(database::resource),
                     Err(error) => {
@@ -189,7 +189,11 @@ impl Capacity {
         };
         let resources: Vec<_> = resources.into_iter().map(with_history).collect();
         let body = CapacityBody {
-            held: held_collection(&absences, region.view().uncollected_changes(), &resources),
+            held: held_collection(
+                &absences,
+                region.data().view().uncollected_changes(),
+                &resources,
+            ),
             refusals: samples.refusals.until(requests.of_applications()),
             resources,
         };

@@ -1,6 +1,6 @@
 //! These handlers serve `/metrics` to Prometheus.
 //!
-//! A counted metric is declared where it is counted: see [`tombolo_actors::metrics`]. The [catalog] adds those that a
+//! A counted metric is declared where it is counted: see [`tombolo_region::metrics`]. The [catalog] adds those that a
 //! scrape reads or computes.
 
 pub(crate) mod catalog;
@@ -10,7 +10,7 @@ use core::sync::atomic::AtomicU64;
 
 use actix_web::HttpResponse;
 use actix_web::http::header::HeaderValue;
-use tombolo_actors::metrics::Page;
+use tombolo_region::metrics::Page;
 use tombolo_tls::Tls;
 
 pub(crate) use self::requests::{ApplicationCounts, RequestMetrics};

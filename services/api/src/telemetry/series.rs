@@ -12,8 +12,8 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
-use tombolo_actors::Region;
 use tombolo_bodies::series::SeriesBody;
+use tombolo_region::Region;
 
 use self::body::series_body;
 pub(crate) use self::load::Load;
@@ -46,11 +46,11 @@ impl Series {
         loop {
             for _ in 0..SAMPLES {
                 ticks.tick().await;
-                sampler.sample(&region.links());
+                sampler.sample(&region.cluster().links());
             }
             let earlier = core::mem::replace(&mut totals, read());
             let load = Some(totals.since(earlier));
-            self.push(Point { load, ..sampler.finish(region.now_ms() / 1_000, requests) });
+            self.push(Point { load, ..sampler.finish(region.data().now_ms() / 1_000, requests) });
         }
     }
 

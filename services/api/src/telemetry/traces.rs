@@ -29,7 +29,7 @@ use actix_web::http::header::HeaderMap;
 use opentelemetry::trace::{SpanBuilder, SpanKind, TracerProvider as _};
 use opentelemetry::{Context, InstrumentationScope};
 use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider};
-use tombolo_actors::{Observer, Region};
+use tombolo_region::{Observer, Region};
 use tombolo_replication::read_router::Hop;
 use tombolo_settings::Settings;
 
@@ -115,7 +115,7 @@ impl Traces {
         };
         let following = tracer(Sampler::ParentBased(Box::new(Sampler::AlwaysOn)));
         let replication = Arc::new(ReplicationSpans::new(following.clone(), Arc::clone(&tally)));
-        region.set_observer(&(Arc::clone(&replication) as Arc<dyn Observer>));
+        region.data().set_observer(&(Arc::clone(&replication) as Arc<dyn Observer>));
         let pipeline = SpanSources {
             sampling: tracer(config.sampler.clone()),
             following,

@@ -11,7 +11,7 @@ mod walk;
 use std::net::SocketAddr;
 
 use serde_json::{Value, json};
-use tombolo_actors::NewToken;
+use tombolo_region::NewToken;
 use tombolo_replication::access::{Grants, RequestLimits};
 use tombolo_settings::Settings;
 
@@ -45,7 +45,7 @@ impl Secured {
         let name = "root".to_owned();
         let limits = RequestLimits::default();
         let token = NewToken { name, grants: Grants::ALL, limits, lifetime: None };
-        let secret = running.default_region().create_token(token).await.unwrap();
+        let secret = running.default_region().access().create_token(token).await.unwrap();
         let root = Caller::anonymous(running.admin).bearing(&secret.reveal());
         root.define("reg", r#"{"type":"register"}"#).await;
         Self { running, root }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tombolo_actors::NewToken;
+use tombolo_region::NewToken;
 use tombolo_replication::access::{Grants, RequestLimits};
 
 use crate::reports::report;
@@ -81,15 +81,15 @@ async fn an_absent_member_is_named_and_waiting_for_it_is_no_lack_of_room() {
 #[actix_rt::test]
 async fn a_revoked_token_still_counts_among_the_records() {
     let running = Running::start().await;
-    let tokens = running.default_region().tokens();
+    let tokens = running.default_region().access().tokens();
     let new = || NewToken {
         name: "job".to_owned(),
         grants: Grants::ALL,
         limits: RequestLimits::default(),
         lifetime: None,
     };
-    running.default_region().create_token(new()).await.unwrap();
-    let revoked = running.default_region().create_token(new()).await.unwrap();
+    running.default_region().access().create_token(new()).await.unwrap();
+    let revoked = running.default_region().access().create_token(new()).await.unwrap();
     tokens.revoke(revoked.id()).await.unwrap();
     for (name, used, limit) in [("tokens", 1, 10_000), ("token_records", 2, 100_000)] {
         let capacity = report(&running, &space::in_default("/v1/capacity"), |_| true).await;

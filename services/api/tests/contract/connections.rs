@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tombolo_actors::{Process, Region};
 use tombolo_api::{Listeners, Servers};
 use tombolo_causality::RegionId;
 use tombolo_functions::QuickJs;
+use tombolo_region::{Process, Region};
 use tombolo_settings::Settings;
 
 use crate::space;

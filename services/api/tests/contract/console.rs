@@ -2,7 +2,7 @@
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tombolo_actors::LinkState;
+use tombolo_region::LinkState;
 
 use crate::space;
 use crate::support::{Running, call, exchange, refused};
@@ -12,7 +12,7 @@ const PAUSE: &str = "/console/links/pause";
 const PEER: &str = "peer=eu-west";
 
 fn is_paused(running: &Running) -> bool {
-    running.region().links()[0].state == LinkState::Paused
+    running.region().cluster().links()[0].state == LinkState::Paused
 }
 
 #[actix_rt::test]

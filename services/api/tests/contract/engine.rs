@@ -5,9 +5,9 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tombolo_actors::{Node, Process, Region};
 use tombolo_functions::QuickJs;
 use tombolo_postgres::Postgres;
+use tombolo_region::{Node, Process, Region};
 use tombolo_settings::Settings;
 use tombolo_storage::disk::RealDisk;
 use tombolo_tls::Tls;

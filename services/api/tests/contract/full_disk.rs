@@ -130,13 +130,13 @@ async fn the_change_feed_gives_its_journal_up_for_new_writes() {
     let running = start_with_table(&disk, SHORT_SEGMENT, SEALS_OFTEN).await;
     let value = format!("{:?}", "v".repeat(8 << 10));
     let overwrite = async || running.put(&path(0), &value).await.status;
-    while running.region().journal_kept_bytes() < 16 * SHORT_SEGMENT {
+    while running.region().maintenance().journal().retained_bytes() < 16 * SHORT_SEGMENT {
         overwrite().await;
     }
     disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes()));
     while overwrite().await != 507 {}
     put_when_space_is_free(&running, 1).await;
-    assert!(running.region().journal_kept_bytes() < 16 * SHORT_SEGMENT);
+    assert!(running.region().maintenance().journal().retained_bytes() < 16 * SHORT_SEGMENT);
     running.stop().await;
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::yield_now;
-use tombolo_actors::memory::Purpose;
+use tombolo_region::memory::Purpose;
 use tombolo_settings::MEMORY_BYTES_MIN;
 
 use crate::space;
@@ -43,7 +43,7 @@ async fn what_a_request_becomes_waits_for_memory_while_small_requests_pass() {
         ("DELETE", SET, "", 204),
     ] {
         let other = budget.account().reserve(Purpose::Work, MEMORY_BYTES_MIN).await.unwrap();
-        let before = running.region().view().vector().clone();
+        let before = running.region().data().view().vector().clone();
         let is_queued = Box::pin(async {
             while !budget.has_waiters() {
                 yield_now().await;
@@ -53,7 +53,7 @@ async fn what_a_request_becomes_waits_for_memory_while_small_requests_pass() {
         let Either::Left(((), large)) = select(is_queued, large).await else {
             panic!("{method} {path} has not waited");
         };
-        assert_eq!(*running.region().view().vector(), before, "{method} {path}");
+        assert_eq!(*running.region().data().view().vector(), before, "{method} {path}");
         assert!(running.put("/v1/tables/reg/items/k", "1").await.status < 300);
         assert_eq!(running.get("/v1/tables/reg/items/k").await.status, 200);
         drop(other);

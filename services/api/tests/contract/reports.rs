@@ -100,13 +100,13 @@ async fn events_are_recorded_without_a_console_and_are_filtered_and_paged() {
 async fn counts_span_slices_and_follow_deletions_and_settlements() {
     let running = Running::start_with(crate::engine::share_layers).await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
-    let table = running.region().view().catalog().by_name("best").unwrap().id;
+    let table = running.region().data().view().catalog().by_name("best").unwrap().id;
     for first in (0..1_100).step_by(100) {
         for value in [b"2", b"1"] {
             let put = |nth| {
                 let item = ItemKey { table, key: Key::new(&format!("k{nth}")).unwrap() };
                 let operation = Operation::Put(JsonText::parse(value).unwrap());
-                running.region().submit(ItemCommand::new(item, operation).into())
+                running.region().data().submit(ItemCommand::new(item, operation).into())
             };
             let writes: JoinSet<_> = (first..first + 100).map(put).collect();
             assert!(writes.join_all().await.iter().all(Result::is_ok));
@@ -168,7 +168,7 @@ async fn the_latest_verifications_are_kept_and_resyncs_are_among_them() {
     post("/v1/links/eu-west/resync").await;
     assert_eq!(history().await.len(), 1);
     for _ in 0..128 {
-        running.region().verify().await.unwrap();
+        running.region().cluster().verify().await.unwrap();
     }
     let mut latest = post("/v1/verify").await["regions"][0].take();
     let history = history().await;

@@ -65,7 +65,7 @@ async fn a_bad_source_is_refused_with_its_line_and_installs_nothing() {
             call(running.admin, "PUT", &format!("/v1/resolvers/{name}"), headers, source).await;
         assert_eq!(reply.refusal(), refused(status, code), "{name} {headers} {source}");
     }
-    assert_eq!(running.region().view().catalog().functions().len(), 0);
+    assert_eq!(running.region().data().view().catalog().functions().len(), 0);
     running.stop().await;
 }
 

@@ -110,11 +110,12 @@ async fn a_request_that_an_earlier_release_recorded_with_its_query_is_found() {
         key: IdempotencyKeyHash(hash(&["PATCH", &target, "order-17"])),
         hash: RequestHash(hash(&["\0", "", "", ADD_1])),
     };
-    let table = running.region().view().catalog().by_name("cnt").unwrap().id;
+    let table = running.region().data().view().catalog().by_name("cnt").unwrap().id;
     let item = ItemKey { table, key: Key::new("page").unwrap() };
     let command = ItemCommand::new(item, Operation::Increment(1));
     running
         .region()
+        .data()
         .submit(WriteCommand { request: Some(request.into()), ..WriteCommand::from(command) })
         .await
         .unwrap();

@@ -213,7 +213,7 @@ async fn many_deleted_items_take_several_calls_and_end() {
     const ROWS: usize = 4_200;
     let running = Running::start_with(crate::engine::share_layers).await;
     running.define("reg", r#"{"type":"register"}"#).await;
-    let table = running.region().view().catalog().by_name("reg").unwrap().id;
+    let table = running.region().data().view().catalog().by_name("reg").unwrap().id;
     let all = |operation: Operation| {
         let region = running.region().clone();
         async move {
@@ -224,7 +224,11 @@ async fn many_deleted_items_take_several_calls_and_end() {
                     let region = region.clone();
                     let operation = operation.clone();
                     writes.spawn(async move {
-                        region.submit(ItemCommand::new(item, operation).into()).await.unwrap();
+                        region
+                            .data()
+                            .submit(ItemCommand::new(item, operation).into())
+                            .await
+                            .unwrap();
                     });
                 }
                 writes.join_all().await;

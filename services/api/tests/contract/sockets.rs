@@ -6,10 +6,10 @@ use std::sync::Arc;
 use futures_util::future::LocalBoxFuture;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::net::TcpStream;
-use tombolo_actors::{Process, Region};
 use tombolo_api::mount::{Admission, Socket, SocketService};
 use tombolo_api::{Listeners, Servers};
 use tombolo_functions::QuickJs;
+use tombolo_region::{Process, Region};
 use tombolo_replication::access::{Secret, TokenId};
 use tombolo_settings::FirstToken;
 use tombolo_settings::Settings;
@@ -90,7 +90,7 @@ async fn a_socket_has_the_rights_and_limits_of_its_token_until_the_server_stops(
     ] {
         assert_eq!(clients[nth].call(line).await, reply, "{nth}: {line}");
     }
-    assert!(region.view().catalog().by_name("t").is_some());
+    assert!(region.data().view().catalog().by_name("t").is_some());
 
     let (ended, stopped) =
         tokio::join!(async move { clients[1].call("wait").await }, servers.stop());

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::task::JoinSet;
-use tombolo_actors::{Process, Region, SpacesStatus};
 use tombolo_api::{Listeners, ServedRegion, Servers, SpaceGate};
 use tombolo_causality::RegionId;
 use tombolo_functions::QuickJs;
+use tombolo_region::{Process, Region, SpacesStatus};
 use tombolo_replication::space::{CopyState, Outside, Space, SpaceCopy, SpaceId, Spaces};
 use tombolo_settings::{Jwt, Settings, SpaceIdentity, Telemetry};
 
@@ -137,7 +137,7 @@ impl Front {
             settings.region.name = OUTSIDER.parse().unwrap();
             settings.jwt = Jwt::default();
             settings.telemetry = Telemetry::default();
-            let mut process = Process::new(&settings, region.tls().clone());
+            let mut process = Process::new(&settings, region.access().tls().clone());
             // The tests fill and watch one budget.
             process.memory = region.memory().clone();
             list(&process, region);
@@ -212,7 +212,7 @@ fn list(process: &Process, region: &Region) {
             let absent = crate::support::absent(name);
             known.addresses.insert(absent.name, absent.replication);
         }
-        known.addresses.insert(region.name(), region.replication_address().into());
+        known.addresses.insert(region.name(), region.cluster().replication_address().into());
         known.list = Some(Arc::new(Spaces { version: 1, all: vec![space] }));
     });
 }

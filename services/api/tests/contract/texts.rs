@@ -121,14 +121,14 @@ async fn concurrent_edits_take_turns_on_one_cached_document() {
         replies.iter().map(|it| it.json()["value"].as_str().unwrap().len()).collect();
     lengths.sort_unstable();
     assert_eq!(lengths, (5_000..5_020).collect::<Vec<_>>());
-    assert_eq!(running.region().text_metrics().loads.get(), 2);
+    assert_eq!(running.region().texts().metrics().loads.get(), 2);
 }
 
 #[actix_rt::test]
 async fn compaction_runs_by_itself_and_outdates_no_version() {
     let running = with_page(&"x".repeat(2_000)).await;
-    let table = running.region().view().catalog().by_name("pages").unwrap().id;
-    let watch = running.region().watch_text(&ItemKey { table, key: Key::new("a").unwrap() });
+    let table = running.region().data().view().catalog().by_name("pages").unwrap().id;
+    let watch = running.region().texts().watch(&ItemKey { table, key: Key::new("a").unwrap() });
     let written = running.put(PAGE, &json!("y".repeat(2_000)).to_string()).await;
     let history = format!("{PAGE}/history");
     while running.get(&history).await.json()["stored"]["bytes"].as_u64().unwrap() > 2_100 {

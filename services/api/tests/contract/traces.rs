@@ -186,7 +186,7 @@ async fn a_region_that_applies_a_traced_write_links_to_its_span() {
     .await;
     let us_east = Running::start_with(|settings| {
         settings.telemetry.otlp_endpoint = local.endpoint();
-        let replication = eu_west.region().replication_address().into();
+        let replication = eu_west.region().cluster().replication_address().into();
         settings.cluster.regions.push(MemberSettings { replication, ..absent("eu-west") });
     })
     .await;

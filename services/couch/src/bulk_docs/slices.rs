@@ -9,7 +9,7 @@ use std::sync::Arc;
 use actix_web::web::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use tombolo_actors::host::blocking;
+use tombolo_region::host::blocking;
 use tombolo_replication::request::ENTRIES_MAX;
 
 use super::oversized::PushBody;

@@ -7,9 +7,9 @@ use actix_web::http::Method;
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::Selector;
+use tombolo_region::memory::Purpose;
 
 use crate::database::CouchDatabase;
 use crate::error::CouchError;

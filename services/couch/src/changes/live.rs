@@ -14,9 +14,9 @@ use actix_web::HttpResponse;
 use actix_web::web::Bytes;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, sleep_until};
-use tombolo_actors::ConsumerPermit;
-use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::set_farewell;
+use tombolo_region::ConsumerPermit;
+use tombolo_region::memory::Purpose;
 
 use super::page::ChangesPage;
 use super::watcher::{FeedWatch, Watcher};

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 use tokio::time::sleep;
-use tombolo_actors::{ChangedKeys, RestrictedRegion};
 use tombolo_causality::VersionVector;
+use tombolo_region::{ChangedKeys, RestrictedRegion};
 use tombolo_replication::TableId;
 
 use super::ReadableDocuments;

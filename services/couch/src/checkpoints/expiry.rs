@@ -18,8 +18,8 @@ use std::sync::Arc;
 use futures_util::future::{join, join_all};
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{sleep, timeout};
-use tombolo_actors::{Impairment, KeyRange, LocalDocuments, RestrictedRegion};
 use tombolo_datatypes::{Checkpoint, Crdt, DataType, ItemState, JsonText, RevisionsState};
+use tombolo_region::{Impairment, KeyRange, LocalDocuments, RestrictedRegion};
 use tombolo_replication::{Key, TableId};
 
 use super::{CHECKPOINT_WAIT_MAX, JsonMembers};

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 use futures_util::task::AtomicWaker;
-use tombolo_actors::memory::{MemoryBudget, Purpose, Reservation, SMALL_BYTES};
+use tombolo_region::memory::{MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_replication::access::Principal;
 use tombolo_resp::Reply;
 

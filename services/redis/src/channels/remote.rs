@@ -5,10 +5,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use tombolo_actors::host;
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_keyspace::ChannelKind;
 use tombolo_protocol::{DecodeError, EncodeError, Publication, RedisMessage};
+use tombolo_region::host;
 use tombolo_replication::Gate;
 use tombolo_resp::Bytes;
 

@@ -7,8 +7,8 @@
 use core::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
-use tombolo_actors::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_redis_executor::REDIS_MEMORY_WAIT_MAX;
+use tombolo_region::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 use tombolo_resp::{Reply, RespRequestError};
 
 use super::{Closed, RedisConnection};

@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_actors::SubmitError;
-use tombolo_actors::host::permits::run_blocking;
-use tombolo_actors::memory::{Purpose, SMALL_BYTES};
 use tombolo_keyspace::Command;
 use tombolo_redis_executor::{Invocation, ScriptLimits, error_reply};
+use tombolo_region::SubmitError;
+use tombolo_region::host::permits::run_blocking;
+use tombolo_region::memory::{Purpose, SMALL_BYTES};
 use tombolo_replication::access::Scope;
 use tombolo_resp::{Bytes, Reply};
 

@@ -3,8 +3,8 @@
 //! Redis has one `maxmemory`, and here each database has its own. So the answer is that of the connection's database:
 //! a queue beside a cache sees `noeviction`.
 
-use tombolo_actors::RedisTableSize;
 use tombolo_redis_executor::{DATABASES, error_reply, table_of};
+use tombolo_region::RedisTableSize;
 use tombolo_resp::Bytes;
 
 use super::RedisConnection;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::DeadlineEntry;
 use tombolo_datatypes::redis::key_bytes;
 use tombolo_redis_executor::{DATABASES, table_of};
+use tombolo_region::DeadlineEntry;
 use tombolo_replication::{Catalog, TableDefinition, TableId};
 
 use crate::tracking::DatabaseKey;

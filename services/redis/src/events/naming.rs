@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::AtomicTransitions;
 use tombolo_datatypes::KeyEffect;
 use tombolo_keyspace::EventClass;
 use tombolo_redis_executor::CommandEvents;
+use tombolo_region::AtomicTransitions;
 use tombolo_replication::ItemKey;
 
 /// The writes of one step, without their states.

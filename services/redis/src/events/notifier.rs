@@ -6,10 +6,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use tokio::time::Instant;
-use tombolo_actors::{AtomicTransitions, DeadlineEntry, Transition, host};
 use tombolo_datatypes::redis::key_bytes;
 use tombolo_keyspace::{EventClass, KeyEvent};
 use tombolo_redis_executor::{CommandEvents, DATABASES, PipelineAuthor, table_of};
+use tombolo_region::{AtomicTransitions, DeadlineEntry, Transition, host};
 use tombolo_replication::access::Grants;
 use tombolo_settings::KeyspaceEvents;
 

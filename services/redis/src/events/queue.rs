@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::{AtomicTransitions, Transition};
 use tombolo_keyspace::KeyEvent;
 use tombolo_redis_executor::CommandEvents;
+use tombolo_region::{AtomicTransitions, Transition};
 use tombolo_replication::Catalog;
 
 #[derive(Debug)]

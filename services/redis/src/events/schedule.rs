@@ -8,7 +8,7 @@
 use core::ops::Range;
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_actors::{DeadlineEntry, DeadlinePage};
+use tombolo_region::{DeadlineEntry, DeadlinePage};
 
 /// A page reaches this far into the future. The next is read when half of that is left.
 const LOOKAHEAD_MS: u64 = 20_000;

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 
 use futures_util::future::LocalBoxFuture;
 use tokio::time::{sleep, timeout};
-use tombolo_actors::{DeadlinePage, RestrictedRegion};
+use tombolo_region::{DeadlinePage, RestrictedRegion};
 
 use super::databases::DatabaseTables;
 use super::memory_share;

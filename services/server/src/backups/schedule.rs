@@ -12,7 +12,7 @@ use std::{fs, future, thread};
 use anyhow::Context as _;
 use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::{sleep, timeout};
-use tombolo_actors::{RecordedBy, Region, RegionBackupError};
+use tombolo_region::{RecordedBy, Region, RegionBackupError};
 use tombolo_settings::Backup;
 use tombolo_settings::Settings;
 use tombolo_storage::backup::{LastBackups, create_space_root};
@@ -66,7 +66,8 @@ impl Schedule {
             let pause = match self.round(region).await {
                 Ok(newest) => {
                     retry = FIRST_RETRY;
-                    time_left(&newest, self.settings.interval, region.now_ms()).min(PAUSE_MAX)
+                    time_left(&newest, self.settings.interval, region.data().now_ms())
+                        .min(PAUSE_MAX)
                 }
                 Err(error) if error.downcast_ref().is_some_and(RegionBackupError::is_transient) => {
                     FIRST_RETRY
@@ -99,13 +100,16 @@ impl Schedule {
         let permit = Arc::clone(&self.upload).acquire_owned().await?;
         let mut backups = self.in_background(Self::sweep).await?;
         backups.retain(|backup| backup.is_readable);
-        let now_ms = region.now_ms();
+        let now_ms = region.data().now_ms();
         let is_recent = |it: &_| !time_left(it, self.settings.interval, now_ms).is_zero();
         let newest = if let Some(recent) = backups.into_iter().rfind(is_recent) {
             recent
         } else {
             let folder = self.series.folder_at(now_ms);
-            let written = region.back_up(self.directory.join(&folder), RecordedBy::Caller).await?;
+            let written = region
+                .maintenance()
+                .back_up(self.directory.join(&folder), RecordedBy::Caller)
+                .await?;
             ScheduledBackup { taken_at_ms: written.manifest.taken_at_ms, folder, is_readable: true }
         };
         let folder = newest.folder.clone();
@@ -162,7 +166,7 @@ impl Schedule {
     async fn record(&self, region: &Region, time: fn(&mut LastBackups) -> &mut u64) {
         let region = region.clone();
         let recorded = self.in_background(move |_| {
-            region.record_backup(|last| *time(last) = region.now_ms());
+            region.maintenance().record_backup(|last| *time(last) = region.data().now_ms());
             Ok(())
         });
         if let Err(error) = recorded.await {

@@ -8,8 +8,8 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use tombolo_actors::{ErasureAnswers, StoppedRegion};
 use tombolo_causality::VersionVector;
+use tombolo_region::{ErasureAnswers, StoppedRegion};
 use tombolo_storage::disk::sync_parent;
 use tombolo_unshipped::{CounterTotals, LivingCluster, export};
 

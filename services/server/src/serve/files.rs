@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use anyhow::{anyhow, bail};
 use tokio::time::{sleep, timeout};
-use tombolo_actors::{Impairment, Region, StartError};
 use tombolo_api::ServedRegion;
 use tombolo_functions::QuickJs;
+use tombolo_region::{Impairment, Region, StartError};
 use tombolo_settings::Settings;
 use tombolo_storage::{StorageError, with_causes};
 use tombolo_text::Yrs;
@@ -24,7 +24,7 @@ pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     };
     let region = region.with_text(Arc::new(Yrs));
     let served = runner.serve(&gate, &region);
-    runner.announce(region.replication_address());
+    runner.announce(region.cluster().replication_address());
     let mut failed = runner.attend(&region, &served).await;
     if failed.is_none() {
         failed = runner.hand_over(&region).await;
@@ -44,7 +44,7 @@ pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
 }
 
 async fn stop(runner: &Runner<'_>, region: &Region, served: ServedRegion) -> anyhow::Result<()> {
-    region.stop_waiting_for_space();
+    region.maintenance().stop_waiting_for_space();
     // The other spaces need the tokens of `default` to their end.
     let closed = if runner.is_default() { runner.shared.stop_serving().await } else { Ok(()) };
     tokio::join!(served.stop(), runner.backups.stopped());
@@ -55,7 +55,7 @@ async fn stop(runner: &Runner<'_>, region: &Region, served: ServedRegion) -> any
 async fn disk_hangs(region: &Region) {
     loop {
         sleep(FAILED_STOP_TIMEOUT).await;
-        if region.impairment() == Some(Impairment::DiskStalled) {
+        if region.health().impairment() == Some(Impairment::DiskStalled) {
             return;
         }
     }

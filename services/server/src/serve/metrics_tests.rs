@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tombolo_actors::metrics::{Family, MetricType, Page};
 use tombolo_generated::{assert_current, help};
+use tombolo_region::metrics::{Family, MetricType, Page};
 
 use super::tests::with_region;
 

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tombolo_actors::metrics::MetricType;
 use tombolo_generated::{assert_current, prose};
+use tombolo_region::metrics::MetricType;
 
 use super::metrics_tests::scrape;
 

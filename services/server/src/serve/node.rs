@@ -16,10 +16,10 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
-use tombolo_actors::{Node, Nodes, Region, StartError};
 use tombolo_api::SpaceGate;
 use tombolo_functions::QuickJs;
 use tombolo_postgres::NodeDatabase;
+use tombolo_region::{Node, Nodes, Region, StartError};
 use tombolo_replication::space::CopyStatus;
 use tombolo_storage::database::DatabaseError;
 use tombolo_storage::disk::RealDisk;
@@ -138,7 +138,7 @@ impl Roles<'_> {
         self.nodes.await_holder().await;
         self.runner.announce(self.nodes.settings().listen.replication);
         let serve = |region| self.gate.serve(region, Vec::new(), None);
-        self.nodes.follow((Arc::new(QuickJs), Arc::new(Yrs)), serve).await
+        Region::follow(self.nodes, Arc::new(QuickJs), Arc::new(Yrs), serve).await
     }
 
     async fn use_lease(&self, lease: &Arc<Lease>) -> anyhow::Result<()> {
@@ -185,7 +185,7 @@ impl Roles<'_> {
         let failed = tokio::select! {
             failed = runner.attend(region, &served) => failed,
             () = self.nodes.await_better_node() => None,
-            never = region.keep_replay_short(), if !runner.is_default() => match never {},
+            never = region.maintenance().keep_replay_short(), if !runner.is_default() => match never {},
         };
         let Some(part) = failed else {
             let is_stopping = runner.stop.is_requested();

@@ -6,11 +6,11 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use anyhow::anyhow;
-use tombolo_actors::{Nodes, Region};
 use tombolo_api::mount::{Mount, SocketService};
 use tombolo_api::{ServedRegion, SpaceGate};
 use tombolo_couch::Couch;
 use tombolo_redis::Redis;
+use tombolo_region::{Nodes, Region};
 use tombolo_replication::space::{CopyState, CopyStatus};
 use tombolo_settings::Settings;
 use tombolo_yjs::{Hocuspocus, Yjs};
@@ -103,7 +103,7 @@ impl<'a> Runner<'a> {
     ) -> Option<&'static str> {
         tokio::select! {
             () = self.stop.requested() => None,
-            part = region.failed() => Some(part),
+            part = region.health().failed() => Some(part),
             () = served.gather_statistics() => Some("statistics"),
             never = self.backups.run(region) => match never {},
         }
@@ -114,8 +114,8 @@ impl<'a> Runner<'a> {
         tokio::select! {
             biased;
             () = self.stop.hurried() => None,
-            part = region.failed() => Some(part),
-            () = region.hand_over() => None,
+            part = region.health().failed() => Some(part),
+            () = region.cluster().hand_over() => None,
         }
     }
 

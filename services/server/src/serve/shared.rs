@@ -5,9 +5,9 @@ use std::net::{SocketAddr, TcpListener};
 
 use anyhow::Context as _;
 use tokio::sync::watch;
-use tombolo_actors::Process;
 use tombolo_api::{Listeners, Servers};
 use tombolo_postgres::Pools;
+use tombolo_region::Process;
 use tombolo_replication::space::{CopyReport, CopyStatus, SpaceId, SpaceName};
 use tombolo_settings::Settings;
 

@@ -2,10 +2,10 @@
 
 use std::net::TcpListener;
 
-use tombolo_actors::Region;
 use tombolo_api::{Listeners, Servers};
 use tombolo_functions::QuickJs;
 use tombolo_harness::{RegionClient, eventually};
+use tombolo_region::Region;
 
 use super::runner::mounts;
 use super::*;
@@ -41,7 +41,7 @@ fn no_idle_task_keeps_an_old_view() {
     with_region(async |region, _servers, client| {
         // The protocols' tasks run up to their first wait.
         tokio::task::yield_now().await;
-        let view = Arc::downgrade(&region.view());
+        let view = Arc::downgrade(&region.data().view());
         let replaced = tokio::task::spawn_blocking(move || {
             client.define("notes", "register");
             eventually("the old view is freed", || view.strong_count() == 0);

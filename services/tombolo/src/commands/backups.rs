@@ -132,7 +132,7 @@ fn restore_from(
     }
     let configured_dir = || settings.map(|settings| settings.region.data_dir.clone());
     let to = to.clone().or_else(configured_dir).unwrap_or_default();
-    match with_spinner("restoring", || tombolo_actors::restore(local, &to, settings, *foreign)) {
+    match with_spinner("restoring", || tombolo_region::restore(local, &to, settings, *foreign)) {
         Ok((manifest, identity)) => {
             spaces::note_unrestored(StoredSpaces::in_directory(&to, settings));
             print_restored(cx, ("data_dir", "DATA DIRECTORY", &to), &manifest, &identity)

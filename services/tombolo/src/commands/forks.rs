@@ -1,7 +1,7 @@
 //! `tombolo recover-fork` recovers a region whose peers know another history of it.
 
 use serde_json::{Value, json};
-use tombolo_actors::{LeftOver, recover_fork};
+use tombolo_region::{LeftOver, recover_fork};
 use tombolo_settings::Settings;
 
 use super::CommandContext;

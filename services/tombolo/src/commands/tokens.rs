@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde_json::json;
-use tombolo_actors::NewToken;
 use tombolo_bodies::tokens::{GrantBody, NewTokenBody, TokensBody};
+use tombolo_region::NewToken;
 use tombolo_replication::access::{Grants, Principal, RequestLimits, TokenId};
 use tombolo_server::logging::print_note;
 use tombolo_storage::{token_file, with_causes};

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde_json::json;
-use tombolo_actors::{StartError, StoppedRegion};
 use tombolo_postgres::Postgres;
+use tombolo_region::{StartError, StoppedRegion};
 use tombolo_replication::space::{CopyState, SpaceName};
 use tombolo_settings::Settings;
 use tombolo_storage::StorageError;

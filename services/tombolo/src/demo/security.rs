@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use tombolo_actors::NewToken;
+use tombolo_region::NewToken;
 use tombolo_replication::access::{Grants, RequestLimits};
 use tombolo_settings::Settings;
 use tombolo_settings::{TlsMode, TlsSettings};

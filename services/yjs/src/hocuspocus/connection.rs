@@ -12,8 +12,8 @@ use std::sync::Arc;
 use actix_web::http::StatusCode;
 use tokio::task::spawn_local;
 use tokio::time::timeout;
-use tombolo_actors::memory::Purpose;
 use tombolo_api::mount::{Refusal, SocketLogin, SocketLogins};
+use tombolo_region::memory::Purpose;
 use tombolo_replication::Key;
 
 use super::document::OpenDocument;

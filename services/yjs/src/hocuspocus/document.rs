@@ -9,8 +9,8 @@ use std::sync::Arc;
 use actix_web::web::Bytes;
 use tokio::sync::watch;
 use tokio::time::timeout;
-use tombolo_actors::memory::Reservation;
 use tombolo_api::mount::SocketLogin;
+use tombolo_region::memory::Reservation;
 
 use super::message::{self, ProviderVersion};
 use crate::close::CloseCause;

@@ -9,7 +9,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use tokio::time::Instant;
-use tombolo_actors::memory::Reservation;
+use tombolo_region::memory::Reservation;
 use tombolo_text::AwarenessState;
 
 use super::RESERVED_STEP_BYTES;
@@ -183,7 +183,7 @@ impl Awareness {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_actors::memory::MemoryBudget;
+    use tombolo_region::memory::MemoryBudget;
 
     use super::*;
 

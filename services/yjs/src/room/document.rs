@@ -12,11 +12,11 @@ use std::sync::Arc;
 
 use actix_web::http::StatusCode;
 use actix_web::web::Bytes;
-use tombolo_actors::memory::{Account, NoMemory, Purpose, Reservation};
-use tombolo_actors::{CheckedView, Found, GrantedKey, TextWatch};
 use tombolo_api::mount::{Caller, Refusal};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemState, Operation, TextOperation, TextState, TextUpdate, UpdateKind};
+use tombolo_region::memory::{Account, NoMemory, Purpose, Reservation};
+use tombolo_region::{CheckedView, Found, GrantedKey, TextWatch};
 use tombolo_replication::request::{ItemWrite, Returns, Ttl, WriteOptions};
 use tombolo_replication::{ItemKey, TableDefinition};
 use tombolo_text::{Difference, Outline};

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use actix_web::web::Bytes;
 use futures_util::FutureExt;
 use tokio::task::spawn_local;
-use tombolo_actors::memory::{Account, NoMemory, SMALL_BYTES, retry};
+use tombolo_region::memory::{Account, NoMemory, SMALL_BYTES, retry};
 use tombolo_text::Difference;
 
 use super::Room;

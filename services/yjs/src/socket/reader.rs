@@ -8,8 +8,8 @@ use std::sync::Arc;
 use actix_http::ws::OpCode;
 use actix_web::web::Bytes;
 use tokio::time::{Instant, timeout, timeout_at};
-use tombolo_actors::memory::{Purpose, Reservation};
 use tombolo_api::mount::ClientBytes;
+use tombolo_region::memory::{Purpose, Reservation};
 
 use super::frames::{FrameDecoder, SocketMessage};
 use crate::close::CloseCause;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tombolo_protocol::Probe;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::JournalReader;
 
@@ -45,9 +46,13 @@ impl Wiring<'_> {
         has_amnesia: bool,
     ) -> (Arc<Replicas>, Arc<Homes>) {
         let replicas = self.replicas(&open.published, has_amnesia);
-        handlers.set_probe_handler(Arc::<Replicas>::downgrade(&replicas));
-        let homes =
-            Arc::new(Homes::new(Arc::clone(&replicas), open.tables.clone(), journal.clone()));
+        handlers.set_method_handler(Probe::METHOD, Arc::<Replicas>::downgrade(&replicas));
+        let homes = Arc::new(Homes::new(
+            Arc::clone(&replicas),
+            open.tables.clone(),
+            journal.clone(),
+            self.stranded_rule,
+        ));
         let watched = Arc::clone(&homes);
         threads.links.run_essential("home region watcher", move || watched.watch());
         let watched = Arc::clone(&homes);

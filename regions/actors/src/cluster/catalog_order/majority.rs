@@ -9,7 +9,7 @@ use tombolo_causality::{RegionId, VersionVector};
 
 use super::{CatalogOrder, OrderError};
 use crate::cluster::agreement::AgreementInput;
-use crate::error::{MemberError, SubmitError};
+use crate::error::{MemberError, SubmitError, TableError};
 
 /// No majority of the voters has answered in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -18,7 +18,7 @@ pub struct NoMajority;
 
 impl CatalogOrder {
     /// Returns the last known leader, which may have been deposed.
-    pub(crate) fn leadership(&self) -> Option<Leadership> {
+    pub fn leadership(&self) -> Option<Leadership> {
         self.agreement.status.borrow().leadership
     }
 
@@ -29,7 +29,7 @@ impl CatalogOrder {
 
     /// Returns once a majority has confirmed the leader since the call began, and this region has applied
     /// every catalog change agreed before that.
-    pub(crate) async fn read_index(&self, wait: Duration) -> Result<Leadership, NoMajority> {
+    pub async fn read_index(&self, wait: Duration) -> Result<Leadership, NoMajority> {
         let confirmed = timeout(wait, self.confirm_leader()).await.ok().and_then(Result::ok);
         confirmed.map(|confirmed| confirmed.leadership).ok_or(NoMajority)
     }
@@ -56,6 +56,11 @@ impl CatalogOrder {
         };
         self.until_none(unfounded, self.wait).await?;
         if self.has_begun() { Ok(()) } else { self.check_membership().map_err(OrderError::Refused) }
+    }
+
+    /// Succeeds once the Raft group is founded, and otherwise gives a client the reason.
+    pub async fn require_group(&self) -> Result<(), TableError> {
+        Ok(self.await_group().await?)
     }
 
     /// Founds a group of the reachable regions, unless a majority answers in time. Returns the regions left

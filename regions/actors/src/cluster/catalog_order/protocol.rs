@@ -23,7 +23,7 @@ const RETRY: Duration = Duration::from_millis(250);
 
 impl CatalogOrder {
     /// Succeeds once every member reads what needs `protocol_min`. Otherwise names the regions to upgrade.
-    pub(crate) async fn require(&self, protocol_min: u8) -> Result<(), TableError> {
+    pub async fn require(&self, protocol_min: u8) -> Result<(), TableError> {
         let is_allowed = || self.membership.gate().allows(protocol_min);
         let may_open = || self.lacking(protocol_min).is_empty() && self.check_membership().is_ok();
         self.until_none(|| (!is_allowed() && may_open()).then_some(()), self.wait).await.ok();
@@ -80,7 +80,7 @@ impl CatalogOrder {
     }
 
     /// Returns the members and witnesses that are known not to read `protocol_min`.
-    pub(crate) fn lacking(&self, protocol_min: u8) -> Vec<RegionId> {
+    pub fn lacking(&self, protocol_min: u8) -> Vec<RegionId> {
         self.speaking(|protocol| protocol.is_some_and(|protocol| protocol < protocol_min))
     }
 

@@ -173,7 +173,8 @@ impl Homes {
         let view = self.replicas.views.load_full();
         let log = self.journal.log();
         let of = Arc::clone(&table);
-        let searched = host::blocking(move || search((&view, log), &of, &ends)).await;
+        let rule = self.stranded_rule;
+        let searched = host::blocking(move || search((&view, log), &of, &ends, rule)).await;
         let (stranded, is_whole) = searched.map_err(|_| SubmitError::Stopping)??;
         let incomplete = match away {
             Some(away) => {

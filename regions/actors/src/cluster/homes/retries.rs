@@ -15,7 +15,7 @@ use crate::leader::WriteAnswer;
 
 impl Homes {
     /// Returns true if `answer` repeats a stranded write that may never have been visible.
-    pub(crate) async fn may_have_lost(
+    pub async fn may_have_lost(
         &self,
         table: &TableDefinition,
         answer: &WriteAnswer,
@@ -49,7 +49,7 @@ impl Homes {
     }
 
     /// The epoch in which `dot` was written, if the journal still has the change.
-    pub(crate) async fn epoch_of(&self, dot: Dot) -> Result<Option<Epoch>, RequestError> {
+    pub async fn epoch_of(&self, dot: Dot) -> Result<Option<Epoch>, RequestError> {
         let log = self.journal.log();
         Ok(host::blocking(move || read_epoch(log, dot))
             .await

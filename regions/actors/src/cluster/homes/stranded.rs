@@ -1,7 +1,5 @@
 //! The state keeps the void writes. A journal search finds those that a failover has merged, or would strand.
 
-mod redis;
-
 use std::collections::BTreeMap;
 
 use tombolo_causality::Dot;
@@ -42,8 +40,12 @@ pub struct StrandedWrite {
     /// True if it has no effect. Otherwise it merges as a concurrent write.
     pub is_void: bool,
     /// The writes to the item's root cell that it replaced, sorted.
-    replaced: Vec<Dot>,
+    pub replaced: Vec<Dot>,
 }
+
+/// Gives a table's stranded writes the conditions and refusals that its data type demands. It may block.
+pub type StrandedRule =
+    fn(&View, &TableDefinition, &mut [StrandedWrite]) -> Result<(), StorageError>;
 
 /// The writes found so far, the latest reign first.
 #[derive(Default)]
@@ -58,6 +60,7 @@ pub(super) fn search(
     (view, mut log): (&View, LogReader),
     table: &TableDefinition,
     ends: &[ReignEnd],
+    rule: StrandedRule,
 ) -> Result<(Vec<StrandedWrite>, bool), StorageError> {
     let mut search = StrandedSearch::default();
     let mut is_whole = search.read_void(view, table.id, ends)?;
@@ -71,7 +74,7 @@ pub(super) fn search(
         write.item_expires = state.is_some_and(|state| state.may_expire());
         write.change_writes = counts.get(&write.change).copied().unwrap_or(0);
     }
-    redis::restrict(view, table, &mut writes)?;
+    rule(view, table, &mut writes)?;
     Ok((writes, is_whole))
 }
 

@@ -23,7 +23,7 @@ pub(super) const AMNESIA: &str =
 
 impl Replicas {
     /// Returns true if this region may lack writes that it has acknowledged.
-    pub(crate) fn has_amnesia(&self) -> bool {
+    pub fn has_amnesia(&self) -> bool {
         self.amnesia.load(Ordering::Acquire)
     }
 

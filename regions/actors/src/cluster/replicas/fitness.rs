@@ -18,7 +18,7 @@ const IMPAIRED: &str = "impaired";
 
 impl Replicas {
     /// Returns the impairment of this region, or the one that a peer reports.
-    pub(crate) fn impairment(&self, region: RegionId) -> Option<Impairment> {
+    pub fn impairment(&self, region: RegionId) -> Option<Impairment> {
         if region == self.own.region {
             return self.health.impairment();
         }

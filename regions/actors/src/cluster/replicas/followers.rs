@@ -23,19 +23,14 @@ const UNVETTED: &str = "it has restarted, and no majority has confirmed the home
 
 impl Replicas {
     /// Returns the members that confirm the `changes` of a home in `reign`.
-    pub(crate) fn followers(
-        &self,
-        view: &View,
-        reign: &Reign,
-        changes: &VersionVector,
-    ) -> Vec<RegionId> {
+    pub fn followers(&self, view: &View, reign: &Reign, changes: &VersionVector) -> Vec<RegionId> {
         let mut followers = self.holders(view, changes);
         followers.retain(|region| reign.is_async() || self.is_vetted(view, *region));
         followers
     }
 
     /// Explains why fewer than `needed` members confirm the `changes` of a home in `reign`.
-    pub(crate) fn lack_of_followers(
+    pub fn lack_of_followers(
         &self,
         needed: usize,
         reign: &Reign,

@@ -20,20 +20,23 @@ use crate::peers::forwarding::{
 };
 
 /// The pause before a peer is asked again.
-pub(crate) const RETRY: Duration = Duration::from_millis(25);
+pub const RETRY: Duration = Duration::from_millis(25);
 const ANSWERED: u16 = 200;
 /// The status of a reply from a region with amnesia.
 const NOT_AUTHORITATIVE: u16 = 203;
 
-pub(crate) struct ProbeResult {
-    pub(crate) reply: ProbeReply,
+/// A peer's answer to a probe.
+#[derive(Debug)]
+pub struct ProbeResult {
+    /// The reply.
+    pub reply: ProbeReply,
     /// True if the peer has every write that it acknowledged, and so counts towards a quorum.
-    pub(crate) counts: bool,
+    pub counts: bool,
 }
 
 impl Replicas {
     /// Asks `peer` once. The error is the cause in words.
-    pub(crate) async fn probe(
+    pub async fn probe(
         &self,
         peer: RegionId,
         probe: &Probe,
@@ -65,7 +68,7 @@ impl Replicas {
     /// items.
     ///
     /// Unreachable peers are retried until `retry_until`.
-    pub(crate) async fn read_quorum(
+    pub async fn read_quorum(
         &self,
         item: Option<ItemKey>,
         needed: usize,
@@ -128,7 +131,7 @@ impl Replicas {
     }
 
     /// Returns the changes to `item` in `view`, or the whole vector without an item.
-    pub(crate) async fn changes(
+    pub async fn changes(
         view: &Arc<View>,
         item: Option<&ItemKey>,
     ) -> Result<VersionVector, tombolo_storage::StorageError> {

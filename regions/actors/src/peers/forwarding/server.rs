@@ -217,6 +217,6 @@ fn reserve_unsent(
 }
 
 /// Returns true if the method has no side effects, so that another peer may be tried.
-pub(crate) fn is_safe(method: &str) -> bool {
+pub fn is_safe(method: &str) -> bool {
     matches!(method, "GET" | "HEAD" | ForwardedRequest::READ)
 }

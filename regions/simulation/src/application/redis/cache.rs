@@ -79,13 +79,14 @@ impl Application<'_> {
     async fn check_cache(self, region: RegionIndex, table: &'static str) -> Result<(), Violation> {
         loop {
             let sizes = self.call_region(region, async move |region| {
-                let mut sizes = region.redis_sizes().into_iter().filter(|size| size.is_complete);
+                let mut sizes =
+                    region.redis_cache().sizes().into_iter().filter(|size| size.is_complete);
                 let Some(kept) = sizes.find(|size| size.table.name.as_str() == table) else {
                     return Ok(None);
                 };
                 let mut counted = 0;
-                for row in region.view().key_sizes(kept.table.id, &KeyRange::all())? {
-                    counted += row?.1.bytes_at(region.expiry_ms());
+                for row in region.data().view().key_sizes(kept.table.id, &KeyRange::all())? {
+                    counted += row?.1.bytes_at(region.data().expiry_ms());
                 }
                 Ok(Some((kept.totals.bytes, counted, region.metrics().redis_evicted.get())))
             });

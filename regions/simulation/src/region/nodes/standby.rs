@@ -4,8 +4,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use tombolo_actors::Node;
-use tombolo_actors::host::enter;
+use tombolo_region::Node;
+use tombolo_region::host::enter;
 use tombolo_settings::Settings;
 
 use crate::database::SimulatedDatabase;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::memory::MemoryBudget;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::encode_position;
+use tombolo_region::memory::MemoryBudget;
 use tombolo_replication::ItemKey;
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_simulation::disk::SimulatedDisk;

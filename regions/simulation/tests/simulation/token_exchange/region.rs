@@ -1,4 +1,4 @@
-//! A model of a region's tokens. It calls the production set and formats as `tombolo_actors::Tokens` does.
+//! A model of a region's tokens. It calls the production set and formats as `tombolo_region::Tokens` does.
 
 use std::collections::BTreeMap;
 

@@ -55,7 +55,7 @@ pub(super) async fn log_out(
 }
 
 fn begin<'r>(cx: &ApiContext, request: &'r mut ApiRequest<'_>, action: &str) -> &'r mut AuditTrail {
-    let mut audit = AuditTrail::begin(cx.region.audit(), action.to_owned(), "/console");
+    let mut audit = AuditTrail::begin(cx.region.access().audit(), action.to_owned(), "/console");
     if let Some(from) = request.connection().and_then(ClientConnection::from) {
         audit.note("from", &from.ip().to_string());
     }

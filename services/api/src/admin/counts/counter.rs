@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
-use tombolo_actors::Region;
-use tombolo_actors::host::blocking;
+use tombolo_region::Region;
+use tombolo_region::host::blocking;
 use tombolo_replication::{TableDefinition, TableId};
 use tombolo_storage::View;
 
@@ -72,10 +72,9 @@ impl TableCounter {
     pub(super) async fn run(&self, region: &Region) {
         loop {
             self.demand.notified().await;
-            if self
-                .latest()
-                .is_some_and(|count| count.is_current(&region.view(), region.expiry_ms()))
-            {
+            if self.latest().is_some_and(|count| {
+                count.is_current(&region.data().view(), region.data().expiry_ms())
+            }) {
                 continue;
             }
             let began = Instant::now();
@@ -88,11 +87,11 @@ impl TableCounter {
 
     async fn count_tables(&self, region: &Region, busy: &mut Duration) -> CountingPass {
         let (view, catalog) = {
-            let view = region.view();
+            let view = region.data().view();
             (Arc::downgrade(&view), Arc::clone(view.catalog()))
         };
         let mut count = CountingPass {
-            at_ms: region.now_ms(),
+            at_ms: region.data().now_ms(),
             view,
             valid_until_ms: u64::MAX,
             tables: BTreeMap::new(),
@@ -123,9 +122,9 @@ impl TableCounter {
         let mut after = None;
         loop {
             let count_slice = self.count_slice;
-            let view = region.view();
+            let view = region.data().view();
             let table = Arc::clone(table);
-            let expiry_ms = region.expiry_ms();
+            let expiry_ms = region.data().expiry_ms();
             let counted = blocking(move || {
                 let began = Instant::now();
                 (count_slice(&view, &table, after, expiry_ms), began.elapsed())

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::time::sleep;
-use tombolo_actors::{LinkState, Region};
 use tombolo_causality::{CollectFew as _, RegionId};
+use tombolo_region::{LinkState, Region};
 use tombolo_replication::Catalog;
 
 use super::log::EventSeverity::{Critical, Info, Warning};
@@ -29,19 +29,19 @@ struct ClusterSample {
 /// Records the start of `region`, and then its changes until the future is dropped.
 pub(crate) async fn record(region: &Region, log: &EventLog) {
     let started = format!("{} started with version {}", region.name(), env!("CARGO_PKG_VERSION"));
-    log.record(region.started_at_ms(), [EventKind::Member.event(Info, started)]);
+    log.record(region.health().started_at_ms(), [EventKind::Member.event(Info, started)]);
     let mut sample = ClusterSample::read(region);
-    let mut catalog = Arc::clone(region.view().catalog());
+    let mut catalog = Arc::clone(region.data().view().catalog());
     loop {
         sleep(INTERVAL).await;
         let before = core::mem::replace(&mut sample, ClusterSample::read(region));
         log.record(
-            region.now_ms(),
+            region.data().now_ms(),
             sample.link_events(&before).chain(sample.member_events(&before)),
         );
-        let before = core::mem::replace(&mut catalog, Arc::clone(region.view().catalog()));
+        let before = core::mem::replace(&mut catalog, Arc::clone(region.data().view().catalog()));
         if !Arc::ptr_eq(&before, &catalog) {
-            log.record(region.now_ms(), failovers(&before, &catalog));
+            log.record(region.data().now_ms(), failovers(&before, &catalog));
         }
     }
 }
@@ -57,15 +57,15 @@ fn failovers(before: &Catalog, now: &Catalog) -> impl Iterator<Item = ClusterEve
 
 impl ClusterSample {
     fn read(region: &Region) -> Self {
-        let links = region.links().into_iter();
-        let members = region.members();
+        let links = region.cluster().links().into_iter();
+        let members = region.cluster().members();
         Self {
             links: links
                 .map(|it| (it.peer, (it.state, it.reason.unwrap_or_default())))
                 .collect_few(),
             members: members.listed().iter().map(|member| member.region).collect_few(),
             joining: members.joining().iter().map(|member| member.region).collect_few(),
-            leader: region.agreement().leader,
+            leader: region.cluster().agreement().leader,
         }
     }
 

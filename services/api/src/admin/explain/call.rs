@@ -7,8 +7,8 @@ use actix_web::http::header::HeaderMap;
 use actix_web::http::{Method, Uri};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::Deserialize;
-use tombolo_actors::ClientContext;
 use tombolo_bodies::tokens::CallVerdictBody;
+use tombolo_region::ClientContext;
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::Ttl;
 use tombolo_replication::space::SpaceName;
@@ -115,7 +115,7 @@ impl CallBody {
                 grants.check_some_key(scope, &table)?;
             }
             (Route::Home, Rule::Table(scope), _) if space == cx.region.settings().space_name() => {
-                if let Some(table) = cx.region.view().catalog().by_name(&table) {
+                if let Some(table) = cx.region.data().view().catalog().by_name(&table) {
                     check_group(cx, grants, scope, table.shape.strategy)?;
                 }
             }

@@ -11,7 +11,7 @@ pub(super) fn list(cx: &ApiContext) -> Vec<NodeBody> {
         cx.nodes.as_ref().map(|nodes| nodes.own()).map(|it| (it.name, it.api)).unzip();
     let own = NodeBody {
         name: name.unwrap_or_else(|| cx.region.name().to_string()),
-        holds_lease: cx.region.holds_lease(),
+        holds_lease: cx.region.health().holds_lease(),
         serves_reads: true,
         pid: std::process::id(),
         version: env!("CARGO_PKG_VERSION").to_owned(),

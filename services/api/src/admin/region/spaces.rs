@@ -1,7 +1,7 @@
 //! A region's report has its part in each space. So a failed copy, which answers nothing itself, shows in all regions.
 
-use tombolo_actors::Region;
 use tombolo_bodies::spaces::SpaceBody;
+use tombolo_region::Region;
 use tombolo_replication::access::Scope;
 use tombolo_replication::space::Outside;
 

@@ -2,9 +2,9 @@
 //!
 //! The position comes first and is written apart, so that streams can share the rest.
 
-use tombolo_actors::Region;
 use tombolo_datatypes::WriteId;
 use tombolo_protocol::encode_version;
+use tombolo_region::Region;
 use tombolo_replication::TableName;
 use tombolo_replication::request::{Item, ItemValue};
 

@@ -7,10 +7,10 @@ use std::sync::{Arc, OnceLock};
 
 use actix_web::web::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tombolo_actors::host::reads::read_item;
-use tombolo_actors::memory::{Account, Meter, Purpose, Reservation, SMALL_BYTES};
-use tombolo_actors::{FeedSelection, Region, Selected, render};
 use tombolo_datatypes::DataType;
+use tombolo_region::host::reads::read_item;
+use tombolo_region::memory::{Account, Meter, Purpose, Reservation, SMALL_BYTES};
+use tombolo_region::{FeedSelection, Region, Selected, render};
 use tombolo_replication::feed::Changed;
 use tombolo_replication::request::Item;
 
@@ -127,18 +127,18 @@ impl SharedEntry {
             let json = on_one_line(self.json(region, Subject::DroppedTable)?);
             return Ok(Some(LoadedEntry { json, candidate: None }));
         };
-        let view = region.feed_view()?;
+        let view = region.data().complete_view()?;
         let Some(table) = view.catalog().by_id(&id.table) else { return Ok(None) };
         let data_type = table.shape.data_type;
         let state = read_item(&view, &id).await?;
-        let bytes = region.feed_rendering_bytes(state.as_deref());
+        let bytes = region.resolvers().feed_rendering_bytes(state.as_deref());
         let reader = region.clone();
-        let read = move || reader.feed_item(&view, &id, state.as_deref(), None);
+        let read = move || reader.resolvers().feed_item(&view, &id, state.as_deref(), None);
         let Some((mut item, rendering)) = render(bytes, || meter.clone(), read).await? else {
             return Ok(None);
         };
         if let Some(rendering) = rendering {
-            region.resolve_listed(&mut item, &rendering, &meter.account()).await?;
+            region.resolvers().resolve_listed(&mut item, &rendering, &meter.account()).await?;
         }
         let json = self.json(region, Subject::Item(&item))?;
         let mut candidate = None;

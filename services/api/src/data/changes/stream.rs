@@ -18,11 +18,11 @@ use futures_util::stream;
 use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
-use tombolo_actors::{
-    ConsumerPermit, FeedSelection, Region, SubmitError, Subscription, find_table,
-};
 use tombolo_causality::VersionVector;
 use tombolo_protocol::encode_version;
+use tombolo_region::{
+    ConsumerPermit, FeedSelection, Region, SubmitError, Subscription, find_table,
+};
 use tombolo_replication::feed::{BatchBuilder, FeedFilter, Since};
 
 use super::shared_batch::SharedBatch;
@@ -144,7 +144,7 @@ impl EventStream {
                 NextChanges::Journal => {
                     self.check()?;
                     let since = Since::After(self.position.clone());
-                    let batch = self.region.read_feed(since, &self.filter, BATCH_ENTRIES).await?;
+                    let batch = self.region.feed().read(since, &self.filter, BATCH_ENTRIES).await?;
                     self.sending = Some(Sending::new(SharedBatch::new(batch)?, false));
                 }
             }
@@ -204,7 +204,7 @@ impl EventStream {
             }
         }
         self.check()?;
-        let view = self.region.feed_view()?;
+        let view = self.region.data().complete_view()?;
         if let Some(table) = &self.filter.table
             && self.position.descends(view.vector())
         {

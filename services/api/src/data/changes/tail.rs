@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
-use tombolo_actors::{Region, RequestError, SubmitError};
 use tombolo_causality::VersionVector;
+use tombolo_region::{Region, RequestError, SubmitError};
 use tombolo_replication::feed::FeedFilter;
 
 use super::shared_batch::SharedBatch;
@@ -69,7 +69,7 @@ impl FeedTail {
             let (sender, receiver) = watch::channel(Recent {
                 batches: VecDeque::new(),
                 weight: 0,
-                end: VersionVector::clone(region.view().vector()),
+                end: VersionVector::clone(region.data().view().vector()),
                 cache: Arc::new(Semaphore::new(cache_bytes)),
                 cache_bytes,
             });
@@ -151,7 +151,7 @@ async fn run(region: Region, recent: watch::Sender<Recent>) {
             if let Err(error) = advance(&region, &recent).await {
                 // Each stream now reads by itself, and so meets the error if it persists.
                 tracing::debug!(%error, "cannot read the newest changes for the feed's streams");
-                recent.send_modify(|recent| recent.restart(region.view().vector()));
+                recent.send_modify(|recent| recent.restart(region.data().view().vector()));
                 sleep(RETRY_INTERVAL).await;
             }
         }
@@ -164,10 +164,10 @@ async fn run(region: Region, recent: watch::Sender<Recent>) {
 
 async fn advance(region: &Region, recent: &watch::Sender<Recent>) -> Result<(), Problem> {
     let end = recent.borrow().end.clone();
-    region.await_changes(&end).await?;
+    region.feed().await_changes(&end).await?;
     let began = Instant::now();
-    let known = Arc::clone(region.view().vector());
-    let batch = SharedBatch::new(region.read_feed_tail(end, BATCH_ENTRIES).await?)?;
+    let known = Arc::clone(region.data().view().vector());
+    let batch = SharedBatch::new(region.feed().read_tail(end, BATCH_ENTRIES).await?)?;
     let is_newest = batch.next.descends(&known);
     recent.send_modify(|recent| recent.push(batch));
     if is_newest {

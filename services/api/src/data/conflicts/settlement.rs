@@ -5,10 +5,10 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::host::permits::run_blocking;
-use tombolo_actors::host::reads::read_item;
 use tombolo_datatypes::{Operation, SettleAction, Settlement};
 use tombolo_protocol::encode_version;
+use tombolo_region::host::permits::run_blocking;
+use tombolo_region::host::reads::read_item;
 use tombolo_replication::access::Grants;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions, Written, WrittenItem};
@@ -77,11 +77,11 @@ async fn find(
     id: ConflictId,
     query: Query<'_>,
 ) -> Result<FoundConflict, Problem> {
-    let expiry_ms = cx.region.expiry_ms();
+    let expiry_ms = cx.region.data().expiry_ms();
     // Earlier releases ignored `table` and `key` here, so a wrong hint is no error.
     let key = query.key().ok().flatten().and_then(|key| Key::stored(&key).ok());
     if let (Ok(Some(table)), Some(key)) = (query.non_empty("table"), key) {
-        let view = cx.region.view();
+        let view = cx.region.data().view();
         let table = view.catalog().by_name(&table);
         // The search finds the item in memory for as long as it is held here.
         let _state = match table {
@@ -93,7 +93,7 @@ async fn find(
         }
     }
     let permit = cx.conflict_search_permits.acquire().await?;
-    let view = cx.region.view();
+    let view = cx.region.data().view();
     let found = run_blocking(permit, move || page::find(&view, &grants, id, None, None, expiry_ms))
         .await??;
     found.ok_or(Problem::NoSuchConflict)
@@ -103,7 +103,7 @@ fn answer(cx: &ApiContext, written: &Written) -> Result<HttpResponse, Problem> {
     let [WrittenItem { item, settled: Some(record), .. }] = written.items.as_slice() else {
         return Err(Problem::NoSuchConflict);
     };
-    let view = cx.region.view();
+    let view = cx.region.data().view();
     // The table may have been dropped since.
     let table = view.catalog().by_id(&item.id.table).ok_or(Problem::NoSuchConflict)?;
     let record = conflict_body(table, item.id.key.as_str(), record);

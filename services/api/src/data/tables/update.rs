@@ -3,8 +3,8 @@
 //! This region fills in the others from its own catalog, which may have missed a failover. So the change
 //! is decided on the condition that the table is still the same, and is worked out again if it is not.
 
-use tombolo_actors::{ConfirmationScope, SubmitError, TableAnswer, TableError};
 use tombolo_datatypes::JsonText;
+use tombolo_region::{ConfirmationScope, SubmitError, TableAnswer, TableError};
 use tombolo_replication::TableDefinition;
 use tombolo_replication::access::{Grants, Scope};
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
@@ -25,24 +25,24 @@ pub(super) async fn alter(
 ) -> Result<TableAnswer, Problem> {
     let region = &cx.region;
     for _ in 0..ATTEMPTS_MAX {
-        let table = region.view().catalog().by_name(requested.name.as_str()).cloned();
+        let table = region.data().view().catalog().by_name(requested.name.as_str()).cloned();
         let operation = alteration::parse(body, table.as_ref().map(|it| &it.shape), &cx.regions())?;
         let mut command = TableCommand { operation, ..requested.clone() };
         let TableOperation::Reconfigure(change) = &command.operation else {
-            return Ok(region.call_table(command, ConfirmationScope::Everywhere).await?);
+            return Ok(region.cluster().call_table(command, ConfirmationScope::Everywhere).await?);
         };
         if let Some(named) = change.strategy() {
             strategy::check_group(cx, grants, Scope::Administer, named)?;
         }
         command.condition = Some(unchanged(table.as_deref(), requested.condition.as_ref()));
-        match region.call_table(command, ConfirmationScope::Everywhere).await {
+        match region.cluster().call_table(command, ConfirmationScope::Everywhere).await {
             Err(TableError::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch))) => {}
             decided => return Ok(decided?),
         }
         // An empty alteration checks the client's own condition, and brings the agreed table here.
         let operation = TableOperation::Alter(None);
         let check = TableCommand { operation, request: None, ..requested.clone() };
-        region.call_table(check, ConfirmationScope::Here).await?;
+        region.cluster().call_table(check, ConfirmationScope::Here).await?;
     }
     Err(SubmitError::Overloaded.into())
 }

@@ -5,11 +5,11 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Deserialize;
-use tombolo_actors::host::permits::run_blocking;
-use tombolo_actors::memory::Meter;
-use tombolo_actors::{CheckedView, RequestError};
 use tombolo_bodies::whole::ExportPageBody;
 use tombolo_protocol::{ScanRange, decode_cursor, encode_cursor};
+use tombolo_region::host::permits::run_blocking;
+use tombolo_region::memory::Meter;
+use tombolo_region::{CheckedView, RequestError};
 use tombolo_replication::TableDefinition;
 use tombolo_storage::KeyRange;
 use tombolo_whole::{ExportCursor, ExportError, ExportPage, LineError, is_more_than_value};

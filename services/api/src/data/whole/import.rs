@@ -11,10 +11,10 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use tombolo_actors::memory::Purpose;
-use tombolo_actors::{Client, SubmitError};
 use tombolo_bodies::whole::{ImportBody, ImportResultBody};
 use tombolo_datatypes::{ItemLimits, ItemState, JsonText, Operation};
+use tombolo_region::memory::Purpose;
+use tombolo_region::{Client, SubmitError};
 use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, WriteRefusal};
 use tombolo_replication::request::{
@@ -122,7 +122,7 @@ fn shape_of_dry_run(
     name: &str,
     definition: &RawValue,
 ) -> Result<TableShape, Problem> {
-    if let Some(table) = cx.region.view().catalog().by_name(name) {
+    if let Some(table) = cx.region.data().view().catalog().by_name(name) {
         return Ok(table.shape.clone());
     }
     CHANGE_TABLE.check(request.context.grants(), Some(name))?;
@@ -133,7 +133,7 @@ impl Importer<'_, '_> {
     /// Returns the status of a line of `bytes`, or `None` if its write is pending.
     async fn add(&mut self, line: WholeLine, bytes: usize) -> Result<Option<StatusCode>, Problem> {
         self.request.context.grants().check(Scope::Write, self.name, line.key.as_str())?;
-        let now_ms = self.cx.region.expiry_ms();
+        let now_ms = self.cx.region.data().expiry_ms();
         if line.expires_at_ms.is_some_and(|deadline_ms| deadline_ms <= now_ms) {
             return Ok(Some(StatusCode::GONE));
         }

@@ -1,9 +1,9 @@
 //! These tests pin the rows that clients rely on.
 
-use tombolo_actors::{RequestError, RouteError, Shortfall, SubmitError, TableError};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::OperationError;
 use tombolo_protocol::EncodeError;
+use tombolo_region::{RequestError, RouteError, Shortfall, SubmitError, TableError};
 use tombolo_replication::leader::WriteRefusal;
 
 use super::*;

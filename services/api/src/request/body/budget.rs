@@ -6,8 +6,8 @@
 use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::web::Bytes;
-use tombolo_actors::host::permits::run_blocking;
-use tombolo_actors::memory::{Account, Meter, NoMemory, Purpose, Reservation};
+use tombolo_region::host::permits::run_blocking;
+use tombolo_region::memory::{Account, Meter, NoMemory, Purpose, Reservation};
 
 use super::{BodyLimits, declared_length};
 use crate::problem::Problem;
@@ -112,7 +112,7 @@ mod tests {
     use core::time::Duration;
 
     use futures_util::FutureExt as _;
-    use tombolo_actors::memory::MemoryBudget;
+    use tombolo_region::memory::MemoryBudget;
 
     use super::*;
 

@@ -7,7 +7,7 @@ use actix_web::http::header::HeaderMap;
 use actix_web::web::Bytes;
 use futures_util::StreamExt as _;
 use tokio::time::{Instant, timeout_at};
-use tombolo_actors::memory::{Account, Purpose, Reservation};
+use tombolo_region::memory::{Account, Purpose, Reservation};
 
 use super::budget::{SMALL_BODY_BYTES, reserve_arriving, reserve_decoded};
 use super::{BodyLimits, check_head, upload_deadline};

@@ -138,7 +138,7 @@ pub(crate) fn check_group(
     scope: Scope,
     strategy: Strategy,
 ) -> Result<(), Problem> {
-    let view = cx.region.view();
+    let view = cx.region.data().view();
     let group = strategy.leader_follower().and_then(|it| it.group);
     let mut tables = group.into_iter().flat_map(|group| view.catalog().tables_of(group));
     if tables.all(|table| grants.allows(scope, table.name.as_str(), "")) {

@@ -37,8 +37,11 @@ impl Api {
             || is_remote_action
         {
             let action = format!("{} {}", verb.name(), route.template());
-            request.audit =
-                Some(Box::new(AuditTrail::begin(region.audit(), action, request.uri.path())));
+            request.audit = Some(Box::new(AuditTrail::begin(
+                region.access().audit(),
+                action,
+                request.uri.path(),
+            )));
         }
         if is_remote_action && let Some(console) = request.headers.get(CONSOLE_HEADER) {
             request.note("console", &String::from_utf8_lossy(console.as_bytes()));

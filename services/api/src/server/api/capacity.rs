@@ -2,8 +2,8 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::memory::{MemoryBudget, Purpose};
-use tombolo_actors::metrics::Page;
+use tombolo_region::memory::{MemoryBudget, Purpose};
+use tombolo_region::metrics::Page;
 
 use super::{Api, ApiState};
 use crate::telemetry::capacity::{CapacityReport, Fills, Resource, ServerResources};
@@ -44,7 +44,7 @@ impl Api {
             mount.report_metrics(&mut page);
         }
         cx.tracer.tally().metrics.report(&mut page);
-        region.pubsub().metrics.report(&mut page);
+        region.peers().pubsub().metrics.report(&mut page);
         if let Some(redis) = redis {
             redis.report_metrics(&mut page);
         }
@@ -54,7 +54,7 @@ impl Api {
         catalog::security::report_tokens(region, requests, &mut page);
         catalog::security::report_jwks(self.0.access.jwks(), &mut page);
         catalog::nodes::report(cx.nodes.as_deref(), Some(region), &mut page);
-        catalog::security::report_process(region.tls(), &mut page);
+        catalog::security::report_process(region.access().tls(), &mut page);
         page
     }
 

@@ -10,9 +10,9 @@ use actix_web::http::{Method, Uri};
 use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 use tokio::time::timeout;
-use tombolo_actors::{ForwardReply, ForwardRequest, current_space, in_space};
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, AdminReply, Backend};
+use tombolo_region::{ForwardReply, ForwardRequest, current_space, in_space};
 use tombolo_settings::TlsMode;
 
 use super::forwarded::header_map;

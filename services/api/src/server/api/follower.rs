@@ -22,7 +22,7 @@ impl Api {
     ) -> Option<HttpResponse> {
         let cx = self.cx();
         let RequestHead { connection, method, uri, headers, .. } = head;
-        if !cx.region.is_current() {
+        if !cx.region.health().is_current() {
             return None;
         }
         let began = Instant::now();

@@ -9,13 +9,13 @@ use actix_web::dev::Payload;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode, Uri};
 use actix_web::web::Bytes;
-use tombolo_actors::metrics::WriteTimes;
-use tombolo_actors::{
+use tombolo_causality::{RegionId, Session};
+use tombolo_protocol::ForwardedRequest;
+use tombolo_region::metrics::WriteTimes;
+use tombolo_region::{
     Answered, Client, ClientContext, ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest,
     RequestError,
 };
-use tombolo_causality::{RegionId, Session};
-use tombolo_protocol::ForwardedRequest;
 use tombolo_replication::read_router::Hop;
 
 use super::Api;

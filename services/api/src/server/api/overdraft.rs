@@ -7,8 +7,8 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use tokio::time::{Instant, sleep};
-use tombolo_actors::Region;
-use tombolo_actors::memory::Purpose;
+use tombolo_region::Region;
+use tombolo_region::memory::Purpose;
 
 use crate::telemetry::memory::resident_bytes;
 
@@ -48,11 +48,11 @@ async fn evict_until_settled(region: &Region, large_bytes: usize) {
     let mut next_seal = Instant::now();
     loop {
         if has_large_pins(region) && Instant::now() >= next_seal {
-            region.store_pinned_items();
+            region.maintenance().store_pinned_items();
             next_seal = Instant::now() + SEAL_INTERVAL;
         }
-        region.evict_excess_texts();
-        region.view().evict_idle_items(&mut evicted);
+        region.texts().evict_excess();
+        region.data().view().evict_idle_items(&mut evicted);
         if region.memory().overdraft_bytes() > large_bytes {
             deadline = Instant::now() + SETTLING_TIME;
         } else if is_settled(region) || Instant::now() >= deadline {
@@ -65,10 +65,10 @@ async fn evict_until_settled(region: &Region, large_bytes: usize) {
 /// Returns true once the layers hold no more than ordinary writes put there.
 fn is_settled(region: &Region) -> bool {
     !has_large_pins(region)
-        && region.view().overlay_bytes() <= 2 * region.settings().overlay.seal_bytes
+        && region.data().view().overlay_bytes() <= 2 * region.settings().overlay.seal_bytes
 }
 
 fn has_large_pins(region: &Region) -> bool {
-    let cache = region.view().collection_use();
+    let cache = region.data().view().collection_use();
     STORED_COPIES * cache.pinned_bytes > cache.bytes_max
 }

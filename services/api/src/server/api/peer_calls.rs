@@ -5,9 +5,9 @@
 //! sent again.
 
 use serde_json::Value;
-use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest, LinkState, Region};
 use tombolo_causality::RegionId;
 use tombolo_protocol::PRINCIPAL_HEADER;
+use tombolo_region::{ForwardError, ForwardReply, ForwardRequest, LinkState, Region};
 use tombolo_replication::access::Principal;
 
 use super::forwarded::header_map;
@@ -102,7 +102,7 @@ fn is_allowed(method: &str, target: &str) -> bool {
 }
 
 fn connected(region: &Region) -> impl Iterator<Item = RegionId> {
-    let links = region.links().into_iter();
+    let links = region.cluster().links().into_iter();
     links
         .filter(|link| !matches!(link.state, LinkState::Paused | LinkState::Down))
         .map(|link| link.peer)
@@ -114,9 +114,9 @@ async fn send(
     request: ForwardRequest,
     principal: Option<&Principal>,
 ) -> Result<ForwardReply, PeerError> {
-    let request = region.with_principal(peer, request, principal);
+    let request = region.access().with_principal(peer, request, principal);
     let request = request.map_err(|_| PeerError::EarlierRelease)?.ok_or(PeerError::Unreachable)?;
-    match region.inspect(peer, request).await {
+    match region.peers().inspect(peer, request).await {
         Ok(reply) if lacks_route(&reply) => Err(PeerError::EarlierRelease),
         Ok(reply) => Ok(reply),
         Err(ForwardError::NotSent) => Err(PeerError::Unreachable),

@@ -6,7 +6,7 @@
 use core::time::Duration;
 
 use tokio::time::sleep;
-use tombolo_actors::Region;
+use tombolo_region::Region;
 
 /// The time between two updates of the charge.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -31,16 +31,16 @@ pub(super) async fn charge(region: &Region) {
 fn release_large_items(region: &Region) -> usize {
     let pool = &region.process().cache_pool;
     pool.evict_excess();
-    let pinned_bytes = region.view().collection_use().pinned_bytes.min(pool.excess_bytes());
+    let pinned_bytes = region.data().view().collection_use().pinned_bytes.min(pool.excess_bytes());
     if pinned_bytes > 0 {
-        region.store_pinned_items();
+        region.maintenance().store_pinned_items();
     }
     pinned_bytes
 }
 
 fn definition_bytes(region: &Region) -> usize {
-    let view = region.view();
-    let mut bytes = DEFINITION_BYTES * region.tokens().count_records();
+    let view = region.data().view();
+    let mut bytes = DEFINITION_BYTES * region.access().tokens().count_records();
     for table in view.catalog().iter() {
         let schema = &table.shape.schema;
         bytes += DEFINITION_BYTES * (1 + schema.indexes.len()) + schema.fields.memory_bytes();

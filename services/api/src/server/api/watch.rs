@@ -11,9 +11,9 @@ use serde_json::Value;
 use tokio::runtime::Handle;
 use tokio::task::LocalSet;
 use tokio::time::sleep;
-use tombolo_actors::host::blocking;
-use tombolo_actors::{ForwardReply, ForwardRequest, LinkState};
 use tombolo_console::{AdminCall, AdminReply, Backend, Console};
+use tombolo_region::host::blocking;
+use tombolo_region::{ForwardReply, ForwardRequest, LinkState};
 
 use super::Api;
 use crate::admin::events::alarms::{AlarmRecorder, is_of_process};
@@ -70,7 +70,7 @@ impl Api {
                     if self.0.gates.upgrade().is_some_and(|gates| !gates.is_first_holder(space)) {
                         alarms.retain(|alarm| !is_of_process(alarm));
                     }
-                    self.0.events.record(self.cx().region.now_ms(), recorder.update(alarms));
+                    self.0.events.record(self.cx().region.data().now_ms(), recorder.update(alarms));
                 }
                 Err(error) => tracing::debug!(error, "cannot read the alarms; retrying"),
             }
@@ -91,11 +91,12 @@ impl Api {
         let mut located = BTreeSet::new();
         loop {
             sleep(INTERVAL).await;
-            for link in region.links() {
+            for link in region.cluster().links() {
                 if !matches!(link.state, LinkState::Up | LinkState::Lagging) {
                     located.remove(&link.peer);
                 } else if !located.contains(&link.peer)
-                    && let Ok(reply) = region.inspect(link.peer, get("/v1/region".to_owned())).await
+                    && let Ok(reply) =
+                        region.peers().inspect(link.peer, get("/v1/region".to_owned())).await
                     && reply.status == 200
                     && let Ok(report) = serde_json::from_slice::<Value>(&reply.body)
                 {

@@ -16,8 +16,8 @@ use actix_web::http::header::{self, HeaderMap};
 use actix_web::web::Bytes;
 use futures_util::future::ready;
 use futures_util::stream::{self, StreamExt as _};
-use tombolo_actors::SubmitError;
 use tombolo_console::{ConsoleResponse, ENDED_EVENT, ResponseContent};
+use tombolo_region::SubmitError;
 use tombolo_replication::space::SpaceName;
 
 use super::Gates;

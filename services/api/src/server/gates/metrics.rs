@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::metrics::Page;
 use tombolo_bodies::region::JwksBody;
+use tombolo_region::metrics::Page;
 use tombolo_replication::space::{CopyStatus, Space};
 use tombolo_settings::SpaceIdentity;
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use tokio::net::TcpStream;
-use tombolo_actors::{KnownSpaces, SubmitError, in_space};
+use tombolo_region::{KnownSpaces, SubmitError, in_space};
 use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceId, SpaceName};
 use tombolo_settings::SpaceIdentity;
 

@@ -59,7 +59,7 @@ impl ArrivingHeads {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_actors::memory::MemoryBudget;
+    use tombolo_region::memory::MemoryBudget;
 
     use super::*;
 

@@ -10,7 +10,7 @@ use actix_web::web::{Buf, Bytes};
 use h2::RecvStream;
 use http::header::CONTENT_LENGTH;
 use http::{Method, Request};
-use tombolo_actors::memory::{NoMemory, Reservation};
+use tombolo_region::memory::{NoMemory, Reservation};
 
 use super::{STREAMS_MAX, WINDOW_BYTES};
 use crate::server::connection_memory::{ConnectionMemory, Held};

@@ -17,8 +17,8 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout_at};
-use tombolo_actors::in_space;
 use tombolo_protocol::{TunnelClient, TunnelMark};
+use tombolo_region::in_space;
 use tombolo_replication::space::{CopyStatus, Outside, SpaceId};
 use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError, HandshakeSide};
@@ -138,7 +138,7 @@ pub(in crate::server) async fn answer(
             tunnel.record(TunnelUse::Requests { from });
             return answer_client(tunnels, &api, client, head, payload).await;
         }
-        (Ok(api), None) if api.cx().region.is_ready() => Readiness::Serving,
+        (Ok(api), None) if api.cx().region.health().is_ready() => Readiness::Serving,
         (Ok(_), None) => Readiness::Impaired,
         (Err(readiness), _) => readiness,
     };

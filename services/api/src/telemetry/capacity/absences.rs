@@ -7,9 +7,9 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use tokio::time::Instant;
-use tombolo_actors::{Impairment, LinkState, Region};
 use tombolo_bodies::capacity::{CapacityResourceBody, HeldCollectionBody};
 use tombolo_causality::{CollectFew as _, RegionId};
+use tombolo_region::{Impairment, LinkState, Region};
 
 use super::region::{GROW_WHILE_HELD, JOURNAL};
 
@@ -25,17 +25,17 @@ pub(super) struct Absences(BTreeMap<RegionId, (Instant, Duration)>);
 impl Absences {
     /// Returns the members that hold collection, each with the length of its absence.
     pub(super) fn update(&mut self, region: &Region, now: Instant) -> BTreeMap<RegionId, Duration> {
-        let members = region.members();
+        let members = region.cluster().members();
         let mut absent = BTreeMap::new();
-        for link in region.links() {
+        for link in region.cluster().links() {
             let is_member = members.listed().iter().any(|member| member.region == link.peer);
             let before_ms = match link.state {
-                _ if !is_member || !region.is_member() => continue,
+                _ if !is_member || !region.cluster().is_member() => continue,
                 LinkState::Up | LinkState::Lagging => match link.impairment {
                     None | Some(Impairment::Stopping) => continue,
                     Some(_) => 0,
                 },
-                _ => region.now_ms().saturating_sub(link.since_ms),
+                _ => region.data().now_ms().saturating_sub(link.since_ms),
             };
             let known = self.0.get(&link.peer).copied();
             absent.insert(link.peer, known.unwrap_or((now, Duration::from_millis(before_ms))));

@@ -5,9 +5,9 @@
 
 use core::cmp::Reverse;
 
-use tombolo_actors::Region;
 use tombolo_bodies::capacity::CapacityItemBody;
 use tombolo_datatypes::ItemHead;
+use tombolo_region::Region;
 use tombolo_storage::{LISTED_ITEM_BYTES, LargestItems};
 
 use super::resource::{Fills, Resource};
@@ -25,7 +25,7 @@ pub(super) struct ItemResource {
 
 /// Returns the resources for the items of an earlier `sample`, and those that were written since.
 pub(super) fn resources(region: &Region, sample: LargestItems) -> [ItemResource; 3] {
-    let view = region.view();
+    let view = region.data().view();
     let largest = view.update_largest(sample);
     let limits = region.settings().item_limits();
     let rank = |resource: Resource, limit: usize, bytes_of: fn(&ItemHead) -> Option<usize>| {

@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use rustix::process::{self, getrlimit};
-use tombolo_actors::Region;
+use tombolo_region::Region;
 use tombolo_storage::backup::{STATE_FILE, scheduled_prefix};
 
 use super::resource::{Fills, Resource};
@@ -118,7 +118,8 @@ fn backup_space(region: &Region) -> Option<Resource> {
     scheduled.sort_unstable();
     // The newest backup is the only measure of a region in a database.
     let newest_bytes = scheduled.last().map_or(0, |newest| state_bytes(newest));
-    let own_bytes = state_bytes(&settings.region.data_dir) + region.view().overlay_bytes() as u64;
+    let own_bytes =
+        state_bytes(&settings.region.data_dir) + region.data().view().overlay_bytes() as u64;
     let to_come = if settings.backup.interval.is_zero() {
         1
     } else {

@@ -1,6 +1,6 @@
 //! These resources belong to the region's storage, to its queues and to the cluster's catalog.
 
-use tombolo_actors::{AUDIT_QUEUE_MAX, Region};
+use tombolo_region::{AUDIT_QUEUE_MAX, Region};
 use tombolo_replication::access::TokenSet;
 use tombolo_replication::idempotency::keys_are_on_disk;
 use tombolo_replication::{Catalog, Exceptions, INDEXES_MAX, Membership, Reign, Streams};
@@ -22,7 +22,7 @@ pub(super) fn resources(region: &Region) -> impl Iterator<Item = Resource> {
 
 fn storage(region: &Region) -> Vec<Resource> {
     let settings = region.settings();
-    let view = region.view();
+    let view = region.data().view();
     let key_bytes = if keys_are_on_disk(view.catalog()) { 0 } else { view.ledger_use().bytes };
     vec![
         Resource::bytes(
@@ -34,7 +34,7 @@ fn storage(region: &Region) -> Vec<Resource> {
         )
         .set_by("journal.journal_bytes_max")
         .fills(Fills::WithTime)
-        .at(region.journal_kept_bytes(), settings.journal.journal_bytes_max),
+        .at(region.maintenance().journal().retained_bytes(), settings.journal.journal_bytes_max),
         Resource::bytes(
             "idempotency_keys",
             "idempotency keys, until the cluster has recorded protocol 5",
@@ -51,7 +51,7 @@ fn storage(region: &Region) -> Vec<Resource> {
         )
         .set_by("replication.spool_bytes_max")
         .fills(Fills::WithTime)
-        .at(region.spool_bytes(), settings.replication.spool_bytes_max),
+        .at(region.cluster().spool_bytes(), settings.replication.spool_bytes_max),
         Resource::count(
             "version_vector",
             "the entries of the version vector",
@@ -72,7 +72,7 @@ fn storage(region: &Region) -> Vec<Resource> {
 }
 
 fn catalog(region: &Region) -> Vec<Resource> {
-    let view = region.view();
+    let view = region.data().view();
     let catalog = view.catalog();
     let indexes = catalog.iter().map(|table| table.shape.schema.indexes.len()).max();
     let failovers = catalog.iter().map(|table| cuts(&table.reign)).max();
@@ -92,7 +92,7 @@ fn catalog(region: &Region) -> Vec<Resource> {
             .at(catalog.functions().len(), Catalog::FUNCTIONS_MAX),
         Resource::count("members", "the members", "Remove the members that are gone.")
             .fills(Fills::ByOperators)
-            .at(region.members().listed().len(), Membership::MEMBERS_MAX),
+            .at(region.cluster().members().listed().len(), Membership::MEMBERS_MAX),
         Resource::count(
             "unplanned_failovers",
             "the unplanned failovers that one table remembers",
@@ -106,14 +106,14 @@ fn catalog(region: &Region) -> Vec<Resource> {
             "Revoke unused tokens, and give users and devices JWTs instead.",
         )
         .fills(Fills::WithTime)
-        .at(region.tokens().count_valid(), TokenSet::TOKENS_MAX),
+        .at(region.access().tokens().count_valid(), TokenSet::TOKENS_MAX),
         Resource::count(
             "token_records",
             "the tokens, with revoked and expired ones",
             "Give new tokens an expiry, or use JWTs. A revoked token without an expiry counts for ever.",
         )
         .fills(Fills::WithTime)
-        .at(region.tokens().count_records(), TokenSet::RECORDS_MAX),
+        .at(region.access().tokens().count_records(), TokenSet::RECORDS_MAX),
     ]
 }
 
@@ -131,7 +131,7 @@ fn queues(region: &Region) -> Vec<Resource> {
             "Raise changes.streams_max and http.connections_max, or spread the clients over more regions.",
         )
         .set_by("changes.streams_max")
-        .at(region.feed_consumers(), settings.changes.streams_max),
+        .at(region.feed().consumers(), settings.changes.streams_max),
         Resource::count(
             "waiting_requests",
             "the requests that wait for other regions",
@@ -139,7 +139,7 @@ fn queues(region: &Region) -> Vec<Resource> {
         )
         .set_by("http.waiting_requests_max")
         .fills(Fills::InBursts)
-        .at(region.waiting_requests(), settings.http.waiting_requests_max),
+        .at(region.peers().waiting_requests(), settings.http.waiting_requests_max),
         Resource::bytes(
             "held_back_changes",
             "the received changes that wait for their causes",
@@ -161,7 +161,7 @@ fn queues(region: &Region) -> Vec<Resource> {
             "Check the disk, and stop a client that floods the admin listener.",
         )
         .fills(Fills::InBursts)
-        .at(region.audit().waiting(), AUDIT_QUEUE_MAX),
+        .at(region.access().audit().waiting(), AUDIT_QUEUE_MAX),
     ]
 }
 

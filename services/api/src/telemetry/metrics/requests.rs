@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::metrics::{Histogram, Instrument as _, IntCounter};
+use tombolo_region::metrics::{Histogram, Instrument as _, IntCounter};
 use tombolo_replication::access::Principal;
 use tombolo_tls::Throttle;
 

@@ -46,7 +46,7 @@ mod tests {
     use std::time::Duration;
 
     use actix_web::HttpResponse;
-    use tombolo_actors::metrics::{Instrument as _, IntCounter};
+    use tombolo_region::metrics::{Instrument as _, IntCounter};
 
     use super::*;
     use crate::http::route::Route::{Batch, ConsolePage, Item, Ready};

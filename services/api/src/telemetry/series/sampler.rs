@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use prometheus::core::Metric as _;
 use prometheus::proto::{Bucket, Histogram};
-use tombolo_actors::{LinkState, LinkStatus};
 use tombolo_causality::RegionId;
+use tombolo_region::{LinkState, LinkStatus};
 
 use super::Load;
 use crate::telemetry::metrics::RequestMetrics;

@@ -9,8 +9,8 @@ use std::time::Instant;
 use opentelemetry::trace::{Link, Span as _, SpanBuilder, SpanKind};
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::trace::SdkTracer;
-use tombolo_actors::{Applied, Authored, Observer};
 use tombolo_causality::{RegionId, VersionVector};
+use tombolo_region::{Applied, Authored, Observer};
 
 use super::propagation::{child_of, sampled};
 use super::tally::TraceTally;

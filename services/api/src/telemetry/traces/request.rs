@@ -6,7 +6,7 @@ use actix_web::http::StatusCode;
 use opentelemetry::trace::{Span as _, SpanBuilder, SpanKind, Status, TraceContextExt as _};
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::trace::SdkTracer;
-use tombolo_actors::metrics::WriteTimes;
+use tombolo_region::metrics::WriteTimes;
 use tombolo_replication::SpanContext;
 
 use super::wall_clock::WallClock;

@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicUsize;
 
 use opentelemetry::trace::SpanKind;
 use opentelemetry_sdk::trace::SpanData;
-use tombolo_actors::metrics::{IntCounter, metrics};
+use tombolo_region::metrics::{IntCounter, metrics};
 
 /// The counters that the queue and the exporter share.
 #[derive(Debug, Default)]

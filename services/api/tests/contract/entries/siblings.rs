@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use tokio::task::yield_now;
-use tombolo_actors::memory::Purpose;
+use tombolo_region::memory::Purpose;
 
 use crate::support::Running;
 

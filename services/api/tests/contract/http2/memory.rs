@@ -5,7 +5,7 @@ use std::time::Duration;
 use actix_web::web::Bytes;
 use h2::Reason;
 use tokio::task::yield_now;
-use tombolo_actors::memory::{MemoryBudget, Purpose, Reservation};
+use tombolo_region::memory::{MemoryBudget, Purpose, Reservation};
 use tombolo_settings::MEMORY_BYTES_MIN;
 
 use super::{connect, handshake, head, send, start};

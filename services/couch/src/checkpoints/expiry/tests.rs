@@ -1,7 +1,7 @@
 //! The tests hand in the time before which a checkpoint is idle, so none depends on a speed.
 
-use tombolo_actors::{ConfirmationScope, Process, Region};
 use tombolo_functions::QuickJs;
+use tombolo_region::{ConfirmationScope, Process, Region};
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::{Consistency, Strategy, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
@@ -35,8 +35,8 @@ async fn with_table(test: impl AsyncFnOnce(&TestTable)) {
     });
     let name = TableName::new("db").unwrap();
     let command = TableCommand { name, operation, condition: None, request: None };
-    region.call_table(command, ConfirmationScope::Everywhere).await.unwrap();
-    let id = region.view().catalog().by_name("db").unwrap().id;
+    region.cluster().call_table(command, ConfirmationScope::Everywhere).await.unwrap();
+    let id = region.data().view().catalog().by_name("db").unwrap().id;
     let table =
         TestTable { restricted: region.restricted(), region, metrics: CouchMetrics::default(), id };
     test(&table).await;
@@ -63,8 +63,8 @@ impl TestTable {
 
     /// Returns a time after all writes so far, and not after any later one.
     async fn now_ms(&self) -> u64 {
-        let now_ms = self.region.view().stamp_floor().millis() + 1;
-        while self.region.now_ms() < now_ms {
+        let now_ms = self.region.data().view().stamp_floor().millis() + 1;
+        while self.region.data().now_ms() < now_ms {
             sleep(Duration::from_millis(1)).await;
         }
         now_ms
@@ -76,7 +76,7 @@ impl TestTable {
 
     /// Returns the ids of the local documents. The table's first receipt has an empty one.
     fn ids(&self) -> Vec<String> {
-        let view = self.region.view();
+        let view = self.region.data().view();
         let rows = view.scan(&self.id, &KeyRange::all()).unwrap().map(Result::unwrap);
         let stored = rows.filter(|(_, state)| state.revisions().unwrap().checkpoint().is_some());
         stored.map(|(key, _)| key.as_str().replace(&Checkpoint::key("", ""), "")).collect()

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use tokio::time::{Instant, sleep};
-use tombolo_actors::host;
 use tombolo_causality::RegionId;
 use tombolo_postgres::Postgres;
+use tombolo_region::host;
 use tombolo_replication::space::{CopyState, CopyStatus, Space, SpaceCopy, SpaceId};
 use tombolo_settings::Settings;
 use tombolo_storage::disk::DiskOpenError;

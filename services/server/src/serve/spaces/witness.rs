@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
-use tombolo_actors::{Nodes, Witness, host};
+use tombolo_region::{Nodes, Witness, host};
 use tombolo_replication::space::{CopyStatus, SpaceId};
 
 use super::listed;

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tempfile::TempDir;
-use tombolo_actors::{RegionRestoreError, StartError, restore_to_database};
 use tombolo_postgres::Postgres;
+use tombolo_region::{RegionRestoreError, StartError, restore_to_database};
 use tombolo_settings::Settings;
 use tombolo_storage::backup::{BackupManifest, RestoreError};
 use tombolo_storage::{Identity, StorageError};

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::anyhow;
-use tombolo_actors::RegionRestoreError;
+use tombolo_region::RegionRestoreError;
 use tombolo_replication::space::SpaceName;
 use tombolo_server::backups::{BackupFault, DownloadError, Repository, RetryTime, ScheduledName};
 use tombolo_settings::Settings;

@@ -49,7 +49,7 @@ pub(super) fn write(
     let taken_at_ms =
         BackupManifest::read(backup).map_err(|error| failed(error.into()))?.taken_at_ms;
     let store =
-        with_spinner("checking the backup", || tombolo_actors::open_backup(backup, copy.path()));
+        with_spinner("checking the backup", || tombolo_region::open_backup(backup, copy.path()));
     let store = store.map_err(failed)?;
     let view = store.overlay.views().load_full();
     let taken_at = tombolo_api::rfc3339(taken_at_ms);

@@ -7,12 +7,12 @@ use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use tombolo_actors::{DirectoryReport, StartError, inspect_directory};
 use tombolo_bodies::region::CertificateBody;
 use tombolo_findings::{
     Check, Finding, RENEW, expiring, low_space, quarantined, removed, unprotected,
 };
 use tombolo_postgres::NodeDatabase;
+use tombolo_region::{DirectoryReport, StartError, inspect_directory};
 use tombolo_settings::Settings;
 use tombolo_settings::{MemberSettings, PeerAddress};
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};

@@ -1,9 +1,9 @@
 //! Asks a living region which changes its cluster has, and for the totals of counters.
 
 use serde::de::IgnoredAny;
-use tombolo_actors::StoppedRegion;
 use tombolo_bodies::conflicts::HistoryBody;
 use tombolo_causality::VersionVector;
+use tombolo_region::StoppedRegion;
 use tombolo_unshipped::{CounterTotals, LivingCluster};
 
 use super::survey::ShippingSurvey;

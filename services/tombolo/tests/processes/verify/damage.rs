@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tombolo_actors::memory::MemoryBudget;
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{CellEntry, ItemState, JsonText, Live, RegisterState, TypeState};
+use tombolo_region::memory::MemoryBudget;
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::{ItemKey, Key, QuarantineReason};
 use tombolo_storage::disk::{Disk, RealDisk};

@@ -3,7 +3,7 @@
 //! So the user must have a way out: content that is deleted counts against no limit, unless the table keeps history.
 
 use actix_web::web::Bytes;
-use tombolo_actors::memory::Account;
+use tombolo_region::memory::Account;
 use tombolo_replication::text_compaction::deleted_content;
 use tombolo_text::{
     ALL_CONTENT_PROTOCOL_MIN, DeletedContent, Reduced, compact, is_read_by_older_regions,

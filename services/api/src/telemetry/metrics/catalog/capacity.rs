@@ -1,6 +1,6 @@
 //! These metrics describe the resources that can fill up, and the refusals for lack of room.
 
-use tombolo_actors::metrics::Page;
+use tombolo_region::metrics::Page;
 
 use crate::problem::Shortage;
 use crate::telemetry::capacity::CapacityReport;

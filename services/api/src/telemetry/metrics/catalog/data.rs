@@ -1,10 +1,10 @@
 //! These metrics describe the journal, the overlay, the change feed, and the engines that read items.
 
-use tombolo_actors::Region;
-use tombolo_actors::metrics::Page;
+use tombolo_region::Region;
+use tombolo_region::metrics::Page;
 
 pub(crate) fn report_redis_sizes(region: &Region, page: &mut Page) {
-    let sizes = region.redis_sizes();
+    let sizes = region.redis_cache().sizes();
     let out = page.section("Redis clients");
     out.gauge("tombolo_redis_keys", "Keys in all Redis tables.")
         .value(&[], sizes.iter().map(|size| size.totals.keys).sum::<u64>());
@@ -22,13 +22,13 @@ pub(crate) fn report_redis_sizes(region: &Region, page: &mut Page) {
 }
 
 pub(crate) fn report_storage(region: &Region, page: &mut Page) {
-    let view = region.view();
+    let view = region.data().view();
     let out = page.section("Storage and changes");
     out.gauge(
         "tombolo_journal_kept_bytes",
         "Disk space of the journal's segments, including their unused space.",
     )
-    .value(&[], region.journal_kept_bytes());
+    .value(&[], region.maintenance().journal().retained_bytes());
     out.gauge(
         "tombolo_journal_limit_bytes",
         "The setting journal.journal_bytes_max. Above it the journal drops segments that peers still need.",
@@ -38,7 +38,7 @@ pub(crate) fn report_storage(region: &Region, page: &mut Page) {
         "tombolo_storage_full",
         "1 while the disk is full and writes get 507 storage_full, else 0.",
     )
-    .value(&[], region.is_storage_full());
+    .value(&[], region.health().is_storage_full());
     out.gauge(
         "tombolo_overlay_bytes",
         "Estimated memory of the changes that are not yet in the state file.",
@@ -87,7 +87,7 @@ pub(crate) fn report_storage(region: &Region, page: &mut Page) {
         "tombolo_oversold_items",
         "Bounded counters that are below their floors, because a share was spent twice.",
     )
-    .value(&[], region.deficits().count);
+    .value(&[], region.escrow().deficits().count);
     out.gauge(
         "tombolo_version_vector_entries",
         "Entries of the region's version vector. Each incarnation that writes adds one or two. The limit is 1,024.",
@@ -111,33 +111,33 @@ pub(crate) fn report_feed(region: &Region, page: &mut Page) {
         "tombolo_feed_reach_seconds",
         "Age of the oldest position from which the change feed continues. It stays below changes.retention_s if changes.bytes_max ends first.",
     )
-    .value(&[], region.feed_extent().reach.as_secs());
+    .value(&[], region.feed().extent().reach.as_secs());
     out.gauge(
         "tombolo_feed_streams",
         "Open streams of the change feed, and its requests that wait for an entry. The limit is changes.streams_max.",
     )
-    .value(&[], region.feed_consumers());
+    .value(&[], region.feed().consumers());
     out.counter(
         "tombolo_feed_read_bytes_total",
         "Bytes of the journal that were read for the change feed and for /couch.",
     )
-    .value(&[], region.feed_read_bytes());
+    .value(&[], region.feed().read_bytes());
 }
 
 pub(crate) fn report_engines(region: &Region, page: &mut Page) {
-    region.fold_metrics().report(page);
+    region.resolvers().metrics().report(page);
     let out = page.section("Custom resolvers");
     out.gauge(
         "tombolo_resolver_failing_items",
         "Items that were read and have no merged value, because their function fails. It counts up to 100.",
     )
-    .value(&[], region.resolver_failures().len());
+    .value(&[], region.resolvers().failures().len());
 
-    region.text_metrics().report(page);
+    region.texts().metrics().report(page);
     let out = page.section("Texts");
     out.gauge(
         "tombolo_text_cache_bytes",
         "The estimated memory of the texts that are cached for reads and edits.",
     )
-    .value(&[], region.text_cache_bytes());
+    .value(&[], region.texts().cache_bytes());
 }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_actors::metrics::{Page, Section};
-use tombolo_actors::{LinkStatus, Region};
 use tombolo_causality::RegionId;
+use tombolo_region::metrics::{Page, Section};
+use tombolo_region::{LinkStatus, Region};
 use tombolo_replication::circuit_breaker::Cause;
 use tombolo_replication::clock_skew::WrongClock;
 
@@ -12,7 +12,7 @@ const LINK_STATES: [&str; 5] = ["up", "lagging", "paused", "down", "needs_snapsh
 const BREAKER_STATES: [&str; 3] = ["closed", "open", "half_open"];
 
 pub(crate) fn report(region: &Region, page: &mut Page) {
-    let links = region.links();
+    let links = region.cluster().links();
     let out = page.section("Links");
     report_states(&links, out);
     report_times(region.name(), &links, out);

@@ -1,7 +1,7 @@
 //! These metrics describe a process as one node of its region. A node without the lease has them too.
 
-use tombolo_actors::metrics::{Family, Page};
-use tombolo_actors::{NodeMetrics, Nodes, Region};
+use tombolo_region::metrics::{Family, Page};
+use tombolo_region::{NodeMetrics, Nodes, Region};
 
 /// A process without a database has no `nodes`. A node without the lease runs no `region`.
 pub(crate) fn report(nodes: Option<&Nodes>, region: Option<&Region>, page: &mut Page) {
@@ -10,7 +10,7 @@ pub(crate) fn report(nodes: Option<&Nodes>, region: Option<&Region>, page: &mut 
         "tombolo_holds_lease",
         "1 if this node writes for its region, else 0. It is always 1 without a database.",
     )
-    .value(&[], region.is_some_and(Region::holds_lease));
+    .value(&[], region.is_some_and(|region| region.health().holds_lease()));
     out.gauge("tombolo_nodes", "Live nodes of this region, including this one.")
         .value(&[], 1 + nodes.map_or(0, |nodes| nodes.others().len()));
     let counts = nodes.map(Nodes::connections);

@@ -1,7 +1,7 @@
 //! These metrics describe the region's identity, health, membership, clock and backups.
 
-use tombolo_actors::Region;
-use tombolo_actors::metrics::{Page, Section};
+use tombolo_region::Region;
+use tombolo_region::metrics::{Page, Section};
 
 use crate::telemetry::memory::resident_bytes;
 
@@ -16,7 +16,7 @@ fn report_health(region: &Region, out: &mut Section) {
     out.gauge("tombolo_build_info", "Always 1. The labels name the region and its version.")
         .value(&[("region", region.name().as_str()), ("version", env!("CARGO_PKG_VERSION"))], 1);
     out.gauge("tombolo_start_time_seconds", "Unix time at which the region started.")
-        .millis(&[], region.started_at_ms());
+        .millis(&[], region.health().started_at_ms());
     let memory = out.gauge("tombolo_memory_bytes", "Resident memory of the region's process.");
     if let Some(bytes) = resident_bytes() {
         memory.value(&[], bytes);
@@ -27,16 +27,16 @@ fn report_health(region: &Region, out: &mut Section) {
     )
     .value(&[], region.settings().region.memory_bytes_max);
     out.gauge("tombolo_ready", "1 while the region accepts writes, else 0.")
-        .value(&[], region.is_ready());
+        .value(&[], region.health().is_ready());
     out.gauge(
         "tombolo_catching_up",
         "1 while the region copies a peer's state and answers 503 catching_up, else 0.",
     )
-    .value(&[], region.is_catching_up());
+    .value(&[], region.health().is_catching_up());
 }
 
 fn report_cluster(region: &Region, out: &mut Section) {
-    let members = region.members();
+    let members = region.cluster().members();
     out.gauge("tombolo_members", "Cluster members that this region knows.")
         .value(&[], members.listed().len());
     out.gauge(
@@ -47,7 +47,7 @@ fn report_cluster(region: &Region, out: &mut Section) {
     out.gauge("tombolo_membership_epoch", "Membership changes since the cluster began.")
         .value(&[], members.epoch());
 
-    let agreement = region.agreement();
+    let agreement = region.cluster().agreement();
     out.gauge(
         "tombolo_agreement_term",
         "The Raft term. It is 0 until the Raft group forms, and rises with each election.",
@@ -66,8 +66,9 @@ fn report_cluster(region: &Region, out: &mut Section) {
     )
     .value(&[], agreement.silent.len());
 
-    let view = region.view();
-    let degraded = view.catalog().iter().filter(|table| region.homes().is_degraded(table));
+    let view = region.data().view();
+    let degraded =
+        view.catalog().iter().filter(|table| region.cluster().homes().is_degraded(table));
     out.gauge(
         "tombolo_degraded_tables",
         "Tables whose writes have fewer copies than their acks setting asks for, because regions are unavailable.",
@@ -75,18 +76,18 @@ fn report_cluster(region: &Region, out: &mut Section) {
     .value(&[], degraded.count());
 
     out.gauge("tombolo_clock_seconds", "Unix time of the hybrid clock.")
-        .millis(&[], region.hybrid_clock_ms());
+        .millis(&[], region.data().hybrid_clock_ms());
     out.gauge(
         "tombolo_clock_ahead_seconds",
         "How far the hybrid clock is ahead of the wall clock. It follows peers by at most leader.clock_skew_ms_max.",
     )
-    .millis(&[], region.hybrid_clock_ms().saturating_sub(region.now_ms()));
+    .millis(&[], region.data().hybrid_clock_ms().saturating_sub(region.data().now_ms()));
 }
 
 fn report_backups(region: &Region, out: &mut Section) {
     out.gauge("tombolo_backup_configured", "1 if backup.directory is set, else 0.")
         .value(&[], region.settings().backup.directory.path().is_some());
-    let last = region.last_backups();
+    let last = region.maintenance().last_backups();
     let success = out.gauge(
         "tombolo_backup_last_success_time_seconds",
         "Unix time of the last successful backup. Absent if none has succeeded.",

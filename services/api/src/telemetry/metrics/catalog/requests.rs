@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::Region;
-use tombolo_actors::metrics::Page;
+use tombolo_region::Region;
+use tombolo_region::metrics::Page;
 
 use crate::http::connections::Connections;
 use crate::telemetry::metrics::requests::{RequestMetrics, STATUS_CLASSES};
@@ -47,5 +47,5 @@ pub(crate) fn report(
         durations.instrument(&labels, &endpoint.durations);
     }
     out.gauge("tombolo_idempotency_keys", "Idempotency keys that the region remembers.")
-        .value(&[], region.view().ledger_use().records);
+        .value(&[], region.data().view().ledger_use().records);
 }

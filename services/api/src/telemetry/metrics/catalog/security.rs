@@ -2,9 +2,9 @@
 
 use core::sync::atomic::Ordering;
 
-use tombolo_actors::Region;
-use tombolo_actors::metrics::Page;
 use tombolo_bodies::region::JwksBody;
+use tombolo_region::Region;
+use tombolo_region::metrics::Page;
 use tombolo_settings::Listener;
 use tombolo_tls::{Tls, TlsRefusal};
 
@@ -24,12 +24,12 @@ pub(crate) fn report_tokens(region: &Region, requests: &RequestMetrics, page: &m
         "tombolo_tokens_outdated",
         "1 while a restored region honours no token, because it has not heard its peers' revocations, else 0.",
     )
-    .value(&[], region.tokens().is_outdated());
+    .value(&[], region.access().tokens().is_outdated());
     out.counter(
         "tombolo_audit_entries_lost_total",
         "Entries that could not be written to the audit log.",
     )
-    .value(&[], region.audit().lost());
+    .value(&[], region.access().audit().lost());
 }
 
 /// Every node reads the keys for itself. Without JWTs, all values are 0.

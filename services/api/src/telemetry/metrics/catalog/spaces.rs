@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_actors::metrics::Page;
 use tombolo_causality::RegionId;
+use tombolo_region::metrics::Page;
 use tombolo_replication::space::{CopyState, Space, SpaceName, Spaces};
 
 /// The sections that describe the process.

@@ -1,17 +1,17 @@
 //! These metrics describe the state transfer that this region receives.
 
-use tombolo_actors::Region;
-use tombolo_actors::metrics::Page;
+use tombolo_region::Region;
+use tombolo_region::metrics::Page;
 use tombolo_replication::state_transfer::TransferProgress;
 
 pub(crate) fn report(region: &Region, page: &mut Page) {
-    let progress = region.transfer_progress(region.name());
+    let progress = region.cluster().transfer_progress(region.name());
     let out = page.section("State transfer");
     out.counter(
         "tombolo_transfer_copies_total",
         "Copies of a peer's state that this region has begun. A state transfer normally takes one.",
     )
-    .value(&[], region.state_copies());
+    .value(&[], region.cluster().state_copies());
     let finished = out.gauge(
         "tombolo_transfer_progress_ratio",
         "The finished share of the state transfer's phase, copying or replaying. It is absent until the donor has counted its items.",
@@ -32,5 +32,5 @@ pub(crate) fn report(region: &Region, page: &mut Page) {
         "tombolo_transfer_spool_bytes",
         "Disk space of the changes that wait for the end of the state transfer's copy.",
     )
-    .value(&[], region.spool_bytes());
+    .value(&[], region.cluster().spool_bytes());
 }

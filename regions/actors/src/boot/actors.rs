@@ -1,0 +1,108 @@
+//! The handles of a running region share its actors, and the state that those publish.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use actix::Addr;
+use arc_swap::ArcSwap;
+use tokio::sync::Semaphore;
+use tombolo_memory::MemoryBudget;
+use tombolo_replication::leader::ExpiredConflicts;
+use tombolo_settings::Settings;
+use tombolo_storage::disk::Disk;
+use tombolo_storage::journal::JournalReader;
+use tombolo_storage::{DiskSpace, FeedReader, Identity, TransitionSlot, View};
+
+use super::threads::Threads;
+use crate::access::audit::Audit;
+use crate::access::tokens::Tokens;
+use crate::boot::process::Process;
+use crate::cluster::homes::Homes;
+use crate::cluster::members::MemberCalls;
+use crate::cluster::replicas::Replicas;
+use crate::cluster::tables::TableCalls;
+use crate::host::permits::ReadPermits;
+use crate::host::supervisor::Supervisor;
+use crate::host::watch;
+use crate::leader::LeaderActor;
+use crate::peers::forwarding::ForwardHandlers;
+use crate::peers::links::Links;
+use crate::recovery::backups::Backups;
+use crate::recovery::verification::Verifier;
+use crate::status::feed_status::FeedStatus;
+use crate::status::home_clock::HomeClock;
+use crate::status::membership_status::MembershipStatus;
+use crate::status::membership_view::MembershipView;
+use crate::status::metrics::RegionMetrics;
+use crate::status::observer::ObserverSlot;
+use crate::status::transfer_status::TransferStatus;
+
+/// The running actors of one region. Each of its handles, such as [`Self::data`], does one job with them.
+#[derive(Debug)]
+pub struct Actors {
+    pub(crate) process: Process,
+    pub(crate) settings: Settings,
+    pub(crate) identity: Identity,
+    /// True if this start has created the storage, so that no earlier run has met a peer.
+    pub(crate) is_first_run: bool,
+    pub(crate) started_at_ms: u64,
+    pub(crate) replication_address: SocketAddr,
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) disk_space: Arc<DiskSpace>,
+    pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) journal: JournalReader,
+    pub(crate) metrics: Arc<RegionMetrics>,
+    pub(crate) memory: MemoryBudget,
+    pub(crate) leader: Addr<LeaderActor>,
+    pub(crate) links: Arc<Links>,
+    pub(crate) membership: Arc<MembershipView>,
+    pub(crate) membership_status: Arc<MembershipStatus>,
+    pub(crate) tables: TableCalls,
+    pub(crate) members: MemberCalls,
+    pub(crate) replicas: Arc<Replicas>,
+    pub(crate) homes: Arc<Homes>,
+    pub(crate) tokens: Arc<Tokens>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) handlers: ForwardHandlers,
+    pub(crate) verifier: Verifier,
+    pub(crate) backups: Backups,
+    pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) observer_slot: ObserverSlot,
+    pub(crate) published: watch::Receiver<u64>,
+    /// On a node without the lease, the time until which it takes requests.
+    pub(crate) current_until: Option<watch::Receiver<tokio::time::Instant>>,
+    /// The permits for requests that wait for other regions.
+    pub(crate) wait_permits: Arc<Semaphore>,
+    pub(crate) feed: FeedParts,
+    pub(crate) supervisor: Supervisor,
+    /// It changes with each round of the expiry task.
+    pub(crate) expired_conflicts: watch::Receiver<Arc<ExpiredConflicts>>,
+    pub(crate) transition_slot: Arc<TransitionSlot>,
+    pub(crate) home_clock: Arc<HomeClock>,
+    pub(crate) threads: Threads,
+}
+
+/// The reader of the change feed, and the permits of its consumers.
+#[derive(Debug)]
+pub(crate) struct FeedParts {
+    pub(crate) reader: Arc<FeedReader>,
+    pub(crate) status: Arc<FeedStatus>,
+    pub(crate) read_permits: ReadPermits,
+    /// The permits for streams and waiting requests.
+    pub(crate) consumer_permits: Arc<Semaphore>,
+}
+
+impl FeedParts {
+    pub(super) fn new(
+        journal: JournalReader,
+        status: Arc<FeedStatus>,
+        settings: &Settings,
+    ) -> Self {
+        Self {
+            reader: Arc::new(FeedReader::new(journal)),
+            status,
+            read_permits: ReadPermits::for_pages(settings.memory_shares()),
+            consumer_permits: Arc::new(Semaphore::new(settings.changes.streams_max)),
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! Consumers of the change feed read the journal and wait for changes through these calls.
+//!
+//! They check no grant. The client of a region does, and builds the filter.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::OwnedSemaphorePermit;
+use tombolo_causality::VersionVector;
+use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, Since};
+use tombolo_replication::read_router::Hop;
+use tombolo_storage::{FeedRead, FeedReader, View};
+
+use crate::boot::actors::Actors;
+use crate::error::{RequestError, RouteError, SubmitError};
+use crate::host;
+use crate::host::permits::ReadPermits;
+use crate::status::feed_status::FeedExtent;
+
+/// The least wait before changes count as lost. The peers' reports of them may be on their way.
+const LOSS_WAIT: Duration = Duration::from_secs(1);
+const RELEASED: &str = "this region no longer has the changes since then";
+
+/// A permit for one stream, or for one request that waits for an entry.
+#[derive(Debug)]
+pub struct ConsumerPermit(
+    #[expect(dead_code, reason = "it is held, and let go of")] OwnedSemaphorePermit,
+);
+
+/// A region's change feed.
+#[derive(Clone, Copy, Debug)]
+pub struct Feed<'a>(pub(super) &'a Actors);
+
+impl<'a> Feed<'a> {
+    /// Returns the number of open streams and waiting requests of the feed.
+    pub fn consumers(self) -> usize {
+        self.0.settings().changes.streams_max - self.0.feed.consumer_permits.available_permits()
+    }
+
+    /// Returns how far back the feed reaches, and why.
+    pub fn extent(self) -> FeedExtent {
+        self.0.feed.status.extent(&self.0.journal)
+    }
+
+    /// Returns the bytes of the journal that the feed's readers have read.
+    pub fn read_bytes(self) -> u64 {
+        self.0.feed.reader.read_bytes()
+    }
+
+    /// Finds the first change of a journal that is still whole. No segment's head tells its time.
+    pub(crate) async fn date(self) {
+        if self.0.journal.first().segment > 1 {
+            return;
+        }
+        match self.read(Since::Oldest, &Arc::new(FeedFilter::ALL), 1).await {
+            Ok(batch) => {
+                if let Some(first) = batch.changes.first() {
+                    self.0.feed.status.record_first_change(first.written.stamp);
+                }
+            }
+            Err(error) => tracing::debug!(%error, "the feed's reach counts from this start"),
+        }
+    }
+
+    /// The permits of the feed's readers. The holder of one may also read the items of a page.
+    pub fn read_permits(self) -> &'a ReadPermits {
+        &self.0.feed.read_permits
+    }
+
+    /// Takes one of the `changes.streams_max` permits.
+    pub fn consumer_permit(self) -> Result<ConsumerPermit, RequestError> {
+        let permit = Arc::clone(&self.0.feed.consumer_permits).try_acquire_owned();
+        Ok(ConsumerPermit(permit.map_err(|_| SubmitError::Overloaded)?))
+    }
+
+    /// Reads the changes after `since` that pass `filter`, with `limit` entries unless the first has more.
+    pub async fn read(
+        self,
+        since: Since,
+        filter: &Arc<FeedFilter>,
+        limit: usize,
+    ) -> Result<FeedBatch, RequestError> {
+        let permit = self.0.feed.read_permits.acquire().await?;
+        self.read_journal(since, Arc::clone(filter), limit, Some(permit)).await
+    }
+
+    /// Reads all changes after `position` for the streams that are up to date. It waits for no other reader, so
+    /// only one task of each protocol may call it.
+    pub async fn read_tail(
+        self,
+        position: VersionVector,
+        limit: usize,
+    ) -> Result<FeedBatch, RequestError> {
+        self.read_journal(Since::After(position), Arc::new(FeedFilter::ALL), limit, None).await
+    }
+
+    /// Runs `work` on a blocking thread, as one of the feed's readers.
+    pub async fn with_reader<T: Send + 'static>(
+        self,
+        work: impl FnOnce(&FeedReader) -> T + Send + 'static,
+    ) -> Result<T, RequestError> {
+        let permit = self.0.feed.read_permits.acquire().await?;
+        let reader = Arc::clone(&self.0.feed.reader);
+        Ok(host::permits::run_blocking(permit, move || work(&reader)).await?)
+    }
+
+    async fn read_journal(
+        self,
+        since: Since,
+        filter: Arc<FeedFilter>,
+        limit: usize,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> Result<FeedBatch, RequestError> {
+        let (until, catalog) = {
+            let view = self.0.data().complete_view()?;
+            (Arc::clone(view.vector()), Arc::clone(view.catalog()))
+        };
+        let since = match since {
+            Since::Now => return Ok(FeedBatch::empty(VersionVector::clone(&until))),
+            Since::After(since) if since.descends(&until) => return Ok(FeedBatch::empty(since)),
+            Since::After(since) => Some(since),
+            Since::Oldest => None,
+        };
+        let reader = Arc::clone(&self.0.feed.reader);
+        let everywhere = self.0.peers().applied_everywhere();
+        let read = host::blocking(move || {
+            let since = since.as_ref();
+            let _permit = permit;
+            reader.read(FeedRead {
+                since,
+                until: &until,
+                everywhere: &everywhere,
+                catalog: &catalog,
+                filter: &filter,
+                limit,
+                bytes_max: u64::MAX,
+            })
+        });
+        let batch = read.await.map_err(|_| SubmitError::Stopping)??;
+        batch.map_err(|Gap| self.expired(RELEASED))
+    }
+
+    /// Waits until this region has a change outside `position`. Cancel safe.
+    pub async fn await_changes(self, position: &VersionVector) -> Result<(), RequestError> {
+        let mut published = self.0.published.clone();
+        loop {
+            published.mark_seen();
+            if !position.descends(self.0.views.load().vector()) {
+                return Ok(());
+            }
+            published.changed().await.map_err(|_| RouteError::Stopping)?;
+        }
+    }
+
+    /// Waits until this region has all changes of `position`. The position has expired if some are lost or
+    /// stranded: its consumer may have seen their writes.
+    pub async fn reach_position(
+        self,
+        position: &VersionVector,
+        wait: Duration,
+    ) -> Result<(), RequestError> {
+        let is_lost = async |wait| {
+            let mut router = self.0.peers().router(position.clone(), wait, Hop::Forwarded);
+            match self.0.peers().route(&mut router).await {
+                Err(RouteError::Stale) if self.is_foreign(position) => Ok(true),
+                Err(error) if router.last_seqs().is_empty() => Err(error),
+                _ => Ok(!router.last_seqs().is_empty()),
+            }
+        };
+        if is_lost(wait).await? && is_lost(LOSS_WAIT.saturating_sub(wait)).await? {
+            return Err(self.expired(
+                "it includes changes that no reachable region has, or is from another space",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns true if `position` has a change that this replica never wrote, or one of a region that no member
+    /// knows.
+    fn is_foreign(self, position: &VersionVector) -> bool {
+        let view = self.0.data().view();
+        let members = self.0.cluster().members();
+        let peers: Vec<_> = self.0.peers().candidates().collect();
+        let mut missing =
+            position.iter().filter(|(replica, seq)| view.vector().get(replica) < *seq);
+        missing.any(|(replica, _)| {
+            replica == self.0.replica()
+                || !members.contains(replica.region)
+                    && peers.iter().all(|peer| {
+                        peer.is_usable && view.vector().get(&replica) >= peer.vector.get(&replica)
+                    })
+                    && members.removed().iter().all(|removed| removed.region != replica.region)
+        })
+    }
+
+    /// Reads the changes from `since` up to `view`, as [`Self::read`] does. It blocks.
+    pub fn read_until(
+        self,
+        since: &VersionVector,
+        view: &View,
+        filter: &FeedFilter,
+        limit: usize,
+    ) -> Result<FeedBatch, RequestError> {
+        let batch = self.0.feed.reader.read(FeedRead {
+            since: Some(since),
+            until: view.vector(),
+            everywhere: &self.0.peers().applied_everywhere(),
+            catalog: view.catalog(),
+            filter,
+            limit,
+            bytes_max: u64::MAX,
+        })?;
+        batch.map_err(|Gap| self.expired(RELEASED))
+    }
+
+    fn expired(self, cause: &'static str) -> RequestError {
+        self.0.metrics.feed_expired.inc();
+        RequestError::PositionExpired(cause)
+    }
+}

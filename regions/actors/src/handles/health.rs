@@ -1,0 +1,98 @@
+//! A region tells here whether it can serve, and why not: its lease, its disk, a state transfer or a failed task.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::time::Instant;
+use tombolo_storage::{Exhausted, Lease};
+
+use crate::boot::actors::Actors;
+use crate::error::{RouteError, SubmitError};
+use crate::status::health::Impairment;
+
+/// A follower takes requests for this long after it began its last successful poll.
+pub(crate) const POLL_AGE_MAX: Duration = Duration::from_millis(500);
+
+/// A region's ability to serve.
+#[derive(Clone, Copy, Debug)]
+pub struct Health<'a>(pub(super) &'a Actors);
+
+impl<'a> Health<'a> {
+    /// The lease, if the region's storage is a database.
+    pub fn lease(self) -> Option<&'a Arc<Lease>> {
+        self.0.replicas.health.lease.as_ref()
+    }
+
+    /// The start time, in ms since 1970.
+    pub fn started_at_ms(self) -> u64 {
+        self.0.started_at_ms
+    }
+
+    /// Returns true if the region accepts commands.
+    pub fn is_ready(self) -> bool {
+        let lacks_tokens =
+            self.0.settings().security.tokens && !self.0.access().has_current_tokens();
+        self.0.leader.connected()
+            && !self.0.supervisor.has_failed()
+            && !self.is_catching_up()
+            && !self.0.replicas.is_about_to_count()
+            && self.0.cluster().is_member()
+            && !lacks_tokens
+            && self.impairment().is_none()
+    }
+
+    /// Returns the reason why the region's disk or its stop keeps it from being a home, if any.
+    pub fn impairment(self) -> Option<Impairment> {
+        self.0.replicas.health.impairment()
+    }
+
+    /// Returns true during a state transfer. Views must not be served to clients then.
+    #[inline]
+    pub fn is_catching_up(self) -> bool {
+        self.0.transfer.is_running()
+    }
+
+    /// Returns true if the region refuses writes because its disk is full.
+    pub fn is_storage_full(self) -> bool {
+        self.0.disk_space.exhausted() == Some(Exhausted::Space)
+    }
+
+    /// Waits until the disk fails or an essential task ends, also by a stop, and returns the name of the part.
+    /// The process must then exit, and recovers at its next start.
+    pub async fn failed(self) -> &'static str {
+        self.0.supervisor.failed().await
+    }
+
+    /// Returns true on a node without the lease.
+    #[inline]
+    pub fn is_follower(self) -> bool {
+        self.0.current_until.is_some()
+    }
+
+    /// Returns true if no other node can be writing. That is always so without a database.
+    pub fn holds_lease(self) -> bool {
+        !self.is_follower() && self.lease().is_none_or(|lease| lease.check().is_ok())
+    }
+
+    /// Returns false if this is a follower that may lack revocations, or has stopped following.
+    pub fn is_current(self) -> bool {
+        self.0.current_until.as_ref().is_none_or(|until| Instant::now() < *until.borrow())
+    }
+
+    /// Refuses a step that waits or needs the links, if this is a follower.
+    pub fn require_links(self) -> Result<(), RouteError> {
+        if self.is_follower() { Err(RouteError::Stale) } else { Ok(()) }
+    }
+
+    /// Refuses a request during a lapse of the lease, or during a state transfer.
+    #[inline]
+    pub fn check_caught_up(self) -> Result<(), SubmitError> {
+        self.0.replicas.health.check_lease()?;
+        if self.is_catching_up() { Err(SubmitError::CatchingUp) } else { Ok(()) }
+    }
+
+    /// Refuses a write while the storage is [exhausted](Exhausted), as by a full disk.
+    pub fn check_disk(self) -> Result<(), SubmitError> {
+        self.0.disk_space.exhausted().map_or(Ok(()), |exhausted| Err(exhausted.into()))
+    }
+}

@@ -1,0 +1,87 @@
+//! Operators and the server look after a region's storage here: its backups, its journal and its caches.
+
+use core::convert::Infallible;
+use core::time::Duration;
+use std::path::PathBuf;
+
+use tokio::time::sleep;
+use tombolo_settings::CacheSizes;
+use tombolo_storage::backup::LastBackups;
+use tombolo_storage::journal::JournalReader;
+
+use crate::boot::actors::Actors;
+use crate::leader::{ResizeOverlay, SealForPins, SealForReplay};
+use crate::recovery::backups::{CompletedBackup, RecordedBy, RegionBackupError};
+
+/// Replaying takes about a tenth of the CPU time of writing.
+const SEAL_INTERVAL: Duration = Duration::from_secs(10);
+/// A shorter journal is not worth a commit of the state.
+const SHORT_JOURNAL_BYTES: usize = 512 << 10;
+
+/// The upkeep of a region's storage.
+#[derive(Clone, Copy, Debug)]
+pub struct Maintenance<'a>(pub(super) &'a Actors);
+
+impl<'a> Maintenance<'a> {
+    /// Fits the overlay to the number of spaces, and returns the sizes of all caches. A busy leader ignores it, so the
+    /// caller repeats it.
+    pub fn fit_overlay(self) -> CacheSizes {
+        let sizes = self.0.process().cache_sizes(self.0.settings());
+        self.0.leader.try_send(ResizeOverlay(sizes)).ok();
+        sizes
+    }
+
+    /// Begins to store the large items that were written, so that they can be evicted. A busy leader ignores it, so
+    /// the caller repeats it while items are pinned.
+    pub fn store_pinned_items(self) {
+        self.0.leader.try_send(SealForPins).ok();
+    }
+
+    /// Backs up the current view to `path`, below the configured directory. Returns once the backup is
+    /// durable. It continues if the caller leaves.
+    pub async fn back_up(
+        self,
+        path: PathBuf,
+        recorded_by: RecordedBy,
+    ) -> Result<CompletedBackup, RegionBackupError> {
+        let view = self.0.data().view();
+        // Check after loading the view: a transfer sets this flag before it joins any state.
+        if self.0.health().is_catching_up() {
+            return Err(RegionBackupError::CatchingUp);
+        }
+        self.0.backups.write(path, view, self.0.tokens.file(), recorded_by).await
+    }
+
+    /// Changes the times of the latest backups. Blocks until they are durable.
+    pub fn record_backup(self, change: impl FnOnce(&mut LastBackups)) {
+        self.0.backups.record(change);
+    }
+
+    /// Returns the times of the latest successful and failed backups.
+    pub fn last_backups(self) -> LastBackups {
+        self.0.backups.last()
+    }
+
+    /// A reader of the retained journal.
+    pub fn journal(self) -> &'a JournalReader {
+        &self.0.journal
+    }
+
+    /// Stops waiting for disk space. Call it before stopping a server that waits for this region's answers.
+    /// Unwritten data is either in the journal or unacknowledged.
+    pub fn stop_waiting_for_space(self) {
+        self.0.disk_space.disable_waiting();
+    }
+
+    /// Bounds the journal that the next holder must replay, until the future is dropped.
+    ///
+    /// The node that takes a space over is busy with its own, so the replay of a full layer can take many seconds. If
+    /// the holder also seals by time, a slow machine leaves a short journal, and a fast one keeps large layers.
+    pub async fn keep_replay_short(self) -> Infallible {
+        loop {
+            sleep(SEAL_INTERVAL).await;
+            // The supervisor reports a leader that has ended.
+            self.0.leader.send(SealForReplay(SHORT_JOURNAL_BYTES)).await.ok();
+        }
+    }
+}

@@ -1,0 +1,289 @@
+//! The entries of a batch succeed or fail alone, and their tables may be written in different regions.
+//!
+//! So the batch is split into parts by route:
+//!
+//! ```text
+//!          ┌─ multi_leader tables ──▶ this region ─┐
+//! entries ─┼─ tables of one quorum ─▶ this region ─┼─▶ results, in the order of the entries
+//!          └─ tables of one home ───▶ that home ───┘
+//! ```
+//!
+//! The parts go through the [pipeline](super::pipeline) at the same time. All entries of a table take the same route, so
+//! those on one key apply in order. Some data types have parts of their own, which may go [key by key](by_key).
+
+#![expect(clippy::result_large_err, reason = "an entry's failure is no larger than its item")]
+
+mod by_key;
+mod moved;
+mod part;
+mod siblings;
+mod table_entries;
+
+use core::iter::zip;
+use std::borrow::Cow;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+use tombolo_actors::{RETRY, RequestError, SubmitError};
+use tombolo_causality::RegionId;
+use tombolo_protocol::{ItemRequest, ItemResponse};
+use tombolo_replication::Strategy;
+use tombolo_replication::leader::Slicing;
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
+
+pub(super) use self::by_key::PlacedWrite;
+pub(super) use self::part::PartMessage;
+pub(super) use self::table_entries::TableEntries;
+use super::call::Routing;
+use super::data_types::{KeyWriter, TypeSteps};
+use super::folds::resolve_written;
+use super::forwarding::{PeerReply, misdirected};
+use super::{Client, ClientContext, check_entry_count};
+
+/// The way that a table's writes take.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PartRoute {
+    Home(RegionId),
+    Here(Strategy),
+    /// The tables' data type may write the entries key by key.
+    ByKey(KeyWriter),
+}
+
+/// The entries that take one route.
+struct BatchPart<'a> {
+    route: PartRoute,
+    /// The place of each entry in the batch.
+    indices: Vec<usize>,
+    writes: Cow<'a, [ItemWrite]>,
+}
+
+/// The end of one attempt to write a part.
+enum PartOutcome {
+    /// Each entry has its result, from this region or from another.
+    Done(Vec<EntryResult>),
+    /// Nothing was done, because the part's tables no longer share its route.
+    Rerouted,
+}
+
+impl PartRoute {
+    fn new(strategy: Strategy, members: usize) -> Self {
+        match strategy {
+            Strategy::MultiLeader => Self::Here(strategy),
+            Strategy::LeaderFollower(settings) => Self::Home(settings.home),
+            Strategy::Quorum(quorum) => {
+                Self::Here(Strategy::Quorum(quorum.among(members)).without_preset())
+            }
+        }
+    }
+}
+
+impl Client<'_> {
+    /// Writes entries that succeed or fail alone, and returns their results in order.
+    ///
+    /// The call itself fails only if one failure, with one outcome, is that of all entries.
+    pub async fn batch(
+        &mut self,
+        writes: &[ItemWrite],
+        options: &WriteOptions,
+    ) -> Result<Vec<EntryResult>, RequestError> {
+        check_entry_count(writes.len())?;
+        let mut results = self.route_batch(writes, options).await?;
+        if self.context.hop == Hop::First && results.iter().any(moved::is_moved) {
+            Box::pin(self.follow_moves(writes, options, &mut results)).await;
+        }
+        Ok(results)
+    }
+
+    async fn route_batch(
+        &mut self,
+        writes: &[ItemWrite],
+        options: &WriteOptions,
+    ) -> Result<Vec<EntryResult>, RequestError> {
+        self.grants()?;
+        self.check_caught_up()?;
+        let deadline = Instant::now() + options.guarantees.timeout;
+        let mut results = Vec::with_capacity(writes.len());
+        let mut pending = Vec::with_capacity(writes.len());
+        for (index, write) in writes.iter().enumerate() {
+            match self.authorize_entry(write) {
+                Ok(()) => pending.push(index),
+                Err(error) => results.push((index, Err(error.failure()))),
+            }
+        }
+        while !pending.is_empty() {
+            let parts = self.split(writes, &core::mem::take(&mut pending));
+            if self.context.hop == Hop::Forwarded && parts.len() > 1 {
+                // The sender has split them by another catalog.
+                return Err(misdirected(self.region.name()).relayed());
+            }
+            let outcomes = self.write_parts(&parts, options, deadline).await;
+            for (BatchPart { indices, .. }, outcome) in zip(parts, outcomes) {
+                let error = match outcome {
+                    Ok(PartOutcome::Done(written)) if is_whole(&indices, writes) => {
+                        return Ok(written);
+                    }
+                    Ok(PartOutcome::Done(written)) => {
+                        results.extend(zip(indices, written));
+                        continue;
+                    }
+                    Ok(PartOutcome::Rerouted) if Instant::now() < deadline => {
+                        pending.extend(indices);
+                        continue;
+                    }
+                    Ok(PartOutcome::Rerouted) => SubmitError::Overloaded.into(),
+                    Err(error) => error,
+                };
+                if indices.len() == writes.len() {
+                    return Err(error);
+                }
+                let failure = error.failure();
+                results.extend(indices.into_iter().map(|index| (index, Err(failure.clone()))));
+            }
+            if !pending.is_empty() {
+                sleep(RETRY).await;
+            }
+        }
+        Ok(in_order(results))
+    }
+
+    /// Splits entries by route. An unknown table counts as `multi_leader`: the session may still bring it.
+    fn split<'a>(&self, writes: &'a [ItemWrite], indices: &[usize]) -> Vec<BatchPart<'a>> {
+        let view = self.region.data().view();
+        let members = self.region.cluster().members().members().len();
+        let mut routes: Vec<(PartRoute, Vec<usize>)> = Vec::new();
+        for of_table in indices.chunk_by(|one, other| writes[*one].table == writes[*other].table) {
+            let route = match view.catalog().by_name(&writes[of_table[0]].table) {
+                Some(table) => match KeyWriter::of(table) {
+                    Some(key_writer) => PartRoute::ByKey(key_writer),
+                    None => PartRoute::new(table.shape.strategy, members),
+                },
+                None => PartRoute::Here(Strategy::MultiLeader),
+            };
+            match routes.iter_mut().find(|(known, _)| *known == route) {
+                Some((_, indices)) => indices.extend(of_table),
+                None => routes.push((route, of_table.to_vec())),
+            }
+        }
+        let parts = routes.into_iter().map(|(route, indices)| {
+            let writes = if is_whole(&indices, writes) {
+                Cow::Borrowed(writes)
+            } else {
+                indices.iter().map(|index| writes[*index].clone()).collect()
+            };
+            BatchPart { route, indices, writes }
+        });
+        parts.collect()
+    }
+
+    /// Writes all parts at the same time, each with a copy of the client's state.
+    async fn write_parts(
+        &mut self,
+        parts: &[BatchPart<'_>],
+        options: &WriteOptions,
+        deadline: Instant,
+    ) -> Vec<Result<PartOutcome, RequestError>> {
+        // The copies must share one account.
+        self.account();
+        let mut contexts = vec![self.context.clone(); parts.len()];
+        let written = zip(parts, &mut contexts).map(|(part, context)| {
+            let client = Client { region: self.region, context, http: self.http.clone() };
+            client.write_part(part, options, deadline)
+        });
+        let written = join_all(written).await;
+        if let Some(joined) = contexts.into_iter().reduce(ClientContext::join) {
+            *self.context = joined;
+        }
+        written
+    }
+
+    async fn write_part(
+        mut self,
+        part: &BatchPart<'_>,
+        options: &WriteOptions,
+        deadline: Instant,
+    ) -> Result<PartOutcome, RequestError> {
+        let BatchPart { route, writes, .. } = part;
+        let typed = || ItemRequest::Batch { writes: writes.to_vec(), options: *options };
+        let key_writer = match *route {
+            PartRoute::ByKey(key_writer) if key_writer.routes_each_entry() => Some(key_writer),
+            _ => {
+                let mut call = self.call(options.guarantees, Some(&typed))?;
+                if let Some(reply) = call.prepare_writes(writes).await? {
+                    return self.receive_results(reply, writes.len());
+                }
+                self.needed_writer(writes)
+            }
+        };
+        if let Some(key_writer) = key_writer {
+            if *route != PartRoute::ByKey(key_writer) {
+                // The session has brought a table that was unknown at the split.
+                return Ok(PartOutcome::Rerouted);
+            }
+            let results = Box::pin(self.write_by_key(key_writer, writes, options, deadline)).await;
+            return Ok(PartOutcome::Done(results));
+        }
+        let options = &self.own_options(options);
+        let mut call = self.call(options.guarantees, Some(&typed))?;
+        match call.write_entries(writes, options, Slicing::ByWork, deadline).await? {
+            Routing::Here(mut results) => {
+                TypeSteps::default()
+                    .finish(self.region, self.context, results.iter_mut().flatten())
+                    .await;
+                resolve_written(self.region, self.context, results.iter_mut().flatten()).await;
+                Ok(PartOutcome::Done(results))
+            }
+            Routing::Elsewhere(reply) => self.receive_results(reply, writes.len()),
+            Routing::Rerouted => Ok(PartOutcome::Rerouted),
+        }
+    }
+
+    /// Returns the writer that some of `writes` need, if they cannot all share a message to the leader.
+    fn needed_writer(&self, writes: &[ItemWrite]) -> Option<KeyWriter> {
+        let view = self.region.data().borrow_view();
+        writes.chunk_by(|one, next| one.table == next.table).find_map(|of_table| {
+            let key_writer = KeyWriter::of(view.catalog().by_name(&of_table[0].table)?)?;
+            key_writer.is_needed_by(of_table).then_some(key_writer)
+        })
+    }
+
+    fn receive_results(
+        &mut self,
+        reply: PeerReply,
+        count: usize,
+    ) -> Result<PartOutcome, RequestError> {
+        self.receive(reply, |response| match response {
+            ItemResponse::Results(results) if results.len() == count => {
+                Some(PartOutcome::Done(results))
+            }
+            _ => None,
+        })
+    }
+}
+
+impl ClientContext {
+    /// Joins the states that two parts of one request have left.
+    fn join(mut self, other: Self) -> Self {
+        self.session.join(&other.session);
+        self.lost.extend(other.lost);
+        self.session.truncate(&self.lost);
+        Self {
+            is_decided_globally: self.is_decided_globally && other.is_decided_globally,
+            weak_quorum: self.weak_quorum.or(other.weak_quorum),
+            served_by: if self.served_by == other.served_by { self.served_by } else { None },
+            times: self.times.or(other.times),
+            ..self
+        }
+    }
+}
+
+/// Returns true if `indices` name all of `writes`, in their order.
+fn is_whole(indices: &[usize], writes: &[ItemWrite]) -> bool {
+    indices.iter().copied().eq(0..writes.len())
+}
+
+/// Sorts results by the places of their entries.
+fn in_order(mut results: Vec<(usize, EntryResult)>) -> Vec<EntryResult> {
+    results.sort_unstable_by_key(|(index, _)| *index);
+    results.into_iter().map(|(_, result)| result).collect()
+}

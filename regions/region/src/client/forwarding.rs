@@ -1,0 +1,176 @@
+//! A region that cannot answer a call, such as a write to a table whose home is elsewhere, forwards it to a peer.
+//!
+//! A call travels one hop at most: in typed form, or as its HTTP request where that is impossible. A write that may
+//! have been applied is never sent again.
+
+use std::time::Duration;
+
+use tombolo_actors::forwarding::{NOT_DONE, body_bytes_max, is_safe};
+use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest, Impairment, RequestError};
+use tombolo_causality::RegionId;
+use tombolo_protocol::{EncodeError, ForwardedRequest, ForwardedResponse, ItemResponse};
+use tombolo_replication::idempotency::IdempotencyRecord;
+
+use super::call::ClientCall;
+use super::{Client, HttpForm};
+
+/// The status that means "another region decides". Clients never see it.
+const MISDIRECTED: u16 = 421;
+
+pub(super) enum ForwardOutcome {
+    Answered(PeerReply),
+    /// The peer did nothing, because in its view another region decides, or soon will.
+    Misdirected,
+    /// The peer did nothing, because it is unreachable or not ready.
+    Unreachable,
+}
+
+pub(super) struct PeerReply {
+    peer: RegionId,
+    /// True if it answers the typed form of a call.
+    is_typed: bool,
+    reply: Box<ForwardReply>,
+}
+
+impl PeerReply {
+    pub(super) fn status(&self) -> u16 {
+        self.reply.status
+    }
+
+    /// Hands the reply to the caller as it is.
+    pub(super) fn relayed(self) -> RequestError {
+        RequestError::Relayed(self.reply)
+    }
+}
+
+/// The reply of the region `own` to a forwarded request that it does not decide.
+pub(super) fn misdirected(own: RegionId) -> PeerReply {
+    PeerReply {
+        peer: own,
+        is_typed: false,
+        reply: Box::new(ForwardReply::without_content(MISDIRECTED)),
+    }
+}
+
+impl ClientCall<'_> {
+    /// Forwards the call to `peer`. The timeout allows for the peer's own wait.
+    pub(super) async fn forward(
+        &self,
+        peer: RegionId,
+        peer_wait: Duration,
+    ) -> Result<ForwardOutcome, RequestError> {
+        let timeout = self.region.settings().replication.forward_timeout + peer_wait;
+        if let Some(principal) = &self.context.principal
+            && !self.region.access().can_send_grants(peer, principal)?
+        {
+            return Ok(ForwardOutcome::Unreachable);
+        }
+        if let Some(protocol_min) = self.protocol_min {
+            Box::pin(self.region.cluster().catalog_order().require(protocol_min)).await?;
+        }
+        let typed = self.typed_form(timeout)?;
+        let is_typed = typed.is_some();
+        let request = match (typed, self.http_form()) {
+            (Some(typed), _) => Some(typed),
+            (None, Some(http)) => {
+                let principal = self.context.principal.as_deref();
+                self.region.access().with_principal(peer, http.to_forward(timeout), principal)?
+            }
+            (None, None) => None,
+        };
+        let Some(request) = request else { return Ok(ForwardOutcome::Unreachable) };
+        let is_write = !is_safe(&request.method);
+        // An impaired peer might leave a write unanswered, and its outcome unknown.
+        match self.region.peers().replicas().impairment(peer) {
+            Some(Impairment::Stopping) => return Ok(ForwardOutcome::Misdirected),
+            Some(Impairment::DiskStalled) if is_write => return Ok(ForwardOutcome::Unreachable),
+            _ => {}
+        }
+        self.context.memory.await_peer(request.body.len());
+        match self.region.peers().forward(peer, request).await {
+            Ok(reply) if reply.status == MISDIRECTED => Ok(ForwardOutcome::Misdirected),
+            Ok(reply) if reply.status == NOT_DONE && reply.body.is_empty() => {
+                Ok(ForwardOutcome::Unreachable)
+            }
+            Ok(reply) => {
+                Ok(ForwardOutcome::Answered(PeerReply { peer, is_typed, reply: Box::new(reply) }))
+            }
+            Err(ForwardError::Unanswered) if is_write => {
+                Err(RequestError::ForwardUnanswered { region: peer })
+            }
+            Err(ForwardError::NotSent | ForwardError::Unanswered) => {
+                Ok(ForwardOutcome::Unreachable)
+            }
+        }
+    }
+
+    /// Returns the HTTP form, if it may travel.
+    fn http_form(&self) -> Option<&dyn HttpForm> {
+        self.http.filter(|http| !http.is_typed_only())
+    }
+
+    /// Packs the typed form, unless it is too long and there is an HTTP form.
+    fn typed_form(&self, timeout: Duration) -> Result<Option<ForwardRequest>, RequestError> {
+        let gate = self.region.data().view().catalog().gate();
+        let Some(typed) = self.typed else { return Ok(None) };
+        let session = self.context.session.clone();
+        let principal = self.context.principal.clone();
+        let mut request = ForwardedRequest { session, principal, request: typed() };
+        if let Some(identity) = request.request.identity_mut()
+            && !gate.allows(IdempotencyRecord::LIFE_PROTOCOL_MIN)
+        {
+            // An older member keeps every key for the whole time.
+            identity.life_s = None;
+        }
+        let body = match encode_within(&request, body_bytes_max(self.region.settings())) {
+            Ok(body) => body,
+            // The client's own text may be shorter: a comma is shorter than a long element's length prefix.
+            Err(EncodeError::TooLarge { .. }) if self.http_form().is_some() => return Ok(None),
+            Err(error) => return Err(RequestError::Unforwardable(error)),
+        };
+        Ok(Some(ForwardRequest {
+            method: request.method().to_owned(),
+            target: request.target().to_owned(),
+            headers: self.http.map(HttpForm::trace_headers).unwrap_or_default(),
+            body,
+            timeout,
+        }))
+    }
+}
+
+/// Encodes `request` in at most `max` bytes. The peer would end the connection over a longer frame.
+fn encode_within(request: &ForwardedRequest, max: usize) -> Result<Vec<u8>, EncodeError> {
+    let body = request.encode()?;
+    if body.len() > max {
+        return Err(EncodeError::TooLarge { what: "bytes of a request", actual: body.len(), max });
+    }
+    Ok(body)
+}
+
+impl Client<'_> {
+    /// Takes over a peer's result and the client's new state. `expected` picks the response that fits the call.
+    pub(super) fn receive<T>(
+        &mut self,
+        reply: PeerReply,
+        expected: impl FnOnce(ItemResponse) -> Option<T>,
+    ) -> Result<T, RequestError> {
+        let peer = reply.peer;
+        if !reply.is_typed {
+            return Err(reply.relayed());
+        }
+        let unanswered = || RequestError::ForwardUnanswered { region: peer };
+        let response = ForwardedResponse::decode(&reply.reply.body).map_err(|error| {
+            tracing::warn!(%peer, %error, "invalid response to a forwarded request");
+            unanswered()
+        })?;
+        let context = &mut *self.context;
+        context.session = response.session;
+        context.lost.extend(response.lost);
+        context.is_decided_globally = response.is_decided_globally;
+        context.weak_quorum = response.weak_quorum;
+        context.served_by = Some(peer);
+        let response =
+            response.result.map_err(|failure| RequestError::Remote(Box::new(failure)))?;
+        expected(response).ok_or_else(unanswered)
+    }
+}

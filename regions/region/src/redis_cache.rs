@@ -1,0 +1,135 @@
+//! A writer can be faster than the evictor. So a write to a cache waits while its region owes too many evictions.
+//!
+//! The wait is bounded, and refuses nothing: a cache that is too large for a while does less harm than an error.
+
+mod counting;
+mod evictor;
+mod usage;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tombolo_actors::Actors;
+use tombolo_datatypes::Operation;
+use tombolo_datatypes::redis::KeySize;
+use tombolo_replication::leader::ItemCommand;
+use tombolo_replication::{Key, TableDefinition, TableId};
+
+pub use self::counting::RedisTableSize;
+pub(crate) use self::usage::RedisUsage;
+use self::usage::TableUsage;
+
+/// The sizes of a region's Redis tables, and the bounds of those that are caches.
+#[derive(Debug)]
+pub struct RedisCache {
+    pub(crate) actors: Arc<Actors>,
+    pub(crate) usage: Arc<RedisUsage>,
+}
+
+/// The room of writes that are under way in a cache.
+#[derive(Debug)]
+pub struct CacheRoom {
+    usage: Arc<RedisUsage>,
+    table: TableId,
+    bytes: u64,
+}
+
+impl CacheRoom {
+    /// Ends the writes. If they were large, it waits until the region has evicted for them.
+    pub async fn settle(self) {
+        let usage = Arc::clone(&self.usage);
+        let table = self.table;
+        drop(self);
+        usage.await_room(table, |table| table.has_room(0)).await;
+    }
+}
+
+impl Drop for CacheRoom {
+    fn drop(&mut self) {
+        let mut tables = self.usage.lock();
+        let Some(table) = tables.by_id.get_mut(&self.table) else { return };
+        let may_have_waiters = !table.has_room(table.admitted_bytes);
+        table.admitted_bytes = table.admitted_bytes.saturating_sub(self.bytes);
+        drop(tables);
+        if may_have_waiters {
+            self.usage.changed.send_replace(());
+        }
+    }
+}
+
+/// Estimates what a write through REST adds to a cache.
+fn added_bytes(command: &ItemCommand) -> u64 {
+    let Operation::Put(json) = &command.operation else { return 0 };
+    KeySize::bytes_with(command.item.key.as_str().len() + json.as_str().len())
+}
+
+impl RedisCache {
+    /// True if any table has `bytes_max`.
+    #[inline]
+    pub(crate) fn has_caches(&self) -> bool {
+        self.usage.has_bounds()
+    }
+
+    /// Returns the size of the writes that may go to the leader together, if `table` is a cache that this region writes.
+    pub(crate) fn step_bytes(&self, table: &TableId) -> Option<u64> {
+        let tables = self.usage.lock();
+        let table = tables.by_id.get(table)?;
+        let fill =
+            table.fill().filter(|_| table.definition.is_writable_by(self.actors.replica()))?;
+        Some(fill.slack() / 2)
+    }
+
+    /// Waits until the cache `table` takes writes of about `bytes`.
+    pub(crate) async fn room(&self, table: TableId, bytes: u64) -> CacheRoom {
+        let usage = &self.usage;
+        let mut room = CacheRoom { usage: Arc::clone(usage), table, bytes: 0 };
+        let enter = |table: &mut TableUsage| {
+            let enters = table.has_room(table.admitted_bytes);
+            if enters {
+                table.admitted_bytes += bytes;
+                room.bytes = bytes;
+            }
+            enters
+        };
+        if usage.await_room(table, enter).await {
+            self.actors.metrics().redis_eviction_waits.inc();
+        }
+        room
+    }
+
+    /// Counts the first `commands` that may go to the leader together.
+    pub(crate) fn step<'a>(&self, commands: impl Iterator<Item = &'a ItemCommand>) -> usize {
+        let mut bytes = 0;
+        let fitting = commands.take_while(|command| {
+            self.step_bytes(&command.item.table).is_none_or(|step_bytes| {
+                bytes += added_bytes(command);
+                bytes <= step_bytes
+            })
+        });
+        fitting.count()
+    }
+
+    /// Waits until each cache that `commands` write takes them.
+    pub(crate) async fn rooms<'a>(
+        &self,
+        commands: impl Iterator<Item = &'a ItemCommand>,
+    ) -> Vec<CacheRoom> {
+        let mut added = BTreeMap::<_, u64>::new();
+        for command in commands {
+            *added.entry(command.item.table).or_default() += added_bytes(command);
+        }
+        added.retain(|table, bytes| *bytes > 0 && self.step_bytes(table).is_some());
+        let mut rooms = Vec::new();
+        for (table, bytes) in added {
+            rooms.push(self.room(table, bytes).await);
+        }
+        rooms
+    }
+
+    /// Records a read through REST, which keeps a key in its cache.
+    pub(crate) fn touch(&self, table: &TableDefinition, key: &Key) {
+        if table.shape.data_type.is_redis() {
+            self.usage.reads.record(table.name.as_str(), key, self.actors.data().expiry_ms());
+        }
+    }
+}
