@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct MembersBody {
     /// The number of changes to the list since the cluster began.
     pub epoch: u64,
-    /// The first member. It coordinates table and member changes until the Raft group has formed.
+    /// The first member. It founds the Raft group, and starts the garbage collections of tombstones.
     pub orderer: String,
     pub members: Vec<MemberBody>,
     /// Regions that were members, and were not added again.
@@ -82,7 +82,7 @@ pub struct RemovedMemberBody {
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Agreement))]
 pub struct AgreementBody {
-    /// False until the group has formed. Until then the first member decides alone.
+    /// False until the group has formed. Until then tables and members cannot change.
     pub begun: bool,
     /// The region that leads; null while none is known.
     #[cfg_attr(feature = "openapi", schema(required))]
