@@ -52,6 +52,7 @@ mod partial_cut;
 mod postgres;
 mod pruning;
 mod queries;
+mod recorded_clusters;
 mod redis;
 mod rest;
 mod roaming;
