@@ -4,7 +4,6 @@
 
 mod diff;
 mod sharing;
-mod unshared;
 
 use core::cmp::Ordering;
 use core::fmt;

@@ -1,6 +1,6 @@
 //! Two versions of a map of a million entries may differ in five nodes, or in all of them.
 //!
-//! These methods tell which, and take time only for the nodes that are not shared.
+//! These methods tell which, or edit the nodes that are not shared. They take time only for those nodes.
 
 use core::ptr;
 use std::sync::Arc;
@@ -29,6 +29,13 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
             }
             ours = children(&ours);
         }
+    }
+
+    /// Passes the entries that no clone shares to `edit`, which must keep the keys' order. Counts those that it reports.
+    ///
+    /// The entries that were written since a map was last cloned lie in nodes of its own. They can be edited in place.
+    pub(crate) fn edit_unshared(&mut self, edit: &mut dyn FnMut(&mut K, &mut V) -> bool) -> usize {
+        self.0.as_mut().map_or(0, |root| edit_node(root, edit))
     }
 }
 
@@ -80,6 +87,23 @@ fn remove_shared<K: Ord + Clone, V: Clone>(
         !is_shared
     });
     theirs.extend(rest);
+}
+
+fn edit_node<K: Ord + Clone, V: Clone>(
+    node: &mut Arc<TreeNode<K, V>>,
+    edit: &mut dyn FnMut(&mut K, &mut V) -> bool,
+) -> usize {
+    let Some(node) = Arc::get_mut(node) else { return 0 };
+    match node {
+        TreeNode::Leaf(entries) => {
+            entries.iter_mut().map(|(key, value)| usize::from(edit(key, value))).sum()
+        }
+        TreeNode::Branch(branch) => {
+            let count = branch.children.iter_mut().map(|child| edit_node(child, edit)).sum();
+            branch.refresh();
+            count
+        }
+    }
 }
 
 #[cfg(test)]

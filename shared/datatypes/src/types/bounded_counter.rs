@@ -7,15 +7,13 @@
 //! the Raft leader has activated it, so a claim that loses has sold nothing. A deletion drops the stocks that it
 //! has seen, with their concurrent adjustments: a decrement alone would leave less than the floor.
 
-mod bounds;
 mod operate;
 mod stock;
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{Dot, ReplicaId, VersionVector};
+use tombolo_causality::{CollectFew as _, Dot, RegionId, ReplicaId, VersionVector};
 
-pub use self::bounds::Bounds;
 pub use self::operate::Transfer;
 pub use self::stock::{Account, Demand, Stock};
 use crate::{
@@ -64,6 +62,11 @@ impl ItemState {
     /// Returns the stock of the bounded counter that readers see, if there is one.
     pub fn stock(&self) -> Option<&Stock> {
         self.bounded_counter()?.stock()
+    }
+
+    /// Returns the floor and the shares, if the item has them.
+    pub fn bounds(&self) -> Option<Bounds> {
+        self.stock().map(Bounds::new)
     }
 }
 
@@ -264,5 +267,27 @@ impl Crdt for BoundedCounterState {
             }
         }
         Ok(())
+    }
+}
+
+/// The floor of a bounded counter, and the division of the rest. A reader sees them beside the value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bounds {
+    /// The least value.
+    pub floor: i64,
+    /// The share of each region that has one, with those of its earlier incarnations.
+    pub shares: BTreeMap<RegionId, i64>,
+}
+
+impl Bounds {
+    /// Describes `stock`. A share is clamped to the range of a counter's value.
+    pub fn new(stock: &Stock) -> Self {
+        let max = i128::from(CounterState::VALUE_MAX);
+        let clamped = |share: i128| i64::try_from(share.clamp(-max, max)).unwrap_or_default();
+        let shares = stock.shares_by_region().into_iter();
+        Self {
+            floor: stock.floor,
+            shares: shares.map(|(region, share)| (region, clamped(share))).collect_few(),
+        }
     }
 }

@@ -8,13 +8,11 @@
 //! Some regions may have collected a fully reset tally while others still hold it. So the next increment
 //! restarts the tally and records its own sequence. A later restart wins, whatever the totals.
 
-mod tallies;
 mod tally;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-pub use self::tallies::Tallies;
-pub use self::tally::Tally;
+pub use self::tally::{Tallies, Tally};
 use crate::{
     Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, Footprint,
     ItemLimits, Live, Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair,

@@ -24,7 +24,6 @@ pub mod stream;
 mod string;
 mod text;
 mod value;
-mod work;
 mod write;
 
 use std::sync::Arc;

@@ -14,7 +14,6 @@
 mod blob;
 mod checkpoint;
 mod edit;
-mod fork;
 mod id;
 mod index;
 mod operate;
@@ -23,9 +22,9 @@ mod tree;
 mod write;
 mod writer;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_causality::ReplicaId;
+use tombolo_causality::{CollectFew as _, ReplicaId};
 
 pub use self::blob::Blob;
 pub use self::checkpoint::Checkpoint;
@@ -37,7 +36,7 @@ pub use self::revision::{Attachment, Revision, RevisionBody, RevisionError};
 pub use self::tree::Leaf;
 pub use self::write::RevisionWrite;
 use crate::{
-    Basis, CellConflict, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta,
+    Basis, CellConflict, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta, DeltaBody,
     DeltaHeader, Disputed, Footprint, ItemLimits, ItemState, Live, LossReason, Operation,
     OperationError, Outcome, Patch, PatchError, Path, Presence, Repair, TableFeature, VisibleValue,
     WriteId,
@@ -105,6 +104,28 @@ impl RevisionsState {
             let released = self.cells.get(&stub.path())?.all();
             released.flat_map(|entry| entry.value.blobs()).find(|blob| blob.bytes().is_some())
         })
+    }
+
+    /// Replaces the stubs of those bodies in `delta` that this state still has. `admit` decides on each blob once.
+    ///
+    /// A change that is reauthored after a fork must carry the bytes behind its stubs. The other regions did not wait
+    /// for it, so they may have removed and collected them.
+    pub fn embed_blobs(&self, delta: &mut Delta, mut admit: impl FnMut(&Blob) -> bool) {
+        let DeltaBody::Revisions(delta) = &mut delta.body else { return };
+        let writes = delta.touched.values().filter_map(|touch| touch.content.as_ref());
+        let kept = writes
+            .filter(|write| matches!(write, RevisionWrite::Body(id, _) if self.body(id).is_some()));
+        let mut needed: BTreeSet<_> =
+            kept.flat_map(RevisionWrite::blobs).map(|blob| *blob.hash()).collect_few();
+        for write in delta.touched.values_mut().filter_map(|touch| touch.content.as_mut()) {
+            *write = write.map_blobs(|blob| {
+                let is_missing = needed.remove(blob.hash()) && blob.bytes().is_none();
+                match self.index.blob(blob) {
+                    Some(whole) if is_missing && admit(whole) => whole.clone(),
+                    _ => blob.clone(),
+                }
+            });
+        }
     }
 }
 
