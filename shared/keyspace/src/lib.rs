@@ -10,7 +10,6 @@ mod budget;
 mod command;
 mod commands;
 mod events;
-mod existing_key;
 mod fault;
 mod glob;
 mod open_key;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tombolo_causality::RegionId;
-use tombolo_datatypes::redis::key_text;
+use tombolo_datatypes::redis::{Draft, Kind, key_text};
 use tombolo_datatypes::{ItemHead, ItemState};
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
@@ -132,4 +132,24 @@ pub fn item_key(key: &[u8]) -> Option<Key> {
         return None;
     }
     Key::stored(&key_text(key)).ok()
+}
+
+/// The facts about a key that its head tells.
+///
+/// `EXISTS`, `TYPE`, `TTL` and the scans need no element of a key, and must not load a million of them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ExistingKey {
+    pub(crate) kind: Kind,
+    pub(crate) deadline: Option<u64>,
+}
+
+impl ExistingKey {
+    pub(crate) fn of_head(head: &ItemHead, now_ms: u64) -> Option<Self> {
+        let key = Self { kind: head.redis_kind?, deadline: head.deadline };
+        head.exists_at(now_ms).then_some(key)
+    }
+
+    pub(crate) fn of_draft(draft: &Draft) -> Option<Self> {
+        Some(Self { kind: draft.kind()?, deadline: draft.deadline() })
+    }
 }

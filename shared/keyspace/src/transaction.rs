@@ -19,10 +19,10 @@ use crate::acquisitions::Acquisition;
 use crate::arguments::Request;
 use crate::budget::{MemoryMeter, TransactionBudget};
 use crate::events::EventLog;
-use crate::existing_key::ExistingKey;
 use crate::fault::{CommandFault, Outcome, ensure};
 use crate::open_key::OpenKey;
 use crate::random::Random;
+use crate::store::ExistingKey;
 use crate::usage::LookupCounter;
 use crate::{
     Abort, BudgetLimits, Command, ElementCursors, Eval, KeyAccess, KeyStore, check_arity, item_key,

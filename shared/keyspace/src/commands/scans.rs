@@ -12,9 +12,9 @@ use crate::arguments::{
     Request, all_arguments, arguments, arguments_and_rest, integer, is, magnitude, word,
 };
 use crate::budget::TransactionBudget;
-use crate::existing_key::ExistingKey;
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::glob::literal_prefix;
+use crate::store::ExistingKey;
 
 const NO_CURSOR: &str = "ERR invalid cursor";
 
