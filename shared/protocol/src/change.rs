@@ -2,7 +2,6 @@
 
 mod body;
 mod decoder;
-mod encoded_items;
 pub(crate) mod idempotency;
 mod items;
 pub(crate) mod recorded_conflict;
@@ -13,7 +12,7 @@ use tombolo_replication::tentative::Tentative;
 use tombolo_replication::{Body, Catalog, Change, Gate, SealedChange, SpanContext, TableId};
 
 pub use self::decoder::ChangeDecoder;
-pub use self::encoded_items::EncodedItems;
+pub use self::items::EncodedItems;
 use crate::envelope::{INITIAL_CAPACITY, append, strip_version, take};
 use crate::limits::{ITEMS_MAX, REPLACED_MAX};
 use crate::replica_table::ReplicaTable;

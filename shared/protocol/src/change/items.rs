@@ -8,9 +8,11 @@
 //! decisions.
 
 use smallvec::SmallVec;
+use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_datatypes::Delta;
-use tombolo_replication::{ItemDelta, Key, TableId};
+use tombolo_replication::{ItemDelta, ItemKey, Key, TableId};
 
+use super::check_delta;
 use crate::deadline::{decode_delta, encode_delta};
 use crate::envelope::append;
 use crate::fields::{FieldReader, put_bytes, put_int};
@@ -94,4 +96,33 @@ fn decode_item(
 
 pub(super) fn decode_key(text: &str) -> Result<Key, DecodeError> {
     Key::stored(text).map_err(|_| DecodeError::Malformed { what: "key" })
+}
+
+/// The checked and encoded items of a change that has no dot yet.
+///
+/// Encoding 100,000 cells takes too long for the leader. The items do not depend on the dot, only on the replicas
+/// that the change lists before them. So another thread can encode them ahead.
+#[derive(Debug)]
+pub struct EncodedItems {
+    pub(super) replicas_before: ReplicaTable,
+    pub(super) replicas_after: ReplicaTable,
+    pub(super) bytes: Vec<u8>,
+}
+
+impl EncodedItems {
+    /// Encodes `deltas` for a change of `author` that depends on the replicas of `deps`.
+    pub fn new(
+        author: ReplicaId,
+        deps: &VersionVector,
+        deltas: &[(&ItemKey, &Delta)],
+    ) -> Result<Self, EncodeError> {
+        let items = deltas.iter().map(|(item, delta)| (item.table, &item.key, *delta));
+        deltas.iter().try_for_each(|(_, delta)| check_delta(delta))?;
+        let mut replicas = ReplicaTable::default();
+        replicas.index(author)?;
+        replicas.vector(deps)?;
+        let replicas_before = replicas.clone();
+        let bytes = encode_items(items, &mut replicas)?;
+        Ok(Self { replicas_before, replicas_after: replicas, bytes })
+    }
 }

@@ -1,21 +1,20 @@
 //! A counter's delta holds one total or a reset, and its row lists its totals, bases and live changes.
 
-mod tallies;
-
 use serde::{Deserialize, Serialize};
-use tombolo_datatypes::{CounterDelta, CounterState, Tally};
+use tombolo_datatypes::{CounterDelta, CounterState, Tallies, Tally};
 
-use self::tallies::{TallyV1, decode_tallies, encode_restarts, encode_tallies};
 use super::{Format, RowOrigin};
 use crate::envelope::{append, decode_exact, take};
 use crate::live::{decode_live, encode_live};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
-use crate::rules::require;
+use crate::rules::{ascending, require};
 use crate::wire::EntryV1;
 use crate::{DecodeError, EncodeError};
 
 const DELTA: &str = "counter delta";
 const ROW: &str = "counter row";
+
+const TALLIES: &str = "tallies";
 
 #[derive(Serialize, Deserialize)]
 enum CounterDeltaV1 {
@@ -141,4 +140,53 @@ fn delta_wire(
             }
         }
     })
+}
+
+/// A tally on the wire. Encoders omit zero tallies and decoders reject them, so that equal counters have equal bytes.
+///
+/// A separate list holds the restart sequences of the tallies that have restarted.
+#[derive(Serialize, Deserialize)]
+struct TallyV1 {
+    replica: u32,
+    up: u128,
+    down: u128,
+}
+
+fn encode_tallies(
+    tallies: &Tallies,
+    replicas: &mut ReplicaTable,
+) -> Result<Vec<TallyV1>, EncodeError> {
+    let listed = tallies.iter().filter(|(_, tally)| !tally.is_zero());
+    listed
+        .map(|(replica, tally)| {
+            let replica = replicas.index(replica)?;
+            Ok(TallyV1 { replica, up: tally.up, down: tally.down })
+        })
+        .collect()
+}
+
+fn encode_restarts(
+    tallies: &Tallies,
+    replicas: &mut ReplicaTable,
+) -> Result<Vec<WireDot>, EncodeError> {
+    let listed = tallies.iter().filter(|(_, tally)| tally.restarted_at > 0 && !tally.is_zero());
+    listed.map(|(replica, tally)| Ok((replicas.index(replica)?, tally.restarted_at))).collect()
+}
+
+fn decode_tallies(
+    wire: &[TallyV1],
+    restarts: &[WireDot],
+    replicas: ReplicaLookup<'_>,
+) -> Result<Tallies, DecodeError> {
+    let restarts = replicas.vector(restarts)?;
+    let entries = wire.iter().map(|t| {
+        let replica = replicas.get(t.replica)?;
+        Ok((replica, Tally { up: t.up, down: t.down, restarted_at: restarts.get(&replica) }))
+    });
+    let entries: Vec<_> = entries.collect::<Result<_, DecodeError>>()?;
+    ascending(TALLIES, entries.iter().map(|(replica, _)| replica))?;
+    require(TALLIES, entries.iter().all(|(_, tally)| !tally.is_zero()))?;
+    let entries: Tallies = entries.into_iter().collect();
+    require(TALLIES, restarts.iter().all(|(replica, _)| entries.contains(&replica)))?;
+    Ok(entries)
 }
