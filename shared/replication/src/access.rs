@@ -3,12 +3,10 @@
 //! A credential proves a [`Principal`], whose [`Grants`] each request must fit. The cluster's own credentials
 //! are [`Token`]s. Every region holds all of them in a [`TokenSet`], and checks them without asking a peer.
 
-mod denial;
 mod grant;
 mod grants;
 mod key_prefixes;
 mod scope;
-mod space_pattern;
 mod token;
 mod token_pull;
 mod token_set;
@@ -16,12 +14,10 @@ mod token_set;
 use core::num::NonZeroU32;
 use std::sync::Arc;
 
-pub use self::denial::Denial;
-pub use self::grant::{Grant, TablePattern, TablePatternError};
+pub use self::grant::{Grant, SpacePattern, TablePattern, TablePatternError};
 pub use self::grants::{Grants, TooManyGrants};
 pub use self::key_prefixes::KeyPrefixes;
 pub use self::scope::{Scope, Scopes, UnknownScope};
-pub use self::space_pattern::SpacePattern;
 pub use self::token::{Issued, Secret, Token, TokenId, TokenRefusal};
 pub use self::token_pull::{PeerTokens, TokenCursor, TokenPull};
 pub use self::token_set::{TokenPage, TokenSet};
@@ -78,6 +74,54 @@ impl Principal {
         // The records of earlier releases belong to no principal.
         identity.derived(request)
     }
+}
+
+/// The reason why no grant covers a request. It names only the request and the client's own grants.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Denial {
+    /// No grant has the scope.
+    #[error("the token lacks the scope {0}")]
+    Scope(Scope),
+    /// No grant has the table.
+    #[error("the token has no access to this table")]
+    Table,
+    /// One grant has the scope and another the table, but none has both.
+    #[error("the token lacks the scope {scope} for the table {table:?}")]
+    TableScope {
+        /// The missing scope.
+        scope: Scope,
+        /// The table's name.
+        table: String,
+    },
+    /// Another table of its group is not granted.
+    #[error("this call affects a group, and the token lacks access to some of its tables")]
+    Group,
+    /// The scope is granted only for other keys of the table.
+    #[error(
+        "the token lacks the scope {scope} for {}; it has that scope for keys that begin with {prefixes}",
+        denied_subject(key)
+    )]
+    Key {
+        /// The missing scope.
+        scope: Scope,
+        /// The key, or the start of a long one. It is empty if the call concerns the whole table.
+        key: String,
+        /// The keys that have the scope.
+        prefixes: KeyPrefixes,
+    },
+    /// The request concerns all tables.
+    #[error("this call needs its scope in a grant without `tables` and `key_prefix`")]
+    Confined,
+    /// No grant has the space, or only grants for other spaces cover the request.
+    #[error("the token has no grant for this call in the space \"{0}\"")]
+    Space(SpaceName),
+    /// The request concerns all spaces.
+    #[error("this call needs the scope {0} for all spaces, in a grant with `\"spaces\":[\"*\"]`")]
+    AllSpaces(Scope),
+}
+
+fn denied_subject(key: &str) -> String {
+    if key.is_empty() { "the whole table".to_owned() } else { format!("the key {key:?}") }
 }
 
 #[cfg(test)]

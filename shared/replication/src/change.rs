@@ -6,9 +6,7 @@ use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 use tombolo_datatypes::Delta;
 
 use crate::tentative::Tentative;
-use crate::{
-    Consistency, IdempotencyRecord, ItemKey, Key, Membership, SpanContext, TableDefinition, TableId,
-};
+use crate::{Consistency, IdempotencyRecord, ItemKey, Key, Membership, TableDefinition, TableId};
 
 /// An atomic group of item deltas with one dot, one stamp and one set of dependencies.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,4 +103,13 @@ pub struct SealedChange {
     pub change: Change,
     /// Its encoding.
     pub bytes: Arc<[u8]>,
+}
+
+/// The span of the request that made a change, as W3C Trace Context names it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct SpanContext {
+    /// The trace.
+    pub trace: [u8; 16],
+    /// The span in it.
+    pub span: [u8; 8],
 }

@@ -10,7 +10,6 @@
 //! Both limits make an entry less precise, and neither removes it: an [`IndexSearch`] checks the item itself.
 
 mod combinations;
-mod last_write;
 mod search;
 
 use core::fmt;
@@ -36,6 +35,9 @@ const VALUES_BYTES_MAX: usize = 512;
 const SEPARATOR: u8 = 0;
 /// The sort key of a missing field. It precedes that of every value.
 const MISSING: u8 = 1;
+
+/// The digits of a stamp's milliseconds.
+const LAST_WRITE_DIGITS: usize = 12;
 
 /// The identity of an index: a hash of its table's id and its fields. It is equal in all regions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -156,6 +158,30 @@ fn entry(sort_keys: &[&[u8]], key: &[u8]) -> Box<[u8]> {
 
 fn cut(values: &[u8]) -> &[u8] {
     &values[..values.len().min(VALUES_BYTES_MAX)]
+}
+
+/// A table with `bytes_max` has an index without fields or a name, which orders its keys for eviction.
+///
+/// An entry's value is the time of the key's last write, in hexadecimal digits. A tombstone has no entry.
+impl Index {
+    /// Returns the index by last write, if `table` has a bound.
+    pub fn by_last_write(table: &TableDefinition) -> Option<Self> {
+        let definition = IndexDefinition { fields: Vec::new() };
+        table.shape.schema.bytes_max.map(|_| Self::new(table, &definition))
+    }
+
+    /// Returns the time in one of its entries, or 0 for the position before the first.
+    pub fn last_write_of(entry: &[u8]) -> u64 {
+        let digits = entry
+            .iter()
+            .take(LAST_WRITE_DIGITS)
+            .filter_map(|digit| char::from(*digit).to_digit(16));
+        digits.fold(0, |ms, digit| ms << 4 | u64::from(digit))
+    }
+
+    pub(crate) fn last_write_entry(written_ms: u64, key: &[u8]) -> Box<[u8]> {
+        entry(&[format!("{written_ms:0LAST_WRITE_DIGITS$x}").as_bytes()], key)
+    }
 }
 
 #[cfg(test)]

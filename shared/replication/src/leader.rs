@@ -4,7 +4,6 @@
 //! item's current state (staged, then overlay, then redb) and stages the result. Nothing here is durable: the
 //! caller must journal a change before publishing or acknowledging it.
 
-mod announcement;
 mod applier;
 mod batch;
 mod claim;
@@ -205,6 +204,24 @@ impl Leader {
     fn refresh_deps(&mut self) {
         let others = self.applied().iter().filter(|(replica, _)| *replica != self.replica);
         self.deps = Arc::new(others.collect());
+    }
+
+    /// Authors the change that names `items`.
+    ///
+    /// An announcement names items whose values a repair or a rollback has changed.
+    ///
+    /// Neither moves a vector, so the change feed would miss them. An announcement has no effect on its items.
+    pub fn announce(&mut self, now_ms: u64, items: Vec<ItemKey>) -> Result<Change, WriteRefusal> {
+        let body = Body::Announce(items);
+        let protocol_min = body.protocol_min();
+        if !self.catalog().gate().allows(protocol_min) {
+            return Err(WriteRefusal::UpgradeNeeded { protocol_min });
+        }
+        if !self.is_member() {
+            return Err(WriteRefusal::NotAMember);
+        }
+        let written = self.allocate_dot(now_ms, None)?;
+        Ok(self.change(written, body))
     }
 }
 

@@ -50,7 +50,6 @@ pub mod scheduler;
 mod schema;
 pub mod shipper;
 pub mod space;
-mod span_context;
 pub mod state_transfer;
 mod strategy;
 mod table;
@@ -60,7 +59,7 @@ mod timeline;
 
 pub use catalog::Catalog;
 pub use chain::{HashStep, RunningHash, StreamPosition, Streams};
-pub use change::{Body, Change, ItemDelta, SealedChange};
+pub use change::{Body, Change, ItemDelta, SealedChange, SpanContext};
 pub use collection::{AgreedHorizon, ExpiryTimes};
 pub use conflicts::{ConflictId, ConflictIdError, ConflictRecord, RecordedWrite, conflicts};
 pub use consistency::{Consistency, UnknownConsistency};
@@ -80,7 +79,6 @@ pub use reign::{
     TableGroupRule, Takeover, successor,
 };
 pub use schema::{INDEXES_MAX, IndexDefinition, Schema, SchemaError};
-pub use span_context::SpanContext;
 pub use strategy::{
     AckPolicy, Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, TableGroupName, majority,
 };

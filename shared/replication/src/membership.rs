@@ -10,7 +10,6 @@
 //! A removed region can return only with a new directory. Its old one may hold stranded writes, or deleted
 //! items whose tombstones the others have collected.
 
-mod agreement;
 mod convergence;
 mod decision;
 mod link_changes;
@@ -244,6 +243,28 @@ impl Membership {
             Admission::Removed => Err(RemovedIncarnation { region }),
             Admission::Member | Admission::Joining | Admission::Unknown => Ok(()),
         }
+    }
+}
+
+/// These rules say which members a membership call waits for, before and after its change.
+///
+/// An addition is agreed once all earlier members have it, and a removal once all remaining members have it.
+/// A region is added again only after its removal is agreed. A member that missed the removal would mistake
+/// the new directory for the old one after total data loss.
+impl Membership {
+    /// Returns the earlier removal, if any, of the region that `command` adds.
+    pub fn removal_before(&self, command: &MemberCommand) -> Option<Dot> {
+        let MemberCommand::Add { region, .. } = command else { return None };
+        match self.plan(&MemberCommand::Remove { region: *region, is_lost: false }) {
+            Ok(MemberPlan::Unchanged(by)) => by,
+            Ok(MemberPlan::Change) | Err(_) => None,
+        }
+    }
+
+    /// Returns the members not known to have the change `dot`, except one that this change added.
+    pub fn lacking(&self, dot: &Dot, has: impl Fn(RegionId, &Dot) -> bool) -> Vec<RegionId> {
+        let waited_for = self.members.iter().filter(|member| member.since != Some(*dot));
+        waited_for.map(|member| member.region).filter(|region| !has(*region, dot)).collect()
     }
 }
 

@@ -13,7 +13,6 @@
 //! The outstanding spans, the items per span and the rounds are bounded. The caller handles all timing.
 
 mod conclusion;
-mod findings;
 mod messages;
 mod round;
 mod span;
@@ -28,8 +27,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use tombolo_causality::{Dot, RegionId, VersionVector};
 
-pub use self::conclusion::{ComparisonContext, Conclusion};
-pub use self::findings::Findings;
+pub use self::conclusion::{ComparisonContext, Conclusion, Findings};
 pub use self::messages::{Compare, Compared, Comparison, ItemCopy, Offer, Offered};
 use self::round::{RepairRound, RepairStep, SuspectItems};
 use self::span::differing;

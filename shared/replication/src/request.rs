@@ -4,7 +4,6 @@
 
 mod code;
 mod failure;
-mod filter;
 mod item;
 
 use core::time::Duration;
@@ -16,8 +15,7 @@ use tombolo_datatypes::Operation;
 
 pub use self::code::{CodeExplanation, ErrorCode};
 pub use self::failure::{Failure, RequestOutcome, Shortfall};
-pub use self::filter::CostlyFilter;
-pub use self::item::{Item, ItemValue, Returns, WrittenItem};
+pub use self::item::{CostlyFilter, Item, ItemValue, Returns, WrittenItem};
 use crate::idempotency::RequestIdentity;
 use crate::leader::Condition;
 use crate::{Consistency, Key, SpanContext};

@@ -17,7 +17,6 @@
 
 mod ahead;
 pub mod coordinator;
-mod donor;
 mod horizon_check;
 mod messages;
 mod progress;
@@ -31,10 +30,9 @@ use std::collections::VecDeque;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
 pub use self::ahead::furthest_ahead;
-pub use self::donor::Donor;
 pub use self::horizon_check::HorizonCheck;
 pub use self::messages::{
-    CausalBound, PartContent, PartSelector, Pull, PullAll, Pulled, RecordPosition, StateHead,
+    CausalBound, Donor, PartContent, PartSelector, Pull, PullAll, Pulled, RecordPosition, StateHead,
 };
 pub use self::progress::{TransferPhase, TransferProgress};
 use self::received::ReceivedParts;

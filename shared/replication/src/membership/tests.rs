@@ -147,3 +147,23 @@ fn addresses_are_validated_and_kept_verbatim() {
         assert_eq!(MemberAddress::new(text), Err(MemberAddressError), "{text:?}");
     }
 }
+
+fn by(seq: u64) -> Dot {
+    Dot::new(ReplicaId::new(region("a"), Incarnation(1)), seq)
+}
+
+#[test]
+fn a_region_is_added_again_only_after_its_removal_is_agreed() {
+    let list = founding(&["a", "b", "c"]).after(remove("c"), by(4));
+    assert_eq!(list.removal_before(&add("c")), Some(by(4)));
+    assert_eq!(list.removal_before(&add("d")), None);
+    assert_eq!(list.removal_before(&remove("b")), None);
+    assert_eq!(list.lacking(&by(4), |peer, _| peer == region("a")), [region("b")]);
+}
+
+#[test]
+fn an_addition_does_not_wait_for_the_added_region() {
+    let list = founding(&["a", "b", "c"]).after(add("d"), by(4));
+    assert_eq!(list.lacking(&by(4), |_, _| false), ["a", "b", "c"].map(region));
+    assert_eq!(list.lacking(&by(5), |peer, _| peer < region("d")), [region("d")]);
+}

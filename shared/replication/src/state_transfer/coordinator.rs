@@ -15,7 +15,6 @@
 //! start are dropped.
 
 mod attempt;
-mod connection;
 mod context;
 mod losses;
 mod spooling;
