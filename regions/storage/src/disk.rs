@@ -13,7 +13,6 @@ mod copy_on_write;
 pub(crate) mod exhausted;
 #[cfg(test)]
 pub(crate) mod failing;
-mod file_error;
 mod log_file;
 mod private;
 mod real;
@@ -21,10 +20,12 @@ mod records;
 pub(crate) mod space;
 pub(crate) mod suspect;
 
-use std::{fmt::Debug, io, sync::Arc};
+use std::fmt::Debug;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 pub use copy_on_write::CopyOnWriteDisk;
-pub(crate) use file_error::{AtPath, original};
 pub(crate) use private::{create_directory, make_private};
 pub(crate) use real::LOCK_NAME;
 pub use real::{DiskOpenError, RealDisk, sync_parent};
@@ -93,4 +94,32 @@ pub trait DiskFile: Send + Sync + Debug {
     /// Makes the content and the length durable. Never retry after an error: writes since the last success
     /// may be lost, even if a later sync succeeds.
     fn sync_data(&self) -> io::Result<()>;
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {source}", path.display())]
+struct FileError {
+    path: PathBuf,
+    source: io::Error,
+}
+
+/// Adds a path to the error of a file operation, because the operating system's errors name no file.
+pub(crate) trait AtPath {
+    /// Keeps the error's kind. [`original`] returns the rest.
+    #[must_use]
+    fn at(self, path: &Path) -> Self;
+}
+
+impl<T> AtPath for io::Result<T> {
+    fn at(self, path: &Path) -> Self {
+        self.map_err(|source| {
+            io::Error::new(source.kind(), FileError { path: path.into(), source })
+        })
+    }
+}
+
+/// Returns the error without its path, and so with its number.
+pub(crate) fn original(error: &io::Error) -> &io::Error {
+    let named = error.get_ref().and_then(|inner| inner.downcast_ref::<FileError>());
+    named.map_or(error, |named| &named.source)
 }

@@ -31,10 +31,7 @@
 mod bases;
 mod cache;
 mod error;
-mod files;
 mod frame;
-mod options;
-mod position;
 mod preparer;
 mod probe;
 mod read_ahead;
@@ -48,19 +45,79 @@ mod tail;
 mod view;
 mod writer;
 
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
 pub use error::{AppendError, OpenError, ReadError};
 pub use frame::PAYLOAD_BYTES_MAX;
-pub use options::{
-    JournalOptions, NEWEST_BYTES_DEFAULT, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN,
-    SPARES_MAX_DEFAULT,
-};
-pub use position::JournalPosition;
 pub use preparer::Preparer;
 pub use reader::{JournalReader, StoredFrame, StoredFrames};
 pub(crate) use remote::{FollowedJournal, RemoteJournal};
 pub use segment::SegmentInfo;
 pub use store::JournalStore;
 pub use writer::Journal;
+
+/// The default segment size. Full load fills one in a few hundred milliseconds, and a restart scans one.
+pub const SEGMENT_BYTES_DEFAULT: u64 = 16 << 20;
+
+/// The default number of spares: one for the next segment and one for a burst.
+pub const SPARES_MAX_DEFAULT: usize = 2;
+
+/// The default frame cache size: half a second of writes at full load.
+pub const NEWEST_BYTES_DEFAULT: usize = 4 << 20;
+
+/// The smallest segment size. A smaller segment would hold little besides its head.
+pub const SEGMENT_BYTES_MIN: u64 = 4096;
+
+/// A frame boundary, in journal order. It identifies the same frame for as long as its segment is retained.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct JournalPosition {
+    /// The segment number. Numbers start at 1 and are never reused.
+    pub segment: u64,
+    /// Bytes from the start of the segment.
+    pub offset: u64,
+}
+
+impl fmt::Display for JournalPosition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.segment, self.offset)
+    }
+}
+
+/// The configuration of a journal.
+#[derive(Clone, Debug)]
+pub struct JournalOptions {
+    /// The size of new segments, a multiple of 8. Existing segments of other sizes stay readable. An
+    /// oversized payload gets a larger segment of its own.
+    pub segment_bytes: u64,
+    /// The most released segments kept for reuse.
+    pub spares_max: usize,
+    /// The memory limit for the cache of the newest frames.
+    pub newest_bytes_max: usize,
+    /// A secret random number. A new journal writes it into every frame, so that no crafted payload can pass
+    /// for a frame. An existing journal keeps its original nonce.
+    pub nonce: u64,
+}
+
+impl JournalOptions {
+    /// Returns the defaults with this nonce.
+    pub fn new(nonce: u64) -> Self {
+        Self {
+            segment_bytes: SEGMENT_BYTES_DEFAULT,
+            spares_max: SPARES_MAX_DEFAULT,
+            newest_bytes_max: NEWEST_BYTES_DEFAULT,
+            nonce,
+        }
+    }
+
+    fn check(&self) -> Result<(), OpenError> {
+        if self.segment_bytes < SEGMENT_BYTES_MIN || !self.segment_bytes.is_multiple_of(8) {
+            return Err(OpenError::SegmentBytes { segment_bytes: self.segment_bytes });
+        }
+        Ok(())
+    }
+}
 
 #[cfg(test)]
 mod tests {

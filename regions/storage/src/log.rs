@@ -3,7 +3,6 @@
 //! Segment heads record every stream's position, so a seek reads heads and at most one segment. A cursor per
 //! stream then makes sequential reads cheap.
 
-mod extent;
 mod feed;
 mod marks;
 mod retained;
@@ -13,7 +12,7 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::{JournalFrame, JournalRecord, change_dot, decode_position};
-use tombolo_replication::{RunningHash, StreamPosition};
+use tombolo_replication::{RunningHash, StreamPosition, Streams};
 
 pub use self::feed::{FeedRead, FeedReader};
 pub use self::retained::RetainedChange;
@@ -281,6 +280,35 @@ fn decode(frame: &StoredFrame) -> Result<JournalFrame<'_>, StorageError> {
 
 pub(crate) fn malformed(source: tombolo_protocol::DecodeError) -> StorageError {
     StorageError::Decode { what: "journal frame", source }
+}
+
+impl JournalReader {
+    /// Estimates the size of `origin`'s changes after `after`, given the current stream positions `now`.
+    ///
+    /// Divides each segment's bytes evenly among its changes. It reads only their heads. Released segments do not count.
+    pub fn bytes_after(
+        &self,
+        origin: &ReplicaId,
+        after: u64,
+        now: &Streams,
+    ) -> Result<u64, StorageError> {
+        let changes = |streams: &Streams| streams.iter().map(|(_, at)| at.seq).sum::<u64>();
+        let mut end = now.clone();
+        let mut bytes = 0;
+        for segment in self.segments().iter().rev() {
+            let begin = decode_position(&segment.head).map_err(malformed)?.streams;
+            let first = begin.get(origin).seq;
+            let wanted = end.get(origin).seq.saturating_sub(first.max(after));
+            let all = changes(&end).saturating_sub(changes(&begin)).max(1);
+            let length = segment.end.offset.saturating_sub(segment.start.offset);
+            bytes += length.saturating_mul(wanted.min(all)) / all;
+            if first <= after {
+                break;
+            }
+            end = begin;
+        }
+        Ok(bytes)
+    }
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 
 mod follower;
 mod read_ahead;
-mod remote;
 mod replay;
 mod verification;
 
@@ -19,13 +18,17 @@ use crate::disk::Disk;
 use crate::disk::space::{DiskSpace, WaitingDisk};
 use crate::disk::suspect::{SyncWatchDisk, rewrite_if_suspect};
 use crate::journal::segment::FOLDER;
-use crate::journal::{Journal, JournalOptions, JournalPosition, JournalReader, JournalStore};
+use crate::journal::{
+    Journal, JournalOptions, JournalPosition, JournalReader, JournalStore, RemoteJournal,
+};
 use crate::log::LogReader;
 use crate::materializer::{Materializer, SealedLayer};
 use crate::overlay::Overlay;
 use crate::records::outage::{self, RunMarker};
-use crate::state::{Compactor, OpenMode, StateDatabase, StateFile, catch_damage};
-use crate::{CachePool, CollectionCache, PendingTransfer, ReadAlarm, StorageError};
+use crate::state::{
+    Compactor, OpenMode, RemoteState, StateDatabase, StateFile, StateStore as _, catch_damage,
+};
+use crate::{CachePool, CollectionCache, Lease, PendingTransfer, ReadAlarm, StorageError};
 
 /// The size limits of the overlay.
 #[derive(Clone, Copy, Debug)]
@@ -222,6 +225,44 @@ impl Store {
             was_suspect,
             was_integrity_checked,
             is_marked,
+            memory: options.memory.clone(),
+        })
+    }
+
+    /// Works like [`Self::open`], in the database of `lease`. `records` are its small files.
+    pub fn open_leased(
+        lease: &Arc<Lease>,
+        records: &dyn Disk,
+        mode: OpenMode,
+        options: &StoreOptions,
+    ) -> Result<Self, StorageError> {
+        verification::refuse_half_restored(records)?;
+        let disk_space = Arc::default();
+        let collections = options.new_collection_cache();
+        let state = RemoteState::open(lease, &disk_space, options.cache_bytes, &collections)?;
+        if mode == OpenMode::Create {
+            if !state.checkpoint()?.position.streams.vector().is_empty() {
+                return Err(StorageError::Lost { what: "identity" });
+            }
+            RemoteJournal::create(lease, &encode_position(&RegionPosition::default())?)?;
+        }
+        let (journal, reader) = RemoteJournal::open(lease, &options.journal)?;
+        // The last holder had as much in memory, and a takeover must not wait for a commit of the state.
+        let (replay, materializer) =
+            Replay::from_checkpoint(Box::new(state), &reader, options, OverflowPolicy::Keep)?;
+        Ok(Self {
+            overlay: replay.overlay,
+            journal: Box::new(journal),
+            materializer,
+            sealed: replay.sealed,
+            reader,
+            recovered: replay.applier,
+            materialized: replay.materialized,
+            disk_space,
+            alarm: ReadAlarm::default(),
+            was_suspect: false,
+            was_integrity_checked: false,
+            is_marked: true,
             memory: options.memory.clone(),
         })
     }

@@ -5,7 +5,8 @@ use std::io;
 use thiserror::Error;
 use tombolo_protocol::DecodeError;
 
-use super::{JournalPosition, frame::PAYLOAD_BYTES_MAX, options::SEGMENT_BYTES_MIN};
+use super::frame::PAYLOAD_BYTES_MAX;
+use super::{JournalPosition, SEGMENT_BYTES_MIN};
 use crate::Exhausted;
 use crate::database::DatabaseError;
 

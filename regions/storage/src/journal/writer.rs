@@ -7,15 +7,15 @@
 
 use std::{io, sync::Arc};
 
+use super::cache::FrameCache;
+use super::frame::{self, FrameRole, FrameTag};
+use super::preparer::{PreparedSegment, SegmentPool};
+use super::reader::SegmentFiles;
+use super::recovery::{self, RecoveredJournal};
+use super::segment::{FileKind, SegmentHead, fill_zeros};
+use super::view::{JournalView, SharedView};
 use super::{
     AppendError, JournalOptions, JournalPosition, JournalReader, OpenError, Preparer, SegmentInfo,
-    cache::FrameCache,
-    files::SegmentFiles,
-    frame::{self, FrameRole, FrameTag},
-    preparer::{PreparedSegment, SegmentPool},
-    recovery::{self, RecoveredJournal},
-    segment::{FileKind, SegmentHead, fill_zeros},
-    view::{JournalView, SharedView},
 };
 use crate::disk::exhausted::is_full;
 use crate::disk::{Disk, DiskFile};
