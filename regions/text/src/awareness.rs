@@ -4,8 +4,7 @@
 
 use crate::InvalidUpdate;
 use crate::lib0::{Reader, write_bytes, write_integers};
-use crate::validate::ContentRules;
-use crate::validate::json::check_json;
+use crate::validate::{ContentRules, check_json};
 
 /// One client's entry in an awareness message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,10 +5,11 @@
 //! [`Outline`](crate::Outline) judges how blocks fit into a document.
 
 pub(crate) mod content;
-pub(crate) mod json;
 #[cfg(test)]
 mod tests;
 pub(crate) mod value;
+
+use serde::de::IgnoredAny;
 
 use crate::update_reader::UpdateReader;
 
@@ -17,6 +18,9 @@ pub const ALL_CONTENT_PROTOCOL_MIN: u8 = 5;
 
 /// The deepest nesting of shared types, and of the arrays and objects in a value.
 pub(crate) const YJS_NESTING_MAX: u8 = 100;
+
+/// The deepest nesting of the arrays and objects in JSON.
+const YJS_JSON_NESTING_MAX: usize = 127;
 
 /// The reason why bytes from an editor are refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,4 +99,36 @@ pub(crate) fn unsupported(what: &'static str, tag: u8) -> InvalidUpdate {
 
 pub(crate) fn require(holds: bool, error: InvalidUpdate) -> Result<(), InvalidUpdate> {
     if holds { Ok(()) } else { Err(error) }
+}
+
+/// Embeds, formatting attributes and awareness are JSON, which every editor parses.
+///
+/// JavaScript takes more than Rust's types can hold, such as `"\ud83c"` and `1e999`. So only the grammar is checked.
+pub(crate) fn check_json(text: &str, rules: ContentRules) -> Result<(), InvalidUpdate> {
+    match rules {
+        ContentRules::Extent => Ok(()),
+        ContentRules::Protocol4 => require(yrs::Any::from_json(text).is_ok(), InvalidUpdate::Json),
+        ContentRules::Stored => {
+            check_depth(text)?;
+            require(serde_json::from_str::<IgnoredAny>(text).is_ok(), InvalidUpdate::Json)
+        }
+    }
+}
+
+fn check_depth(text: &str) -> Result<(), InvalidUpdate> {
+    let mut depth = 0_usize;
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    for byte in text.bytes() {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'\\' => is_escaped = true,
+            b'"' => is_in_string = !is_in_string,
+            b'[' | b'{' if !is_in_string => depth += 1,
+            b']' | b'}' if !is_in_string => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        require(depth <= YJS_JSON_NESTING_MAX, InvalidUpdate::TooDeep(YJS_JSON_NESTING_MAX))?;
+    }
+    Ok(())
 }

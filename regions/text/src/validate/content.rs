@@ -1,8 +1,7 @@
 //! A block's content has no length in bytes, so the validator must read all of it to find the next block.
 
-use super::json::check_json;
 use super::value::{read_values, tag};
-use super::{ContentRules, InvalidUpdate, require, unsupported};
+use super::{ContentRules, InvalidUpdate, check_json, require, unsupported};
 use crate::lib0::{Reader, utf16_length};
 
 // The kinds of content.
