@@ -1,7 +1,6 @@
 //! The pages on the cluster's health and configuration.
 
 pub(crate) mod alarms;
-mod capacity;
 mod event_log;
 mod latency;
 mod links;

@@ -3,7 +3,6 @@
 //! A page reads only this region's copy. Fragments that the page loads later ask peers and walk data.
 
 pub(crate) mod changes;
-pub(crate) mod choice;
 mod condition;
 mod conflicts;
 mod convergence;
@@ -98,4 +97,18 @@ struct CommandLine {
 
 pub(crate) fn command(command: ShellCommand) -> PageResult {
     Rendered::fragment(&CommandLine { command })
+}
+
+/// An option of a `<select>`.
+pub(crate) struct Choice {
+    pub(crate) value: String,
+    pub(crate) is_selected: bool,
+}
+
+pub(crate) fn choices<T: AsRef<str>>(
+    values: impl IntoIterator<Item = T>,
+    selected: &str,
+) -> Vec<Choice> {
+    let choice = |value: &str| Choice { value: value.to_owned(), is_selected: value == selected };
+    values.into_iter().map(|value| choice(value.as_ref())).collect()
 }

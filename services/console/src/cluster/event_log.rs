@@ -9,8 +9,8 @@ use tombolo_bodies::cluster::UnreachableRegionBody;
 use tombolo_bodies::events::{EventBody, EventsBody};
 
 use crate::context::Context;
-use crate::data::choice::{Choice, choices};
 use crate::data::paging::{Pager, ROWS_MAX, with_filled};
+use crate::data::{Choice, choices};
 use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]

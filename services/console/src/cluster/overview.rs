@@ -1,6 +1,10 @@
 //! The Overview: alarms, risks, headline figures, regions and their capacity.
 
+use std::cmp::Reverse;
+use std::time::Duration;
+
 use askama::Template;
+use tombolo_bodies::capacity::{CapacityLevel, CapacityResourceBody};
 use tombolo_bodies::links::{LinkBody, LinkState};
 use tombolo_bodies::tables::CountsBody;
 use tombolo_findings::CapacityFigures;
@@ -8,7 +12,6 @@ use tombolo_findings::LinkFigures;
 use tombolo_findings::{ClusterStatus, Finding, RemedyAction, Survey};
 
 use super::alarms;
-use super::capacity::CapacityPanel;
 use super::resources::ResourceFigures;
 use super::status;
 use super::tone::Tone;
@@ -18,6 +21,9 @@ use crate::view::{NavSection, PageResult, Rendered};
 
 /// The page lists this many risks, and counts the rest.
 const RISKS_LISTED: usize = 20;
+
+/// The panel shows this many rows, and any further ones that warn. The others are folded away.
+const CAPACITY_ROWS_SHOWN: usize = 6;
 
 #[derive(Template)]
 #[template(path = "cluster/overview.html")]
@@ -92,5 +98,74 @@ impl OverviewPage<'_> {
     fn unreported(&self) -> String {
         let missing = self.status.reports.iter().filter(|report| report.missing.is_some());
         format::list(&missing.map(|report| report.name.clone()).collect::<Vec<_>>())
+    }
+}
+
+/// The panel of capacity: one row for each bounded thing, and one column for each region.
+struct CapacityPanel {
+    /// The regions with a current report.
+    regions: Vec<String>,
+    /// Worst first.
+    rows: Vec<CapacityRow>,
+    /// The list of the regions that report only disk and memory.
+    partial: String,
+}
+
+struct CapacityRow {
+    /// The resource as the first region that has it describes it.
+    first: CapacityResourceBody,
+    cells: Vec<CapacityCell>,
+}
+
+struct CapacityCell {
+    region: String,
+    resource: Option<CapacityResourceBody>,
+}
+
+impl CapacityPanel {
+    fn new(status: &ClusterStatus) -> Self {
+        let reports = status.reports.iter();
+        let columns: Vec<_> =
+            reports.filter_map(|report| Some((report, report.current_capacity()?))).collect();
+        let mut rows = Vec::<CapacityRow>::new();
+        for first in columns.iter().flat_map(|(_, capacity)| &capacity.resources) {
+            if rows.iter().all(|row| row.first.name != first.name) {
+                let cells = columns.iter().map(|(report, capacity)| CapacityCell {
+                    region: report.name.clone(),
+                    resource: capacity.resource(&first.name).cloned(),
+                });
+                rows.push(CapacityRow { first: first.clone(), cells: cells.collect() });
+            }
+        }
+        rows.sort_by_key(|row| Reverse(row.worst()));
+        let partial = columns.iter().filter(|(report, _)| report.capacity.is_none());
+        let partial: Vec<_> = partial.map(|(report, _)| report.name.as_str()).collect();
+        let regions = columns.iter().map(|(report, _)| report.name.clone()).collect();
+        Self { regions, rows, partial: format::list(&partial) }
+    }
+
+    fn fullest(&self) -> &[CapacityRow] {
+        let warning = self.rows.iter().filter(|row| row.worst().0 > CapacityLevel::Ok).count();
+        self.rows.get(..warning.max(CAPACITY_ROWS_SHOWN)).unwrap_or(&self.rows)
+    }
+
+    fn others(&self) -> &[CapacityRow] {
+        &self.rows[self.fullest().len()..]
+    }
+}
+
+impl CapacityRow {
+    /// The level and the percentage of the fullest region.
+    fn worst(&self) -> (CapacityLevel, u64) {
+        let resources = self.cells.iter().filter_map(|cell| cell.resource.as_ref());
+        resources.map(|it| (it.level, it.percent())).max().unwrap_or((CapacityLevel::Ok, 0))
+    }
+}
+
+impl CapacityCell {
+    /// The time that is left, if the resource grows.
+    fn outlook(&self) -> Option<String> {
+        let left_s = self.resource.as_ref()?.full_in_s.filter(|left_s| *left_s > 0)?;
+        Some(format!("full in {}", format::period(Duration::from_secs(left_s))))
     }
 }

@@ -8,11 +8,10 @@ use std::collections::VecDeque;
 use askama::Template;
 use tombolo_bodies::items::{ChangeBody, ChangesBody};
 
-use super::choice::{Choice, choices};
 use super::json::Json;
-use super::key;
 use super::model::{Table, label};
 use super::paging::{ROWS_MAX, with_filled};
+use super::{Choice, choices, key};
 use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::error::Error;

@@ -4,18 +4,16 @@ mod action;
 mod combination;
 pub(super) mod pick;
 pub(super) mod review;
-mod selection;
 pub(super) mod settle;
 
 use askama::Template;
 
 use self::action::SettlementKind;
-use self::selection::Selected;
-use super::choice::{Choice, choices};
-use super::key;
 use super::model::{Conflict, ConflictExt, Labelled, Table, read_counts};
-use super::paging::{self, Paged, Pager, with_filled};
+use super::paging::{self, Paged, Pager, ROWS_MAX, with_filled};
+use super::{Choice, choices, key};
 use crate::context::Context;
+use crate::error::Error;
 use crate::format;
 use crate::url::with_query;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -93,4 +91,50 @@ pub(super) async fn list(cx: &Context) -> PageResult {
         &ConflictsPage { cx, filter, tables, open, conflicts, pager },
     )?;
     Ok(view.live_every(refresh))
+}
+
+/// A conflict that the operator chose. A form carries it as a token of plain ASCII, so browsers leave every key as it is.
+struct Selected {
+    id: String,
+    table: String,
+    key: String,
+    /// The item's version in the review; empty before it.
+    version: String,
+}
+
+/// A chosen conflict that is not settled, and the reason.
+struct Omission {
+    selected: Selected,
+    reason: String,
+}
+
+impl Selected {
+    fn token(conflict: &Conflict, version: &str) -> String {
+        let Conflict { id, table, key, .. } = conflict;
+        let fields = [("id", id.as_str()), ("table", table), ("key", key), ("version", version)];
+        form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish()
+    }
+
+    /// The conflicts of a request: at least one, and at most a page.
+    fn all(cx: &Context) -> Result<Vec<Self>, Error> {
+        let tokens = cx.params("conflict");
+        if !(1..=ROWS_MAX).contains(&tokens.len()) {
+            return Err(Error::Input(format!("Select 1 to {ROWS_MAX} conflicts.")));
+        }
+        let all: Option<_> = tokens.into_iter().map(Self::parse).collect();
+        all.ok_or_else(|| Error::Input("The selection cannot be read. Select again.".to_owned()))
+    }
+
+    fn parse(token: &str) -> Option<Self> {
+        let field = |name: &str| {
+            let mut fields = form_urlencoded::parse(token.as_bytes());
+            fields.find(|field| field.0 == name).map(|field| field.1.into_owned())
+        };
+        Some(Self {
+            id: field("id")?,
+            table: field("table")?,
+            key: field("key")?,
+            version: field("version")?,
+        })
+    }
 }

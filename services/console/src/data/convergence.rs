@@ -9,9 +9,9 @@ use tombolo_bodies::convergence::{
     ComparedRegionBody, PastVerificationBody, VerificationBody, VerificationsBody,
 };
 
-use super::choice::{Choice, choices};
 use super::model::Table;
 use super::paging::{self, Paged};
+use super::{Choice, choices};
 use crate::backend::AdminCall;
 use crate::command::ShellCommand;
 use crate::context::Context;

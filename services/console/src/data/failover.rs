@@ -9,11 +9,10 @@ use tombolo_bodies::links::{LinkBody, LinksBody};
 use tombolo_bodies::region::RegionBody;
 use tombolo_bodies::tables::TableBody;
 
-use super::choice::{Choice, choices};
 use super::json::Json;
-use super::key;
 use super::model::Table;
 use super::paging::{self, Paged, with_filled};
+use super::{Choice, choices, key};
 use crate::backend::AdminCall;
 use crate::command::ShellCommand;
 use crate::context::Context;

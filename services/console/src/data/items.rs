@@ -18,10 +18,9 @@ use askama::Template;
 
 use self::columns::{Columns, ItemRow};
 use self::search::{FoundItems, SearchForm};
-use super::choice::{Choice, choices};
-use super::key;
 use super::model::Table;
 use super::model::index::shown_fields;
+use super::{Choice, choices, key};
 use crate::context::Context;
 use crate::error::Error;
 use crate::format;

@@ -7,8 +7,8 @@ use tombolo_bodies::audit::{AuditBody, AuditEntryBody};
 
 use crate::command::ShellCommand;
 use crate::context::Context;
-use crate::data::choice::{Choice, choices};
 use crate::data::paging::{Pager, ROWS_MAX, with_filled};
+use crate::data::{Choice, choices};
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
 

@@ -4,10 +4,9 @@
 
 use askama::Template;
 
-use super::ConflictFilter;
 use super::combination::FieldPicks;
 use super::review;
-use super::selection::Selected;
+use super::{ConflictFilter, Selected};
 use crate::backend::AdminCall;
 use crate::command::ShellCommand;
 use crate::context::Context;

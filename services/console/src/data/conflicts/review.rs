@@ -3,9 +3,8 @@
 use askama::Template;
 use tombolo_bodies::items::PageBody;
 
-use super::ConflictFilter;
 use super::action::{SettlementKind, SettlementPreview};
-use super::selection::{Omission, Selected};
+use super::{ConflictFilter, Omission, Selected};
 use crate::command::ShellCommand;
 use crate::context::Context;
 use crate::data::key;

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 
-use super::ConflictFilter;
 use super::action::SettlementKind;
-use super::selection::{Omission, Selected};
+use super::{ConflictFilter, Omission, Selected};
 use crate::backend::AdminCall;
 use crate::context::Context;
 use crate::data::condition::{explained, if_match};

@@ -13,10 +13,9 @@ use super::filter::FilterForm;
 use crate::backend::AdminCall;
 use crate::command::ShellCommand;
 use crate::context::Context;
-use crate::data::choice::{Choice, choices};
-use crate::data::key;
 use crate::data::model::{Item, Table};
 use crate::data::paging::{Pager, ROWS_MAX, with_filled};
+use crate::data::{Choice, choices, key};
 use crate::error::Error;
 use crate::url::encode;
 

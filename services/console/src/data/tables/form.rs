@@ -10,8 +10,8 @@ use tombolo_resolvers::ResolverKind;
 
 use crate::command::ShellCommand;
 use crate::context::Context;
-use crate::data::choice::{Choice, choices};
 use crate::data::model::Table;
+use crate::data::{Choice, choices};
 use crate::error::Error;
 use crate::time::field::duration;
 
