@@ -82,8 +82,8 @@ pub struct Held<M> {
 pub enum Output<M> {
     /// Handle this message again, from [`Scheduler::start`].
     Resume(Held<M>),
-    /// Answer this client that the region is overloaded.
-    Refuse(M, Overload),
+    /// Answer this client with an error. Nothing of its message was done.
+    Refuse(M, Refusal),
     /// Seal the active layer, so that its pins end once it is stored.
     SealLayer,
     /// Commit the open group once the mailbox is empty. Each commit calls [`Scheduler::begin_row_load`].
@@ -103,11 +103,13 @@ pub enum Output<M> {
 
 /// The reason why a client's message may not wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Overload {
+pub enum Refusal {
     /// [`Limits::waiting_max`] messages wait already.
     TooManyWaiting,
     /// It has waited for room, and storage has made no progress for too long.
     Stalled,
+    /// It has waited for room, and the leader [refuses writes](LeaderStatus::RefusingWrites) now.
+    NotWritable,
 }
 
 /// The bounds of a scheduler.
@@ -169,7 +171,7 @@ impl<M> Scheduler<M> {
     pub fn hold(&mut self, mut ticket: Ticket, message: M, wait: Wait) {
         let has_begun = ticket.has_waited() || matches!(wait, Wait::OwnLoad(_) | Wait::Staging);
         if ticket.is_from_client() && !has_begun && self.queues.len() >= self.limits.waiting_max {
-            return self.outputs.push_back(Output::Refuse(message, Overload::TooManyWaiting));
+            return self.outputs.push_back(Output::Refuse(message, Refusal::TooManyWaiting));
         }
         self.arrivals += 1;
         ticket.begin_wait(wait, self.arrivals);
@@ -190,7 +192,7 @@ impl<M> Scheduler<M> {
     /// Waiting messages go on in this order. The end of a load comes before all of them: [`Self::end_load`] returns
     /// the load's own message, and then those that have shared it.
     ///
-    /// 1. Messages that the leader would refuse now go at once, so that their senders get an answer.
+    /// 1. If the leader refuses writes, the clients that wait for room get that answer. If it ends, all messages do.
     /// 2. Messages that wait for the cache go one by one, until one has to go on waiting.
     /// 3. Messages that wait for the layers go in their order of arrival, as far as their classes have room.
     /// 4. A turn begins behind the mailbox, and so after all small writes that have arrived. In a turn, the prepared
@@ -203,10 +205,10 @@ impl<M> Scheduler<M> {
         if self.turns.is_running() {
             return Some(self.continue_turn(pressure));
         }
-        let next = self
-            .next_refused(pressure)
-            .or_else(|| self.next_for_cache())
-            .or_else(|| self.next_for_layers(pressure));
+        if let Some(output) = self.next_unwritable(pressure) {
+            return Some(output);
+        }
+        let next = self.next_for_cache().or_else(|| self.next_for_layers(pressure));
         if let Some(held) = next {
             return Some(Output::Resume(held));
         }
@@ -237,7 +239,7 @@ impl<M> Scheduler<M> {
         while self.room_stall.length >= ROOM_WAIT_MAX
             && let Some(held) = self.next_client_without_room()
         {
-            self.outputs.push_back(Output::Refuse(held.message, Overload::Stalled));
+            self.outputs.push_back(Output::Refuse(held.message, Refusal::Stalled));
         }
     }
 
@@ -264,16 +266,18 @@ impl<M> Scheduler<M> {
         self.loads.retry_cache_queue();
     }
 
-    fn next_refused(&mut self, pressure: &Pressure) -> Option<Held<M>> {
+    fn next_unwritable(&mut self, pressure: &Pressure) -> Option<Output<M>> {
         match pressure.status {
             LeaderStatus::Open => None,
-            LeaderStatus::RefusingWrites => self.next_client_without_room(),
-            // A peer would only send more. It learns of the end when the leader drops its message.
+            LeaderStatus::RefusingWrites => {
+                let held = self.next_client_without_room()?;
+                Some(Output::Refuse(held.message, Refusal::NotWritable))
+            }
             LeaderStatus::Ending => {
-                let mut waits = self.queues.lengths().map(|(wait, _)| wait);
-                let wait = waits.find(|wait| *wait != Wait::Layers(WriteClass::Remote));
-                drop(waits);
-                self.queues.pop(wait?)
+                // A peer would only send more. It learns of the end when the leader drops its message.
+                let backpressure = Wait::Layers(WriteClass::Remote);
+                let (wait, _) = self.queues.lengths().find(|(wait, _)| *wait != backpressure)?;
+                self.queues.pop(wait).map(Output::Resume)
             }
         }
     }

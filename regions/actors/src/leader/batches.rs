@@ -83,7 +83,7 @@ enum Admitted {
 
 impl Scheduled for SubmitSlice {
     fn sender(&self) -> Sender {
-        Sender::Client
+        Sender::Writer
     }
 
     fn items(&self) -> Items<'_> {

@@ -37,7 +37,7 @@ pub(crate) struct Submit {
 
 impl Scheduled for Submit {
     fn sender(&self) -> Sender {
-        Sender::Client
+        Sender::Writer
     }
 
     fn items(&self) -> Items<'_> {

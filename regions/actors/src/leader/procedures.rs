@@ -119,7 +119,7 @@ pub struct LeaderTable<'a> {
 
 impl<P: Procedure> Scheduled for RunProcedure<P> {
     fn sender(&self) -> Sender {
-        Sender::Client
+        Sender::Writer
     }
 
     fn items(&self) -> Items<'_> {

@@ -24,7 +24,7 @@ pub(crate) struct Recall {
 
 impl Scheduled for Recall {
     fn sender(&self) -> Sender {
-        Sender::Client
+        Sender::Reader
     }
 
     fn requests(&self) -> Requests<'_> {

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use tombolo_datatypes::Work;
 use tombolo_replication::leader::Preparer;
 use tombolo_replication::scheduler::{
-    Held, LeaderStatus, Needs, Output, Overload, Pace, Pressure, Sender, Start, TIMER_INTERVAL,
+    Held, LeaderStatus, Needs, Output, Pace, Pressure, Refusal, Sender, Start, TIMER_INTERVAL,
     Ticket, Wait, WriteClass,
 };
 use tombolo_storage::ItemLookup;
@@ -170,12 +170,14 @@ impl LeaderActor {
         while let Some(output) = self.scheduler.poll(&self.pressure()) {
             match output {
                 Output::Resume(held) => self.resume(held, ctx),
-                Output::Refuse(message, overload) => {
-                    match overload {
-                        Overload::TooManyWaiting => self.metrics.refused_mailbox.inc(),
-                        Overload::Stalled => self.metrics.refused_overlay.inc(),
+                Output::Refuse(message, refusal) => {
+                    let mut error = SubmitError::Overloaded;
+                    match refusal {
+                        Refusal::TooManyWaiting => self.metrics.refused_mailbox.inc(),
+                        Refusal::Stalled => self.metrics.refused_overlay.inc(),
+                        Refusal::NotWritable => error = self.admission_error().unwrap_or(error),
                     }
-                    message.refuse_boxed(SubmitError::Overloaded);
+                    message.refuse_boxed(error);
                 }
                 Output::SealLayer => self.seal_for_pins(ctx),
                 Output::ScheduleCommit => self.schedule_flush(ctx),

@@ -16,10 +16,10 @@ use super::{
 /// The loads of large items that run at once.
 const CONCURRENT_LOADS: usize = 16;
 
-/// After this many loads of rows, a message gets a load of its own. The rows of all may not fit their cache.
+/// After this many loads of rows in vain, the first message gets a load of its own.
 const SHARED_ROW_LOADS: u8 = 2;
 
-/// After this many loads of rows, the leader reads those of a message itself, and meets any error.
+/// After this many loads of rows in vain, the leader reads those of the first message itself, and meets any error.
 const ROW_LOADS_PER_MESSAGE: u8 = 4;
 
 /// The id of a load.
@@ -104,21 +104,20 @@ impl Loads {
 }
 
 impl Ticket {
-    /// False if loads of rows have failed the message so often that it must not report [`Needs::Rows`] again.
+    /// False if the message must not report [`Needs::Rows`]: loads of its rows have failed too often, or it has just got
+    /// large items or room. Other messages would take those during another wait.
     pub fn may_wait_for_rows(&self) -> bool {
-        self.row_loads < ROW_LOADS_PER_MESSAGE
+        self.row_loads < ROW_LOADS_PER_MESSAGE && !self.has_waited_for_storage
     }
 }
 
 impl<M> Scheduler<M> {
     /// Decides whether a message can start. This is the leader's first question.
     pub fn start(&mut self, ticket: &Ticket, needs: Needs, pressure: &Pressure) -> Start {
-        let is_client = ticket.is_from_client();
-        let lacks_room = |class| is_client && !pressure.has_room_for(class);
+        let lacks_room = |class| ticket.is_from_writer() && !pressure.has_room_for(class);
         match needs {
             _ if pressure.status == LeaderStatus::Ending => Start::Now,
             Needs::Rows => Start::After(Wait::Rows),
-            _ if is_client && pressure.status == LeaderStatus::RefusingWrites => Start::Now,
             _ if lacks_room(WriteClass::Small) => Start::After(Wait::Layers(WriteClass::Small)),
             Needs::Nothing => Start::Now,
             // Its memory is taken already, and a wait would let other writes outdate it.
@@ -136,8 +135,10 @@ impl<M> Scheduler<M> {
         let count = if first.row_loads < SHARED_ROW_LOADS { usize::MAX } else { 1 };
         let id = self.loads.next_id();
         self.loads.of_rows = Some(id);
-        for mut held in self.pop_up_to(count, Wait::Rows) {
-            held.ticket.row_loads += 1;
+        let mut messages = self.pop_up_to(count, Wait::Rows);
+        // A load reads as many rows as fit their cache, so only the first message can expect its own.
+        messages[0].ticket.row_loads += 1;
+        for held in messages {
             self.queues.push(Wait::SharedLoad(id), held);
         }
         Some(id)

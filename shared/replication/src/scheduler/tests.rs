@@ -26,7 +26,7 @@ struct Write {
 }
 
 fn write(name: &'static str, key: &'static str) -> Write {
-    Write { name, key, work: 1, sender: Sender::Client }
+    Write { name, key, work: 1, sender: Sender::Writer }
 }
 
 /// The place of an item that is not both small and in memory.
@@ -120,13 +120,8 @@ impl Driver {
     }
 
     fn run(&mut self, mut held: Held<Write>) {
-        let Write { name, key, work, sender } = held.message;
-        let is_refused = match self.pressure.status {
-            LeaderStatus::Open => false,
-            LeaderStatus::RefusingWrites => sender == Sender::Client,
-            LeaderStatus::Ending => true,
-        };
-        if is_refused {
+        let Write { name, key, work, .. } = held.message;
+        if self.pressure.status == LeaderStatus::Ending {
             return self.trace.push(format!("{name} fails"));
         }
         if held.ticket.is_prepared() && !self.outdates {
@@ -239,8 +234,14 @@ fn a_leader_that_refuses_writes_answers_the_clients_that_wait_for_room() {
     driver.pressure.backlog = Backlog::Full;
     driver.send(&[write("a", "k")]);
     driver.pressure.status = LeaderStatus::RefusingWrites;
-    assert_eq!(driver.timer(100), "a fails");
-    assert_eq!(driver.send(&[write("b", "k")]), "b fails");
+    assert_eq!(driver.timer(100), "a refused NotWritable");
+}
+
+#[test]
+fn a_reader_needs_no_room() {
+    let mut driver = Driver::new(&[]);
+    driver.pressure.backlog = Backlog::Full;
+    assert_eq!(driver.send(&[Write { sender: Sender::Reader, ..write("a", "k") }]), "a AtOnce");
 }
 
 #[test]

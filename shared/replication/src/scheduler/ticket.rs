@@ -7,8 +7,10 @@ use super::Wait;
 /// The sender of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sender {
-    /// A client. Clients are many, so the scheduler may refuse one.
-    Client,
+    /// A client that writes. Clients are many, so the scheduler may refuse one.
+    Writer,
+    /// A client that only asks for a recorded answer. It may be refused too, but needs no room.
+    Reader,
     /// A task of the region, such as the intake. It is never refused.
     Region,
 }
@@ -21,8 +23,10 @@ pub struct Ticket {
     pub(super) arrival: Option<u64>,
     /// The work by which it is sorted while it waits for a turn.
     pub(super) work: Work,
-    /// The loads of rows that it has waited for.
+    /// The loads of rows in which it was the first message, since its last turn.
     pub(super) row_loads: u8,
+    /// True if its last wait was for large items or for room.
+    pub(super) has_waited_for_storage: bool,
     pub(super) preparations: u8,
     /// True from the end of its preparation until it stages the change, or has found it outdated.
     pub(super) is_prepared: bool,
@@ -38,6 +42,7 @@ impl Ticket {
             arrival: None,
             work: Work::NONE,
             row_loads: 0,
+            has_waited_for_storage: false,
             preparations: 0,
             is_prepared: false,
             has_turn: false,
@@ -55,16 +60,33 @@ impl Ticket {
     }
 
     pub(super) fn is_from_client(&self) -> bool {
-        self.sender == Sender::Client
+        self.sender != Sender::Region
+    }
+
+    pub(super) fn is_from_writer(&self) -> bool {
+        self.sender == Sender::Writer
     }
 
     pub(super) fn begin_wait(&mut self, wait: Wait, arrival: u64) {
         self.arrival.get_or_insert(arrival);
-        let is_sorted_by_work = matches!(wait, Wait::LongTurn | Wait::ShortTurn);
-        if !is_sorted_by_work {
+        if !matches!(wait, Wait::LongTurn | Wait::ShortTurn) {
             self.work = Work::NONE;
         }
-        self.is_prepared |= wait == Wait::Staging;
-        self.has_turn |= is_sorted_by_work || matches!(wait, Wait::Staging | Wait::Preparation);
+        match wait {
+            Wait::Rows => {}
+            Wait::OwnLoad(_)
+            | Wait::SharedLoad(_)
+            | Wait::Memory(_)
+            | Wait::Cache
+            | Wait::Layers(_) => {
+                self.has_waited_for_storage = true;
+            }
+            Wait::Staging | Wait::Preparation | Wait::LongTurn | Wait::ShortTurn => {
+                self.is_prepared = wait == Wait::Staging;
+                self.has_turn = true;
+                self.has_waited_for_storage = false;
+                self.row_loads = 0;
+            }
+        }
     }
 }

@@ -84,3 +84,25 @@ fn a_message_whose_rows_never_arrive_is_loaded_alone_and_then_runs_without_them(
     assert_eq!(loads, ["ab", "ab", "a", "a"]);
     assert_eq!(last, "a AtOnce; ScheduleCommit");
 }
+
+#[test]
+fn messages_go_on_sharing_loads_of_rows_while_each_load_serves_the_first() {
+    let keys = ["a", "b", "c", "d"];
+    let mut driver = Driver::new(&keys.map(|key| (key, Item::InDatabase)));
+    driver.send(&keys.map(|key| write(key, key)));
+    let mut loads = Vec::new();
+    for (id, key) in (1..).zip(keys) {
+        loads.push(begin_row_load(&mut driver).concat());
+        driver.end_load(id, &[key]);
+    }
+    assert_eq!(loads, ["abcd", "bcd", "cd", "d"]);
+}
+
+#[test]
+fn a_message_that_has_got_room_does_not_lose_it_in_a_wait_for_rows() {
+    let mut driver = Driver::new(&[]);
+    driver.pressure.backlog = Backlog::Full;
+    driver.send(&[write("a", "k")]);
+    driver.items.push(("k", Item::InDatabase));
+    assert_eq!(driver.store_layer(Backlog::None), "a AtOnce");
+}
