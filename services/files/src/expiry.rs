@@ -1,6 +1,6 @@
 //! The deadline of an item in a file: the member `expires_at` in JSON, or a column of its own in a table.
 
-use tombolo_api::rfc3339;
+use tombolo_causality::rfc3339;
 use tombolo_datatypes::JsonText;
 
 use crate::fault::FileFault;
@@ -42,13 +42,13 @@ impl ItemExpiry {
         match self {
             Self::Unnamed => None,
             Self::Never => Some(JsonText::from_checked("null")),
-            Self::At(ms) => Some(quoted(&rfc3339(ms))),
+            Self::At(ms) => Some(quoted(&rfc3339::text(ms))),
         }
     }
 
     /// The time, or an empty text.
     pub fn to_cell(self) -> String {
-        if let Self::At(ms) = self { rfc3339(ms) } else { String::new() }
+        if let Self::At(ms) = self { rfc3339::text(ms) } else { String::new() }
     }
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn unix_ms(time: &str) -> Option<u64> {
     let local_ms =
         (((days * 24 + field(11, 13)?) * 60 + field(14, 16)?) * 60 + field(17, 19)?) * 1_000;
     // Only valid fields and separators give the same text again.
-    rfc3339(local_ms).starts_with(local).then_some(())?;
+    rfc3339::text(local_ms).starts_with(local).then_some(())?;
     let (fraction, zone) = rest.split_at(rest.find(['Z', '+', '-'])?);
     let ms = match fraction.strip_prefix('.') {
         Some(digits) if number(digits).is_some() => number(&format!("{digits:0<3.3}"))?,
@@ -129,7 +129,7 @@ mod tests {
     proptest! {
         #[test]
         fn a_written_deadline_is_read_back(ms in 0..253_402_300_800_000_u64) {
-            prop_assert_eq!(unix_ms(&rfc3339(ms)), Some(ms));
+            prop_assert_eq!(unix_ms(&rfc3339::text(ms)), Some(ms));
         }
     }
 }
