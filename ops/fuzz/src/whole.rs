@@ -2,7 +2,7 @@
 
 use tombolo_api::bodies::parse_definition;
 use tombolo_datatypes::DataType;
-use tombolo_whole::{ExportCursor, ExportFileError, ExportReader, LineError, WholeLine};
+use tombolo_files::whole::{ExportCursor, ExportFileError, ExportReader, LineError, WholeLine};
 
 use crate::property::check_error;
 

@@ -1,5 +1,5 @@
 //! Reads and writes files of items: JSON in any layout, tables, saved responses of a region, and the exports of
-//! other stores.
+//! other stores. A [`whole`] export also holds what a value does not show, such as revisions.
 //!
 //! An [`ItemFile`] can be read several times, so a load checks the whole file before it writes. Memory is
 //! bounded by the longest entry, not by the length of the file.
@@ -30,6 +30,7 @@ mod source;
 mod stores;
 mod table;
 mod text;
+pub mod whole;
 
 pub use self::columns::Columns;
 pub use self::expiry::ItemExpiry;

@@ -3,8 +3,8 @@
 pub(crate) mod export;
 pub(crate) mod import;
 
+use tombolo_files::whole::{ExportError, LineError};
 use tombolo_replication::request::ErrorCode;
-use tombolo_whole::{ExportError, LineError};
 
 use crate::problem::Problem;
 

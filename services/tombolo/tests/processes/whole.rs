@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 use crate::support::{CliRun, LocalCluster, LocalRegion, RespClient, column, listen_for_redis};
 
 const GOLDEN: [&str; 5] = [
-    include_str!("../../../whole/golden/redis.ndjson"),
-    include_str!("../../../whole/golden/revisions.ndjson"),
-    include_str!("../../../whole/golden/text.ndjson"),
-    include_str!("../../../whole/golden/register.ndjson"),
-    include_str!("../../../whole/golden/bounded_counter.ndjson"),
+    include_str!("../../../files/golden/redis.ndjson"),
+    include_str!("../../../files/golden/revisions.ndjson"),
+    include_str!("../../../files/golden/text.ndjson"),
+    include_str!("../../../files/golden/register.ndjson"),
+    include_str!("../../../files/golden/bounded_counter.ndjson"),
 ];
 
 fn load(region: &LocalRegion, file: &str, options: &[&str]) -> CliRun {

@@ -6,13 +6,13 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Deserialize;
 use tombolo_bodies::whole::ExportPageBody;
+use tombolo_files::whole::{ExportCursor, ExportError, ExportPage, LineError, is_more_than_value};
 use tombolo_protocol::{ScanRange, decode_cursor, encode_cursor};
 use tombolo_region::host::permits::run_blocking;
 use tombolo_region::memory::Meter;
 use tombolo_region::{CheckedView, RequestError};
 use tombolo_replication::TableDefinition;
 use tombolo_storage::KeyRange;
-use tombolo_whole::{ExportCursor, ExportError, ExportPage, LineError, is_more_than_value};
 
 use crate::data::metered;
 use crate::problem::Problem;

@@ -13,6 +13,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use tombolo_bodies::whole::{ImportBody, ImportResultBody};
 use tombolo_datatypes::{ItemLimits, ItemState, JsonText, Operation};
+use tombolo_files::whole::{LineError, LineWrite, WholeLine};
 use tombolo_region::memory::Purpose;
 use tombolo_region::{Client, SubmitError};
 use tombolo_replication::access::Scope;
@@ -22,7 +23,6 @@ use tombolo_replication::request::{
 };
 use tombolo_replication::{Key, TableDefinition, TableShape};
 use tombolo_resolvers::Terms;
-use tombolo_whole::{LineError, LineWrite, WholeLine};
 
 use crate::access::Access;
 use crate::http::route::CHANGE_TABLE;

@@ -6,6 +6,9 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use tombolo_datatypes::{ItemState, JsonText};
+use tombolo_files::whole::{
+    ExportCursor, ExportHeader, ExportPage, ExportWriter, is_more_than_value,
+};
 use tombolo_files::{FileItem, ItemContent, ItemExpiry, TextPosition};
 use tombolo_functions::QuickJs;
 use tombolo_replication::request::{Item, ItemValue};
@@ -14,7 +17,6 @@ use tombolo_resolvers::{Engine as _, Input, TextEngine as _};
 use tombolo_storage::backup::BackupManifest;
 use tombolo_storage::{KeyRange, View};
 use tombolo_text::Yrs;
-use tombolo_whole::{ExportCursor, ExportHeader, ExportPage, ExportWriter, is_more_than_value};
 
 use super::source;
 use crate::commands::export::{self, Omissions};

@@ -6,7 +6,7 @@ use indicatif::ProgressBar;
 use serde_json::{Value, json};
 use tombolo_bodies::resolvers::ResolverBody;
 use tombolo_bodies::whole::ExportPageBody;
-use tombolo_whole::{ExportHeader, ExportWriter, LineHead, WHOLE_LINE_BYTES_MAX};
+use tombolo_files::whole::{ExportHeader, ExportWriter, LineHead, WHOLE_LINE_BYTES_MAX};
 
 use super::Omissions;
 use crate::cli::RangeArgs;

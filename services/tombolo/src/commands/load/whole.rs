@@ -10,9 +10,11 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 
 use serde_json::json;
+use tombolo_files::whole::{
+    ExportFileError, ExportHeader, ExportReader, LineError, LineHead, WholeLine,
+};
 use tombolo_files::{FileFault, InputFormat, ItemFile, LocatedFault, TextPosition};
 use tombolo_replication::request::ENTRIES_MAX;
-use tombolo_whole::{ExportFileError, ExportHeader, ExportReader, LineError, LineHead, WholeLine};
 
 pub(super) use self::sender::outcome_of;
 use self::sender::{LineBatch, LineSender};

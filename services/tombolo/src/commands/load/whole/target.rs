@@ -5,7 +5,7 @@
 use serde_json::{Value, json};
 use tombolo_bodies::resolvers::ResolverBody;
 use tombolo_bodies::tables::TableBody;
-use tombolo_whole::ExportHeader;
+use tombolo_files::whole::ExportHeader;
 
 use crate::client::{ProblemReply, RestCall, RestTarget};
 use crate::commands::{CommandContext, export, resolvers, tables};

@@ -12,9 +12,9 @@ use tombolo_datatypes::redis::{Draft, Kind, position_between, score_bytes, score
 use tombolo_replication::Key;
 use tombolo_replication::leader::Condition;
 
-use crate::bytes::{Base64Bytes, TextOrBytes};
-use crate::line::{LineError, LineJson, LineWrite};
-use crate::page::{EXPORT_ITEM_BYTES_MAX, ExportCursor, ExportError, ExportPage};
+use crate::whole::bytes::{Base64Bytes, TextOrBytes};
+use crate::whole::line::{LineError, LineJson, LineWrite};
+use crate::whole::page::{EXPORT_ITEM_BYTES_MAX, ExportCursor, ExportError, ExportPage};
 
 /// A part ends at this size.
 const PART_BYTES: usize = 256 << 10;

@@ -12,8 +12,8 @@ use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_resolvers::{ResolverKind, VisibleItem};
 
-use crate::line::{LineError, LineJson, LineWrite};
-use crate::page::{ExportError, ExportPage};
+use crate::whole::line::{LineError, LineJson, LineWrite};
+use crate::whole::page::{ExportError, ExportPage};
 
 /// One value, or several siblings.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub(crate) struct PlainValues {
 }
 
 impl ExportPage {
-    /// Adds an item that is no [more than its value](crate::is_more_than_value).
+    /// Adds an item that is no [more than its value](crate::whole::is_more_than_value).
     pub fn add_item(&mut self, item: &Item) -> Result<(), ExportError> {
         let key = &item.id.key;
         if item.conflicts > 0 {

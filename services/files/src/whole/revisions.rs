@@ -17,9 +17,9 @@ use tombolo_datatypes::{
 };
 use tombolo_replication::Key;
 
-use crate::bytes::Base64Bytes;
-use crate::line::{LineError, LineJson};
-use crate::page::{EXPORT_ITEM_BYTES_MAX, ExportCursor, ExportError, ExportPage};
+use crate::whole::bytes::Base64Bytes;
+use crate::whole::line::{LineError, LineJson};
+use crate::whole::page::{EXPORT_ITEM_BYTES_MAX, ExportCursor, ExportError, ExportPage};
 
 pub(crate) const DATA_TYPE: DataType = DataType::Revisions;
 

@@ -2,9 +2,9 @@
 
 use tombolo_datatypes::DataType;
 
-use crate::{ExportFileError, ExportReader, WholeLine};
+use crate::whole::{ExportFileError, ExportReader, WholeLine};
 
-const FILE: &str = include_str!("../golden/revisions.ndjson");
+const FILE: &str = include_str!("../../golden/revisions.ndjson");
 
 fn count_lines(file: &str) -> Result<usize, ExportFileError> {
     let (mut reader, _) = ExportReader::open(file.as_bytes())?;

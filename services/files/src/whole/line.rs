@@ -15,11 +15,11 @@ use tombolo_replication::request::Ttl;
 use tombolo_replication::{Key, KeyError, TableShape};
 use tombolo_text::InvalidUpdate;
 
-use crate::bytes::Base64Bytes;
-use crate::redis::{RedisJson, RedisPart};
-use crate::revisions::{self, RevisionJson};
-use crate::text;
-use crate::values::PlainValues;
+use crate::whole::bytes::Base64Bytes;
+use crate::whole::redis::{RedisJson, RedisPart};
+use crate::whole::revisions::{self, RevisionJson};
+use crate::whole::text;
+use crate::whole::values::PlainValues;
 
 /// An error quotes this much of the parser's message, which may repeat its input.
 const QUOTED_CHARS: usize = 160;
@@ -158,7 +158,7 @@ impl WholeLine {
             }
         };
         let fits = match content {
-            LineContent::Values(_) => !crate::is_more_than_value(data_type),
+            LineContent::Values(_) => !crate::whole::is_more_than_value(data_type),
             LineContent::Redis(_) => data_type.is_redis(),
             LineContent::Revision(_) => data_type == revisions::DATA_TYPE,
             LineContent::Yjs(_) => data_type.is_text(),

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use crate::{LineError, WHOLE_LINE_BYTES_MAX};
+use crate::whole::{LineError, WHOLE_LINE_BYTES_MAX};
 
 /// The version of the format. Any new member needs a new one.
 const VERSION: u64 = 1;

@@ -9,9 +9,9 @@ use tombolo_datatypes::{ItemState, Operation, TextOperation, TextState};
 use tombolo_replication::Key;
 use tombolo_text::{DeletedContent, Outline, compact, merge, validate};
 
-use crate::bytes::Base64Bytes;
-use crate::line::{LineError, LineJson, LineWrite};
-use crate::page::{ExportError, ExportPage};
+use crate::whole::bytes::Base64Bytes;
+use crate::whole::line::{LineError, LineJson, LineWrite};
+use crate::whole::page::{ExportError, ExportPage};
 
 /// The memory of each byte of updates that are compared with an outline.
 const WORK_PER_BYTE: usize = 12;

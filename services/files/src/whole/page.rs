@@ -15,8 +15,8 @@ use tombolo_replication::text_compaction::deleted_content;
 use tombolo_replication::{Key, TableShape};
 use tombolo_text::InvalidUpdate;
 
-use crate::line::LineJson;
-use crate::redis::NextElement;
+use crate::whole::line::LineJson;
+use crate::whole::redis::NextElement;
 
 /// A page ends within an item once that has this much on it.
 pub(crate) const EXPORT_ITEM_BYTES_MAX: usize = 4 << 20;
