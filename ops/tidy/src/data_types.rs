@@ -50,7 +50,7 @@ const ALLOWED: [&str; 14] = [
     // It lists each type's resolvers in an exhaustive `match`.
     "shared/resolvers/src/kind.rs",
     // It describes each type's deltas in an exhaustive `match`.
-    "services/unshipped/src/delta.rs",
+    "services/server/src/unshipped/delta.rs",
     // These build samples and placeholders.
     "shared/replication/src/fixtures.rs",
     "regions/storage/src/test_store",

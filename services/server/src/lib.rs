@@ -1,5 +1,5 @@
 //! The process of a region. It joins the region to its engines and listeners, and to the machine's signals,
-//! memory and logs.
+//! memory and logs. It also saves the region's data: in [`backups`], and as an export of [`unshipped`] writes.
 //!
 //! It is apart from the command line, which `--release` leaves unoptimized.
 
@@ -15,6 +15,7 @@ mod serve;
 mod signals;
 mod source;
 mod systemd;
+pub mod unshipped;
 
 pub use self::pages::PageRegion;
 pub use self::serve::{READY, ServeOptions, run, url};

@@ -6,10 +6,10 @@ use std::process::ExitCode;
 
 use tombolo_files::{NamedFileError, TextPosition};
 use tombolo_region::{ForkRecoveryError, RegionRestoreError};
+use tombolo_server::unshipped::UnshippedError;
 use tombolo_settings::SettingsError;
 use tombolo_storage::backup::RestoreError;
 use tombolo_tls::TlsError;
-use tombolo_unshipped::UnshippedError;
 
 use crate::client::ProblemReply;
 

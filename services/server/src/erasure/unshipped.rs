@@ -11,7 +11,8 @@ use anyhow::{Context as _, bail};
 use tombolo_causality::VersionVector;
 use tombolo_region::{ErasureAnswers, StoppedRegion};
 use tombolo_storage::disk::sync_parent;
-use tombolo_unshipped::{CounterTotals, LivingCluster, export};
+
+use crate::unshipped::{CounterTotals, LivingCluster, export};
 
 pub(super) const FILE: &str = "unshipped.ndjson";
 

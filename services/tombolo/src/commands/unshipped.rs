@@ -11,10 +11,10 @@ use serde_json::json;
 use tombolo_postgres::Postgres;
 use tombolo_region::{StartError, StoppedRegion};
 use tombolo_replication::space::{CopyState, SpaceName};
+use tombolo_server::unshipped::{ExportSummary, UnshippedError, export};
 use tombolo_settings::Settings;
 use tombolo_storage::StorageError;
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
-use tombolo_unshipped::{ExportSummary, UnshippedError, export};
 
 use self::cluster::ReportedCluster;
 use super::CommandContext;

@@ -4,7 +4,7 @@ use serde::de::IgnoredAny;
 use tombolo_bodies::conflicts::HistoryBody;
 use tombolo_causality::VersionVector;
 use tombolo_region::StoppedRegion;
-use tombolo_unshipped::{CounterTotals, LivingCluster};
+use tombolo_server::unshipped::{CounterTotals, LivingCluster};
 
 use super::survey::ShippingSurvey;
 use crate::client::{Address, CliClient, ProblemReply, RestCall, RestTarget};

@@ -11,8 +11,8 @@ use tombolo_replication::{ItemDelta, ItemKey};
 use tombolo_storage::View;
 
 use self::last_totals::{LastTotal, LastTotals};
-use crate::coverage::ExportCoverage;
-use crate::{CounterTotals, LivingCluster, UnshippedError, delta};
+use crate::unshipped::coverage::ExportCoverage;
+use crate::unshipped::{CounterTotals, LivingCluster, UnshippedError, delta};
 
 /// Finds the amounts of increments. It must see the journal's writes in order.
 pub(crate) struct Amounts<'a> {

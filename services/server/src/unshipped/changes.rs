@@ -6,7 +6,7 @@ use tombolo_actors::StoppedRegion;
 use tombolo_replication::Change;
 use tombolo_storage::{ReauthoredReader, StorageError};
 
-use crate::UnshippedError;
+use crate::unshipped::UnshippedError;
 
 /// Calls `visit` for each change of `region`, in causal order.
 pub(crate) fn for_each(

@@ -1,4 +1,4 @@
-//! This crate exports the writes that a stopped region holds and its cluster lacks, as JSON lines.
+//! This module exports the writes that a stopped region holds and its cluster lacks, as JSON lines.
 //!
 //! ```text
 //!  a stream:  1 ─────── 40 │ 41 ───────── 70 │ 71 ──────── 95

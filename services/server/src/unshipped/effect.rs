@@ -10,7 +10,7 @@ use tombolo_replication::{Function, TableDefinition};
 use tombolo_resolvers::TextEngine as _;
 use tombolo_text::Yrs;
 
-use crate::UnshippedError;
+use crate::unshipped::UnshippedError;
 
 /// The members of a line that describe the write itself.
 #[derive(Debug, Default, Serialize)]

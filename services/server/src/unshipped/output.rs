@@ -10,9 +10,9 @@ use tombolo_causality::{Dot, HybridTimestamp};
 use tombolo_datatypes::redis::key_bytes;
 use tombolo_datatypes::{DataType, WriteId};
 
-use crate::UnshippedError;
-use crate::coverage::ExportCoverage;
-use crate::effect::ExportedEffect;
+use crate::unshipped::UnshippedError;
+use crate::unshipped::coverage::ExportCoverage;
+use crate::unshipped::effect::ExportedEffect;
 
 /// The counts of an export.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

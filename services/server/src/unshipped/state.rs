@@ -9,11 +9,11 @@ use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{ItemKey, TableDefinition};
 use tombolo_storage::{KeyRange, View};
 
-use crate::coverage::ExportCoverage;
-use crate::delta::UnshippedWrite;
-use crate::effect::ExportedEffect;
-use crate::output::{ExportWriter, LineHeader, LineSource};
-use crate::{LivingCluster, UnshippedError, counters};
+use crate::unshipped::coverage::ExportCoverage;
+use crate::unshipped::delta::UnshippedWrite;
+use crate::unshipped::effect::ExportedEffect;
+use crate::unshipped::output::{ExportWriter, LineHeader, LineSource};
+use crate::unshipped::{LivingCluster, UnshippedError, counters};
 
 pub(crate) fn export(
     view: &View,

@@ -15,8 +15,8 @@ use tombolo_datatypes::{
 use tombolo_replication::ItemKey;
 use tombolo_storage::View;
 
-use crate::UnshippedError;
-use crate::effect::ExportedEffect;
+use crate::unshipped::UnshippedError;
+use crate::unshipped::effect::ExportedEffect;
 
 /// One change's write to one item.
 #[derive(Clone, Copy, Debug)]

@@ -12,9 +12,9 @@ use tombolo_datatypes::{JsonText, Path, RedisDelta, VisibleValue};
 use tombolo_storage::View;
 
 use super::UnshippedWrite;
-use crate::UnshippedError;
-use crate::effect::{ExportedEffect, RedisValue};
-use crate::output::base64_if_escaped;
+use crate::unshipped::UnshippedError;
+use crate::unshipped::effect::{ExportedEffect, RedisValue};
+use crate::unshipped::output::base64_if_escaped;
 
 /// A write to a field, a member or a list's element, or to a part of a string.
 #[derive(Default, Serialize)]

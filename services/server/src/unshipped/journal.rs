@@ -9,12 +9,12 @@ use tombolo_replication::space::SpaceRecord;
 use tombolo_replication::{Body, Change, ItemKey, TableDefinition, TableId, TableName};
 use tombolo_storage::View;
 
-use crate::counters::Amounts;
-use crate::coverage::ExportCoverage;
-use crate::delta::UnshippedWrite;
-use crate::effect::ExportedEffect;
-use crate::output::{ExportWriter, LineHeader, LineSource};
-use crate::{LivingCluster, UnshippedError, changes};
+use crate::unshipped::counters::Amounts;
+use crate::unshipped::coverage::ExportCoverage;
+use crate::unshipped::delta::UnshippedWrite;
+use crate::unshipped::effect::ExportedEffect;
+use crate::unshipped::output::{ExportWriter, LineHeader, LineSource};
+use crate::unshipped::{LivingCluster, UnshippedError, changes};
 
 pub(crate) fn export(
     region: &StoppedRegion,

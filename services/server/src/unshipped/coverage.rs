@@ -11,7 +11,7 @@ use tombolo_datatypes::WriteId;
 use tombolo_replication::tentative::Fate;
 use tombolo_replication::{Catalog, Change, TableId};
 
-use crate::{UnshippedError, changes};
+use crate::unshipped::{UnshippedError, changes};
 
 #[derive(Debug, Default)]
 pub(crate) struct ExportCoverage {
