@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, timeout};
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 
 use crate::cluster::BenchCluster;
 use crate::growth::GrowingRegion;

@@ -9,7 +9,7 @@ use futures_util::future::try_join_all;
 use rustix::process::Signal;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 
 use crate::cluster::{BenchCluster, BenchRegion, CpuQuota, retry, tree_cpu};
 use crate::http;

@@ -16,6 +16,7 @@ mod command;
 mod demo;
 mod http;
 mod ports;
+pub mod postgres;
 mod process;
 mod region;
 #[cfg(feature = "settings")]

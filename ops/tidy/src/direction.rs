@@ -2,8 +2,7 @@
 //!
 //! The order is services → regions → shared, and shared has its own order. Tests of services and regions may
 //! also use the simulation. In the product only the binary may, for `tombolo simulate`. Tests may
-//! use `ops/generated`, which checks the manual. Outside shared they may use `ops/harness`, as the benchmarks and
-//! the PostgreSQL fixture do.
+//! use `ops/generated`, which checks the manual. Outside shared they may use `ops/harness`, as the benchmarks do.
 
 use crate::manifest::{CrateManifest, Dependency, DependencyKind, manifests};
 use crate::{Finding, Tree};
@@ -26,7 +25,6 @@ const FUZZ: &str = "ops/fuzz";
 const FEATURES: &str = "ops/features";
 const GENERATED: &str = "ops/generated";
 const HARNESS: &str = "ops/harness";
-const POSTGRES_FIXTURE: &str = "regions/postgres-fixture";
 
 /// Every dependency from one crate of the repository to another points down.
 pub fn dependencies_point_down(tree: &Tree) -> Vec<Finding> {
@@ -58,7 +56,7 @@ fn refusal(
         _ if to == GENERATED && dependency.kind == DependencyKind::Tests => None,
         (_, "shared" | "regions" | "services") if from == FUZZ => None,
         (_, "shared" | "regions") if from == HARNESS => None,
-        _ if to == HARNESS && ["benchmarks", POSTGRES_FIXTURE].contains(&from) => None,
+        _ if to == HARNESS && from == "benchmarks" => None,
         ("regions" | "services", _)
             if to == HARNESS && dependency.kind == DependencyKind::Tests =>
         {

@@ -4,8 +4,8 @@ use std::fs;
 use std::sync::Arc;
 
 use tempfile::TempDir;
+use tombolo_harness::postgres::Server;
 use tombolo_postgres::{Founded, NodeDatabase, Postgres};
-use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
     Area, Database as _, DatabaseError, Selection, WriteSet, contract,

@@ -8,8 +8,8 @@ mod spaces;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use tombolo_harness::postgres::Server;
 use tombolo_postgres::Postgres;
-use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
     Area, Database as _, DatabaseError, DatabaseReader as _, Fence, LeaseRecord, Selection,

@@ -2,8 +2,8 @@
 
 use std::thread;
 
+use tombolo_harness::postgres::Server;
 use tombolo_postgres::Postgres;
-use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
     Area, Database as _, DatabaseError, DatabaseReader, KeyValue, Selection, WriteSet, contract,

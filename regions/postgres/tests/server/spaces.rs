@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use tombolo_harness::postgres::Server;
 use tombolo_postgres::{NodeDatabase, Pools};
-use tombolo_postgres_fixture::Server;
 use tombolo_storage::database::{Area, Database as _, DatabaseReader, Selection, WriteSet};
 use tombolo_storage::disk::RealDisk;
 

@@ -10,7 +10,7 @@ mod spaces;
 
 use std::time::Duration;
 
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 use tombolo_settings::Settings;
 
 use crate::support::{Distance, LocalCluster, LocalRegion, eventually};

@@ -3,7 +3,7 @@
 mod faults;
 mod setup;
 
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 use tombolo_settings::Settings;
 
 use crate::support::LocalCluster;

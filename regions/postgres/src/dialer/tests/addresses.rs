@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 
 use super::{dialer, select};
 use crate::socket::SocketAddress;

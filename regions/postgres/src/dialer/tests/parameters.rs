@@ -3,7 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 use tombolo_tls::{Authority, Validity};
 
 use super::{assert_refused, dialer, dialer_in, select};

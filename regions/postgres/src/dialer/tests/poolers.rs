@@ -1,6 +1,6 @@
 //! A real `pgbouncer` stands between the dialer and the server.
 
-use tombolo_postgres_fixture::{Pooler, Server};
+use tombolo_harness::postgres::{Pooler, Server};
 
 use super::{DialError, Dialer, Login, assert_refused, dialer};
 

@@ -4,7 +4,7 @@ mod data_types;
 mod refusals;
 
 use serde_json::{Value, json};
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 use tombolo_settings::Settings;
 
 use super::{remove, short_timeout};

@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 use serde_json::json;
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 
 use super::{NodePair, await_following, await_role};
 use crate::support::{

@@ -2,8 +2,8 @@
 
 use rustix::process::Signal;
 use serde_json::json;
+use tombolo_harness::postgres::Server;
 use tombolo_harness::settings::listeners;
-use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 
 use super::{lone_regions, use_database};

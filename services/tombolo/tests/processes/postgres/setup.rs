@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 use tombolo_tls::{Authority, Validity};
 
 use super::{lone_regions, use_database};

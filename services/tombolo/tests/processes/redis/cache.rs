@@ -3,7 +3,7 @@
 use core::ops::Range;
 
 use serde_json::json;
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 
 use super::{await_reply, define_with_home, fail_over, start, start_alone};
 use crate::strategies::{isolate, reconnect};

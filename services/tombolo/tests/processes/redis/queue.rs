@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::thread;
 
 use serde_json::json;
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 use tombolo_resp::Reply;
 use tombolo_settings::Settings;
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 
 use super::changes::holds;
 use super::{await_ready, create, directory};

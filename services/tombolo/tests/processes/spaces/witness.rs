@@ -3,8 +3,8 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use tombolo_harness::postgres::Server;
 use tombolo_harness::settings::listeners;
-use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 
 use super::{await_ready, await_space, create, create_with, put_space};

@@ -5,9 +5,8 @@ use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, Stdio};
 
-use tombolo_harness::{ProcessSession, Tether, free_address};
-
-use crate::Server;
+use super::Server;
+use crate::{ProcessSession, Tether, free_address};
 
 const READY_MESSAGE: &str = "process up";
 /// Debian's folder is not on every user's `PATH`.

@@ -1,4 +1,4 @@
-//! This crate runs temporary PostgreSQL servers on loopback, for tests and benchmarks.
+//! This module runs temporary PostgreSQL servers on loopback, for tests and benchmarks.
 //!
 //! It finds the programs on the `PATH`, or else in Debian's folder. A server ends with the thread that started it.
 
@@ -12,9 +12,9 @@ use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-use tombolo_harness::{ProcessSession, Tether, free_address};
 
-pub use crate::pooler::Pooler;
+pub use self::pooler::Pooler;
+use crate::{ProcessSession, Tether, free_address};
 
 /// The server logs this once it accepts connections, as a primary or as a standby.
 const READY_MESSAGE: &str = "database system is ready to accept";

@@ -3,7 +3,7 @@
 use std::io;
 use std::process::{Command, ExitCode};
 
-use tombolo_postgres_fixture::Server;
+use tombolo_harness::postgres::Server;
 
 fn main() -> io::Result<ExitCode> {
     let mut arguments = std::env::args_os().skip(1);
