@@ -1,8 +1,6 @@
 //! A region reports its failures with these errors.
 
 mod failure;
-mod index;
-mod relayed;
 mod request;
 
 use std::io;
@@ -18,10 +16,8 @@ use tombolo_tls::TlsError;
 
 pub use tombolo_replication::request::Shortfall;
 
-pub use self::index::IndexError;
-pub use self::relayed::ForwardReply;
 pub(crate) use self::request::LINK_PAUSED;
-pub use self::request::{Obstacle, RequestError};
+pub use self::request::{ForwardReply, IndexError, Obstacle, RequestError};
 
 /// The reason why a region did not start.
 #[derive(Debug, thiserror::Error)]

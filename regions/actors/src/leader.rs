@@ -6,7 +6,6 @@
 //! that cannot run at once.
 
 mod announcements;
-mod answer;
 mod batches;
 mod commands;
 pub(crate) mod conflict_expiry;
@@ -23,13 +22,10 @@ mod listeners;
 mod loads;
 pub(crate) mod materializer;
 mod messages;
-mod open_delivery;
-mod prefetch;
 mod prepared;
 mod procedures;
 mod pruning;
 mod remote_changes;
-mod repair;
 mod requests;
 pub(crate) mod retention;
 mod scheduled;
@@ -53,30 +49,29 @@ use tombolo_storage::database::DatabaseError;
 use tombolo_storage::journal::JournalPosition;
 use tombolo_storage::{DiskSpace, Overlay, SealedLayer, StorageError, with_causes};
 
-pub use self::answer::{AnsweredItems, WriteAnswer};
 pub(crate) use self::batches::SubmitSlice;
 pub use self::batches::{AnsweredSlice, AnsweredSubBatch, SliceOutcome};
 pub(crate) use self::commands::Submit;
 pub(crate) use self::drafts::{CheckWritable, DraftChange, DraftedChange};
 pub(crate) use self::group_commit::ReleaseSegments;
 use self::group_commit::{OpenGroup, PendingGroup};
-pub(crate) use self::importing::ImportError;
+pub(crate) use self::importing::{ImportError, RepairItems};
+pub(crate) use self::intake::OpenDelivery;
 use self::journal::LeaderJournal;
 pub(crate) use self::large_join::join_beside;
 pub(crate) use self::layers::{ResizeOverlay, SealForPins, SealForReplay};
 pub(crate) use self::listeners::Listeners;
 pub use self::listeners::{CommitContext, CommitListener, LimitedTable};
 use self::materializer::{CloseState, MaterializerActor};
+pub use self::messages::{AnsweredItems, WriteAnswer};
 pub(crate) use self::messages::{
     ApplyDelivery, AwaitDurable, Expire, ProposeHorizon, RejectedChange, StopLeader,
 };
-pub(crate) use self::open_delivery::OpenDelivery;
 pub(crate) use self::procedures::RunProcedure;
 pub use self::procedures::{
     Finished, LeaderTable, Procedure, ProcedureScope, ProcedureWrite, ViewMark,
 };
 pub(crate) use self::pruning::Prune;
-pub(crate) use self::repair::RepairItems;
 pub(crate) use self::requests::Recall;
 pub use self::scheduled::ReservedMemory;
 use self::scheduled::Waiting;

@@ -2,7 +2,6 @@
 
 mod follower;
 mod peer_relay;
-mod readers;
 #[cfg(test)]
 mod tests;
 mod token_copy;

@@ -8,27 +8,26 @@
 
 mod driver;
 mod member;
-mod report;
 mod transport;
-mod witnesses;
 
 use std::sync::Arc;
 
 use tokio::sync::{Mutex, mpsc};
-use tombolo_agreement::{Options, Packet, Proposal, RaftParticipant, Status, VoterRecord};
+use tombolo_agreement::{Options, Packet, Proposal, RaftParticipant, Role, Status, VoterRecord};
 use tombolo_causality::{Partition, RegionId, ReplicaId};
+use tombolo_replication::space::SpaceId;
 use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, voter_record, with_causes};
 
 pub(crate) use self::driver::AgreementDriver;
 pub(crate) use self::member::LocalMember;
-pub use self::report::AgreementReport;
 pub(crate) use self::transport::Transport;
 use crate::error::{StartError, SubmitError};
 use crate::host::clock::{ms, random, wall_ms};
 use crate::host::watch;
 use crate::peers::links::Links;
+use crate::status::spaces::SpacesStatus;
 
 /// The capacity of the driver's queue. Senders wait while it is full.
 const INPUTS_MAX: usize = 256;
@@ -127,6 +126,31 @@ impl AgreementHandle {
         });
         read
     }
+
+    /// Keeps the witness as the list names it, until the region stops.
+    ///
+    /// The witness of a space can change while its members run, so they take it from the list of spaces.
+    pub(crate) async fn follow_witness(self: Arc<Self>, spaces: SpacesStatus, id: SpaceId) {
+        let mut known = spaces.get();
+        let mut current = None;
+        loop {
+            if let Some(space) = known.list.as_ref().and_then(|list| list.get(id)) {
+                // A region that leaves votes as a member until its copy stops.
+                let has_copy = |name| space.copy(name).is_some_and(|copy| copy.state.runs());
+                let name = space.witness.filter(|name| !has_copy(*name));
+                let witness =
+                    name.and_then(|name| Some((name, known.addresses.get(&name)?.clone())));
+                if current.as_ref() != Some(&witness) {
+                    self.transport.set_witness(witness.as_ref());
+                    current = Some(witness);
+                    if self.send(AgreementInput::Connections).await.is_err() {
+                        return;
+                    }
+                }
+            }
+            known = spaces.after(&known).await;
+        }
+    }
 }
 
 /// Reads the voter's record. A damaged one counts as lost: the region rejoins under a new id.
@@ -140,5 +164,42 @@ pub(crate) fn read_record(disk: &dyn Disk) -> Result<VoterRecord, StorageError> 
             Ok(VoterRecord::default())
         }
         read => read,
+    }
+}
+
+/// The agreement at one moment, as far as one region knows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AgreementReport {
+    /// False until the Raft group is founded.
+    pub has_begun: bool,
+    /// The leader, if one is known.
+    pub leader: Option<RegionId>,
+    /// The highest term known.
+    pub term: u64,
+    /// The regions that vote.
+    pub voters: Vec<RegionId>,
+    /// The regions that follow the log without a vote.
+    pub learners: Vec<RegionId>,
+    /// The witnesses in this region's settings, or that of its space.
+    pub witnesses: Vec<RegionId>,
+    /// Members and witnesses that are reachable neither directly nor through another region.
+    pub silent: Vec<RegionId>,
+    /// Members and witnesses that run an earlier release.
+    pub upgrade_needed: Vec<RegionId>,
+}
+
+impl AgreementReport {
+    pub(crate) fn new(agreement: &AgreementHandle) -> Self {
+        let status = agreement.status();
+        Self {
+            has_begun: status.term > 0,
+            leader: status.leadership.map(|leadership| leadership.leader),
+            term: status.term,
+            voters: status.voters(),
+            learners: status.regions_with_role(Role::Learner),
+            witnesses: agreement.transport.witnesses(),
+            silent: status.silent.clone(),
+            upgrade_needed: Vec::new(),
+        }
     }
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::RegionId;
 use tombolo_protocol::EncodeError;
-use tombolo_replication::TableNameError;
 use tombolo_replication::access::Denial;
 use tombolo_replication::leader::WriteRefusal;
-use tombolo_replication::request::{CostlyFilter, ENTRIES_MAX, Failure, Shortfall};
+use tombolo_replication::request::{CostlyFilter, ENTRIES_MAX, ErrorCode, Failure, Shortfall};
+use tombolo_replication::{TableName, TableNameError};
 use tombolo_storage::StorageError;
 
-use super::{ForwardReply, IndexError, RouteError, SubmitError, TableError};
+use super::{RouteError, SubmitError, TableError};
 
 /// The cause that errors give for a region behind a paused link.
 pub(crate) const LINK_PAUSED: &str = "the link is paused";
@@ -227,4 +227,64 @@ fn exhausted(shares: Option<&BTreeMap<RegionId, i64>>, silent: &[RegionId]) -> S
 /// Tells a home behind a paused link from one that may be reachable and cannot serve.
 fn home_state(cause: &str) -> &'static str {
     if cause.starts_with(LINK_PAUSED) { "unreachable" } else { "unavailable" }
+}
+
+/// The reason why a query of an index was refused.
+#[derive(Debug, thiserror::Error)]
+pub enum IndexError {
+    /// The table has no index of that name.
+    #[error("index {name:?} not found in table {:?}", table.as_str())]
+    NotFound {
+        /// The table.
+        table: TableName,
+        /// The start of the name.
+        name: String,
+    },
+    /// This region has not finished building the index.
+    #[error("index {name:?} is still being built in this region")]
+    Building {
+        /// The index's name.
+        name: String,
+    },
+    /// The query constrains more fields than the index has.
+    #[error("`equal`, `from` and `to` cover more fields than the {fields} of index {name:?}")]
+    TooManyValues {
+        /// The index's name.
+        name: String,
+        /// The number of its fields.
+        fields: usize,
+    },
+    /// The query has not reached an entry of the token's keys in time.
+    #[error(
+        "the range has too many entries outside the token's `key_prefix`; narrow it with `equal`, `from` or `to`"
+    )]
+    TooBroad,
+}
+
+impl IndexError {
+    pub(super) fn code(&self) -> ErrorCode {
+        match self {
+            Self::NotFound { .. } => ErrorCode::NoSuchIndex,
+            Self::Building { .. } => ErrorCode::IndexBuilding,
+            Self::TooManyValues { .. } | Self::TooBroad => ErrorCode::BadParameter,
+        }
+    }
+}
+
+/// The reply of a peer that answered in this region's place.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForwardReply {
+    /// The HTTP status.
+    pub status: u16,
+    /// The headers.
+    pub headers: Vec<(String, String)>,
+    /// The body.
+    pub body: Vec<u8>,
+}
+
+impl ForwardReply {
+    /// Creates a reply that has only a status.
+    pub fn without_content(status: u16) -> Self {
+        Self { status, headers: Vec::new(), body: Vec::new() }
+    }
 }

@@ -2,7 +2,6 @@
 //!
 //! These calls check no grant.
 
-mod definitions;
 mod links;
 mod members;
 mod space_list;
@@ -12,14 +11,16 @@ use std::sync::Arc;
 
 use tombolo_causality::RegionId;
 use tombolo_datatypes::DataType;
-use tombolo_replication::Catalog;
-use tombolo_replication::leader::TableCommand;
+use tombolo_replication::leader::{
+    CatalogCommand, FunctionCommand, FunctionRefusal, TableCommand, TableOperation,
+};
+use tombolo_replication::{Catalog, Function, FunctionName};
 
 pub use self::links::{PauseError, ResyncError};
 pub use self::members::MembershipReport;
 use crate::boot::actors::Actors;
 use crate::cluster::agreement::AgreementReport;
-use crate::cluster::catalog_order::{CatalogOrder, ConfirmationScope};
+use crate::cluster::catalog_order::{Agreed, CatalogOrder, ConfirmationScope};
 use crate::cluster::homes::Homes;
 use crate::cluster::tables::TableAnswer;
 use crate::error::{MemberError, SubmitError, TableError};
@@ -94,5 +95,52 @@ impl<'a> Cluster<'a> {
         async move {
             catalogs.wait_for(has_table).await.ok();
         }
+    }
+}
+
+impl Cluster<'_> {
+    /// Makes `source` the next version of a function, unless it is the present one. Waits until all regions
+    /// hold it. The caller has checked the source.
+    ///
+    /// Returns the latest version, and true if the call created the function.
+    pub async fn install_function(
+        self,
+        name: FunctionName,
+        source: Arc<str>,
+    ) -> Result<(Arc<Function>, bool), TableError> {
+        let agreed = self.call_function(FunctionCommand::Install(name.clone(), source)).await?;
+        let function = self.0.data().view().catalog().function(name.as_str()).cloned();
+        let function =
+            function.ok_or(SubmitError::Refused(FunctionRefusal::Unknown(name).into()))?;
+        let is_new = matches!(agreed, Agreed::Done(_)) && function.version == 1;
+        Ok((function, is_new))
+    }
+
+    /// Deletes a function that no table uses, and waits until all regions have done so.
+    pub async fn delete_function(self, name: FunctionName) -> Result<(), TableError> {
+        self.call_function(FunctionCommand::Delete(name)).await.map(drop)
+    }
+
+    async fn call_function(self, command: FunctionCommand) -> Result<Agreed, TableError> {
+        let order = &self.0.tables.catalog_order;
+        order.require(Function::PROTOCOL_MIN).await?;
+        let agreed = order.agree(CatalogCommand::Function(command)).await?;
+        if let Agreed::Done(dot) | Agreed::Unchanged(Some(dot)) = agreed {
+            order.confirm(dot, ConfirmationScope::Everywhere).await?;
+        }
+        Ok(agreed)
+    }
+
+    /// Answers a `command` that repeats the definition which created its table. It changes nothing.
+    ///
+    /// It does not wait for later changes of the table: a failed home cannot confirm its own failover.
+    pub async fn repeat_definition(self, command: TableCommand) -> Result<TableAnswer, TableError> {
+        let check = TableCommand { operation: TableOperation::Alter(None), ..command };
+        let answer = self.0.tables.call(check, ConfirmationScope::Here).await?;
+        let table = answer.table.as_ref().ok_or(TableError::Gone)?;
+        if table.created_with.is_none() && table.reign.deposed.is_empty() {
+            self.0.tables.catalog_order.confirm(table.id.0, ConfirmationScope::Everywhere).await?;
+        }
+        Ok(answer)
     }
 }

@@ -6,7 +6,7 @@
 //! bounds its queued inputs; the rest stays in its socket.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use actix::prelude::*;
 use arc_swap::ArcSwap;
@@ -16,13 +16,18 @@ use tombolo_memory::{MemoryBudget, Reservation};
 use tombolo_protocol::{Frame, RefusalCode};
 use tombolo_replication::StreamPosition;
 use tombolo_replication::intake::{BatchRefusal, DeliveredChange, Input, Intake, Output};
-use tombolo_storage::View;
+use tombolo_storage::{Prefetched, View};
 
+use crate::host;
 use crate::host::clock::monotonic_ms;
-use crate::leader::prefetch::prefetch;
-use crate::leader::{ApplyDelivery, LeaderActor, OpenDelivery, RejectedChange, send_reply};
+use crate::leader::{ApplyDelivery, LeaderActor, RejectedChange, send_reply};
 use crate::peers::links::Links;
 use crate::status::metrics::RegionMetrics;
+
+/// The leader reads fewer rows sooner than another thread wakes.
+const PREFETCHED_ITEMS_MIN: usize = 16;
+/// The most rows that are prefetched for a run. The leader reads the others.
+const PREFETCHED_ITEMS_MAX: usize = 8_192;
 
 #[derive(Debug)]
 pub(crate) struct IntakeActor {
@@ -312,4 +317,41 @@ pub(crate) async fn deliver_to_intake(
     let (reply, answered) = oneshot::channel();
     intake.send(DeliverInput { input, reply }).await.ok()?;
     answered.await.ok()
+}
+
+/// A delivery of remote changes, which the intake can extend until the leader takes it. It is then `None`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OpenDelivery(Arc<Mutex<Option<Vec<DeliveredChange>>>>);
+
+impl OpenDelivery {
+    pub(crate) fn new(changes: Vec<DeliveredChange>) -> Self {
+        Self(Arc::new(Mutex::new(Some(changes))))
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Vec<DeliveredChange>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes the changes and closes the delivery.
+    pub(crate) fn take(&self) -> Vec<DeliveredChange> {
+        self.lock().take().unwrap_or_default()
+    }
+}
+
+/// Reads the stored rows of the items of `run` on a blocking thread. Returns `None` if the region is stopping.
+pub(super) fn prefetch(
+    view: Arc<View>,
+    run: &[DeliveredChange],
+) -> impl Future<Output = Option<Prefetched>> + use<> {
+    let run = if view.needs_prefetch() { run } else { &[] };
+    let deltas = run.iter().flat_map(|delivered| delivered.sealed.change.deltas());
+    let items: Vec<_> =
+        deltas.take(PREFETCHED_ITEMS_MAX).map(|it| (it.table, it.key.clone())).collect();
+    async move {
+        if items.len() < PREFETCHED_ITEMS_MIN {
+            return Some(Prefetched::default());
+        }
+        let read = move || view.prefetch(items.iter().map(|(table, key)| (table, key)));
+        host::blocking(read).await.ok()
+    }
 }

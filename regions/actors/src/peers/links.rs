@@ -8,13 +8,9 @@ mod cadence;
 mod clocks;
 mod forwarder;
 mod health;
-mod impairment;
-mod mode;
 mod pauses;
 mod progress;
-mod replacement;
 mod replication_handle;
-mod state_change;
 mod status;
 
 use std::collections::BTreeMap;
@@ -23,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::Standing;
+use tombolo_protocol::{RefusalCode, Standing};
 use tombolo_settings::{Settings, SpaceIdentity};
 use tombolo_storage::Lease;
 use tombolo_tls::Tls;
@@ -35,7 +31,6 @@ pub(crate) use self::cadence::CadenceState;
 pub use self::forwarder::{ForwardError, ForwardRequest};
 pub(crate) use self::forwarder::{ForwardJob, Forwarder, PROBES_IN_FLIGHT_MAX, ReplySlot};
 use self::health::LinkHealth;
-use self::mode::LinkMode;
 use self::progress::LinkProgress;
 pub(crate) use self::replication_handle::{
     PauseChanged, PeerConnected, Reconnect, ReplicationHandle,
@@ -325,4 +320,57 @@ impl Link {
     pub(crate) fn forwarder(&self) -> Option<&Forwarder> {
         self.forwarder.get()
     }
+}
+
+/// Decides whether a link carries traffic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LinkMode {
+    Open,
+    /// An operator has paused it here.
+    Paused,
+    /// The peer is no longer a member. This is final: a re-added peer gets a new link.
+    Ended,
+}
+
+impl LinkMode {
+    fn from_paused(paused: bool) -> Self {
+        if paused { Self::Paused } else { Self::Open }
+    }
+
+    /// Returns the error that makes the region `own` close a connection.
+    fn refusal(self, own: RegionId) -> ConnectionError {
+        match self {
+            Self::Open | Self::Paused => {
+                let detail = "the link is paused".to_owned();
+                ConnectionError::Refusing { code: RefusalCode::Paused, detail }
+            }
+            // Do not send `Removed`, which is final: the peer may have been added again. The next handshake
+            // sees its vector and decides.
+            Self::Ended => {
+                let detail = format!("{own} closed the link");
+                ConnectionError::Refusing { code: RefusalCode::Unavailable, detail }
+            }
+        }
+    }
+}
+
+/// A peer has one connection for each purpose. A new one replaces the one before.
+impl Link {
+    pub(crate) fn replace_forward_connection(&self) -> watch::Receiver<u64> {
+        replace(&self.forward_connections)
+    }
+
+    pub(crate) fn replace_verify_connection(&self) -> watch::Receiver<u64> {
+        replace(&self.verify_connections)
+    }
+
+    pub(crate) fn replace_transfer_connection(&self) -> watch::Receiver<u64> {
+        replace(&self.transfer_connections)
+    }
+}
+
+/// Counts a new connection, which signals the previous one. The receiver fires at the next replacement.
+fn replace(connections: &watch::Sender<u64>) -> watch::Receiver<u64> {
+    connections.send_modify(|connections| *connections += 1);
+    connections.subscribe()
 }

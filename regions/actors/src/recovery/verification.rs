@@ -9,11 +9,13 @@ mod initiator;
 mod keepalive;
 mod local_data;
 mod responder;
-mod results;
 
-use std::sync::Arc;
+use core::time::Duration;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::time::sleep;
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::reconciler::{ComparisonOutcome, Conclusion, Findings, Survey};
 
@@ -21,15 +23,20 @@ use self::initiator::PeerComparison;
 pub(crate) use self::initiator::VerifyInitiator;
 pub(crate) use self::local_data::{LocalData, PageSize};
 pub(crate) use self::responder::VerifyResponder;
-pub use self::results::Verification;
-use self::results::VerificationHistory;
 use crate::host::clock::wall_ms;
 use crate::peers::connection::ITEM_BYTES_MAX;
+use crate::status::transfer_status::TransferStatus;
 
 /// The limits of an offer.
 const OFFER_LIMITS: PageSize = PageSize { items: 256, bytes: 256 << 10 };
 
 const RUNS_MAX: usize = 1;
+
+/// The number of results that are kept. Each comparison has one for each peer.
+const RESULTS_MAX: usize = 128;
+
+/// The first and the longest retry delay. The delay doubles each time.
+const BACKOFF: (Duration, Duration) = (Duration::from_secs(10), Duration::from_mins(10));
 
 /// The result of the comparison with one peer.
 #[derive(Clone, Debug)]
@@ -196,5 +203,65 @@ async fn verify_one(peer: &PeerComparison, authority: &[RegionId]) -> PeerVerifi
             let reason = Some(error.to_string());
             PeerVerification { region, vector, findings, differing_exceptions: 0, reason }
         }
+    }
+}
+
+/// A finished comparison with one peer.
+#[derive(Clone, Debug)]
+pub struct Verification {
+    /// The time at which it ended, in ms since 1970.
+    pub at_ms: u64,
+    /// Its result.
+    pub verified: PeerVerification,
+}
+
+/// A bounded list of results, newest first. Cloning shares it.
+#[derive(Clone, Debug, Default)]
+struct VerificationHistory(Arc<Mutex<VecDeque<Verification>>>);
+
+impl VerificationHistory {
+    fn record(&self, at_ms: u64, results: &[PeerVerification]) {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for verified in results.iter().rev().cloned() {
+            kept.push_front(Verification { at_ms, verified });
+        }
+        kept.truncate(RESULTS_MAX);
+    }
+
+    fn newest_first(&self) -> Vec<Verification> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+    }
+}
+
+/// A region verifies its data against its peers after each state transfer.
+///
+/// The transferred state may lack items. If several regions lose their disks at about the same time, each has
+/// a different part of the lost data, and equal version vectors hide that. A verification finds and joins
+/// such items.
+#[derive(Debug)]
+pub(crate) struct TransferCheck {
+    pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) verifier: Verifier,
+}
+
+impl TransferCheck {
+    pub(crate) async fn run(self) {
+        loop {
+            self.transfer.ended().await;
+            let (mut wait, wait_max) = BACKOFF;
+            while !self.try_verify().await {
+                sleep(wait).await;
+                wait = wait_max.min(2 * wait);
+            }
+        }
+    }
+
+    /// Verifies once. One complete comparison is enough: the other peers hold the same data, or find out
+    /// themselves.
+    async fn try_verify(&self) -> bool {
+        let is_complete = |verified: &PeerVerification| verified.reason.is_none();
+        let verified = self.verifier.verify().await;
+        let is_over = |all: Vec<PeerVerification>| all.is_empty() || all.iter().any(is_complete);
+        !self.transfer.is_running() && verified.is_ok_and(is_over)
     }
 }

@@ -2,16 +2,12 @@
 //!
 //! Services declare their own with the items of [`tombolo_metrics`], which this module passes on.
 
-mod write_times;
-
 use std::time::Instant;
 
 pub use tombolo_metrics::{
     CountHistogram, Family, Histogram, Instrument, IntCounter, IntGauge, MetricType, Page, Section,
     UintGauge, metrics,
 };
-
-pub use self::write_times::WriteTimes;
 
 metrics! {
     /// The instruments of one region.
@@ -147,4 +143,17 @@ impl RegionMetrics {
         self.parse.observe((times.enqueued - arrived).as_secs_f64());
         self.reply.observe((answered - times.durable).as_secs_f64());
     }
+}
+
+/// The times of one write's stages, in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WriteTimes {
+    /// The command entered the leader's mailbox.
+    pub enqueued: Instant,
+    /// The leader took it from the mailbox.
+    pub dequeued: Instant,
+    /// It was decided and staged.
+    pub staged: Instant,
+    /// It became durable and visible.
+    pub durable: Instant,
 }
