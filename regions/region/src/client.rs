@@ -33,7 +33,6 @@ mod restricted;
 mod scan;
 mod session;
 mod transaction;
-mod transitions;
 mod view;
 mod whole;
 mod write;

@@ -6,7 +6,6 @@ mod activation;
 mod balancer;
 mod borrowing;
 mod inheritance;
-mod lending;
 mod status;
 
 use std::sync::Arc;

@@ -6,8 +6,9 @@
 //! - A [`GrantedKey`](super::GrantedKey) reads one item that some client may read.
 //! - [`ChangedKeys`] tells which prefixes have changed, and shows no key or value.
 //! - [`LocalDocuments`] reaches the checkpoints of CouchDB's clients, and no other item.
-//! - [Transitions](super::transitions) show the keys of writes and deadlines, and no value.
+//! - [Transitions](RestrictedRegion::transition_slot) show the keys of writes and deadlines, and no value.
 
+use core::ops::Range;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -22,7 +23,7 @@ use tombolo_replication::feed::FeedBatch;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::{ItemKey, Key, Membership, Reign, TableId};
 use tombolo_settings::Settings;
-use tombolo_storage::Prefetched;
+use tombolo_storage::{DeadlineEntry, DeadlinePage, Prefetched, TransitionSlot};
 
 use super::{CheckedView, Client, ClientContext, FeedAccess, LocalDocuments};
 use crate::region::Region;
@@ -248,4 +249,33 @@ fn sorted_keys(batch: &FeedBatch) -> Option<Vec<(TableId, Key)>> {
     }
     keys.sort_unstable();
     Some(keys)
+}
+
+/// These calls let a protocol announce writes and expiry. They show keys and no values, and the protocol checks each
+/// key against the grant of its receiver.
+impl RestrictedRegion {
+    /// Returns the place of the region's listener.
+    pub fn transition_slot(&self) -> &Arc<TransitionSlot> {
+        self.0.data().transition_slot()
+    }
+
+    /// Waits until the writes that the leader has taken so far are visible.
+    pub async fn await_durable(&self) -> Result<(), SubmitError> {
+        self.0.data().await_durable().await
+    }
+
+    /// Lists about `bytes_max` of the deadlines within `range`, in the tables that have events.
+    pub async fn deadlines(
+        &self,
+        range: Range<DeadlineEntry>,
+        bytes_max: usize,
+    ) -> Result<DeadlinePage, RequestError> {
+        let view = self.0.data().complete_view()?;
+        let listed = self.0.feed().with_reader(move |_| {
+            let tables = view.catalog().iter().filter(|table| table.shape.data_type.has_events());
+            let tables: Vec<_> = tables.map(|table| table.id).collect();
+            view.deadlines(&tables, range, bytes_max)
+        });
+        Ok(listed.await??)
+    }
 }

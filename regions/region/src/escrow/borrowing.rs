@@ -1,24 +1,32 @@
-//! A region whose share is too small asks its peers for theirs.
+//! A region whose share is too small asks its peers for theirs. They answer here too.
 //!
 //! One call at a time asks for all that wait for a counter, so the requests do not grow with the buyers. A call
 //! is refused only on answers to a round that began after it.
 
+use std::sync::Arc;
+
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
-use tombolo_actors::{ForwardRequest, RETRY, RequestError};
+use tombolo_actors::forwarding::NOT_DONE;
+use tombolo_actors::host::reads::fetch_items;
+use tombolo_actors::{
+    ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest, RETRY, Replicas, RequestError,
+};
 use tombolo_causality::{RegionId, ReplicaId};
-use tombolo_datatypes::Stock;
+use tombolo_datatypes::{Stock, Transfer};
 use tombolo_protocol::{BorrowRequest, ProbeReply};
 use tombolo_replication::ItemKey;
-use tombolo_replication::escrow::{Holders, ShareShortage};
+use tombolo_replication::escrow::{Holders, ShareShortage, loan};
 use tombolo_replication::request::Bounds;
 
 use super::Escrow;
-use super::lending::ANSWERED;
 use super::status::{BorrowingRound, CounterWaiter};
 
 const NOT_ACTIVE: &str = "no majority has confirmed the creation of the bounded counter yet";
+
+/// The status of an answer with a version.
+const ANSWERED: u16 = 200;
 
 impl Escrow {
     /// Waits until this region may subtract `amount` from the counter, or the counter is gone.
@@ -161,5 +169,47 @@ impl Escrow {
                 }
             }
         }
+    }
+
+    /// A region answers a peer that borrows: it transfers a part of its share, and reports the counter's version.
+    async fn lend(
+        &self,
+        from: RegionId,
+        body: &[u8],
+    ) -> Result<Vec<u8>, Box<dyn std::error::Error>> {
+        let BorrowRequest { item, borrower, amount } = BorrowRequest::decode(body)?;
+        if borrower.region != from {
+            return Err("the request names another region".into());
+        }
+        fetch_items(&self.actors.data().view(), [&item]).await?;
+        if let Some(stock) = self.stock(&item)?.filter(Stock::is_active) {
+            let wanted = self.status.wanted(&item).unwrap_or(0);
+            let lent = loan(&stock, (self.actors.replica(), wanted), (borrower, amount.into()));
+            if lent > 0 {
+                let transfer =
+                    Transfer { given: vec![(borrower, lent)], ..Transfer::new(stock.id) };
+                self.transfer([(item.clone(), transfer)], None).await?;
+            }
+        }
+        let vector = Replicas::changes(&self.actors.data().view(), Some(&item)).await?;
+        // Check this last: a state transfer may have begun while the view was read.
+        if self.actors.health().is_catching_up() {
+            return Err("the region is copying a snapshot".into());
+        }
+        Ok(ProbeReply { replica: self.actors.replica(), vector, silence_ms: 0 }.encode()?)
+    }
+}
+
+impl ForwardHandler for Escrow {
+    fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer {
+        Box::pin(async move {
+            match self.lend(from, &request.body).await {
+                Ok(body) => ForwardReply { status: ANSWERED, headers: Vec::new(), body },
+                Err(error) => {
+                    tracing::debug!(%from, %error, "refused to lend a share");
+                    ForwardReply::without_content(NOT_DONE)
+                }
+            }
+        })
     }
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tombolo_memory::ByteLru;
 
-use super::fold::{FoldId, Folded};
+use super::{FoldId, Folded};
 
 /// The memory of all results.
 const FOLD_CACHE_BYTES_MAX: usize = 32 << 20;

@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tombolo_replication::{FunctionName, ItemKey, Key, TableName};
 use tombolo_resolvers::FoldError;
 
-use super::fold::{Fold, FoldId};
+use super::{Fold, FoldId};
 
 /// The most items that are listed.
 const FAILING_ITEMS_MAX: usize = 100;
