@@ -3,6 +3,7 @@
 //! A `SET` first tries to share a change with other connections. If it cannot, it goes to the leader alone. A unit that
 //! is too long for either place goes to the [background](crate::background).
 
+use core::fmt::Debug;
 use core::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
@@ -24,7 +25,6 @@ use crate::cursors::{CursorNames, Cursors};
 use crate::error::error_reply;
 use crate::events::CommandListener;
 use crate::memory::{Interruption, UnitMemory};
-use crate::observer::ExecutionObserver;
 use crate::pipeline::Pipeline;
 use crate::procedure::RedisProcedure;
 use crate::store::RowSource;
@@ -252,4 +252,19 @@ impl PipelineJob {
         }
         Box::pin(self.read_long(view, now_ms)).await
     }
+}
+
+/// Learns of the steps that not every command takes. The leader never calls it.
+///
+/// A reply does not tell which way its command took. An observer learns that, for metrics and the simulation's coverage.
+pub trait ExecutionObserver: Debug + Send + Sync {
+    /// A long unit begins on a blocking thread.
+    fn began_in_background(&self);
+
+    /// The leader has refused a long unit's writes, because its keys have changed.
+    fn overtaken(&self) {}
+
+    /// The leader has executed pipelines that joined another. Their replies are handed out next, so the simulation
+    /// can plant a bug here.
+    fn combined(&self, _replies: &mut Vec<Reply>) {}
 }

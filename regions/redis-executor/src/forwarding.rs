@@ -17,8 +17,7 @@ use crate::attempt::UnitEffects;
 use crate::channel::{ChannelKind, ChannelMessage};
 use crate::executor::{Executor, PipelineJob};
 use crate::pipeline::{DATABASES, Pipeline, table_of};
-use crate::repeated_scripts::RepeatedScripts;
-use crate::unit::{Invocation, Unit};
+use crate::unit::{Invocation, RepeatedScripts, Unit};
 
 /// The first byte of a pipeline that only the home may answer, since protocol 5.
 const FOR_HOME: u8 = b'H';

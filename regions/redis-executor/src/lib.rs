@@ -27,12 +27,10 @@ mod executor;
 mod forwarding;
 mod key_locks;
 mod memory;
-mod observer;
 mod open_keys;
 mod pipeline;
 mod procedure;
 mod read_set;
-mod repeated_scripts;
 mod store;
 mod unit;
 
@@ -43,12 +41,10 @@ pub use self::client::{ConnectionHistory, DeletionProgress, Frontend, RedisClien
 pub use self::combining::Combiner;
 pub use self::error::error_reply;
 pub use self::events::{CommandEvents, CommandListener, PipelineAuthor};
-pub use self::executor::{Executor, ScriptEngine};
+pub use self::executor::{ExecutionObserver, Executor, ScriptEngine};
 pub use self::memory::REDIS_MEMORY_WAIT_MAX;
-pub use self::observer::ExecutionObserver;
 pub use self::pipeline::{DATABASES, Pipeline, table_of};
-pub use self::repeated_scripts::RepeatedScripts;
-pub use self::unit::{Invocation, Unit};
+pub use self::unit::{Invocation, RepeatedScripts, Unit};
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
