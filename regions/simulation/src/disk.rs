@@ -13,7 +13,6 @@ mod calls;
 mod content;
 mod directory;
 mod faults;
-mod gate;
 mod state;
 
 use std::{
@@ -23,12 +22,9 @@ use std::{
 
 use tombolo_storage::disk::{Disk, DiskFile};
 
+pub use self::calls::{CallCounts, DiskCall};
+pub use self::faults::{DiskFault, DiskGate, Lie};
 use self::state::{DiskState, FileChange};
-pub use self::{
-    calls::{CallCounts, DiskCall},
-    faults::{DiskFault, Lie},
-    gate::DiskGate,
-};
 
 /// A simulated disk; clones are the same disk.
 #[derive(Clone, Debug)]

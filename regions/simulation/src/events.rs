@@ -14,8 +14,8 @@ use crate::coverage::PathKind;
 use crate::disk::SimulatedDisk;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
-use crate::opened_region::OpenedRegion;
 use crate::oracle::WriteRequestRecord;
+use crate::region::OpenedRegion;
 use crate::request::{Request, SimulatedReply};
 use crate::survey::WorldSurvey;
 

@@ -23,7 +23,6 @@ mod operation;
 mod promise;
 mod registers;
 mod requests;
-mod seen;
 mod sessions;
 mod sides;
 #[cfg(test)]

@@ -35,7 +35,6 @@ mod log_lines;
 mod machine;
 mod mutant;
 mod network;
-mod opened_region;
 mod oracle;
 mod plan;
 mod queue;
@@ -48,7 +47,6 @@ mod request;
 mod scale;
 mod scenario;
 mod scheduled_event;
-mod seeds;
 #[cfg(test)]
 mod sliced_batches;
 #[cfg(test)]
@@ -64,14 +62,15 @@ mod test_cluster;
 pub mod timeline;
 mod trace;
 mod versions;
-mod weakening;
 mod wire;
 mod world;
 #[cfg(test)]
 mod write_pipeline;
 
+pub use self::strategies::Weakening;
 pub use campaign::{
-    CampaignSummary, FailedWorld, HuntResult, campaign, direct, hunt, hunt_mutant, shrink,
+    CampaignSummary, FailedWorld, HuntResult, campaign, direct, hunt, hunt_mutant, known_seeds,
+    shrink,
 };
 pub use coverage::{Coverage, FaultKind, PathKind};
 pub use invariant::{Invariant, Violation};
@@ -79,7 +78,5 @@ pub use mutant::Mutant;
 pub use plan::{Tuning, WorldPlan};
 pub use random::Random;
 pub use scenario::Scenario;
-pub use seeds::known_seeds;
 pub use trace::Trace;
-pub use weakening::Weakening;
 pub use world::{WorldOutcome, run};

@@ -1,9 +1,9 @@
 //! A simulated machine implements [`Host`] in virtual time for one process of a region.
 
-mod thread;
-
 use core::cell::{Cell, RefCell};
 use core::num::NonZeroUsize;
+use core::pin::Pin;
+use core::task::{Context, Poll, ready};
 use core::time::Duration;
 use std::io;
 use std::net::SocketAddr;
@@ -11,13 +11,12 @@ use std::rc::{Rc, Weak};
 
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::LocalSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, Sleep, sleep_until};
 use tombolo_datatypes::Work;
 use tombolo_region::host::{Connection, Host, Task, enter};
 use tombolo_replication::leader::TurnLimits;
 use tombolo_storage::SPACE_RETRY_INTERVAL;
 
-use self::thread::SimulatedThread;
 use crate::Random;
 use crate::clock::SimulatedClock;
 use crate::events::ProcessId;
@@ -88,7 +87,7 @@ pub(crate) struct Machine {
     random: RefCell<Random>,
     /// The task set that runs the threads of all machines.
     tasks: Weak<LocalSet>,
-    threads: RefCell<Vec<Rc<thread::Tasks>>>,
+    threads: RefCell<Vec<Rc<Tasks>>>,
     /// True once a clean shutdown has handed over. It then no longer waits for disk space.
     is_stopping: Cell<bool>,
     page_bytes: usize,
@@ -215,5 +214,63 @@ impl Host for Machine {
         let hang = self.hardware.disk_hangs_until.get().map(|until| until - Instant::now());
         hang.unwrap_or_default()
             + Duration::from_micros(us + self.random.borrow_mut().below(us + 1))
+    }
+}
+
+/// The tasks of a thread, until the process ends.
+#[derive(Debug)]
+struct Tasks(RefCell<Option<LocalSet>>);
+
+impl Tasks {
+    fn spawn(&self, task: impl Future<Output = ()> + 'static) {
+        if let Some(tasks) = &*self.0.borrow() {
+            tasks.spawn_local(Box::pin(task) as Task);
+        }
+    }
+
+    /// Drops all tasks.
+    fn end(&self) {
+        let tasks = self.0.take();
+        drop(tasks);
+    }
+}
+
+/// A future that polls a thread's tasks unless the thread is blocked.
+///
+/// A simulated thread runs its tasks one at a time and pauses them together.
+struct SimulatedThread {
+    machine: Rc<Machine>,
+    name: &'static str,
+    tasks: Rc<Tasks>,
+    pause: Option<Pin<Box<Sleep>>>,
+}
+
+impl SimulatedThread {
+    fn new(machine: Rc<Machine>, name: &'static str, first: Task) -> (Self, Rc<Tasks>) {
+        let tasks = LocalSet::new();
+        tasks.spawn_local(first);
+        let tasks = Rc::new(Tasks(RefCell::new(Some(tasks))));
+        (Self { machine, name, tasks: Rc::clone(&tasks), pause: None }, tasks)
+    }
+}
+
+impl Future for SimulatedThread {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
+        let mut has_paused = false;
+        loop {
+            if let Some(pause) = &mut self.pause {
+                ready!(pause.as_mut().poll(context));
+                self.pause = None;
+                has_paused = true;
+            }
+            let Some(until) = self.machine.blocked_until(self.name, has_paused) else { break };
+            self.pause = Some(Box::pin(sleep_until(until)));
+        }
+        let mut tasks = self.tasks.0.borrow_mut();
+        let Some(tasks) = &mut *tasks else { return Poll::Ready(()) };
+        let _entered = enter(Rc::<Machine>::clone(&self.machine));
+        crate::log_lines::in_region(self.machine.process.region, || Pin::new(tasks).poll(context))
     }
 }

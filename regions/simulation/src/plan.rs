@@ -10,7 +10,7 @@ use crate::coverage::FaultKind;
 use crate::mutant::Mutant;
 use crate::network::NetworkConditions;
 use crate::scenario::Scenario;
-use crate::weakening::Weakening;
+use crate::strategies::Weakening;
 
 /// The settings of a world's regions.
 #[derive(Clone, Copy, Debug)]

@@ -4,6 +4,7 @@
 mod nodes;
 mod settings;
 
+use core::fmt::Debug;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -24,7 +25,6 @@ use crate::events::{Events, ObservedEvent, ProcessId};
 use crate::machine::{Hardware, Machine};
 use crate::mutant::Mutant;
 use crate::network::RegionIndex;
-use crate::opened_region::OpenedRegion;
 use crate::plan::WorldPlan;
 use crate::wire::Wire;
 
@@ -304,4 +304,13 @@ impl SimulatedRegion {
             open.cluster().agreement()
         )
     }
+}
+
+/// An open region, with its API and the observer of its commits.
+#[derive(Debug)]
+pub(crate) struct OpenedRegion {
+    pub(crate) region: tombolo_region::Region,
+    pub(crate) api: Arc<SimulatedApi>,
+    /// Keeps the observer alive. The region reports every group to it.
+    pub(crate) _observer: Arc<dyn Debug + Send + Sync>,
 }

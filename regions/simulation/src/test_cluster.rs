@@ -1,7 +1,5 @@
 //! This cluster runs any number of regions with the default timing, and no faults but a test's own.
 
-mod traffic;
-
 use core::time::Duration;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -25,11 +23,11 @@ use tombolo_resolvers::ResolverKind;
 use tombolo_settings::MemberSettings;
 use tombolo_settings::{LatencyMatrix, Settings};
 
-pub(crate) use self::traffic::Traffic;
 use crate::disk::SimulatedDisk;
 use crate::events::ProcessId;
 use crate::machine::{Hardware, Machine};
 use crate::network::{Network, NetworkConditions, RegionIndex};
+use crate::versions::KIND;
 use crate::wire::Wire;
 use crate::world::choose_places;
 use crate::{Random, WorldPlan};
@@ -261,5 +259,46 @@ impl Drop for Cluster {
         let _entered = self.runtime.enter();
         self.disks.iter().for_each(SimulatedDisk::process_end);
         self.machines.iter().for_each(Machine::end);
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Count {
+    pub(crate) frames: u64,
+    pub(crate) bytes: u64,
+    /// The size of the shortest frame.
+    pub(crate) least_bytes: Option<u64>,
+}
+
+/// Counts the network's frames by their kind.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Traffic {
+    pub(crate) all: Count,
+    pub(crate) batches: Count,
+    pub(crate) heartbeats: Count,
+    pub(crate) acknowledgements: Count,
+}
+
+impl Count {
+    pub(crate) fn bytes_each(self) -> u64 {
+        self.bytes / self.frames
+    }
+}
+
+impl Traffic {
+    pub(crate) fn record(&mut self, frame: &[u8]) {
+        // FORMAT.md lists the kinds.
+        let of_kind = match frame.get(KIND) {
+            Some(4 | 61) => Some(&mut self.batches),
+            Some(6) => Some(&mut self.heartbeats),
+            Some(7) => Some(&mut self.acknowledgements),
+            _ => None,
+        };
+        for count in of_kind.into_iter().chain([&mut self.all]) {
+            count.frames += 1;
+            let bytes = frame.len() as u64;
+            count.bytes += bytes;
+            count.least_bytes = Some(count.least_bytes.map_or(bytes, |least| least.min(bytes)));
+        }
     }
 }

@@ -1,8 +1,7 @@
 //! A counter must sum the acknowledged increments that no deletion has seen, plus any subset of the
 //! unanswered ones.
 
-use super::item::{ItemHistory, VersionedAnswer};
-use super::seen::SeenWrites;
+use super::item::{ItemHistory, SeenWrites, VersionedAnswer};
 use super::values::ValueViolation;
 use super::{Promise, RecordedRequest};
 

@@ -7,7 +7,6 @@ use tombolo_causality::{CollectFew as _, Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
-use super::seen::SeenWrites;
 use super::{
     ClientHistory, HistoryEvent, Operation, RecordedCondition, RecordedOutcome, RecordedRequest,
 };
@@ -282,4 +281,28 @@ fn unanswered<'a>(history: &ClientHistory, operations: &[&'a Operation]) -> Vec<
         operation.outcome == RecordedOutcome::Unknown && !operation.asked.is_read()
     });
     unknown.filter(|operation| !is_settled(operation)).collect()
+}
+
+/// A prefix of each replica's acknowledged writes to an item. The lengths are indexed like the item's streams.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct SeenWrites(pub(super) Vec<usize>);
+
+impl SeenWrites {
+    /// Returns the number of seen writes of one replica.
+    pub(super) fn of(&self, replica: usize) -> usize {
+        self.0.get(replica).copied().unwrap_or_default()
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.0.iter().sum()
+    }
+
+    pub(super) fn join(&mut self, other: &Self) {
+        if self.0.len() < other.0.len() {
+            self.0.resize(other.0.len(), 0);
+        }
+        for (ours, theirs) in self.0.iter_mut().zip(&other.0) {
+            *ours = (*ours).max(*theirs);
+        }
+    }
 }

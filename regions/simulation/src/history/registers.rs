@@ -4,8 +4,7 @@
 use tombolo_datatypes::JsonText;
 use tombolo_resolvers::ResolverKind;
 
-use super::item::{AcknowledgedWrite, ItemHistory, VersionedAnswer};
-use super::seen::SeenWrites;
+use super::item::{AcknowledgedWrite, ItemHistory, SeenWrites, VersionedAnswer};
 use super::values::ValueViolation;
 use super::{Operation, Promise, RecordedOutcome, RecordedRequest};
 

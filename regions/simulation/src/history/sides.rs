@@ -11,8 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tombolo_datatypes::{Element, JsonText};
 use tombolo_resolvers::ResolverKind;
 
-use super::item::{ItemHistory, VersionedAnswer};
-use super::seen::SeenWrites;
+use super::item::{ItemHistory, SeenWrites, VersionedAnswer};
 use super::values::ValueViolation;
 use super::{Operation, Promise, RecordedRequest};
 

@@ -1,10 +1,9 @@
 //! A region in a database has one node that serves or asks for the lease. A standby and a frozen one may run beside it.
 
-mod standby;
-
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tombolo_region::host::enter;
 use tombolo_region::{Node, Process, Region, StartError};
@@ -13,13 +12,12 @@ use tombolo_storage::Follower;
 use tombolo_storage::database::MemoryDatabase;
 use tombolo_tls::Tls;
 
-use self::standby::Standby;
+use super::OpenedRegion;
 use crate::database::SimulatedDatabase;
 use crate::disk::SimulatedDisk;
 use crate::engine::SimulatedEngine;
 use crate::machine::Machine;
 use crate::mutant::Mutant;
-use crate::opened_region::OpenedRegion;
 
 pub(crate) struct SimulatedNodes {
     pub(crate) database: Arc<SimulatedDatabase>,
@@ -81,5 +79,39 @@ impl SimulatedNodes {
             let _entered = enter(machine);
             drop(opened);
         }
+    }
+}
+
+/// A standby is a node that watches the lease from its own machine. It gets the lease only when the world allows it.
+pub(crate) struct Standby {
+    node: Node,
+    database: Arc<SimulatedDatabase>,
+    machine: Rc<Machine>,
+}
+
+impl Standby {
+    fn start(
+        database: &SimulatedDatabase,
+        settings: &Settings,
+        machine: Rc<Machine>,
+    ) -> Option<Self> {
+        let database = Arc::new(database.for_standby());
+        let _entered = enter(machine.clone());
+        let node = Node::new(database.clone(), Arc::new(SimulatedDisk::new(0)), settings).ok()?;
+        let waiting = node.clone();
+        machine.run(async move { drop(waiting.acquire().await) });
+        Some(Self { node, database, machine })
+    }
+
+    /// Returns the node with all that it has seen, for the region's next process.
+    fn promote(self) -> Node {
+        self.database.refuses_transfers.store(false, Ordering::Relaxed);
+        self.node.clone()
+    }
+}
+
+impl Drop for Standby {
+    fn drop(&mut self) {
+        self.machine.end();
     }
 }

@@ -11,7 +11,7 @@ use tombolo_replication::request::{ErrorCode, ItemWrite, Returns};
 use tombolo_replication::{Consistency, Key};
 
 use super::table::WorkloadTable;
-use super::{RETRY, StrategiesWorkload};
+use super::{RETRY, StrategiesWorkload, Weakening};
 use crate::Random;
 use crate::clients::short_key;
 use crate::coverage::PathKind;
@@ -19,7 +19,6 @@ use crate::invariant::Violation;
 use crate::network::RegionIndex;
 use crate::request::{ClientOperation, SimulatedReply};
 use crate::timeline::{KeyAction, TimedCall, Value};
-use crate::weakening::Weakening;
 
 /// The attempts of a write with an idempotency key.
 const ATTEMPTS_MAX: usize = 6;

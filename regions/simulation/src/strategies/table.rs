@@ -7,12 +7,12 @@ use tombolo_replication::{
 };
 use tombolo_resolvers::ResolverKind;
 
+use super::Weakening;
 use crate::Random;
 use crate::coverage::FaultKind;
 use crate::invariant::{Invariant, Violation};
 use crate::plan::WorldPlan;
 use crate::timeline::KeyTimeline;
-use crate::weakening::Weakening;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum WorkloadTable {

@@ -16,8 +16,7 @@ use crate::disk::DiskFault;
 use crate::invariant::Invariant;
 use crate::log_lines;
 use crate::network::RegionIndex;
-use crate::opened_region::OpenedRegion;
-use crate::region::{ProcessFailure, ProcessState, SimulatedRegion, store_options};
+use crate::region::{OpenedRegion, ProcessFailure, ProcessState, SimulatedRegion, store_options};
 use crate::scheduled_event::ScheduledEvent;
 
 /// The time allowed for a clean shutdown before the process is killed, in µs.
