@@ -8,7 +8,6 @@
 
 mod admission;
 mod caller;
-mod redis_edit;
 mod request;
 mod socket_logins;
 mod tables;
@@ -21,6 +20,7 @@ use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
 use actix_web::web::Bytes;
 use futures_util::future::LocalBoxFuture;
+use serde::Deserialize;
 use serde_json::json;
 use tokio::net::TcpStream;
 use tokio_util::either::Either;
@@ -33,15 +33,14 @@ use tombolo_tls::TlsStream;
 
 pub use self::admission::Admission;
 pub use self::caller::Caller;
-pub use self::redis_edit::RedisEdit;
 pub use self::request::MountRequest;
 pub use self::socket_logins::{SocketLogin, SocketLogins};
 pub use self::upgrade::ClientBytes;
 pub use crate::problem::Shortage;
 use crate::problem::{Problem, Subject};
 use crate::request::guard;
+pub use crate::telemetry::capacity::resident_bytes;
 pub use crate::telemetry::capacity::{Fills, Resource};
-pub use crate::telemetry::memory::resident_bytes;
 
 /// The server of one protocol. All HTTP workers share it.
 pub trait Mount: Debug + Send + Sync {
@@ -145,4 +144,26 @@ impl From<RequestError> for Refusal {
     fn from(error: RequestError) -> Self {
         Problem::from(error).into()
     }
+}
+
+/// One change of a Redis key. It keeps the other elements.
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RedisEdit {
+    /// `create` a key with its first element; `add`, `prepend`, `set` or `remove` an element; or `expire` the key.
+    pub action: String,
+    /// The type that the key must have, or gets: `hash`, `list`, `set` or `zset`. `expire` takes any type.
+    pub r#type: String,
+    /// The field, the member, or the index in a list.
+    #[serde(default)]
+    pub name: String,
+    /// The new value or score.
+    #[serde(default)]
+    pub value: String,
+    /// The value or score that `set` and `remove` must find.
+    #[serde(default)]
+    pub expected: String,
+    /// The key's new deadline, in ms since 1970. Without it `expire` removes the deadline, and the others keep it.
+    pub expires_at_ms: Option<u64>,
 }

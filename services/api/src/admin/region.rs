@@ -1,6 +1,5 @@
 //! These handlers report the region's identity, progress and health.
 
-mod nodes;
 mod spaces;
 
 use std::collections::BTreeMap;
@@ -9,13 +8,13 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use tombolo_bodies::region::{
     CertificateBody, DeficitBody, DeficitsBody, ExceptionBody, FeedBody, HealthBody, JwksBody,
-    RegionBody, ResourcesBody, SecurityBody,
+    NodeBody, RegionBody, ResourcesBody, SecurityBody,
 };
 use tombolo_causality::{CollectFew as _, VersionVector};
 use tombolo_region::{Deficit, Deficits, Impairment, Region};
 use tombolo_replication::access::Grants;
 use tombolo_settings::ListenerUrl;
-use tombolo_storage::View;
+use tombolo_storage::{NodeRecord, View};
 use tombolo_tls::CertificateExpiry;
 
 use crate::admin::resolvers;
@@ -26,7 +25,7 @@ use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 use crate::telemetry::capacity::FileSystem;
-use crate::telemetry::memory::resident_bytes;
+use crate::telemetry::capacity::resident_bytes;
 use crate::telemetry::series::Load;
 
 fn deficits_body(Deficits { count, listed }: &Deficits, grants: &Grants) -> DeficitsBody {
@@ -74,7 +73,7 @@ pub(crate) fn get(
 ) -> HttpResponse {
     let region = &cx.region;
     let grants = request.context.grants();
-    let nodes = nodes::list(cx);
+    let nodes = node_bodies(cx);
     let relayed = request.relayed();
     let backup_ms = region.maintenance().last_backups().succeeded_at_ms;
     let name = region.name();
@@ -167,6 +166,25 @@ pub(crate) fn ready(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpRes
     } else {
         Err(Problem::NotReady { region: cx.region.name(), cause: cx.region.health().impairment() })
     }
+}
+
+/// Returns the holder, which is this process, and then the other nodes by name.
+fn node_bodies(cx: &ApiContext) -> Vec<NodeBody> {
+    let (name, address) =
+        cx.nodes.as_ref().map(|nodes| nodes.own()).map(|it| (it.name, it.api)).unzip();
+    let own = NodeBody {
+        name: name.unwrap_or_else(|| cx.region.name().to_string()),
+        holds_lease: cx.region.health().holds_lease(),
+        serves_reads: true,
+        pid: std::process::id(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        address,
+    };
+    let others = cx.nodes.iter().flat_map(|nodes| nodes.others()).map(|node| {
+        let NodeRecord { name, serves_reads, pid, version, api, .. } = NodeRecord::clone(&node);
+        NodeBody { name, holds_lease: false, serves_reads, pid, version, address: Some(api) }
+    });
+    [own].into_iter().chain(others).collect()
 }
 
 #[cfg(test)]

@@ -1,15 +1,17 @@
 //! These handlers list, create, change and drop spaces.
 
-mod goal;
-
 use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
+use serde_json::{Map, Value};
 use tombolo_bodies::spaces::{CopyBody, SpaceBody, SpaceHereBody, SpacesBody};
 use tombolo_causality::RegionId;
 use tombolo_region::{KnownSpaces, Region};
+use tombolo_replication::Membership;
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::ErrorCode;
-use tombolo_replication::space::{CopyState, CopyStatus, Outside, Space, SpaceName, WitnessGoal};
+use tombolo_replication::space::{
+    CopyState, CopyStatus, Outside, Space, SpaceGoal, SpaceName, WitnessGoal,
+};
 
 use crate::admin::agreement::names;
 use crate::problem::{Problem, excerpt};
@@ -45,7 +47,7 @@ pub(crate) async fn put(
 ) -> Result<HttpResponse, Problem> {
     refuse_conditions(request)?;
     let name = request.name()?.parse::<SpaceName>().map_err(|error| bad(&error.to_string()))?;
-    let goal = goal::parse(request.json(cx).await?.as_str())?;
+    let goal = parse_goal(request.json(cx).await?.as_str())?;
     if let Some(regions) = &goal.regions {
         request.note("regions", &names(regions).join(","));
     }
@@ -217,4 +219,42 @@ fn refuse_conditions(request: &ApiRequest<'_>) -> Result<(), Problem> {
         return Err(Problem::NotSupportedYet { what: "a condition on a space".to_owned() });
     }
     Ok(())
+}
+
+/// Parses the body of `PUT /v1/spaces/{name}`.
+///
+/// It refuses unknown fields: a misspelt `outside` would let data pass through outsiders.
+fn parse_goal(text: &str) -> Result<SpaceGoal, Problem> {
+    let fields: Map<String, Value> =
+        serde_json::from_str(text).map_err(|_| bad("expected a JSON object"))?;
+    let mut goal = SpaceGoal::default();
+    for (name, value) in &fields {
+        match (name.as_str(), value) {
+            ("regions", _) => goal.regions = Some(parse_regions(value)?),
+            ("witness", Value::Null) => goal.witness = WitnessGoal::Remove,
+            ("witness", Value::String(name)) => {
+                goal.witness = WitnessGoal::Set(parse_region(name)?);
+            }
+            ("witness", _) => return Err(bad("`witness` must be a region's name or null")),
+            ("outside", _) => goal.outside = Some(parse_outside(value)?),
+            _ => return Err(Problem::UnknownMember { name: excerpt(name) }),
+        }
+    }
+    Ok(goal)
+}
+
+fn parse_regions(value: &Value) -> Result<Vec<RegionId>, Problem> {
+    let max = Membership::MEMBERS_MAX;
+    let malformed = || bad(&format!("`regions` must be an array of at most {max} region names"));
+    let names = value.as_array().filter(|names| names.len() <= max).ok_or_else(malformed)?;
+    names.iter().map(|name| parse_region(name.as_str().ok_or_else(malformed)?)).collect()
+}
+
+fn parse_region(name: &str) -> Result<RegionId, Problem> {
+    RegionId::new(name).map_err(|error| bad(&format!("{:?} is invalid: {error}", excerpt(name))))
+}
+
+fn parse_outside(value: &Value) -> Result<Outside, Problem> {
+    let found = Outside::ALL.into_iter().find(|outside| value == outside.name());
+    found.ok_or_else(|| bad("`outside` must be \"relay\" or \"refuse\""))
 }

@@ -3,25 +3,26 @@
 //! A page is read from one view on a blocking thread. It ends with a cursor at a limit of items or bytes.
 
 mod page;
-mod record;
 mod settlement;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_bodies::conflicts::ConflictsBody;
-use tombolo_datatypes::Outcome;
+use serde_json::value::RawValue;
+use tombolo_bodies::conflicts::{ConflictBody, ConflictSideBody, ConflictsBody};
+use tombolo_datatypes::{JsonText, Outcome};
 use tombolo_protocol::{decode_conflict_cursor, encode_conflict_cursor};
 use tombolo_region::host::permits::run_blocking;
 use tombolo_region::{RequestError, find_table};
-use tombolo_replication::Key;
 use tombolo_replication::access::{Grants, Scope};
+use tombolo_replication::{ConflictRecord, Key, RecordedWrite, TableDefinition};
 use tombolo_storage::View;
 
 pub(crate) use self::page::records;
 use self::page::{ConflictQuery, FoundConflict};
-pub(crate) use self::record::{conflict_body, raw};
 pub(crate) use self::settlement::settle;
+use crate::data::form::Form;
 use crate::data::metered;
+use crate::http::rfc3339;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -107,4 +108,52 @@ fn parse_outcome(name: &str) -> Result<Outcome, Problem> {
         let detail = format!("expected one of {}", STATES.map(Outcome::name).join(", "));
         Problem::BadParameter { name: "state", detail }
     })
+}
+
+impl FoundConflict {
+    fn record(&self) -> ConflictBody<&RawValue> {
+        conflict_body(&self.table, self.key.as_str(), &self.record)
+    }
+}
+
+/// Turns a conflict record into its body. Values keep the text in which they were sent.
+pub(crate) fn conflict_body<'a>(
+    table: &TableDefinition,
+    key: &str,
+    record: &'a ConflictRecord,
+) -> ConflictBody<&'a RawValue> {
+    let form = Form::of(table);
+    ConflictBody {
+        id: record.id.to_string(),
+        table: table.name.as_str().to_owned(),
+        key: key.to_owned(),
+        key_base64: form.key_base64(key),
+        path: record.path.clone(),
+        revision: record.revision().map(|id| id.to_string()),
+        kept: side_body(&record.kept, form),
+        lost: side_body(&record.lost, form),
+        resolver: record.resolver.name().to_owned(),
+        reason: record.reason.name().to_owned(),
+        state: record.outcome.name().to_owned(),
+    }
+}
+
+fn side_body(
+    RecordedWrite { value, written }: &RecordedWrite,
+    form: Form,
+) -> ConflictSideBody<&RawValue> {
+    let shown = value.as_ref().and_then(|value| form.value(value));
+    ConflictSideBody {
+        r#type: shown.and_then(|shown| shown.r#type).map(str::to_owned),
+        encoding: shown.and_then(|shown| shown.encoding).map(str::to_owned),
+        value: shown.map(|shown| shown.value),
+        deleted: value.is_none(),
+        region: written.dot.replica.region.as_str().to_owned(),
+        written_at: rfc3339::text(written.stamp.millis()),
+    }
+}
+
+/// Borrows the value's text, which was validated on arrival.
+pub(crate) fn raw(value: &JsonText) -> Option<&RawValue> {
+    serde_json::from_str(value.as_str()).ok()
 }

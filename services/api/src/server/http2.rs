@@ -4,28 +4,30 @@
 //! and does not announce a stop.
 
 mod arriving;
-mod heads;
 mod memory;
 
 use core::future::poll_fn;
 use core::pin::pin;
 use core::time::Duration;
 use std::rc::{Rc, Weak};
+use std::time::SystemTime;
 
+use actix_http::ResponseHead;
 use actix_http::error::PayloadError;
 use actix_web::HttpResponse;
 use actix_web::body::{BodySize, MessageBody as _};
 use actix_web::dev::Payload;
-use actix_web::http::Method;
+use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, HttpDate};
+use actix_web::http::{Method, Uri, header};
 use futures_util::stream::{self, FuturesUnordered, StreamExt as _};
 use h2::server::{Builder, SendResponse};
 use h2::{Reason, RecvStream};
+use http::uri::PathAndQuery;
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_region::memory::{NoMemory, SMALL_BYTES};
 use tombolo_tls::TlsStream;
 
 pub(super) use self::arriving::ArrivingHeads;
-use self::heads::Received;
 use self::memory::{Chunk, StreamMemory, StreamTables};
 use super::api::RequestHead;
 use super::connection_memory::ConnectionMemory;
@@ -130,7 +132,7 @@ async fn answer(
     stall: Duration,
 ) {
     let (head, body) = request.into_parts();
-    let Received { method, uri, headers } = match heads::received(&head) {
+    let Received { method, uri, headers } = match received_head(&head) {
         Ok(received) => received,
         Err(error) => {
             tracing::debug!(%error, "cannot read an HTTP/2 request");
@@ -173,7 +175,7 @@ async fn send(
 ) -> Result<(), h2::Error> {
     let (head, body) = reply.into_parts();
     let mut body = pin!(body);
-    let mut response = heads::to_send(head.head()).map_err(|_| Reason::INTERNAL_ERROR)?;
+    let mut response = head_to_send(head.head()).map_err(|_| Reason::INTERNAL_ERROR)?;
     let mut left = match body.size() {
         _ if matches!(head.status().as_u16(), 204 | 304) => Some(0),
         BodySize::Sized(bytes) => {
@@ -208,4 +210,35 @@ async fn send(
         }
     }
     Ok(())
+}
+
+/// A request's head in the types of actix-http. h2 uses another version of the `http` crate, so heads are copied.
+struct Received {
+    method: Method,
+    uri: Uri,
+    headers: HeaderMap,
+}
+
+/// Copies a request's head. Its `:authority` replaces any `Host`.
+fn received_head(head: &http::request::Parts) -> Result<Received, actix_web::error::HttpError> {
+    let mut headers = HeaderMap::with_capacity(head.headers.len() + 1);
+    for (name, value) in &head.headers {
+        let name = HeaderName::from_bytes(name.as_ref())?;
+        headers.append(name, HeaderValue::from_bytes(value.as_bytes())?);
+    }
+    if let Some(authority) = head.uri.authority() {
+        headers.insert(header::HOST, HeaderValue::from_str(authority.as_str())?);
+    }
+    let method = Method::from_bytes(head.method.as_str().as_bytes())?;
+    let uri = head.uri.path_and_query().map_or("/", PathAndQuery::as_str).parse()?;
+    Ok(Received { method, uri, headers })
+}
+
+/// Copies a response's head, and adds the date.
+fn head_to_send(head: &ResponseHead) -> Result<http::Response<()>, http::Error> {
+    let mut response = http::Response::builder().status(head.status.as_u16());
+    for (name, value) in &head.headers {
+        response = response.header(name.as_str(), value.as_bytes());
+    }
+    response.header(http::header::DATE, HttpDate::from(SystemTime::now()).to_string()).body(())
 }

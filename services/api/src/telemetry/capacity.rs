@@ -9,7 +9,6 @@
 
 mod absences;
 mod assessment;
-mod database;
 mod history;
 mod items;
 mod machine;
@@ -35,6 +34,7 @@ use self::assessment::{assess, without_early_forecast};
 use self::history::{History, KEPT, Sample};
 use self::items::ItemResource;
 pub(crate) use self::machine::FileSystem;
+pub use self::machine::resident_bytes;
 use self::refusals::RefusalHistory;
 pub use self::resource::{Fills, Resource};
 use crate::telemetry::metrics::RequestMetrics;
@@ -137,7 +137,7 @@ impl Capacity {
         let read_transaction_ids = async {
             while let Some(lease) = region.health().lease().cloned() {
                 match in_background(move || Ok(lease.transaction_ids()?)).await {
-                    Ok(ids) => self.samples().transaction_ids = ids.map(database::resource),
+                    Ok(ids) => self.samples().transaction_ids = ids.map(region::wraparound),
                     Err(error) => {
                         let error = with_causes(&error);
                         tracing::warn!(error, "cannot count the database's transaction ids");

@@ -13,16 +13,14 @@ mod environment;
 mod exporter;
 mod propagation;
 mod queue;
-mod redaction;
 mod replication;
 mod request;
 mod tally;
-mod wall_clock;
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 use actix_web::http::Uri;
 use actix_web::http::header::HeaderMap;
@@ -180,5 +178,24 @@ impl Tracer {
 
     pub(crate) fn tally(&self) -> &TraceTally {
         &self.tally
+    }
+}
+
+/// One moment on both clocks. Spans that share it meet exactly, even if the wall clock is set.
+#[derive(Clone, Copy, Debug)]
+struct WallClock {
+    monotonic: Instant,
+    wall: SystemTime,
+}
+
+impl WallClock {
+    fn now() -> Self {
+        Self { monotonic: Instant::now(), wall: SystemTime::now() }
+    }
+
+    /// The wall time of an earlier or later moment.
+    fn at(self, moment: Instant) -> SystemTime {
+        self.wall + moment.saturating_duration_since(self.monotonic)
+            - self.monotonic.saturating_duration_since(moment)
     }
 }

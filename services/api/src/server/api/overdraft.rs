@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use tombolo_region::Region;
 use tombolo_region::memory::Purpose;
 
-use crate::telemetry::memory::resident_bytes;
+use crate::telemetry::capacity::resident_bytes;
 
 /// The time between two checks during an overdraft.
 const INTERVAL: Duration = Duration::from_millis(10);

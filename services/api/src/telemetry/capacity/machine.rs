@@ -9,7 +9,6 @@ use tombolo_region::Region;
 use tombolo_storage::backup::{STATE_FILE, scheduled_prefix};
 
 use super::resource::{Fills, Resource};
-use crate::telemetry::memory::resident_bytes;
 
 pub(super) const OPEN_FILES: &str = "open_files";
 
@@ -142,4 +141,11 @@ fn backup_space(region: &Region) -> Option<Resource> {
 /// Returns the space that the state file in `directory` takes, or 0 without one.
 fn state_bytes(directory: &Path) -> u64 {
     fs::metadata(directory.join(STATE_FILE)).map_or(0, |file| file.blocks() * BLOCK_BYTES)
+}
+
+/// Returns the resident memory, unless `/proc` is missing.
+pub fn resident_bytes() -> Option<u64> {
+    let status = fs::read_to_string("/proc/self/status").ok()?;
+    let size = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    Some(size.split_whitespace().next()?.parse::<u64>().ok()? << 10)
 }

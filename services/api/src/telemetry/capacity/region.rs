@@ -5,6 +5,7 @@ use tombolo_replication::access::TokenSet;
 use tombolo_replication::idempotency::keys_are_on_disk;
 use tombolo_replication::{Catalog, Exceptions, INDEXES_MAX, Membership, Reign, Streams};
 use tombolo_storage::Overlay;
+use tombolo_storage::database::TransactionIds;
 
 use super::items::LARGEST_ITEM;
 use super::resource::{Fills, Resource};
@@ -163,6 +164,18 @@ fn queues(region: &Region) -> Vec<Resource> {
         .fills(Fills::InBursts)
         .at(region.access().audit().waiting(), AUDIT_QUEUE_MAX),
     ]
+}
+
+/// PostgreSQL stops all writes before its transaction ids wrap around, so they are a resource.
+pub(super) fn wraparound(ids: TransactionIds) -> Resource {
+    Resource::count(
+        "database_wraparound",
+        "the database's transaction ids before a wraparound",
+        "Drop unused replication slots, end old and prepared transactions, and then run VACUUM in each \
+         database of the server. At the limit, PostgreSQL refuses all writes.",
+    )
+    .fills(Fills::WithTime)
+    .at(ids.used, ids.limit)
 }
 
 #[cfg(test)]

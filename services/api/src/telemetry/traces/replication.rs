@@ -12,9 +12,9 @@ use opentelemetry_sdk::trace::SdkTracer;
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_region::{Applied, Authored, Observer};
 
+use super::WallClock;
 use super::propagation::{child_of, sampled};
 use super::tally::TraceTally;
-use super::wall_clock::WallClock;
 
 /// Traced changes that wait for one peer's acknowledgement. Later ones get no `ship` span.
 const UNACKNOWLEDGED_CHANGES_MAX: usize = 16_384;

@@ -9,12 +9,20 @@ use opentelemetry_sdk::trace::SdkTracer;
 use tombolo_region::metrics::WriteTimes;
 use tombolo_replication::SpanContext;
 
-use super::wall_clock::WallClock;
-use super::{propagation, redaction};
+use super::{WallClock, propagation};
 use crate::http::route::{Route, Verb};
 
 /// The spans of an acknowledged write: the request and its steps.
 pub(super) const SPANS_PER_WRITE: usize = 6;
+
+const REDACTED: &str = "REDACTED";
+/// The parameters whose values are numbers or fixed words.
+const SHOWN: [&str; 8] =
+    ["consistency", "wait_ms", "max_staleness_ms", "r", "w", "timeout_ms", "scope", "ttl_ms"];
+/// The most parameters in a span. Each queued span holds its own copy.
+const PARAMETERS_MAX: usize = 16;
+/// A longer value is no number and no fixed word.
+const VALUE_BYTES_MAX: usize = 20;
 
 /// A write that is being answered. If it is not sampled, its span only carries that decision.
 #[derive(Debug)]
@@ -39,10 +47,10 @@ pub(super) fn describe(
         KeyValue::new("http.request.method", method),
         KeyValue::new("http.route", route),
         KeyValue::new("url.scheme", scheme),
-        KeyValue::new("url.path", redaction::path(route)),
+        KeyValue::new("url.path", redacted_path(route)),
     ];
     let query = query.filter(|query| !query.is_empty());
-    let query = query.map(|query| KeyValue::new("url.query", redaction::query(query)));
+    let query = query.map(|query| KeyValue::new("url.query", redacted_query(query)));
     SpanBuilder::from_name(format!("{method} {route}"))
         .with_kind(SpanKind::Server)
         .with_attributes(attributes.into_iter().chain(query))
@@ -104,5 +112,40 @@ impl<'a> RequestSpan<'a> {
             span.set_status(Status::error(""));
         }
         span.end_with_timestamp(self.clock.at(ended));
+    }
+}
+
+/// Returns the path of a request to the route with this template. A span shows no names, keys or tokens.
+fn redacted_path(template: &str) -> String {
+    let segments = template.split('/').map(|it| if it.starts_with('{') { REDACTED } else { it });
+    segments.collect::<Vec<_>>().join("/")
+}
+
+fn redacted_query(query: &str) -> String {
+    let pairs = query.split('&').take(PARAMETERS_MAX).map(|pair| {
+        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        if SHOWN.contains(&name) && value.len() <= VALUE_BYTES_MAX {
+            pair.to_owned()
+        } else if crate::http::vocabulary::PARAMETERS.contains(&name) {
+            format!("{name}={REDACTED}")
+        } else {
+            REDACTED.to_owned()
+        }
+    });
+    pairs.collect::<Vec<_>>().join("&")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_query_shows_a_bounded_number_of_options_and_no_data() {
+        assert_eq!(
+            redacted_query("w=2&key=ann&session=t&ann"),
+            "w=2&key=REDACTED&session=REDACTED&REDACTED"
+        );
+        assert_eq!(redacted_query(&format!("w={}", "9".repeat(VALUE_BYTES_MAX + 1))), "w=REDACTED");
+        assert_eq!(redacted_query(&"r=1&".repeat(100)), ["r=1"; PARAMETERS_MAX].join("&"));
     }
 }

@@ -3,7 +3,7 @@
 use tombolo_region::Region;
 use tombolo_region::metrics::{Page, Section};
 
-use crate::telemetry::memory::resident_bytes;
+use crate::telemetry::capacity::resident_bytes;
 
 pub(crate) fn report(region: &Region, page: &mut Page) {
     let out = page.section("Region");
