@@ -12,11 +12,10 @@ use std::io::{BufReader, Read};
 
 use self::sample::ObjectSample;
 use crate::fault::{FileFault, LocatedFault};
-use crate::format::InputFormat;
 use crate::key_fields::has_key;
 use crate::members::{JsonMembers, find, other_response};
 use crate::records::{FileObject, RecordReader};
-use crate::source::ReadOptions;
+use crate::source::{InputFormat, ReadOptions};
 use crate::stores::{ForeignStore, couchdb, dynamodb, geojson, mongodb};
 
 /// Wrappers that are known even without a record: their list, another member, and their store.

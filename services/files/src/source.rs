@@ -14,7 +14,6 @@ use encoding_rs::Encoding;
 use indicatif::{ProgressBar, ProgressBarIter};
 
 use crate::fault::{FileFault, LocatedFault, NamedFileError};
-use crate::format::InputFormat;
 use crate::gzip::Decompressed;
 use crate::incoming::{Lines, PipedInput};
 use crate::item::FileItem;
@@ -22,6 +21,7 @@ use crate::item_reader::ItemReader;
 use crate::json_reader::RECORD_SEPARATOR;
 use crate::layout::FileLayout;
 use crate::position::TextPosition;
+use crate::stores::ForeignStore;
 use crate::table::{Cells, CsvTable};
 use crate::text::{DecodingReader, Detection};
 
@@ -225,6 +225,33 @@ fn spool(
         let reason = format!("cannot buffer the input in {}: {error}", folder.display());
         io::Error::new(error.kind(), reason)
     })
+}
+
+/// A way to read a file. A user names one where the content leaves a doubt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InputFormat {
+    /// Items, saved answers, rows or an object of keys and values. Nothing is unwrapped.
+    Json,
+    /// One object of keys and values, whatever its members are named.
+    Object,
+    /// CSV or TSV.
+    Table,
+    /// The records of another store.
+    Foreign(ForeignStore),
+}
+
+impl InputFormat {
+    /// All formats, by their names on the command line.
+    pub const NAMED: [(&str, Self); 8] = [
+        ("json", Self::Json),
+        ("object", Self::Object),
+        ("csv", Self::Table),
+        ("tsv", Self::Table),
+        ("mongodb", Self::Foreign(ForeignStore::MongoDb)),
+        ("dynamodb", Self::Foreign(ForeignStore::DynamoDb)),
+        ("couchdb", Self::Foreign(ForeignStore::CouchDb)),
+        ("geojson", Self::Foreign(ForeignStore::GeoJson)),
+    ];
 }
 
 #[cfg(test)]
