@@ -9,7 +9,6 @@
 //! The leader only queues what it has published, and only while somebody listens. One task does the rest, so all
 //! listeners see one order.
 
-mod databases;
 mod naming;
 mod notifier;
 mod queue;
@@ -21,16 +20,20 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
+use tombolo_datatypes::redis::key_bytes;
 use tombolo_keyspace::WantedEvents;
-use tombolo_redis_executor::{CommandEvents, CommandListener};
+use tombolo_redis_executor::{CommandEvents, CommandListener, DATABASES, table_of};
 use tombolo_region::metrics::IntCounter;
-use tombolo_region::{AtomicTransitions, GroupTransitions, RestrictedRegion, TransitionListener};
-use tombolo_replication::Catalog;
+use tombolo_region::{
+    AtomicTransitions, DeadlineEntry, GroupTransitions, RestrictedRegion, TransitionListener,
+};
+use tombolo_replication::{Catalog, TableDefinition, TableId};
 use tombolo_settings::KeyspaceEvents;
 
 pub(crate) use self::notifier::notify_listeners;
 use self::queue::{EventQueue, QueuedWork};
 use crate::lock;
+use crate::tracking::DatabaseKey;
 
 /// The memory of the writes that wait for their events.
 const EVENT_QUEUE_BYTES_MAX: usize = 64 << 20;
@@ -195,5 +198,46 @@ impl CommandListener for Events {
         let step = AtomicTransitions { note: Some(events), ..AtomicTransitions::default() };
         self.dropped.inc_by(lock(&self.queue).add_steps(vec![step]));
         self.queued.notify_one();
+    }
+}
+
+/// The table of each database, as of one catalog.
+///
+/// Writes and deadlines name a table by its id, and events name a database by its number.
+#[derive(Debug)]
+struct DatabaseTables([Option<Arc<TableDefinition>>; DATABASES]);
+
+impl DatabaseTables {
+    fn of(catalog: &Catalog) -> Self {
+        Self(core::array::from_fn(|database| catalog.by_name(table_of(database)).cloned()))
+    }
+
+    fn number_of(&self, id: TableId) -> Option<usize> {
+        self.0.iter().position(|table| table.as_ref().is_some_and(|table| table.id == id))
+    }
+
+    /// Returns `None` if the table is dropped, or is no database.
+    fn key_of(&self, entry: &DeadlineEntry) -> Option<DatabaseKey> {
+        self.0.iter().enumerate().find_map(|(database, table)| {
+            let text = entry.key_in(&table.as_ref()?.id)?;
+            Some(DatabaseKey { database, key: key_bytes(text).into() })
+        })
+    }
+
+    fn has_home(&self, database: usize) -> bool {
+        self.0[database].as_ref().is_some_and(|table| table.shape.strategy.home().is_some())
+    }
+
+    /// True if a table is gone in `next`, or has lost its home. A client may have read a write from that home which
+    /// never reaches this region.
+    fn is_outdated_by(&self, next: &Self) -> bool {
+        self.0.iter().zip(&next.0).any(|tables| match tables {
+            (None, _) => false,
+            (Some(_), None) => true,
+            (Some(old), Some(new)) => {
+                let has_moved = old.reign.holder.is_some() && old.reign.holder != new.reign.holder;
+                old.id != new.id || has_moved
+            }
+        })
     }
 }

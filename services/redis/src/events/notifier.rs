@@ -13,7 +13,7 @@ use tombolo_region::{AtomicTransitions, DeadlineEntry, Transition, host};
 use tombolo_replication::access::Grants;
 use tombolo_settings::KeyspaceEvents;
 
-use super::databases::DatabaseTables;
+use super::DatabaseTables;
 use super::naming::{NamedStep, NamedWrite};
 use super::queue::QueuedWork;
 use super::timers::{ExpiryTimers, TURN_KEYS, TimerFindings};

@@ -12,9 +12,8 @@ use futures_util::future::LocalBoxFuture;
 use tokio::time::{sleep, timeout};
 use tombolo_region::{DeadlinePage, RestrictedRegion};
 
-use super::databases::DatabaseTables;
-use super::memory_share;
 use super::schedule::ExpirySchedule;
+use super::{DatabaseTables, memory_share};
 use crate::tracking::DatabaseKey;
 
 /// The memory of the deadlines that are read ahead.
