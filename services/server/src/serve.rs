@@ -2,7 +2,6 @@
 //!
 //! A [`Runner`] runs the space `default`. The [supervisor](spaces) starts one for each other space of the region.
 
-mod backoff;
 mod files;
 #[cfg(test)]
 mod metrics_tests;

@@ -27,8 +27,7 @@ use tombolo_storage::{Lease, with_causes};
 use tombolo_text::Yrs;
 
 use super::FAILED_STOP_TIMEOUT;
-use super::backoff::Backoff;
-use super::runner::Runner;
+use super::runner::{Backoff, Runner};
 use super::spaces::report_failure;
 
 /// The pause after a failed start.

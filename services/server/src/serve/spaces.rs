@@ -20,7 +20,7 @@ use tombolo_storage::{in_space, with_causes};
 
 use self::part::Part;
 use super::FAILED_STOP_TIMEOUT;
-use super::backoff::Backoff;
+use super::runner::Backoff;
 use super::shared::Shared;
 use super::stop::Stop;
 use crate::erasure;
