@@ -1,6 +1,5 @@
 //! Prints a command's results to standard output: tables for people, JSON for programs.
 
-mod cell;
 mod grid;
 
 use std::io::{self, BufWriter, IsTerminal as _, Stdout, Write as _};
@@ -10,9 +9,11 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 pub(crate) use tombolo_server::logging::plain;
 
-pub(crate) use self::cell::brief;
 pub(crate) use self::grid::Grid;
 use crate::cli::OutputFormat;
+
+/// The longest value in a table, in characters.
+const CHARS_MAX: usize = 60;
 
 /// Buffered standard output. Text appears when the printer is flushed or dropped.
 #[derive(Debug)]
@@ -108,11 +109,27 @@ pub(crate) fn quoted(path: impl AsRef<Path>) -> String {
     format!("'{}'", path.replace('\'', r"'\''"))
 }
 
+/// Escapes `text` and truncates it to fit a cell.
+pub(crate) fn brief(text: &str) -> String {
+    match text.char_indices().nth(CHARS_MAX) {
+        Some((end, _)) => plain(&text[..end]) + "…",
+        None => plain(text),
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use super::*;
+
     #[test]
     fn a_path_is_quoted_only_if_a_shell_needs_it() {
-        assert_eq!(super::quoted("target/release/tombolo"), "target/release/tombolo");
-        assert_eq!(super::quoted("/it's here/tombolo"), r"'/it'\''s here/tombolo'");
+        assert_eq!(quoted("target/release/tombolo"), "target/release/tombolo");
+        assert_eq!(quoted("/it's here/tombolo"), r"'/it'\''s here/tombolo'");
+    }
+
+    #[test]
+    fn a_long_value_is_cut_between_characters() {
+        assert_eq!(brief(&"é".repeat(60)), "é".repeat(60));
+        assert_eq!(brief(&"é".repeat(61)), "é".repeat(60) + "…");
     }
 }

@@ -1,21 +1,24 @@
 //! `tombolo backup` copies a region's data, `tombolo backups` lists the copies, and `tombolo restore` creates a
 //! data directory or a table from one.
 
-mod database;
 mod latest;
 mod source;
 mod spaces;
 mod table;
 mod table_export;
 
+use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde_json::{Map, json};
 use tempfile::TempDir;
 use tombolo_bodies::backups::BackupBody;
+use tombolo_postgres::Postgres;
+use tombolo_region::{RegionRestoreError, StartError, restore_to_database};
 use tombolo_settings::Settings;
-use tombolo_storage::Identity;
-use tombolo_storage::backup::BackupManifest;
+use tombolo_storage::backup::{BackupManifest, RestoreError};
+use tombolo_storage::{Identity, StorageError};
 
 use self::table::TargetTable;
 use super::CommandContext;
@@ -120,7 +123,7 @@ fn restore_from(
         && let Some(url) = &settings.storage.url
     {
         let to = PathBuf::from(url.to_string());
-        return match with_spinner("restoring", || database::restore(local, settings, *foreign)) {
+        return match with_spinner("restoring", || restore_database(local, settings, *foreign)) {
             Ok((manifest, identity)) => {
                 if settings.space.is_none() {
                     spaces::note_unrestored(StoredSpaces::read(settings));
@@ -177,4 +180,27 @@ fn print_restored(
         plain(&to.display().to_string()),
     ]);
     Ok(cx.printer.grid(&mut grid)?)
+}
+
+/// Restores a region into the database of its settings. The backup is unpacked below the data directory.
+fn restore_database(
+    from: &Path,
+    settings: &Settings,
+    allows_foreign: bool,
+) -> Result<(BackupManifest, Identity), RegionRestoreError> {
+    // A wrong path must leave no schema, which would be in the way of pg_restore.
+    BackupManifest::read(from)?;
+    let database = Postgres::open_or_create(settings)
+        .map_err(|error| StartError::from(StorageError::from(error)))?;
+    let directory = &settings.region.data_dir;
+    let scratch =
+        fs::create_dir_all(directory).and_then(|()| TempDir::with_prefix_in("restore-", directory));
+    let scratch = scratch.map_err(|error| RestoreError::from(StorageError::Disk(error)))?;
+    actix::System::new().block_on(restore_to_database(
+        from,
+        scratch.path(),
+        Arc::new(database),
+        settings,
+        allows_foreign,
+    ))
 }

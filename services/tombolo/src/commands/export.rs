@@ -3,26 +3,29 @@
 //! JSON lines are written as the pages arrive. The columns of CSV depend on all values, so there the
 //! items are kept in a temporary file first. Each page shows one moment; the export in all does not.
 
-mod omissions;
 mod whole;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 
 use indicatif::ProgressBar;
 use serde_json::value::RawValue;
+use tombolo_bodies::whole::OmissionBody;
 use tombolo_datatypes::DataType;
 use tombolo_datatypes::JsonText;
 use tombolo_files::{Columns, FileItem, ItemContent, ItemExpiry, TextPosition};
 
-pub(super) use self::omissions::Omissions;
 pub(super) use self::whole::advise_upgrade;
 use super::tables;
 use super::{CommandContext, scan};
 use crate::cli::{Export, FileFormat};
 use crate::client::RestTarget;
 use crate::failure::CliError;
-use crate::output::{print_note, progress};
+use crate::output::{plain, print_note, progress};
+
+/// The number of keys that a note names.
+const EXAMPLES: usize = 10;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(), CliError> {
     let separator = match arguments.format {
@@ -160,4 +163,31 @@ fn output(error: csv::Error) -> CliError {
 
 pub(super) fn temporary(source: io::Error) -> CliError {
     CliError::Temporary { folder: std::env::temp_dir(), source }
+}
+
+/// The number and the first keys of the items that lose something, by what they lose.
+///
+/// No file can hold the losing values of a conflict. An export or a restore counts such items, and names the first.
+#[derive(Default)]
+pub(super) struct Omissions(BTreeMap<String, (usize, Vec<String>)>);
+
+impl Omissions {
+    pub(super) fn add(&mut self, what: &str, key: &str) {
+        let (count, keys) = self.0.entry(plain(what)).or_default();
+        *count += 1;
+        keys.extend((*count <= EXAMPLES).then(|| plain(key)));
+    }
+
+    pub(super) fn add_all(&mut self, omitted: &[OmissionBody]) {
+        for OmissionBody { key, what } in omitted {
+            self.add(what, key);
+        }
+    }
+
+    pub(super) fn print(&self, heading: &str) {
+        for (what, (count, keys)) in &self.0 {
+            let more = if *count > EXAMPLES { ", …" } else { "" };
+            print_note(&format!("{heading}: {what} ({count}): {}{more}", keys.join(", ")));
+        }
+    }
 }

@@ -1,20 +1,26 @@
 //! `tombolo tables` lists, shows, defines, alters, applies and drops tables.
 
 mod apply;
-mod confirmation;
 mod file;
 mod schema;
 mod strategy;
+
+use std::time::{Duration, Instant};
 
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use tombolo_bodies::tables::{TableBody, TablesBody};
 
-use super::CommandContext;
+use super::{CommandContext, question};
 use crate::cli::{Alter, Define, OutputFormat, TablesArgs, TablesSubcommand, TimeToLive};
 use crate::client::{RestCall, RestReply, RestTarget};
+use crate::commands::pages::Paginator;
+use crate::commands::scan::PAGE_ITEMS;
 use crate::failure::CliError;
-use crate::output::{Grid, plain};
+use crate::output::{Grid, plain, print_note, with_spinner};
+
+/// The longest count. After it, the question names the items so far.
+const COUNTING_TIME_MAX: Duration = Duration::from_secs(10);
 
 pub(super) fn fetch(cx: &CommandContext<'_>, table: &str) -> Result<TableBody, CliError> {
     send(cx, "GET", RestTarget::table(table))?.read()
@@ -60,7 +66,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result
         TablesSubcommand::Apply(arguments) => apply::run(cx, arguments),
         TablesSubcommand::Drop { name, yes } => {
             if !yes {
-                confirmation::confirm_drop(cx, name)?;
+                confirm_drop(cx, name)?;
             }
             send(cx, "DELETE", RestTarget::table(name))?;
             let line = match cx.printer.format {
@@ -191,6 +197,40 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[TableBody]) -> Result<(), C
         grid.row(cells.map(|cell| plain(cell)));
     }
     Ok(cx.printer.grid(&mut grid)?)
+}
+
+/// Fails if a person at a terminal does not confirm the drop of `table`.
+///
+/// A mistyped `tables drop` destroys a table in every region. So a person is asked first, and told its size.
+fn confirm_drop(cx: &CommandContext<'_>, table: &str) -> Result<(), CliError> {
+    if !question::has_person() {
+        return Ok(());
+    }
+    fetch(cx, table)?;
+    let items = with_spinner("counting", || count_items(cx, table)).unwrap_or_else(|failure| {
+        print_note(&format!("cannot count the items: {failure}"));
+        "all its items".to_owned()
+    });
+    if question::ask(&format!("Drop the table {table:?} with {items}, in every region?"))? {
+        Ok(())
+    } else {
+        Err(CliError::NotDropped { what: "table", name: table.to_owned() })
+    }
+}
+
+/// Counts by a scan, which needs neither the admin listener nor another region.
+fn count_items(cx: &CommandContext<'_>, table: &str) -> Result<String, CliError> {
+    let keys = RestTarget::table(table).segment("items").with("keys_only", "true");
+    let mut pages = Paginator::new(keys.with("consistency", "eventual"), PAGE_ITEMS, None);
+    let began = Instant::now();
+    let mut items = 0;
+    while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
+        items += page.len();
+        if began.elapsed() > COUNTING_TIME_MAX {
+            return Ok(format!("at least {items} items"));
+        }
+    }
+    Ok(if items == 1 { "1 item".to_owned() } else { format!("{items} items") })
 }
 
 #[cfg(test)]
