@@ -16,7 +16,6 @@ mod inbox;
 mod link;
 mod memory;
 mod message;
-mod message_bytes;
 mod metrics;
 mod outbox;
 mod room;

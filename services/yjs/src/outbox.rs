@@ -14,8 +14,7 @@ use tokio::sync::{Notify, SetOnce};
 use tombolo_region::memory::{Account, MemoryBudget, Purpose, Reservation, SMALL_BYTES};
 
 use crate::close::CloseCause;
-use crate::memory::counted;
-use crate::message_bytes::MessageBytes;
+use crate::memory::{MessageBytes, counted};
 
 /// The most bytes that wait for an editor. The frame being sent and the largest frame do not count.
 const EDITOR_BACKLOG_BYTES_MAX: usize = 8 << 20;

@@ -20,8 +20,8 @@ use tombolo_replication::{ItemKey, Key, TableDefinition};
 use crate::close::CloseCause;
 use crate::count::LimitedCount;
 use crate::inbox::{EditorId, RoomEvent, RoomInbox};
+use crate::memory::MessageBytes;
 use crate::message::YjsMessage;
-use crate::message_bytes::MessageBytes;
 use crate::metrics::YjsMetrics;
 use crate::room::Room;
 

@@ -14,9 +14,8 @@ use tombolo_region::memory::{Purpose, Reservation};
 use super::frames::{FrameDecoder, SocketMessage};
 use crate::close::CloseCause;
 use crate::inbox::SHORT_MESSAGE_BYTES;
-use crate::memory::{EDITOR_MEMORY_WAIT_MAX, counted};
+use crate::memory::{EDITOR_MEMORY_WAIT_MAX, MessageBytes, counted};
 use crate::message::YjsMessage;
-use crate::message_bytes::MessageBytes;
 use crate::outbox::{EditorOutbox, OutgoingFrame};
 use crate::rooms::{RoomHandle, Rooms};
 
