@@ -22,20 +22,18 @@ use actix_web::web::Bytes;
 use futures_util::future::LocalBoxFuture;
 use serde::Deserialize;
 use serde_json::json;
-use tokio::net::TcpStream;
-use tokio_util::either::Either;
 use tombolo_bodies::region::RedisContestBody;
 use tombolo_region::RequestError;
 use tombolo_region::metrics::{IntCounter, Page};
 use tombolo_replication::access::{Grants, Principal};
 use tombolo_replication::request::Failure;
-use tombolo_tls::TlsStream;
 
 pub use self::admission::Admission;
 pub use self::caller::Caller;
 pub use self::request::MountRequest;
 pub use self::socket_logins::{SocketLogin, SocketLogins};
 pub use self::upgrade::ClientBytes;
+pub use crate::http::upstream::Socket;
 pub use crate::problem::Shortage;
 use crate::problem::{Problem, Subject};
 use crate::request::guard;
@@ -82,9 +80,6 @@ pub fn set_farewell(
 ) {
     guard::set_farewell(response, move |problem| words(problem.into()));
 }
-
-/// A client's connection, after any TLS handshake.
-pub type Socket = Either<TcpStream, Box<TlsStream>>;
 
 /// The server of a protocol with its own listener. All HTTP workers share it.
 pub trait SocketService: Debug + Send + Sync {

@@ -41,7 +41,7 @@ pub(crate) struct ClientConnection {
     /// The connections on which this node relays the client's requests.
     pub(crate) upstreams: OnceCell<Rc<Upstreams>>,
     pub(crate) via: Via,
-    pub(crate) _open: OpenConnection,
+    _open: OpenConnection,
 }
 
 /// The way by which a connection has come.
@@ -92,6 +92,27 @@ pub(crate) struct Relayed {
 }
 
 impl ClientConnection {
+    pub(crate) fn new(
+        via: Via,
+        listener: ListenerKind,
+        bound: IpAddr,
+        remote: Option<SocketAddr>,
+        is_tls: bool,
+        open: OpenConnection,
+    ) -> Self {
+        Self {
+            listener,
+            bound,
+            remote,
+            is_tls,
+            counted: RefCell::default(),
+            relayed: OnceCell::new(),
+            upstreams: OnceCell::new(),
+            via,
+            _open: open,
+        }
+    }
+
     /// Returns the client's address.
     pub(crate) fn from(&self) -> Option<SocketAddr> {
         self.relayed.get().map_or(self.remote, |it| it.from)

@@ -17,13 +17,15 @@ use tombolo_tls::TlsStream;
 
 use super::connections::OpenConnection;
 
-pub(crate) type Socket = Either<TcpStream, Box<TlsStream>>;
+/// A connection, after any TLS handshake.
+pub type Socket = Either<TcpStream, Box<TlsStream>>;
 
-/// A connection to a holder.
+/// A connection to a holder, or a tunnel to a member.
 #[derive(Debug)]
 pub(crate) struct Upstream {
     pub(crate) socket: Socket,
-    pub(crate) holder: u64,
+    /// Identifies the other end in a pool.
+    pub(crate) key: u64,
     pub(crate) open: OpenConnection,
 }
 
@@ -48,12 +50,12 @@ impl Upstreams {
         upstreams
     }
 
-    /// Returns a connection that `holder` has not closed. Those to the holders of other spaces stay.
-    pub(crate) fn take(&self, holder: u64) -> Option<Upstream> {
+    /// Returns a connection with this `key` that the other end has not closed. Those with other keys stay.
+    pub(crate) fn take(&self, key: u64) -> Option<Upstream> {
         self.expire();
         let mut idle = self.idle.borrow_mut();
         loop {
-            let newest = idle.iter().rposition(|(upstream, _)| upstream.holder == holder)?;
+            let newest = idle.iter().rposition(|(upstream, _)| upstream.key == key)?;
             let (mut upstream, _) = idle.remove(newest);
             if upstream.socket.read_u8().now_or_never().is_none() {
                 return Some(upstream);

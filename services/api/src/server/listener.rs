@@ -2,7 +2,6 @@
 //!
 //! It is assembled from parts, because actix-web's `HttpServer` accepts no custom stream ([`ClientStream`]).
 
-use core::cell::{OnceCell, RefCell};
 use core::convert::Infallible;
 use core::time::Duration;
 use std::io;
@@ -37,7 +36,7 @@ use super::tunnel::{Tunnels, inbound};
 use super::{half_close, http2, redis};
 use crate::http::connections::{ClientConnection, Connections, Via};
 use crate::http::route::ListenerKind;
-use crate::mount::Socket;
+use crate::http::upstream::Socket;
 
 /// The longest time for a TLS handshake, and for a request's head to arrive.
 pub(super) const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -122,17 +121,14 @@ pub(super) fn server(
                 if let Accepted::Tls(stream) = &mut accepted {
                     limit_tls_buffer(stream);
                 }
-                let connection = Rc::new(ClientConnection {
-                    listener: kind,
-                    bound: address.ip(),
-                    remote: from,
-                    relayed: OnceCell::new(),
-                    upstreams: OnceCell::new(),
-                    is_tls: matches!(accepted, Accepted::Tls(_)),
-                    counted: RefCell::default(),
-                    via: Via::Listener,
-                    _open: open,
-                });
+                let connection = Rc::new(ClientConnection::new(
+                    Via::Listener,
+                    kind,
+                    address.ip(),
+                    from,
+                    matches!(accepted, Accepted::Tls(_)),
+                    open,
+                ));
                 let memory_gates = Rc::clone(&gates);
                 let memory = ConnectionMemory::new(move || memory_gates.process.memory.clone());
                 let stream = match accepted {

@@ -161,7 +161,7 @@ impl NodeRelay {
                 socket = self.connect(&holder, client) => socket.map_err(unreachable)?,
                 cause = &mut cancelled => return Err(unreachable(cause.to_owned())),
             };
-            Upstream { socket, holder: holder.id, open }
+            Upstream { socket, key: holder.id, open }
         };
         let mark = self.mark(&holder, client).map_err(unreachable)?;
         let next_hop = NextHop { upstream, pool, uri: head.sent_uri, mark, cancelled };

@@ -17,7 +17,7 @@ use tombolo_tls::{Accepted, HandshakeError, Tls};
 use super::api::Api;
 use super::gates::Gates;
 use super::listener::HEAD_TIMEOUT;
-use crate::mount::Socket;
+use crate::http::upstream::Socket;
 use crate::problem::Problem;
 
 /// The idle time after which the kernel checks that the client still exists.

@@ -90,7 +90,7 @@ pub(super) struct Exchange {
 struct Receiver {
     reader: ReadHalf<Socket>,
     buffer: BytesMut,
-    holder: u64,
+    key: u64,
     open: OpenConnection,
     pool: Rc<Upstreams>,
 }
@@ -117,9 +117,9 @@ pub(super) async fn send(
     let mut request = marked_head(head.method, uri, head.headers.clone(), mark);
     let size = prepare(&mut request, payload);
     let (mut codec, encoded) = encode(request, size)?;
-    let Upstream { socket, holder, open } = upstream;
+    let Upstream { socket, key, open } = upstream;
     let (reader, mut writer) = split(socket);
-    let mut receiver = Receiver { reader, buffer: BytesMut::new(), holder, open, pool };
+    let mut receiver = Receiver { reader, buffer: BytesMut::new(), key, open, pool };
     let mut is_sent = false;
     let answered = async {
         let mut response = pin!(receiver.next(&mut codec));
@@ -216,9 +216,9 @@ impl Receiver {
 
     /// Returns the connection to its pool if it is reusable, and closes it otherwise.
     fn finish(self, reusable: Option<WriteHalf<Socket>>) {
-        let Self { reader, buffer, holder, open, pool } = self;
+        let Self { reader, buffer, key, open, pool } = self;
         if let Some(writer) = reusable.filter(|_| buffer.is_empty()) {
-            pool.keep(Upstream { socket: reader.unsplit(writer), holder, open });
+            pool.keep(Upstream { socket: reader.unsplit(writer), key, open });
         }
     }
 }

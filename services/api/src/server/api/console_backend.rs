@@ -2,8 +2,6 @@
 //!
 //! Each call checks the viewer's credential again, so an open page shows nothing after a revocation.
 
-use core::cell::{OnceCell, RefCell};
-
 use actix_web::dev::Payload;
 use actix_web::http::header::{self, HeaderMap, HeaderName};
 use actix_web::http::{Method, Uri};
@@ -120,17 +118,14 @@ async fn read_space(
     let gates = api.0.gates.upgrade().ok_or(CallError::Unanswered)?;
     let mut headers = api.0.access.logins.with_token(credentials);
     headers.insert(header::HOST, header::HeaderValue::from_static("localhost"));
-    let connection = ClientConnection {
-        via: Via::Console,
-        listener: ListenerKind::Admin,
-        bound: api.0.admin_address.ip(),
-        remote: None,
-        is_tls: gates.tls().mode(ListenerKind::Admin.into()) != TlsMode::Off,
-        counted: RefCell::default(),
-        relayed: OnceCell::new(),
-        upstreams: OnceCell::new(),
-        _open: Connections::new(1).open(),
-    };
+    let connection = ClientConnection::new(
+        Via::Console,
+        ListenerKind::Admin,
+        api.0.admin_address.ip(),
+        None,
+        gates.tls().mode(ListenerKind::Admin.into()) != TlsMode::Off,
+        Connections::new(1).open(),
+    );
     let head = RequestHead {
         connection: &connection,
         method: &Method::GET,

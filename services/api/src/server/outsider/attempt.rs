@@ -106,7 +106,7 @@ impl Attempt<'_> {
         let Probed { socket, status, .. } = member.dial(listener).await.map_err(not_sent)?;
         match status.readiness {
             Readiness::Serving | Readiness::Impaired => {
-                Ok((Upstream { socket, holder: key, open }, idle_tunnels(&status)))
+                Ok((Upstream { socket, key, open }, idle_tunnels(&status)))
             }
             Readiness::Refusing => Err(AttemptError::Refused),
             Readiness::Unavailable(cause) => Err(AttemptError::NotSent(cause)),

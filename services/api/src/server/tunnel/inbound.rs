@@ -2,7 +2,6 @@
 //!
 //! The request gets a connection of its own, with the facts of its client. So all checks work as they do without a relay.
 
-use core::cell::{OnceCell, RefCell};
 use core::future::pending;
 use core::pin::pin;
 use std::io;
@@ -85,17 +84,14 @@ async fn serve(
         };
     let _plain = peer.is_none().then(|| tls.count_plain());
     let (used, mut observed) = watch::channel(TunnelUse::None);
-    let connection = ClientConnection {
+    let connection = ClientConnection::new(
+        Via::Port(Tunnel { space, peer, used }),
         listener,
-        bound: settings.listen.replication.ip(),
+        settings.listen.replication.ip(),
         remote,
-        is_tls: peer.is_some(),
-        counted: RefCell::default(),
-        relayed: OnceCell::new(),
-        upstreams: OnceCell::new(),
-        via: Via::Port(Tunnel { space, peer, used }),
-        _open: open,
-    };
+        peer.is_some(),
+        open,
+    );
     let forbidden = async {
         if timeout_at(deadline, observed.changed()).await.is_err() {
             return "it has not identified itself";
@@ -218,17 +214,14 @@ async fn answer_client(
         return unread::close_if_unread(problem.reply(responses), payload);
     }
     let hosts = client.hosts.split(',').filter_map(|host| host.parse().ok()).collect();
-    let connection = ClientConnection {
+    let connection = ClientConnection::new(
+        Via::Outsider { hosts },
         listener,
-        bound: client.bound,
-        remote: client.address,
-        is_tls: client.is_tls,
-        counted: RefCell::default(),
-        relayed: OnceCell::new(),
-        upstreams: OnceCell::new(),
-        via: Via::Outsider { hosts },
-        _open: tunnels.running.open(),
-    };
+        client.bound,
+        client.address,
+        client.is_tls,
+        tunnels.running.open(),
+    );
     let space = api.cx().region.settings().space.map(|space| space.name);
     let head = RequestHead { connection: &connection, ..head };
     let reply = in_space(space, pin!(api.answer(head, payload))).await;
